@@ -82,7 +82,7 @@ impl Producer {
         }
     }
 
-    /// Restarts the sequence numbers of topics that were deleted and created again.
+    /// Prepares the sequence numbers of topics that were deleted and created again for the new logs.
     fn count_anew(&mut self) {
         for slot in 0..self.queues.len() as u32 {
             let queue = &mut self.queues[slot as usize];
@@ -152,8 +152,12 @@ impl Producer {
             self.refused(slot, batch, error, moved, io);
             return self.settle(slot);
         }
-        if let Some(sequence) = batch.sequence {
-            self.queues[slot as usize].sequences.acknowledged(sequence, batch.first(), batch.records.len());
+        let sequences = &mut self.queues[slot as usize].sequences;
+        match batch.sequence {
+            Some(sequence) if is_current => sequences.acknowledged(sequence, batch.first(), batch.records.len()),
+            // The answer says nothing about the log of the topic that was created since.
+            Some(_) => sequences.settled(batch.first()),
+            None => {}
         }
         for (index, &(id, timestamp)) in batch.records.iter().enumerate() {
             let offset = answer.base_offset + index as i64;

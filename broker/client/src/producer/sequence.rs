@@ -47,6 +47,8 @@ pub(crate) struct Sequences {
     hole: Hole,
     /// Whether the numbers restart once nothing is in flight.
     restarting: bool,
+    /// Whether the topic seems to have been made again, and its new log has acknowledged nothing yet.
+    is_new_log: bool,
     /// The first record of each batch in flight, in order.
     flying: Vec<RecordId>,
     /// The numbered batches by their first record, beginning with the oldest that is not settled. The flag says whether
@@ -83,6 +85,7 @@ impl Default for Sequences {
             acknowledged: NO_SEQUENCE,
             hole: Hole::None,
             restarting: false,
+            is_new_log: false,
             flying: Vec::new(),
             window: VecDeque::new(),
         }
@@ -119,7 +122,7 @@ impl Sequences {
             // refused.
             false => {
                 let is_known = self.next == 0 || self.acknowledged != NO_SEQUENCE;
-                self.hole == Hole::None && is_known && self.window.len() < WINDOW
+                self.hole == Hole::None && is_known && !self.is_new_log && self.window.len() < WINDOW
             }
         }
     }
@@ -133,9 +136,11 @@ impl Sequences {
         self.flying.retain(|&other| Some(other) != first);
     }
 
+    /// Notes that the log in which the numbers count has a batch.
     pub(crate) fn acknowledged(&mut self, sequence: Sequence, first: Option<RecordId>, count: usize) {
         if self.producer == Some(sequence.producer) {
             self.acknowledged = after(sequence.first, count - 1);
+            self.is_new_log = false;
         }
         self.settled(first);
     }
@@ -148,7 +153,8 @@ impl Sequences {
         }
     }
 
-    fn settled(&mut self, first: Option<RecordId>) {
+    /// Notes that a batch is not sent again.
+    pub(crate) fn settled(&mut self, first: Option<RecordId>) {
         for (other, settled) in &mut self.window {
             *settled |= Some(*other) == first;
         }
@@ -196,6 +202,7 @@ impl Sequences {
                 false => self.restarting = true,
             }
         }
+        self.restarting |= self.is_new_log && is_clear;
         self.restarting
     }
 
@@ -204,9 +211,9 @@ impl Sequences {
         if self.acknowledged == NO_SEQUENCE { 0 } else { after(self.acknowledged, 1) }
     }
 
-    /// Whether there is a hole, or the numbers will restart.
+    /// Whether there is a hole, or the numbers may restart.
     pub(crate) fn is_disturbed(&self) -> bool {
-        self.restarting || self.hole != Hole::None
+        self.restarting || self.is_new_log || self.hole != Hole::None
     }
 
     /// Whether the numbers belong to this epoch.
@@ -214,10 +221,12 @@ impl Sequences {
         self.producer == Some(current)
     }
 
-    /// Notes that the log is gone, because the topic was deleted and created again. The new log would accept any first
-    /// number, also that of a batch whose predecessor is still to be sent again.
+    /// Notes that the log seems to be gone, because the topic was deleted and created again.
+    ///
+    /// A new log accepts any first number, so batches with numbers are sent again one by one, and others wait. Their numbers
+    /// stay: a broker that lags behind may have told of the deleted topic, and then the current log may already have them.
     pub(crate) fn lost_log(&mut self) {
-        self.restarting = self.producer.is_some();
+        self.is_new_log = self.producer.is_some();
     }
 
     /// Restarts the numbers with the next batch.
@@ -304,6 +313,29 @@ mod tests {
         // The second batch fails and is in no log. So the third one cannot be in a log either.
         sequences.gave_up(Some(RecordId(1)), false);
         assert_eq!(sequences.out_of_order(Some(RecordId(2)), true, Some(third)), OutOfOrder::Renumber);
+    }
+
+    #[test]
+    fn a_batch_keeps_its_number_when_its_topic_seems_to_be_made_again() {
+        let mut sequences = Sequences::default();
+        let first = number(&mut sequences, 0, 1);
+        sequences.acknowledged(first, Some(RecordId(0)), 1);
+        let second = number(&mut sequences, 1, 1);
+        sequences.lost_log();
+        assert!(!sequences.must_restart(false), "the second batch may be in the log");
+        assert!(sequences.allow(true, Some(RecordId(1))));
+        assert!(!sequences.allow(false, Some(RecordId(2))), "the new log would accept it first");
+        sequences.acknowledged(second, Some(RecordId(1)), 1);
+        assert!(sequences.allow(false, Some(RecordId(2))));
+    }
+
+    #[test]
+    fn numbers_restart_in_a_new_log_if_no_batch_has_one() {
+        let mut sequences = Sequences::default();
+        let first = number(&mut sequences, 0, 1);
+        sequences.acknowledged(first, Some(RecordId(0)), 1);
+        sequences.lost_log();
+        assert!(sequences.must_restart(true));
     }
 
     #[test]
