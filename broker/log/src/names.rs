@@ -8,6 +8,8 @@ pub(crate) const SNAPSHOT: &str = "snapshot";
 /// The suffix of the index of aborted transactions whose markers are in a segment.
 pub(crate) const TXN_INDEX: &str = "txnindex";
 pub(crate) const EPOCHS: &str = "leader-epoch-checkpoint";
+/// An empty file that says that compaction has left no hole between the segments, see `clean/holes.rs`.
+pub(crate) const CONTIGUOUS: &str = "segments-are-contiguous";
 /// The suffix of segments that retention has removed, until their new names are durable.
 pub(crate) const DELETED: &str = "deleted";
 /// The suffix of segments that a truncation has removed, until their new names are durable.

@@ -5,6 +5,7 @@ use std::ops::ControlFlow;
 use tribunal_contract::{Disk, DiskError, FileId};
 use tribunal_records::{BatchHeader, HEADER_LEN, validate, walk};
 
+use crate::clean::holes::Holes;
 use crate::clean::{self, Cleaner};
 use crate::derived::Derived;
 use crate::epochs::EpochCache;
@@ -71,11 +72,14 @@ impl Log {
             segments.push(segment);
             whole.push(has_indexes);
         }
+        let names = disk.list(dir).map_err(LogError::disk("list the log folder"))?;
+        let mut holes = Holes::of(&names);
         let had = epochs.clone();
         let mut recovery = Recovery {
             dir,
             config,
-            cleaned: checkpoints.cleaned,
+            holes_to: holes.accepted_to(checkpoints),
+            has_holes: false,
             segments,
             epochs,
             epochs_lost,
@@ -84,7 +88,10 @@ impl Log {
         let first = recovery.first_to_scan(checkpoints, &whole, disk).map_err(LogError::disk("read a segment"))?;
         let (end_offset, indexes) =
             recovery.scan_from(first, disk, &mut on_batch).map_err(LogError::disk("recover a log"))?;
-        let Recovery { segments, epochs, report, .. } = recovery;
+        let Recovery { segments, epochs, report, has_holes, .. } = recovery;
+        if has_holes {
+            holes = holes.inherit(dir, disk).map_err(LogError::disk("recover a log"))?;
+        }
         let scanned = first < segments.len() || segments.is_empty();
         let mut log = Log {
             dir: dir.to_owned(),
@@ -94,14 +101,11 @@ impl Log {
             end_offset,
             sync: SyncState::clean(end_offset),
             failed: false,
-            cleaner: Cleaner::at(checkpoints.cleaned),
+            cleaner: Cleaner::at(checkpoints.cleaned.min(end_offset), holes),
             epochs,
             producers: Producers::default(),
             aborted: Aborted::default(),
-            snapshots: Snapshots::of(
-                &disk.list(dir).map_err(LogError::disk("list the log folder"))?,
-                checkpoints.cleaned,
-            ),
+            snapshots: Snapshots::of(&names, checkpoints.cleaned),
             indexes: Derived(indexes),
             tail: Derived::default(),
         };

@@ -14,8 +14,10 @@ use crate::{Checkpoints, EpochCache, LogConfig, RecoveryReport};
 pub(crate) struct Recovery<'a> {
     pub(crate) dir: &'a str,
     pub(crate) config: LogConfig,
-    /// The cleaner checkpoint.
-    pub(crate) cleaned: i64,
+    /// The offset up to which a hole between segments is the work of Kafka's cleaner.
+    pub(crate) holes_to: i64,
+    /// Whether such a hole was found.
+    pub(crate) has_holes: bool,
     pub(crate) segments: Vec<Segment>,
     pub(crate) epochs: EpochCache,
     /// Whether the epoch checkpoint is missing or damaged. Every batch carries its epoch, so all batches are read.
@@ -49,10 +51,11 @@ impl Recovery<'_> {
                 Some(indexes) => segment.read_end(&indexes, disk)?,
                 None => None,
             };
-            let meets = |end| nexts[i].is_none_or(|next| self.config.meets(end, next, self.cleaned));
+            let meets = |end| nexts[i].is_none_or(|next| self.config.meets(end, next, self.holes_to));
             if !end.is_some_and(meets) {
                 return Ok(i);
             }
+            self.has_holes |= end < nexts[i];
         }
         Ok(first)
     }
@@ -80,12 +83,13 @@ impl Recovery<'_> {
                 self.drop_segment(&replaced, disk)?;
                 continue;
             }
-            if i > first && !self.config.meets(expected, base, self.cleaned) {
+            if i > first && !self.config.meets(expected, base, self.holes_to) {
                 let why = Unsound::Place { expected, found: base };
                 self.report.loss = Some(Loss::new(expected, base, 0, why));
                 self.remove_from(i, disk)?;
                 break;
             }
+            self.has_holes |= expected < base;
             expected = expected.max(base);
             let closed = i + 1 < self.segments.len();
             let intact;

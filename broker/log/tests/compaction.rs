@@ -505,3 +505,46 @@ proptest! {
         }
     }
 }
+
+/// Twelve records with keys of their own, in segments that are too large to be merged.
+fn distinct_keys(disk: &mut TestDisk) -> Log {
+    let mut log = create(disk);
+    let value = "x".repeat(compacted().segment_bytes as usize / 2);
+    for n in 0..12 {
+        put(&mut log, 1, Compression::None, &[(&n.to_string(), Some(&value))], disk);
+    }
+    log
+}
+
+/// The end of the log when it is opened without the records of its second segment.
+fn end_with_a_hole(clean: bool, disk: &mut TestDisk) -> i64 {
+    disk.edit(&format!("{DIR}/{:020}.log", 1), Vec::clear);
+    let checkpoints = Checkpoints { cleaned: 11, clean, ..Checkpoints::default() };
+    let (log, _) = Log::open(DIR, compacted(), checkpoints, disk, |_| {}).unwrap();
+    let end = log.end_offset();
+    log.close(disk);
+    end
+}
+
+#[test]
+fn lost_records_do_not_pass_as_compacted_ones() {
+    let mut disk = TestDisk::default();
+    let mut log = distinct_keys(&mut disk);
+    assert!(clean(&mut log, at(0), &mut disk));
+    log.close(&mut disk);
+    assert_eq!(end_with_a_hole(false, &mut disk), 1);
+}
+
+#[test]
+fn holes_that_kafka_has_left_cut_nothing() {
+    let mut disk = TestDisk::default();
+    distinct_keys(&mut disk).close(&mut disk);
+    assert_eq!(end_with_a_hole(false, &mut disk), 12);
+    // Our cleaner has had this log first.
+    let mut disk = TestDisk::default();
+    let mut log = distinct_keys(&mut disk);
+    assert!(clean(&mut log, at(0), &mut disk));
+    log.close(&mut disk);
+    assert_eq!(end_with_a_hole(true, &mut disk), 12);
+    assert_eq!(end_with_a_hole(false, &mut disk), 12);
+}

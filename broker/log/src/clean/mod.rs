@@ -16,6 +16,7 @@
 //! the log is cut or closed.
 
 mod filter;
+pub(crate) mod holes;
 mod keys;
 mod select;
 mod swap;
@@ -71,6 +72,7 @@ pub enum Cleaned {
 pub(crate) struct Cleaner {
     /// Everything below was cleaned once: the cleaner checkpoint of the log.
     pub(crate) cleaned_to: i64,
+    holes: holes::Holes,
     work: Option<Box<Work>>,
     /// Records that the cleaner could not read: it does not try again.
     stuck: bool,
@@ -78,8 +80,8 @@ pub(crate) struct Cleaner {
 
 impl Cleaner {
     /// Of a log that was compacted up to `cleaned_to`.
-    pub(crate) fn at(cleaned_to: i64) -> Cleaner {
-        Cleaner { cleaned_to, ..Cleaner::default() }
+    pub(crate) fn at(cleaned_to: i64, holes: holes::Holes) -> Cleaner {
+        Cleaner { cleaned_to, holes, ..Cleaner::default() }
     }
 
     /// The log was cut: what comes after `end` was never compacted.
@@ -244,6 +246,7 @@ impl Log {
             self.cleaner.cleaned_to = work.to;
             return Ok(Cleaned::Done);
         }
+        self.mark_contiguous(disk)?;
         let (first, last) = self.group(from, work.to, disk)?;
         if work.by.forgets_transactions {
             work.transactions.forget();
