@@ -21,6 +21,7 @@ declare -rA KNOWN=(
     [KAFKA-9144]="0..20 replaced-coordinator-ends-no-transaction"
     [early-offsets]="0..10 pipeline-processes-each-record-exactly-once"
     [redpanda-5090]="0..20 coordinator-loss-amid-a-commit-keeps-its-outcome"
+    [lost-timeout]="0..10 abandoned-transaction-times-out"
     [redpanda-6018]="0..10 committed-transaction-outlives-its-coordinator"
     [KAFKA-7164]="0..30 killed-leader-truncates-unreplicated-records"
     [KAFKA-9491]="0..5 follower-behind-retention-starts-over"

@@ -113,6 +113,7 @@ tribunal_common::named! {
             NoNeedlessStop = "no-needless-stop", "A broker stops, refuses to start or takes its log directory offline only on command or after a fault of its disk.";
             RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound.";
             ServedInTime = "served-in-time", "A record that is sent to a partition with enough in-sync replicas is acknowledged within a bound.";
+            TransactionTimesOut = "transaction-times-out", "A coordinator that can write ends a transaction within a bound after its `transaction.timeout.ms` (KIP-98).";
         }
         Liveness {
             AtMost = "at-most", "Nothing happens more often than the scenario says (`at_most`).";

@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_common::{ClientObs, Obs, QuorumRole, TopicIdPartition};
+use tribunal_common::{ClientObs, Obs, QuorumRole, TopicIdPartition, TransactionState};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::{Kept, Limits, Property, Scene, Service, TopicFacts, Violation};
+use tribunal_protocol::Str;
 
 mod common;
 
@@ -43,6 +44,9 @@ impl Scene for World {
     }
     fn segments(&self, _: NodeId, _: TopicIdPartition) -> Vec<(i64, u64)> {
         self.segments.clone()
+    }
+    fn transaction_log(&self, _: NodeId, _: &Str) -> Option<TopicIdPartition> {
+        Some(ORDERS)
     }
 }
 
@@ -380,4 +384,25 @@ fn retention_keeps_and_deletes_what_its_settings_say() {
     let detail = "orders/0: b1 has kept its segment from offset 0 on for 6s too long: 80 bytes are behind it, and \
                   retention.bytes is 80";
     too_little.breaks(Property::RetainedAsSet, detail);
+}
+
+#[test]
+fn a_coordinator_ends_a_transaction_after_its_timeout() {
+    let moved = |state| Obs::TransactionMoved { id: "shop".into(), producer: (7, 0), state, partitions: Vec::new() };
+    let open = |seconds| {
+        let mut cluster = Cluster::new();
+        cluster.world.min_insync = Some(2);
+        cluster.service.set_transaction_timeout("shop".into(), Span::from_secs(seconds));
+        cluster.tells(1, moved(TransactionState::Open));
+        cluster
+    };
+    let found: Vec<_> = open(2).looks(20).iter().map(|violation| (violation.property, violation.at)).collect();
+    assert_eq!(found, [(Property::TransactionTimesOut, Time::from_millis(8_000))]);
+    open(60).keeps();
+    let mut ended = open(2);
+    ended.tells(1, moved(TransactionState::Aborting));
+    ended.keeps();
+    let mut excused = open(2);
+    excused.silences(3);
+    excused.keeps();
 }

@@ -48,6 +48,7 @@ crate::named! {
         KeylessLetter = "keyless-letter", "a dead letter has no key";
         LostProducers = "lost-producers", "a new leader does not know which batches producers have sent to its predecessor";
         Redpanda6018 = "redpanda-6018", "a transaction coordinator answers before its record is committed";
+        LostTimeout = "lost-timeout", "a new transaction coordinator sets no timer for the open transactions that it has loaded";
         Redpanda5090 = "redpanda-5090", "a newly elected coordinator serves before it has read what its predecessor had committed";
         RegistryEarlyAnswer = "registry-early-answer", "a schema registry answers a change before it has read it back";
         RegistryIdTwice = "registry-id-twice", "a schema registry takes over a record whose id belongs to another schema";

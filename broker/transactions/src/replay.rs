@@ -33,7 +33,9 @@ impl Transactions {
                     let timeout_ms = i64::from(entry.timeout_ms.max(0));
                     let left_ms = entry.started_ms.saturating_add(timeout_ms).saturating_sub(cx.now_ms);
                     let left = Span::from_millis(left_ms.clamp(0, timeout_ms) as u64);
-                    out.alarms.push((Alarm::Timeout(id), Some(left)));
+                    if !tribunal_common::planted!(cx.bugs, LostTimeout) {
+                        out.alarms.push((Alarm::Timeout(id), Some(left)));
+                    }
                 }
                 State::PrepareCommit | State::PrepareAbort => self.send_markers(&id, cx, out),
                 _ => {}

@@ -12,12 +12,13 @@ mod leaders;
 mod replicas;
 mod retention;
 mod stops;
+mod timeouts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{Obs, QuorumRole, TopicIdPartition};
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_protocol::Uuid;
+use tribunal_protocol::{Str, Uuid};
 
 use crate::truth::QUORUM;
 use crate::{Property, Truth, Violation};
@@ -27,6 +28,7 @@ use leaders::Elections;
 use replicas::Followers;
 pub use retention::Kept;
 use stops::Stops;
+use timeouts::Timeouts;
 
 /// The state of nodes and links, which only the world knows.
 pub trait Scene {
@@ -45,6 +47,8 @@ pub trait Scene {
     fn min_insync(&self, node: NodeId, partition: TopicIdPartition) -> Option<i32>;
     /// The segments of a replica on the node's disk: the base offset and the size of each in bytes, in order.
     fn segments(&self, node: NodeId, partition: TopicIdPartition) -> Vec<(i64, u64)>;
+    /// The partition of `__transaction_state` that has a transactional id, if the node runs and knows the topic.
+    fn transaction_log(&self, node: NodeId, id: &Str) -> Option<TopicIdPartition>;
 }
 
 /// The bounds, each counted from the time at which the last excuse ended.
@@ -99,6 +103,7 @@ pub struct Service {
     followers: Followers,
     retention: retention::Retention,
     stops: Stops,
+    timeouts: Timeouts,
     broken: BTreeSet<(Property, Option<TopicIdPartition>)>,
 }
 
@@ -123,6 +128,7 @@ impl Service {
             followers: Followers::default(),
             retention: retention::Retention::default(),
             stops: Stops::default(),
+            timeouts: Timeouts::default(),
             broken: BTreeSet::new(),
         }
     }
@@ -130,6 +136,11 @@ impl Service {
     /// Tells the facts of a topic. Other topics are internal: their `min.insync.replicas` is what the leader says.
     pub fn set_topic(&mut self, topic: Uuid, facts: TopicFacts) {
         self.topics.insert(topic, facts);
+    }
+
+    /// Tells the `transaction.timeout.ms` of a transactional id. The timeouts of other ids are not judged.
+    pub fn set_transaction_timeout(&mut self, id: Str, timeout: Span) {
+        self.timeouts.asked.insert(id, timeout);
     }
 
     /// Takes in an observation that `node` reported at `at`, after the truth has.
@@ -148,6 +159,7 @@ impl Service {
             }
             Obs::LogStart { log, start, emptied: false } => self.retention.begins(at, node, *log, *start, truth),
             Obs::RecordsDeleted { partition, start, .. } => self.retention.asked(*partition, *start),
+            Obs::TransactionMoved { id, state, .. } => self.timeouts.moved(at, node, id, *state),
             Obs::LogDirOffline { why } => self.stops.offline(at, node, why),
             Obs::StartRefused { why } => self.stops.refused(at, node, why),
             _ => {}
@@ -179,6 +191,7 @@ impl Service {
         self.followers.look(&look, &self.limits, &self.topics, &mut found);
         self.clients.look(&look, &self.limits, &self.topics, &mut found);
         self.retention.look(&look, &self.limits, &self.topics, &mut found);
+        self.timeouts.look(&look, &self.limits, &mut found);
         found.retain(|violation| self.broken.insert((violation.property, violation.partition)));
         found
     }

@@ -89,7 +89,7 @@ pub enum Milestone {
 /// The default of `never`: every anomaly of the history that Kafka promises to prevent, and what a cluster owes to those who
 /// can reach it while faults are on. Kafka's transactions are not isolated from each other, so cycles of dependencies are
 /// legal.
-pub(crate) const NEVER_BY_DEFAULT: [Property; 23] = [
+pub(crate) const NEVER_BY_DEFAULT: [Property; 24] = [
     Property::LostWrite,
     Property::Unseen,
     Property::InconsistentOffsets,
@@ -113,6 +113,7 @@ pub(crate) const NEVER_BY_DEFAULT: [Property; 23] = [
     Property::NoNeedlessStop,
     Property::RetainedAsSet,
     Property::ServedInTime,
+    Property::TransactionTimesOut,
 ];
 
 impl Default for Expect {

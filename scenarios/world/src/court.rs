@@ -96,7 +96,7 @@ impl Court {
             invariants: Invariants::new(config),
             refinement: how.refinement.then(Refinement::new),
             history: History::new(),
-            service: Some(Service::new(super::service::limits(plan))),
+            service: Some(super::service::judge(plan)),
             groups: Groups::new(promises(plan)),
             clients: AppClients::default(),
             returned: BTreeSet::new(),

@@ -7,7 +7,7 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::plan::Plan;
 use tribunal_language::{Acks, Action, Cluster, From, Group, Isolation, Partitioner, Producer, Topic, Workload};
-use tribunal_model::{Begin, Kept, Limits, Promises, Scene, TopicFacts};
+use tribunal_model::{Begin, Kept, Limits, Promises, Scene, Service, TopicFacts};
 use tribunal_protocol::{Str, Uuid};
 
 use super::faults::SimKernel;
@@ -63,10 +63,33 @@ impl Scene for World<'_> {
         };
         disk.paths().filter_map(segment).collect()
     }
+
+    fn transaction_log(&self, node: NodeId, id: &Str) -> Option<TopicIdPartition> {
+        let Some(Node::Broker(broker)) = self.0.machine(node) else { return None };
+        let topic = broker.image()?.topic_id(&Str::from_static("__transaction_state"))?;
+        let partition = tribunal_core::partition_of(id, broker.config().transactions.topic_partitions);
+        Some(TopicIdPartition { topic, partition })
+    }
+}
+
+/// The judge of a plan's service.
+pub(super) fn judge(plan: &Plan) -> Service {
+    let mut service = Service::new(limits(plan));
+    for workload in &plan.workloads {
+        let (ids, timeout) = match workload {
+            Workload::Producer(producer) => (producer.transactional_ids(), producer.transaction_timeout),
+            Workload::Group(group) if group.to.is_some() => {
+                ((0..group.members).map(|n| group.transactional_id(n)).collect(), group.max_poll_interval)
+            }
+            _ => continue,
+        };
+        ids.into_iter().for_each(|id| service.set_transaction_timeout(Str::from(id), timeout));
+    }
+    service
 }
 
 /// The bounds of a cluster. A bound holds what its timeouts take in the worst case, once, and some time for the messages.
-pub(super) fn limits(plan: &Plan) -> Limits {
+fn limits(plan: &Plan) -> Limits {
     let Cluster { session_timeout, heartbeat_interval, replica_fetch_wait, .. } = plan.cluster;
     let Cluster { election_timeout, fetch_timeout, request_timeout, .. } = plan.cluster;
     let replica_lag = plan.cluster.replica_lag;

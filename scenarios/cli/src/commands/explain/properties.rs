@@ -126,6 +126,10 @@ fn reading(property: Property) -> &'static str {
             "the message has the broker's own reason. `tribunal replay FOLDER --log brokerN` prints what it did before;\n\
              \"Faults\" shows whether a crash or a power loss left behind what it does not accept."
         }
+        P::TransactionTimesOut => {
+            "The violation names the coordinator. Its log (`replay --log`) shows whether the timer of the transaction fired. A \
+             coordinator that has just loaded the transaction must set that timer too."
+        }
         P::ServedInTime => {
             "\"Availability\" shows since when the partition has not served, history.jsonl what the producer was told, and\n\
              \"Space-time\" its requests."
