@@ -194,6 +194,8 @@ pub struct ConsumerConfig {
     pub max_bytes: i32,
     /// `max.partition.fetch.bytes`.
     pub max_partition_bytes: i32,
+    /// The number of partitions at one broker from which fetches belong to a session (KIP-227). 0 for always, as in Java.
+    pub sessions_from: u32,
 }
 
 impl ConsumerConfig {
@@ -209,6 +211,7 @@ impl ConsumerConfig {
             min_bytes: 1,
             max_bytes: 50 << 20,
             max_partition_bytes: 1 << 20,
+            sessions_from: 16,
         }
     }
 }

@@ -5,19 +5,21 @@ mod assigned;
 mod dynamic;
 mod fetched;
 mod requests;
+mod session;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Fx, Obs, TopicIdPartition, timers};
-use tribunal_contract::{Event, TimerId};
+use tribunal_contract::{Event, NodeId, TimerId};
 use tribunal_protocol::{ErrorCode, Message, Str};
 use tribunal_records::{Header, TimestampType};
 
 use crate::consumer::answers::{ControlCall, FetchCall};
 use crate::consumer::assigned::{Activity, Announce, Assigned, Stage};
 use crate::consumer::fetched::Next;
+use crate::consumer::session::Session;
 use crate::limits::MAX_PARTITIONS;
 use crate::links::{Heard, Links};
 use crate::metadata::Metadata;
@@ -45,6 +47,8 @@ pub struct Consumer {
     control: Links<ControlCall>,
     /// The connections for fetches, which brokers park.
     fetches: Links<FetchCall>,
+    /// The fetch sessions, by broker.
+    sessions: BTreeMap<NodeId, Session>,
     partitions: Vec<Assigned>,
     /// The partitions for which a request is due, in the order in which they were added.
     todo: VecDeque<u32>,
@@ -102,6 +106,7 @@ impl Consumer {
             refresh: Refresh::new(config.lane),
             control: Links::new(config.lane, &config.net),
             fetches: Links::new(config.fetch_lane, &config.net),
+            sessions: BTreeMap::new(),
             partitions: Vec::new(),
             todo: VecDeque::new(),
             holding: VecDeque::new(),
@@ -262,6 +267,7 @@ impl Consumer {
 
     /// Forgets the high watermarks, so that [`Consumer::is_at_end`] refers to fetches answered from now on.
     pub fn forget_ends(&mut self) {
+        self.sessions.values_mut().for_each(|session| session.renews = true);
         for partition in &mut self.partitions {
             partition.high_watermark = None;
         }
@@ -293,7 +299,7 @@ impl Consumer {
     fn fetch_heard<F: Fx>(&mut self, heard: Heard<FetchCall>, io: &mut ClientIo<'_, F>) {
         match heard {
             Heard::Answered(peer, call, body) => self.fetch_answered(peer, call, body, io),
-            Heard::Refused(_) => self.refresh.want(),
+            Heard::Refused(peer) => self.fetch_lost(peer, VecDeque::new()),
             Heard::Lost(peer, calls) => self.fetch_lost(peer, calls),
             Heard::Nothing => {}
         }

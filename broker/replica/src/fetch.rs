@@ -90,11 +90,12 @@ impl Replicas {
             Ok(completed) => completed,
             Err(error) => return refuse(error),
         };
-        if !matches!(session, Session::Of { .. }) {
+        let is_full = !matches!(session, Session::Of { .. });
+        if is_full {
             merge(&mut request.topics);
         }
         let fetcher = Fetcher::of(&request, version);
-        let mut ready = request.max_wait_ms <= 0 || request.min_bytes <= 0 || request.topics.is_empty();
+        let mut ready = request.max_wait_ms <= 0 || request.min_bytes <= 0 || is_full && request.topics.is_empty();
         let mut places = Vec::with_capacity(request.topics.iter().map(|topic| topic.partitions.len()).sum());
         for topic in &request.topics {
             for wanted in &topic.partitions {
@@ -115,7 +116,8 @@ impl Replicas {
                 || has_error(&response)
                 || leftover
             {
-                let response = self.sessions.answer(session, version, &request, response, io.cfg.incarnation);
+                let response =
+                    self.sessions.answer(session, version, (&request, &places), response, io.cfg.incarnation);
                 return Answer::Now(ResponseBody::Fetch(response));
             }
         }

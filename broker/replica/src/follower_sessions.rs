@@ -273,8 +273,9 @@ impl Replicas {
         self.partitions[at as usize].as_ref().is_none_or(|partition| partition.isr.contains(&broker))
     }
 
-    /// Notes that a partition may have news for its followers. Those that wait get an answer, if the news is worth one.
+    /// Notes that a partition may have news for its sessions. Those that wait get an answer, if the news is worth one.
     pub(crate) fn tell_sessions<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+        self.wake_consumers(at, io);
         let Some(partition) = self.partitions[at as usize].as_ref() else { return };
         // Most partitions have two followers or none.
         for conn in partition.sessions.clone() {
@@ -307,6 +308,7 @@ impl Replicas {
 
     /// Tells every session of every partition that the log directory is offline.
     pub(crate) fn fail_sessions<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+        (0..self.partitions.len() as u32).for_each(|at| self.wake_consumers(at, io));
         let conns: Vec<ConnId> = self.follower_sessions.keys().copied().collect();
         for conn in conns {
             let Some(session) = self.follower_sessions.get_mut(&conn) else { continue };

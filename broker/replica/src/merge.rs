@@ -94,13 +94,20 @@ pub(crate) fn merge<T: Asked>(topics: &mut Vec<T>) -> BTreeSet<(TopicKey, i32)> 
 /// it names first the partition that it asked for longest ago.
 const FEW: usize = 16;
 
-/// Whether a cheap check shows that no partition is named twice.
+/// Whether no partition is named twice.
 fn are_distinct<T: Asked>(partitions: &[T::Partition]) -> bool {
     let named_before = |(n, partition): (usize, &T::Partition)| {
         partitions[..n].iter().any(|before| T::number(before) == T::number(partition))
     };
-    partitions.is_sorted_by(|a, b| T::number(a) < T::number(b))
-        || partitions.len() <= FEW && !partitions.iter().enumerate().any(named_before)
+    if partitions.is_sorted_by(|a, b| T::number(a) < T::number(b)) {
+        return true;
+    }
+    if partitions.len() <= FEW {
+        return !partitions.iter().enumerate().any(named_before);
+    }
+    let mut numbers: Vec<i32> = partitions.iter().map(T::number).collect();
+    numbers.sort_unstable();
+    numbers.is_sorted_by(|a, b| a < b)
 }
 
 #[cfg(test)]

@@ -220,6 +220,7 @@ impl Replicas {
         for conn in watchers {
             self.recheck(conn, io);
         }
+        self.wake_consumers(at, io);
         for conn in partition.sessions {
             self.tell_session(conn, at, io);
         }

@@ -85,6 +85,27 @@ impl Replicas {
         false
     }
 
+    /// Wakes a partition in the sessions of consumers. A fetch of theirs that is parked names it from now on.
+    pub(crate) fn wake_consumers<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+        if !self.sessions.has_sleepers() {
+            return;
+        }
+        for (conn, session, woken) in self.sessions.wake(at) {
+            let Some(parked) = self.parked_fetches.get_mut(&conn).filter(|parked| parked.session == session) else {
+                continue;
+            };
+            woken.name_in(&mut parked.request.topics);
+            parked.places.push(Some(at));
+            let (fetcher, version) = (Fetcher::of(&parked.request, parked.version), parked.version);
+            if let Some(partition) = self.partitions[at as usize].as_mut() {
+                partition.commit_watchers.push(conn);
+            }
+            if self.has_news(Some(at), fetcher, &woken.wanted, version, io.cfg.bugs) {
+                self.recheck_fetch(conn, io);
+            }
+        }
+    }
+
     /// Handles `FETCH_PARKED`: the wait is over, and the fetch is answered with what there is.
     pub(crate) fn fetch_waited<D: Disk, F: Fx>(&mut self, index: u32, io: &mut Io<'_, D, F>) {
         let is_it = |conn: &&ConnId| lanes::index(conn.initiator, conn.lane) == index;
@@ -106,8 +127,8 @@ impl Replicas {
         response: FetchResponse,
         io: &mut Io<'_, D, F>,
     ) {
-        let ParkedFetch { session, version, request, .. } = parked;
-        let response = self.sessions.answer(*session, *version, request, response, io.cfg.incarnation);
+        let ParkedFetch { session, version, request, places } = parked;
+        let response = self.sessions.answer(*session, *version, (request, places), response, io.cfg.incarnation);
         io.net.reply(io.fx, conn, ResponseBody::Fetch(response));
     }
 

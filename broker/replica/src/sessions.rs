@@ -1,17 +1,18 @@
 //! Fetch sessions (KIP-227): a client names its partitions once. Its later requests carry only what has changed, and
 //! the answers only what is new.
 //!
-//! A session knows no logs. It expands an incremental request to a full one, and reduces a full answer to an
-//! incremental one.
+//! A session knows no logs. It expands an incremental request to the partitions that may have news, and reduces their
+//! answer to an incremental one. A partition that its consumer has read to the end sleeps until its replica wakes it, so a
+//! fetch costs what has changed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_contract::ConnId;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
 use tribunal_protocol::{ErrorCode, Str, Uuid};
 
-use crate::fetch::is_refused;
+use crate::fetch::{Fetcher, is_refused};
 
 /// The first version that names topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;
@@ -42,14 +43,27 @@ type Key = (Str, Uuid, i32);
 
 /// A partition of a session, with the offsets that its client was last told.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Cached {
+pub(crate) struct Cached {
     key: Key,
-    wanted: FetchPartition,
+    pub(crate) wanted: FetchPartition,
     high_watermark: i64,
     log_start: i64,
+    /// The dense index of the replica at which it last fell asleep.
+    slept_at: Option<u32>,
 }
 
 impl Cached {
+    /// Adds this partition to a request. Consecutive partitions of one topic share an entry.
+    pub(crate) fn name_in(&self, topics: &mut Vec<FetchTopic>) {
+        let Cached { key: (topic, topic_id, _), wanted, .. } = self;
+        match topics.last_mut() {
+            Some(last) if last.topic == *topic && last.topic_id == *topic_id => last.partitions.push(wanted.clone()),
+            _ => {
+                topics.push(FetchTopic { topic: topic.clone(), topic_id: *topic_id, partitions: vec![wanted.clone()] })
+            }
+        }
+    }
+
     /// Whether the answer must include this partition. Notes the offsets that the client is told.
     fn takes(&mut self, data: &PartitionData) -> bool {
         let moved = self.high_watermark != data.high_watermark || self.log_start != data.log_start_offset;
@@ -77,6 +91,8 @@ struct Open {
     /// The partitions in the order in which they are served. A partition that got records moves to the end.
     partitions: BTreeMap<u64, Cached>,
     places: BTreeMap<Key, u64>,
+    /// The places of the partitions that do not sleep.
+    awake: BTreeSet<u64>,
     next_place: u64,
 }
 
@@ -86,27 +102,19 @@ impl Open {
         self.next_place += 1;
         self.places.insert(cached.key.clone(), place);
         self.partitions.insert(place, cached);
+        self.awake.insert(place);
     }
 
     fn take(&mut self, key: &Key) -> Option<Cached> {
-        self.places.remove(key).and_then(|place| self.partitions.remove(&place))
+        let place = self.places.remove(key)?;
+        self.awake.remove(&place);
+        self.partitions.remove(&place)
     }
 
-    /// A full request for the session's partitions. Consecutive partitions of one topic share an entry.
+    /// A request for the partitions that are awake.
     fn topics(&self) -> Vec<FetchTopic> {
-        let mut topics: Vec<FetchTopic> = Vec::new();
-        for Cached { key: (topic, topic_id, _), wanted, .. } in self.partitions.values() {
-            match topics.last_mut() {
-                Some(last) if last.topic == *topic && last.topic_id == *topic_id => {
-                    last.partitions.push(wanted.clone());
-                }
-                _ => topics.push(FetchTopic {
-                    topic: topic.clone(),
-                    topic_id: *topic_id,
-                    partitions: vec![wanted.clone()],
-                }),
-            }
-        }
+        let mut topics = Vec::new();
+        self.awake.iter().for_each(|place| self.partitions[place].name_in(&mut topics));
         topics
     }
 }
@@ -115,6 +123,8 @@ impl Open {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Sessions {
     open: BTreeMap<i32, Open>,
+    /// The places of partitions that fell asleep, by dense index and session. A request may have woken one since.
+    asleep: BTreeMap<(u32, i32), u64>,
     /// The number of partitions in all sessions together.
     partitions: usize,
     uses: u64,
@@ -122,7 +132,7 @@ pub(crate) struct Sessions {
 }
 
 impl Sessions {
-    /// Expands a request to a full one from its session.
+    /// Expands a request to all partitions of its session that are awake.
     ///
     /// # Errors
     /// If there is no such session, or the request is not its next one.
@@ -149,20 +159,33 @@ impl Sessions {
         for topic in &request.topics {
             for wanted in &topic.partitions {
                 let key = (topic.topic.detach(), topic.topic_id, wanted.partition);
-                match open.places.get(&key).and_then(|place| open.partitions.get_mut(place)) {
+                let place = open.places.get(&key);
+                open.awake.extend(place);
+                match place.and_then(|place| open.partitions.get_mut(place)) {
                     Some(cached) => cached.wanted = wanted.clone(),
-                    None => open.put(Cached { key, wanted: wanted.clone(), high_watermark: -1, log_start: -1 }),
+                    None => open.put(Cached {
+                        key,
+                        wanted: wanted.clone(),
+                        high_watermark: -1,
+                        log_start: -1,
+                        slept_at: None,
+                    }),
                 }
             }
         }
         for topic in &request.forgotten_topics_data {
             for partition in &topic.partitions {
-                open.take(&(topic.topic.clone(), topic.topic_id, *partition));
+                if let Some(at) =
+                    open.take(&(topic.topic.clone(), topic.topic_id, *partition)).and_then(|one| one.slept_at)
+                {
+                    self.asleep.remove(&(at, id));
+                }
             }
         }
         self.partitions = self.partitions - before + open.partitions.len();
         if open.partitions.is_empty() || self.partitions > MAX_PARTITIONS {
             // The request is still served, but its session is closed.
+            open.awake.extend(open.partitions.keys());
             request.topics = open.topics();
             self.close(id);
             return Ok((request, Session::None));
@@ -175,12 +198,12 @@ impl Sessions {
     }
 
     /// Reduces a full answer to what the session's client does not know yet. `incarnation` keeps the ids of new
-    /// sessions distinct from those of earlier processes.
+    /// sessions distinct from those of earlier processes. `replicas` has the dense index of each partition of the request.
     pub(crate) fn answer(
         &mut self,
         session: Session,
         version: i16,
-        request: &FetchRequest,
+        (request, replicas): (&FetchRequest, &[Option<u32>]),
         mut response: FetchResponse,
         incarnation: Uuid,
     ) -> FetchResponse {
@@ -197,11 +220,22 @@ impl Sessions {
                     return FetchResponse { error_code, session_id: id, ..Default::default() };
                 };
                 response.session_id = id;
+                // Each fetch of a follower counts for the ISR.
+                let may_sleep = matches!(Fetcher::of(request, version), Fetcher::Consumer { .. });
+                let mut replicas = replicas.iter().map(|at| at.filter(|_| may_sleep));
                 for topic in &mut response.responses {
                     topic.partitions.retain(|data| {
                         let key = (topic.topic.clone(), topic.topic_id, data.partition_index);
-                        let cached = open.places.get(&key).and_then(|place| open.partitions.get_mut(place));
-                        let told = cached.is_none_or(|cached| cached.takes(data));
+                        let replica = replicas.next().flatten();
+                        let Some(&place) = open.places.get(&key) else { return true };
+                        let Some(cached) = open.partitions.get_mut(&place) else { return true };
+                        let told = cached.takes(data);
+                        let is_at_end = !is_refused(data) && cached.wanted.fetch_offset >= data.high_watermark;
+                        if let Some(at) = replica.filter(|_| is_at_end) {
+                            cached.slept_at = Some(at);
+                            open.awake.remove(&place);
+                            self.asleep.insert((at, id), place);
+                        }
                         if has_records(data)
                             && let Some(cached) = open.take(&key)
                         {
@@ -214,6 +248,22 @@ impl Sessions {
                 response
             }
         }
+    }
+
+    /// Wakes the partitions that sleep at a replica. Returns each with the connection and the newest request of its session.
+    pub(crate) fn wake(&mut self, at: u32) -> Vec<(ConnId, Session, Cached)> {
+        let sleepers = self.asleep.extract_if((at, i32::MIN)..=(at, i32::MAX), |_, _| true);
+        let woken = sleepers.filter_map(|((_, id), place)| {
+            let open = self.open.get_mut(&id)?;
+            let cached = open.partitions.get(&place).filter(|_| open.awake.insert(place))?;
+            Some((open.conn?, Session::Of { id, next_epoch: open.epoch }, cached.clone()))
+        });
+        woken.collect()
+    }
+
+    /// Whether any partition may sleep.
+    pub(crate) fn has_sleepers(&self) -> bool {
+        !self.asleep.is_empty()
     }
 
     /// Notes that a connection is gone. Its sessions stay open until others need their place.
@@ -248,13 +298,14 @@ impl Sessions {
             used: self.uses,
             partitions: BTreeMap::new(),
             places: BTreeMap::new(),
+            awake: BTreeSet::new(),
             next_place: 0,
         };
         let answered = response.responses.iter().flat_map(|topic| &topic.partitions);
         let asked = request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |wanted| (topic, wanted)));
         for ((topic, wanted), data) in asked.zip(answered) {
             let key = (topic.topic.detach(), topic.topic_id, wanted.partition);
-            let mut cached = Cached { key, wanted: wanted.clone(), high_watermark: -1, log_start: -1 };
+            let mut cached = Cached { key, wanted: wanted.clone(), high_watermark: -1, log_start: -1, slept_at: None };
             cached.takes(data);
             open.put(cached);
         }
@@ -273,6 +324,9 @@ impl Sessions {
     fn close(&mut self, id: i32) {
         if let Some(closed) = self.open.remove(&id) {
             self.partitions -= closed.partitions.len();
+            for at in closed.partitions.values().filter_map(|cached| cached.slept_at) {
+                self.asleep.remove(&(at, id));
+            }
         }
     }
 }

@@ -7,6 +7,7 @@
 //! |---|---|
 //! | the kernel in comparison with turmoil and madsim | `kernel.rs`, `references.rs` |
 //! | the standard scenario, and idle brokers | `runs.rs`, `standard.toml`, `idle.toml` |
+//! | the cost of an event in large clusters | `scale.rs` |
 //! | consumer groups: rebalances, memory, the start of a coordinator | `groups.rs`, `rebalance.toml` |
 //! | the judge of histories with transactions | `history.rs` |
 //! | the checker | `check.rs` |
@@ -26,6 +27,7 @@ mod kernel;
 mod references;
 mod registry;
 mod runs;
+mod scale;
 mod serve;
 mod zoo;
 
@@ -52,6 +54,8 @@ pub enum Bench {
     History,
     /// The messages of the kernel, in comparison with other simulators.
     Kernel,
+    /// The cost of an event over brokers, partitions and groups.
+    Scale,
     /// The standard scenario.
     Scenario,
     /// Idle brokers.
@@ -116,6 +120,7 @@ pub fn measure(
         Bench::Guards => guards::measure(tell),
         Bench::History => history::measure(rounds, tell),
         Bench::Kernel => kernel::measure(rounds, options.references, tell),
+        Bench::Scale => scale::measure(rounds, world, tell),
         Bench::Scenario => runs::standard(rounds, world, tell),
         Bench::Idle => {
             kernel::idle(rounds, tell);

@@ -61,7 +61,7 @@ impl<'s> Setup<'s> {
 }
 
 /// The maximum number of partitions of a topic.
-const MAX_PARTITIONS: u32 = 1_000;
+const MAX_PARTITIONS: u32 = 10_000;
 /// The maximum number of clients of a workload.
 const MAX_CLIENTS: u32 = 1_000;
 

@@ -39,7 +39,7 @@ pub struct Cluster {
     pub replica_lag: Span,
     /// `replica.fetch.wait.max.ms`.
     pub replica_fetch_wait: Span,
-    /// The number of partitions at one leader from which a follower uses a fetch session there (KIP-227).
+    /// The number of partitions at one leader from which a follower or a consumer uses a fetch session there (KIP-227).
     pub fetch_sessions_from: u32,
     /// `controller.quorum.election.timeout.ms`.
     pub election_timeout: Span,
@@ -195,7 +195,7 @@ impl Keys for Cluster {
         v.key("replica_fetch_wait", "replica.fetch.wait.max.ms", &mut self.replica_fetch_wait);
         v.key(
             "fetch_sessions_from",
-            "Partitions at one leader from which a follower fetches in a session; 0 for always, as in Kafka.",
+            "Partitions at one leader from which followers and consumers use a session; 0 for always, as in Kafka.",
             &mut self.fetch_sessions_from,
         );
         v.key("election_timeout", "controller.quorum.election.timeout.ms", &mut self.election_timeout);

@@ -24,7 +24,7 @@ pub(crate) enum ControlCall {
     Validate(Vec<Query>),
 }
 
-/// The state of a fetch in flight.
+/// The state of a fetch in flight. A session keeps its queries itself.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct FetchCall(pub(crate) Vec<Query>);
 
@@ -78,6 +78,9 @@ impl Consumer {
             lost.push_front(FetchCall(queries));
             return self.fetch_lost(node, lost);
         };
+        if self.has_session(node) {
+            return self.session_answered(node, response, io);
+        }
         let mut queries = VecDeque::from(queries);
         let error = ErrorCode::from_code(response.error_code);
         if !error.is_error() {
@@ -113,6 +116,7 @@ impl Consumer {
     /// Handles the loss of the connection for fetches to `node`, with the requests in flight on it.
     pub(super) fn fetch_lost(&mut self, node: NodeId, calls: VecDeque<FetchCall>) {
         self.refresh.want();
+        self.renew_session(node);
         for FetchCall(queries) in calls {
             self.ask_again(node, &queries);
         }
@@ -133,7 +137,7 @@ impl Consumer {
     }
 
     /// Whether the partition still waits for this answer.
-    fn is_current(&self, node: NodeId, query: &Query) -> bool {
+    pub(super) fn is_current(&self, node: NodeId, query: &Query) -> bool {
         self.partitions.get(query.source as usize).is_some_and(|partition| {
             partition.slot == query.slot
                 && partition.topic == query.topic
@@ -257,7 +261,13 @@ impl Consumer {
         self.enlist(source);
     }
 
-    fn on_fetched<F: Fx>(&mut self, node: NodeId, query: &Query, answer: PartitionData, io: &mut ClientIo<'_, F>) {
+    pub(super) fn on_fetched<F: Fx>(
+        &mut self,
+        node: NodeId,
+        query: &Query,
+        answer: PartitionData,
+        io: &mut ClientIo<'_, F>,
+    ) {
         let error = ErrorCode::from_code(answer.error_code);
         let is_current = self.is_current(node, query);
         if error.is_error() {
@@ -308,7 +318,7 @@ impl Consumer {
     }
 
     /// Retries after a backoff, and refreshes the metadata if that may help. The partition fails if nothing can help.
-    fn try_later<F: Fx>(&mut self, source: u32, error: ErrorCode, io: &mut ClientIo<'_, F>) {
+    pub(super) fn try_later<F: Fx>(&mut self, source: u32, error: ErrorCode, io: &mut ClientIo<'_, F>) {
         match error {
             // The broker lags behind. It will learn of the epoch or the high watermark by itself.
             ErrorCode::UnknownLeaderEpoch | ErrorCode::OffsetNotAvailable => {}

@@ -36,6 +36,7 @@ impl Consumer {
         while let Some((kind, node)) = self.next_destination(io) {
             self.send_to(kind, node, io);
         }
+        self.continue_sessions(io);
         if let Some(node) = self.refresh.next(&self.config.net, &self.metadata, &mut self.control, io.fx) {
             let body: RequestBody = self.metadata.request(self.config.net.allow_auto_create).into();
             self.control.send(io.fx, node, versions::METADATA, body, ControlCall::Metadata);
@@ -129,7 +130,7 @@ impl Consumer {
         Some((kind, leader))
     }
 
-    fn holds_of(&self, node: NodeId) -> bool {
+    pub(super) fn holds_of(&self, node: NodeId) -> bool {
         self.holding.iter().any(|&source| {
             let partition = &self.partitions[source as usize];
             self.metadata.slot(partition.slot).leader == Some(node)
@@ -159,6 +160,9 @@ impl Consumer {
             }
         }
         match kind {
+            Kind::Fetch if self.has_session(node) || self.opens_session(queries.len()) => {
+                self.fetch_in_session(node, queries, io);
+            }
             Kind::Fetch => {
                 let request = self.fetch_request(&queries);
                 self.fetches.send(io.fx, node, versions::FETCH, request.into(), FetchCall(queries));
@@ -176,7 +180,7 @@ impl Consumer {
         }
     }
 
-    fn fetch_request(&self, queries: &[Query]) -> FetchRequest {
+    pub(super) fn fetch_request(&self, queries: &[Query]) -> FetchRequest {
         let mut topics: Vec<FetchTopic> = Vec::new();
         for query in queries {
             let partition = FetchPartition {

@@ -108,3 +108,21 @@ fn session_ids_are_distinct_and_sessions_are_bounded() {
     let answer = ask(&mut world, request(0, 0, from(0)));
     assert_eq!((answer.error_code, answer.session_id, answer.responses.len()), (0, 0, 1));
 }
+
+#[test]
+fn a_record_wakes_a_partition_that_was_read_to_its_end() {
+    for waits in [false, true] {
+        let mut world = world();
+        let id = opened(&mut world);
+        assert_eq!(ask(&mut world, request(id, 1, Vec::new())).responses, []);
+        let next = FetchRequest { max_wait_ms: 500, min_bytes: 1, ..request(id, 2, Vec::new()) };
+        let parked = waits.then(|| world.ask(1, VERSION, next.clone().into()));
+        assert!(parked.is_none_or(|parked| !world.answers.contains_key(&parked)));
+        world.produce(1, -1, "b");
+        world.run();
+        let asked = parked.unwrap_or_else(|| world.ask(1, VERSION, next.into()));
+        let Some(ResponseBody::Fetch(answer)) = world.answers.remove(&asked) else { panic!("no answer") };
+        let data = &answer.responses[0].partitions[0];
+        assert_eq!((data.high_watermark, data.records.as_ref().is_some_and(|records| !records.is_empty())), (2, true));
+    }
+}

@@ -49,6 +49,7 @@ pub(super) fn bench(args: &BenchArgs, world: Option<&dyn World>) -> Exit {
         Benched::Guards => &[Bench::Guards],
         Benched::History => &[Bench::History],
         Benched::Kernel => &[Bench::Kernel],
+        Benched::Scale => &[Bench::Scale],
         Benched::Scenario => &[Bench::Scenario],
         Benched::Idle => &[Bench::Idle],
         Benched::Serve => &[Bench::Serve],

@@ -43,7 +43,7 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
             Workload::Group(group) => {
                 for number in 0..group.members {
                     let name = format!("member {number} of {}", group.group);
-                    let member = member_app(group, number, &brokers);
+                    let member = member_app(plan, group, number, &brokers);
                     let config = match &group.listener {
                         Some(listener) => listener_app(plan, group, listener, member),
                         None => ClientConfig::Member(member),
@@ -205,6 +205,7 @@ fn serialize(value: &str, serializer: Serializer) -> Bytes {
 
 fn consumer_app(plan: &Plan, consumer: &Consumer, brokers: &[NodeId]) -> ConsumerAppConfig {
     let mut client = ConsumerConfig::new(brokers.to_vec());
+    client.sessions_from = plan.cluster.fetch_sessions_from;
     client.offset_reset = offset_reset(consumer.from);
     client.isolation = isolation(consumer.isolation);
     client.max_wait = consumer.fetch_max_wait;
@@ -228,9 +229,10 @@ fn consumer_app(plan: &Plan, consumer: &Consumer, brokers: &[NodeId]) -> Consume
     }
 }
 
-fn member_app(group: &Group, number: u32, brokers: &[NodeId]) -> MemberAppConfig {
+fn member_app(plan: &Plan, group: &Group, number: u32, brokers: &[NodeId]) -> MemberAppConfig {
     let name = Str::from(group.group.as_str());
     let mut client = GroupConfig::new(brokers.to_vec(), name);
+    client.consumer.sessions_from = plan.cluster.fetch_sessions_from;
     let instance = number % group.instances.unwrap_or(group.members).max(1);
     client.instance = group.fixed.then(|| Str::from(format!("{}-{instance}", group.group)));
     if group.protocol == Protocol::Consumer {
