@@ -94,6 +94,11 @@ impl Data {
         })
     }
 
+    /// Whether the simulator made the run. Otherwise it is a recording of real brokers.
+    pub fn is_simulated(&self) -> bool {
+        !self.verdict.seed.is_empty()
+    }
+
     /// The role of the client called `name`.
     pub fn role(&self, name: &str) -> Option<Role> {
         self.run.nodes.iter().find(|node| node.name == name).map(|node| node.role)

@@ -20,7 +20,7 @@ pub struct VerdictRecord {
     pub scenario: String,
     /// The scenario's or plan's file.
     pub path: String,
-    /// The seed.
+    /// The seed. Empty for a recording of real brokers, whose times are those of a real clock.
     pub seed: String,
     /// `held`, `violated`, `inconclusive`, `not-reproduced` or `not-deterministic`.
     pub verdict: String,

@@ -23,7 +23,7 @@ use crate::conn::{Limits, serve_inbound, serve_outbound};
 use crate::core::{Core, Stage};
 use crate::faults::Network;
 use crate::peers::Callers;
-use crate::recording::Recorder;
+use crate::recording::{Recorder, Vault};
 use crate::view::View;
 use crate::witness::{Report, Witness};
 
@@ -52,6 +52,8 @@ pub(crate) struct Setup {
     pub(crate) host: Arc<Host>,
     pub(crate) witness: Option<Witness>,
     pub(crate) recorder: Option<Recorder>,
+    /// The payloads of records, if the broker gets stand-ins.
+    pub(crate) vault: Option<Arc<Vault>>,
 }
 
 /// How a process dies.
@@ -210,13 +212,13 @@ async fn serve(
     mut commands: UnboundedReceiver<Command>,
     (stage, controls): (watch::Sender<Stage>, Arc<AtomicBool>),
 ) -> String {
-    let Setup { cfg, folder, lock, listener, peers, limits, give_memory_back, network, host, witness, recorder } =
+    let Setup { cfg, folder, lock, listener, peers, limits, give_memory_back, network, host, witness, recorder, vault } =
         setup;
     let listener = match tokio::net::TcpListener::from_std(listener) {
         Ok(listener) => listener,
         Err(error) => return format!("it cannot listen: {error}"),
     };
-    let callers = Rc::new(Callers::new(cfg.node_id, &peers, network));
+    let callers = Rc::new(Callers::new(cfg.node_id, &peers, network, vault));
     let (dial, mut dialled) = unbounded_channel();
     let files = Files::new(folder, syncer, host.clone());
     let core = Rc::new(Core::new(cfg, files, dial, stage, controls, (host.clone(), witness, recorder)));

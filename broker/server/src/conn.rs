@@ -150,7 +150,7 @@ impl Handler for Inbound<'_> {
     }
 
     fn frame(&mut self, frame: Bytes, wire: &Wire) -> Result<(), Ended> {
-        let (header, body) = match decode_request(frame) {
+        let (header, mut body) = match decode_request(frame) {
             Ok(request) => request,
             Err(error) => {
                 let correlation_id = error.unsupported_api_versions().ok_or(error)?;
@@ -177,6 +177,12 @@ impl Handler for Inbound<'_> {
         // exist. The client retries, or turns to another broker.
         if lane_of(conn).is_none() && self.core.is_starting() {
             return Err(Ended::Protocol("a client connected before this broker serves"));
+        }
+        if let Some(vault) = self.callers.vault.as_ref().filter(|_| lane_of(conn).is_none()) {
+            self.link.reveal_from(vault);
+            vault.hide(&mut body).inspect_err(|error| {
+                tracing::error!("cannot write the payloads of records to their temporary file: {error}");
+            })?;
         }
         // A produce with `acks=0` gets no answer.
         let answered = !matches!(&body, RequestBody::Produce(produce) if produce.acks == 0);

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use tribunal_contract::{Caller, ConnId, Effects, Event, Lane, Machine, NodeId, Span, Time, TimerId};
 use tribunal_core::{Broker, BrokerConfig, BrokerInput, Obs};
 use tribunal_host::{Files, Host, Timers, wall_clock};
-use tribunal_protocol::{Message, ResponseBody, Str};
+use tribunal_protocol::{Message, Str};
 
 use crate::link::Link;
 use crate::recording::{Answers, Recorder, Storage};
@@ -289,7 +289,7 @@ impl World {
             halted: None,
             failure: None,
             lines: watching::Lines::default(),
-            reporter: witness.map(Reporter::new),
+            reporter: witness.map(|witness| Reporter::new(witness, answers.as_ref().is_some_and(Answers::is_replay))),
             answers,
         }
     }
@@ -306,10 +306,8 @@ impl World {
 impl Effects<Message, Obs> for World {
     fn send(&mut self, conn: ConnId, msg: Message) {
         self.note("send", &(conn, &msg));
-        if let (Some(reporter), Message::Response { body: ResponseBody::Produce(response), .. }) =
-            (&mut self.reporter, &msg)
-        {
-            reporter.answered(conn, response);
+        if let Some(reporter) = &mut self.reporter {
+            reporter.sends(conn, &msg);
         }
         if let Some(link) = self.links.get(&conn) {
             link.send(msg);

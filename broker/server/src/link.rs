@@ -3,6 +3,7 @@
 use std::cell::{OnceCell, RefCell};
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
+use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
 use tokio::net::TcpStream;
@@ -11,6 +12,7 @@ use tribunal_contract::Caller;
 use tribunal_protocol::{ApiKey, Message, Str, encode_request, encode_response};
 
 use crate::faults::{Instead, throttle};
+use crate::recording::Vault;
 
 /// The maximum number of bytes of unwritten answers. Beyond it, no further request of the connection is served. So a
 /// slow reader delays only itself, and costs at most this and one more answer.
@@ -40,6 +42,8 @@ struct State {
     instead: Option<Instead>,
     /// Whether a request is held back. Others wait behind it.
     held: bool,
+    /// The payloads for the stand-ins in answers. `None` if there are no stand-ins, or the peer is a broker.
+    vault: Option<Arc<Vault>>,
     closed: bool,
 }
 
@@ -61,6 +65,11 @@ impl Link {
     pub(crate) fn introduce(&self, client_id: Option<&Str>, host: String) {
         // The copy does not keep the request in memory.
         self.caller.get_or_init(|| (client_id.map(Str::detach).unwrap_or_default(), host));
+    }
+
+    /// Lets answers have the payloads of records in the place of their stand-ins.
+    pub(crate) fn reveal_from(&self, vault: &Arc<Vault>) {
+        self.state.borrow_mut().vault.get_or_insert_with(|| vault.clone());
     }
 
     /// The client at the other end of an accepted connection.
@@ -90,6 +99,11 @@ impl Link {
                         state.closed = true;
                         return self.wake.notify_one();
                     }
+                }
+                if let Some(Err(error)) = state.vault.as_ref().map(|vault| vault.reveal(&mut body)) {
+                    tracing::error!("cannot read the payloads of records from their temporary file: {error}");
+                    state.closed = true;
+                    return self.wake.notify_one();
                 }
                 encode_response(call.correlation_id, version, &body)
             }

@@ -14,6 +14,7 @@ use tribunal_protocol::Str;
 
 use crate::budget::Budget;
 use crate::faults::Network;
+use crate::recording::Vault;
 
 /// The first node id of clients. Broker ids are smaller.
 const CLIENTS: u32 = 1 << 20;
@@ -36,11 +37,18 @@ pub(crate) struct Callers {
     pub(crate) unfinished: Budget,
     /// The network between this broker and its peers.
     pub(crate) network: Arc<Network>,
+    /// The payloads of the clients' records, if the broker gets stand-ins.
+    pub(crate) vault: Option<Arc<Vault>>,
 }
 
 impl Callers {
     /// The callers of broker `me`, whose peers listen at these addresses.
-    pub(crate) fn new(me: i32, peers: &BTreeMap<i32, String>, network: Arc<Network>) -> Callers {
+    pub(crate) fn new(
+        me: i32,
+        peers: &BTreeMap<i32, String>,
+        network: Arc<Network>,
+        vault: Option<Arc<Vault>>,
+    ) -> Callers {
         Callers {
             me: NodeId(me as u32),
             peers: peers.iter().map(|(&id, address)| (NodeId(id as u32), address.clone())).collect(),
@@ -49,6 +57,7 @@ impl Callers {
             attempts: Cell::new(0),
             unfinished: Budget::new(MAX_UNFINISHED),
             network,
+            vault,
         }
     }
 
@@ -117,7 +126,7 @@ mod tests {
     use super::*;
 
     fn callers() -> Callers {
-        Callers::new(1, &BTreeMap::from([(2, "127.0.0.1:2".to_owned())]), Arc::default())
+        Callers::new(1, &BTreeMap::from([(2, "127.0.0.1:2".to_owned())]), Arc::default(), None)
     }
 
     #[test]

@@ -74,6 +74,7 @@ impl Seat {
             host: self.host.clone(),
             witness: witness.cloned(),
             recorder,
+            vault: self.recording.as_ref().and_then(|recording| recording.vault.clone()),
         })?);
         Ok(())
     }

@@ -7,7 +7,7 @@ use tribunal_contract::{ConnId, Event, Time};
 use tribunal_core::{Broker, BrokerInput, Obs};
 use tribunal_protocol::messages::produce_request::ProduceRequest;
 use tribunal_protocol::messages::produce_response::ProduceResponse;
-use tribunal_protocol::{Message, RequestBody, Str, Uuid};
+use tribunal_protocol::{Message, RequestBody, ResponseBody, Str, Uuid};
 
 /// Something that has happened. Reports of all brokers come in one order, in which a cause is before its effects: a
 /// broker reports a step before the messages of the step leave it.
@@ -35,6 +35,8 @@ pub enum Report {
         topic: Uuid,
         /// The name.
         name: Str,
+        /// `min.insync.replicas` of the topic.
+        min_insync: i32,
     },
     /// A broker has handled an event.
     Observed {
@@ -47,6 +49,24 @@ pub enum Report {
     },
     /// A broker has acknowledged the records of a client.
     Acknowledged(Acknowledged),
+    /// A broker is about to handle an event. Only replays report it.
+    Heard {
+        /// The broker's id.
+        broker: i32,
+        /// The time.
+        at: Time,
+        /// The event.
+        event: Box<Event<Message, BrokerInput>>,
+        /// The client id of the caller, if the event is an accepted connection. Empty otherwise.
+        caller: Str,
+    },
+    /// A broker has sent messages at the event that was reported last. Only replays report it.
+    Sent {
+        /// The broker's id.
+        broker: i32,
+        /// The messages with their connections, in order.
+        messages: Vec<(ConnId, Message)>,
+    },
 }
 
 /// Records of one partition that a broker has acknowledged to a client.
@@ -81,6 +101,8 @@ pub(crate) struct Reporter {
     produces: HashMap<ConnId, Produce>,
     /// What the present step acknowledges.
     acknowledged: Vec<(Str, Acknowledged)>,
+    /// The messages of the present step. `None` if messages are not reported.
+    sent: Option<Vec<(ConnId, Message)>>,
 }
 
 struct Produce {
@@ -94,13 +116,14 @@ struct Produce {
 const LAST_OFFSET_DELTA: std::ops::Range<usize> = 23..27;
 
 impl Reporter {
-    pub(crate) fn new(witness: Witness) -> Reporter {
+    pub(crate) fn new(witness: Witness, with_messages: bool) -> Reporter {
         Reporter {
             witness,
             seen: Vec::new(),
             named: BTreeSet::new(),
             produces: HashMap::new(),
             acknowledged: Vec::new(),
+            sent: with_messages.then(Vec::new),
         }
     }
 
@@ -129,8 +152,18 @@ impl Reporter {
         self.produces.insert(conn, Produce { all: request.acks == -1, counts });
     }
 
+    /// Notes a message of the present step.
+    pub(crate) fn sends(&mut self, conn: ConnId, msg: &Message) {
+        if let Message::Response { body: ResponseBody::Produce(response), .. } = msg {
+            self.answered(conn, response);
+        }
+        if let Some(sent) = &mut self.sent {
+            sent.push((conn, msg.clone()));
+        }
+    }
+
     /// Notes the answer to a client's request.
-    pub(crate) fn answered(&mut self, conn: ConnId, response: &ProduceResponse) {
+    fn answered(&mut self, conn: ConnId, response: &ProduceResponse) {
         let Some(Produce { all, counts }) = self.produces.remove(&conn) else { return };
         let partitions = response
             .responses
@@ -164,13 +197,17 @@ impl Reporter {
             for observation in &self.seen {
                 let Obs::PartitionCommitted { state, .. } = observation else { continue };
                 let topic = state.partition.topic;
-                let image = broker.image().and_then(|image| image.topic(topic));
-                if let Some(image) = image.filter(|_| self.named.insert(topic)) {
-                    self.send(Report::Named { topic, name: image.name.clone() });
+                let known = broker.image().and_then(|image| Some((image, &image.topic(topic)?.name)));
+                if let Some((image, name)) = known.filter(|_| self.named.insert(topic)) {
+                    let min_insync = image.topic_config(name, broker.config()).min_insync_replicas;
+                    self.send(Report::Named { topic, name: name.clone(), min_insync });
                 }
             }
             let observations = std::mem::take(&mut self.seen);
             self.send(Report::Observed { broker: id, at, observations });
+        }
+        if let Some(messages) = self.sent.as_mut().filter(|sent| !sent.is_empty()).map(std::mem::take) {
+            self.send(Report::Sent { broker: id, messages });
         }
         for (name, told) in std::mem::take(&mut self.acknowledged) {
             // Older versions name topics.

@@ -35,7 +35,7 @@ fn replay(folder: &Path) -> Result<(u64, Ending, u64), RecordingError> {
 /// Records one broker with a topic and some records.
 fn record_one(folder: &Path, limit: u64) -> PathBuf {
     let to = folder.join("recording");
-    let recording = Recording::create(&to, limit).unwrap();
+    let recording = Recording::create(&to, limit, Default::default()).unwrap();
     let cluster = start_with(1, &folder.join("data"), |config| config.recording = Some(recording));
     let mut client = Client::connect(first(&cluster));
     client.create("t", 1, 1);
@@ -67,7 +67,7 @@ fn of_broker(reports: &Receiver<Report>, id: i32) -> Vec<Report> {
 fn a_replay_does_what_the_brokers_did() {
     let folder = tempdir().unwrap();
     let to = folder.path().join("recording");
-    let recording = Recording::create(&to, LIMIT).unwrap();
+    let recording = Recording::create(&to, LIMIT, Default::default()).unwrap();
     let (witness, reports) = sync_channel(1 << 20);
     let mut cluster = start_with(3, &folder.path().join("data"), |config| {
         quick(config);
@@ -115,7 +115,7 @@ fn data_from_before_the_recording_is_in_it() {
     client.produce_at_last("t", &["old"]);
     block_on(cluster.shut_down());
     let to = folder.path().join("recording");
-    let recording = Recording::create(&to, LIMIT).unwrap();
+    let recording = Recording::create(&to, LIMIT, Default::default()).unwrap();
     let cluster = start_with(1, &data, |config| config.recording = Some(recording));
     let mut client = Client::connect(first(&cluster));
     client.produce_at_last("t", &["new"]);
@@ -174,5 +174,5 @@ fn a_recording_ends_at_its_limit_and_the_broker_goes_on() {
     assert_eq!(ending, Ending::Limit);
     let len = fs::metadata(file(&to)).unwrap().len();
     assert!((1_000..2_000).contains(&len), "{len} bytes");
-    assert!(matches!(Recording::create(&to, LIMIT), Err(RecordingError::Taken { .. })));
+    assert!(matches!(Recording::create(&to, LIMIT, Default::default()), Err(RecordingError::Taken { .. })));
 }

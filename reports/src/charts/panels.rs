@@ -73,7 +73,7 @@ pub fn scene(data: &Data) -> Scene {
 }
 
 fn time_axis(data: &Data) -> Axis {
-    axis("simulated time (s)", 0.0, data.run.end_s.max(0.05))
+    axis(if data.is_simulated() { "simulated time (s)" } else { "time (s)" }, 0.0, data.run.end_s.max(0.05))
 }
 
 fn axis(label: &str, from: f64, to: f64) -> Axis {

@@ -38,8 +38,13 @@ pub fn run_page(
     ];
     let json =
         PageData { from: 0.0, to: data.run.end_s.max(0.05), panels, scene, timeline: Timeline::of(data), spacetime };
-    let title = format!("{} seed {}: {}", data.verdict.scenario, data.verdict.seed, data.verdict.verdict);
+    let title = format!("{} {}: {}", data.verdict.scenario, origin(data), data.verdict.verdict);
     Ok(document(&title, &head(data), &sections, &json))
+}
+
+/// What has decided the course of the run.
+fn origin(data: &Data) -> String {
+    if data.is_simulated() { format!("seed {}", data.verdict.seed) } else { "on real brokers".to_owned() }
 }
 
 /// The verdict, its reason, and the command that repeats the run.
@@ -51,11 +56,12 @@ fn head(data: &Data) -> String {
         _ => ("FAIL", " bad"),
     };
     let mut out = format!(
-        "<h1><span class=\"badge{class}\" id=\"verdict\">{word}</span>{}</h1><p class=\"facts\">seed {} · {:.1} s simulated \
+        "<h1><span class=\"badge{class}\" id=\"verdict\">{word}</span>{}</h1><p class=\"facts\">{} · {:.1} s{} \
          · {} operations · {} faults · trace {}{}</p>",
         escaped(&verdict.scenario),
-        escaped(&verdict.seed),
+        escaped(&origin(data)),
         verdict.simulated_s,
+        if data.is_simulated() { " simulated" } else { "" },
         thousands(verdict.operations),
         thousands(verdict.faults),
         escaped(&verdict.trace_hash),

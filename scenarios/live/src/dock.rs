@@ -10,6 +10,7 @@ use tribunal_contract::Span;
 use tribunal_host::wall_clock;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Stop, Trigger};
+use tribunal_reports::FaultRecord;
 use tribunal_server::faults::End;
 use tribunal_server::{Cluster, Death};
 use tribunal_sim::stable_hash;
@@ -62,6 +63,8 @@ pub(crate) enum Task {
 pub(crate) struct Active {
     pub(crate) what: String,
     pub(crate) undo: Vec<Undo>,
+    /// Its place among the faults that have struck.
+    place: usize,
 }
 
 /// The number of lines that the console shows.
@@ -88,8 +91,8 @@ pub struct Dock {
     count: u64,
     /// The planned faults whose time has come.
     struck: BTreeSet<usize>,
-    /// The number of faults that had somebody to strike, planned or by the console.
-    faults: usize,
+    /// The faults that had somebody to strike, planned or by the console.
+    faults: Vec<FaultRecord>,
     pub(crate) atlas: Atlas,
     /// The brokers that the file leaves down for good.
     pub(crate) buried: BTreeSet<i32>,
@@ -118,7 +121,7 @@ impl Dock {
             active: BTreeMap::new(),
             count: 0,
             struck: BTreeSet::new(),
-            faults: 0,
+            faults: Vec::new(),
             atlas: Atlas::default(),
             buried: BTreeSet::new(),
             failing: BTreeSet::new(),
@@ -204,17 +207,34 @@ impl Dock {
                 let chance = stable_hash(&(self.plan.seed, fault as u64, "target"));
                 let line = if planned.line > 0 { format!(", line {}", planned.line) } else { String::new() };
                 match self.act(&planned.action, subject, chance) {
-                    Ok(what) => self.strikes(&format!("{what}{line}")),
+                    Ok(what) => self.strikes(&what, &line),
                     Err(why) => self.say(&format!("{} is left out: {why}{line}", planned.action.name())),
                 }
             }
         }
     }
 
-    /// Notes that a fault has struck.
-    pub(crate) fn strikes(&mut self, what: &str) {
-        self.faults += 1;
-        self.say(what);
+    /// Notes that a fault has struck. `what` is the name of the action and then its targets, and `by` its origin.
+    pub(crate) fn strikes(&mut self, what: &str, by: &str) {
+        let (kind, targets) = what.split_once(' ').unwrap_or((what, ""));
+        let text = format!("{what}{by}");
+        self.say(&text);
+        self.faults.push(FaultRecord {
+            fault: self.faults.len() as u32,
+            kind: kind.to_owned(),
+            began_s: unix_seconds(),
+            ended_s: None,
+            nodes: vec![targets.to_owned()],
+            spared: Vec::new(),
+            text,
+        });
+    }
+
+    /// Notes when a fault ends. One that waits for a request has no length.
+    fn note_end(&mut self, place: usize, undo: &[Undo]) {
+        if let Some(fault) = self.faults.get_mut(place).filter(|_| !matches!(undo, [Undo::Accept(_)])) {
+            fault.ended_s = Some(unix_seconds());
+        }
     }
 
     /// Stops a broker that runs.
@@ -246,7 +266,7 @@ impl Dock {
     pub(crate) fn begin(&mut self, what: String, undo: Vec<Undo>, lasts: Option<Span>) -> u64 {
         self.count += 1;
         let fault = self.count;
-        self.active.insert(fault, Active { what, undo });
+        self.active.insert(fault, Active { what, undo, place: self.faults.len() });
         if let Some(lasts) = lasts {
             self.schedule(Instant::now() + real(lasts), Task::End(fault));
         }
@@ -255,7 +275,8 @@ impl Dock {
 
     /// Ends a fault. Returns false if there is none with this number.
     pub(crate) fn end(&mut self, fault: u64) -> bool {
-        let Some(Active { what, undo }) = self.active.remove(&fault) else { return false };
+        let Some(Active { what, undo, place }) = self.active.remove(&fault) else { return false };
+        self.note_end(place, &undo);
         undo.into_iter().for_each(|undo| self.undo(undo));
         self.say(&format!("over: {what}"));
         true
@@ -327,6 +348,9 @@ impl Dock {
             self.heal();
             late = self.await_in_sync(real(within)).await;
         }
+        for active in self.active.clone().values() {
+            self.note_end(active.place, &active.undo);
+        }
         let killed = if keeps_data {
             self.cluster.network().heal();
             self.cluster.addresses().for_each(|(id, _)| self.cluster.host(id).into_iter().for_each(|host| host.heal()));
@@ -335,8 +359,8 @@ impl Dock {
             self.cluster.drop_all();
             Vec::new()
         };
-        let (expect, struck) = (&self.plan.expect, self.faults);
-        self.judges.finish(|judge| Verdict::of(judge, expect, late, struck, unstruck, killed))
+        let (expect, faults) = (&self.plan.expect, self.faults);
+        self.judges.finish(|judge| Verdict { faults, unstruck, killed, ..Verdict::of(judge, expect, late) })
     }
 
     /// The faults without an effect so far, in sentences.
@@ -361,6 +385,10 @@ impl Dock {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
+}
+
+fn unix_seconds() -> f64 {
+    wall_clock().0 as f64 / 1e9
 }
 
 async fn asked(asks: Option<&mut Asks>) -> Option<Ask> {

@@ -7,14 +7,16 @@ use std::thread::JoinHandle;
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tribunal_common::{ClientObs, Obs, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{ConnId, NodeId, Time};
 use tribunal_language::plan::Plan;
 use tribunal_language::{Condition, Target, Trigger};
 use tribunal_model::{Groups, Invariants, ModelConfig, Names, Reached, Transactions, Violation};
-use tribunal_protocol::{Str, Uuid};
+use tribunal_protocol::{Message, Str, Uuid};
+use tribunal_reports::{ReportError, RunFolder, VerdictRecord};
 use tribunal_server::{Acknowledged, Report, Witness};
 use tribunal_world::{Fired, Scene, Triggers};
 
+use crate::transcript::{Origin, Transcript};
 use crate::{Script, Verdict};
 
 /// The number of reports that may wait for the judge. Then the brokers wait.
@@ -55,7 +57,11 @@ pub(crate) struct Judge {
     pub(crate) reached: Reached,
     pub(crate) violations: Vec<Violation>,
     /// The time from which things count. `None` before the cluster is ready.
-    zero: Option<Time>,
+    pub(crate) zero: Option<Time>,
+    /// The messages of a replay. `None` in a live run.
+    transcript: Option<Transcript>,
+    /// In a replay, the number of the observation that showed each of the first violations. `u64::MAX` if none did.
+    pub(crate) seen_at: Vec<u64>,
 }
 
 /// The judge on its thread.
@@ -84,17 +90,32 @@ impl Judges {
         locked(&self.judge)
     }
 
-    /// Lets times in sentences count from `zero`.
-    pub fn begin(&self, zero: Time) {
-        self.look().open(zero);
+    /// Prepares for the replay of a recording of these brokers. Times count from `zero`.
+    pub fn begin(&self, zero: Time, brokers: &[i32]) {
+        let mut judge = self.look();
+        judge.open(zero);
+        judge.brokers = brokers.to_vec();
+        judge.transcript = Some(Transcript::of(brokers));
     }
 
     /// Judges a recording once it was replayed, and every witness is gone. What the file asks to see is left out, because
     /// a part of it is about the clients or the faults.
-    pub fn conclude(self, script: &Script) -> Verdict {
-        let expect = &script.plan.expect;
-        let verdict = self.finish(|judge| Verdict::of(judge, expect, None, 0, Vec::new(), Vec::new()));
-        Verdict { missing: Vec::new(), ..verdict }
+    ///
+    /// With `into`, it also writes the folder of a run, and returns the verdict in it.
+    ///
+    /// # Errors
+    /// If the folder cannot be written.
+    pub fn conclude(
+        self,
+        script: &Script,
+        into: Option<(&RunFolder, Origin)>,
+    ) -> Result<(Verdict, Option<VerdictRecord>), ReportError> {
+        self.finish(|judge| {
+            let verdict = Verdict { missing: Vec::new(), ..Verdict::of(judge, &script.plan.expect, None) };
+            let into = judge.transcript.as_ref().zip(into);
+            let record = into.map(|(transcript, (folder, origin))| transcript.write(judge, script, origin, folder));
+            Ok((verdict, record.transpose()?))
+        })
     }
 
     /// Waits until all reports are judged. The brokers must have ended, and every witness must be gone.
@@ -148,6 +169,8 @@ impl Judge {
             reached: Reached::new(),
             violations: Vec::new(),
             zero: None,
+            transcript: None,
+            seen_at: Vec::new(),
         }
     }
 
@@ -180,8 +203,12 @@ impl Judge {
                 self.controller = self.controller.filter(|(_, active)| *active != broker);
                 self.invariants.on_crash(at, node, power_lost);
                 self.groups.on_crash(node);
+                self.transcript.iter_mut().for_each(|transcript| transcript.ended(at, node, power_lost));
             }
-            Report::Named { topic, name } => {
+            Report::Named { topic, name, min_insync } => {
+                if let Some(transcript) = &mut self.transcript {
+                    transcript.min_insync.insert(topic, min_insync);
+                }
                 self.invariants.name_topic(topic, &name);
                 self.topics.insert(name.to_string(), topic);
                 let topics = &self.topics;
@@ -191,9 +218,33 @@ impl Judge {
                 });
             }
             Report::Observed { broker, at, observations } => {
+                let at = self.transcript.as_ref().map_or(at, Transcript::now);
                 observations.iter().for_each(|obs| self.observe(at, NodeId(broker as u32), obs));
             }
             Report::Acknowledged(told) => self.acknowledged(&told),
+            Report::Heard { broker, at, event, caller } => {
+                if let Some(transcript) = &mut self.transcript {
+                    transcript.heard((at, NodeId(broker as u32)), &event, &caller, &self.topics);
+                }
+            }
+            Report::Sent { broker, messages } => {
+                messages.iter().for_each(|sent| self.sent(NodeId(broker as u32), sent))
+            }
+        }
+        for (node, name) in self.transcript.iter_mut().flat_map(|transcript| transcript.cast.newcomers()) {
+            self.invariants.name_node(node, name);
+        }
+    }
+
+    /// Holds the records that a message gives a consumer against the logs.
+    fn sent(&mut self, broker: NodeId, message: &(ConnId, Message)) {
+        let Some(transcript) = &mut self.transcript else { return };
+        let (learned, at) = (transcript.sent(broker, message, &self.topics), transcript.now());
+        if let Some((reader, _)) = learned.first().filter(|(node, _)| transcript.read_committed().contains(node)) {
+            self.transactions.add_reader(*reader);
+        }
+        for (reader, polled) in learned.into_iter().filter(|(_, obs)| matches!(obs, ClientObs::Polled { .. })) {
+            self.check(at, reader, &Obs::Client(polled));
         }
     }
 
@@ -219,7 +270,7 @@ impl Judge {
         }
     }
 
-    fn observe(&mut self, at: Time, node: NodeId, obs: &Obs) {
+    fn check(&mut self, at: Time, node: NodeId, obs: &Obs) {
         if self.judges {
             let mut broken = Vec::new();
             broken.extend(self.invariants.observe(at, node, obs).err());
@@ -227,6 +278,15 @@ impl Judge {
             broken.extend(self.groups.observe(at, node, obs, None, truth.names()).err());
             broken.extend(self.transactions.observe(at, node, obs, truth.names(), truth).err());
             self.violations.extend(broken.into_iter().map(|violation| *violation));
+        }
+    }
+
+    fn observe(&mut self, at: Time, node: NodeId, obs: &Obs) {
+        let known = self.violations.len();
+        self.check(at, node, obs);
+        if let Some(transcript) = &mut self.transcript {
+            self.seen_at.resize(known, u64::MAX);
+            self.seen_at.resize(self.violations.len(), transcript.observe(node, obs));
         }
         let before = self.note(node, obs);
         if !self.counts(at) {
@@ -302,7 +362,20 @@ impl Judge {
         if self.judges {
             let last = self.invariants.finish();
             self.violations.extend(last);
+            let truth = self.invariants.truth();
+            let found = self.transcript.iter().flat_map(|transcript| transcript.validate(truth.names(), Some(truth)));
+            // A request that names its topic may have reached the topic's successor.
+            let names = truth.names();
+            let name = |topic: &Uuid| names.of_topic(TopicIdPartition { topic: *topic, partition: 0 });
+            let deleted: BTreeSet<_> = self.gone.iter().map(name).collect();
+            self.violations
+                .extend(found.filter(|one| one.partition.is_none_or(|id| !deleted.contains(&name(&id.topic)))));
+            Violation::count(&mut self.violations, &mut self.seen_at);
         }
+    }
+
+    pub(crate) fn names(&self) -> &Names {
+        self.invariants.truth().names()
     }
 
     /// The name of a violation's topic, if it concerns a partition, and its sentence with what led to it.

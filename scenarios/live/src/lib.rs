@@ -19,6 +19,7 @@
 //! | properties, triggers and roles, from the brokers' reports | `judge.rs`, `roles.rs` |
 //! | damage that Kafka does not promise to survive | `atlas.rs` |
 //! | what was seen, against what was expected | `verdict.rs` |
+//! | the clients' history and the folder of a recording | `transcript/mod.rs` |
 //! | the page, and the same for tests and for Prometheus | `console/mod.rs` |
 //!
 //! A live run cannot be repeated exactly: only what its brokers did can, from a recording of the server. Its faults are those
@@ -33,6 +34,7 @@ mod judge;
 mod links;
 mod roles;
 mod script;
+mod transcript;
 mod undo;
 mod verdict;
 
@@ -40,4 +42,5 @@ pub use console::Console;
 pub use dock::Dock;
 pub use judge::Judges;
 pub use script::Script;
+pub use transcript::Origin;
 pub use verdict::Verdict;

@@ -1,12 +1,13 @@
 //! What a live run has shown, against what its file expects.
 
 use tribunal_language::Expect;
+use tribunal_reports::FaultRecord;
 use tribunal_world::run::counts;
 
 use crate::judge::Judge;
 
 /// The result of a live run.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Verdict {
     /// Whether the promises were judged. They cannot be if the cluster had data before it started.
     pub judged: bool,
@@ -16,8 +17,8 @@ pub struct Verdict {
     pub allowed: usize,
     /// What the file requires and the run did not show, in sentences.
     pub missing: Vec<String>,
-    /// The number of faults that have struck.
-    pub struck: usize,
+    /// The faults that have struck. Their times are seconds since the Unix epoch.
+    pub faults: Vec<FaultRecord>,
     /// The planned faults that had no effect, each with the reason, in sentences.
     pub unstruck: Vec<String>,
     /// The brokers that had to be killed at the end.
@@ -25,16 +26,9 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    pub(crate) fn of(
-        judge: &mut Judge,
-        expect: &Expect,
-        late: Option<String>,
-        struck: usize,
-        unstruck: Vec<String>,
-        killed: Vec<i32>,
-    ) -> Verdict {
+    pub(crate) fn of(judge: &mut Judge, expect: &Expect, late: Option<String>) -> Verdict {
         judge.conclude();
-        let mut verdict = Verdict { judged: judge.judges, struck, unstruck, killed, ..Verdict::default() };
+        let mut verdict = Verdict { judged: judge.judges, ..Verdict::default() };
         for violation in &judge.violations {
             let (topic, sentence) = judge.tell(violation);
             match counts(expect, violation.property, topic.as_deref()) {

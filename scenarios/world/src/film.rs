@@ -1,11 +1,9 @@
 //! Writes a counterexample that was followed as the folder of a run, so that `report` and `export` work on it.
 
-use std::collections::BTreeMap;
-
 use tribunal_checker::node::Kind;
 use tribunal_checker::parts::{Role as Client, TOPIC};
 use tribunal_checker::{CheckConfig, Step};
-use tribunal_common::{Obs, PartitionState, TopicIdPartition};
+use tribunal_common::Obs;
 use tribunal_contract::{NodeId, Time};
 use tribunal_language::command::CommandLine;
 use tribunal_model::{History, Names, Violation};
@@ -15,8 +13,8 @@ use tribunal_reports::{
 };
 use tribunal_sim::{Kernel, Stop};
 
-use super::explain::Observations;
-use super::records::{self, Series};
+use super::footage::{Filmed, Footage};
+use super::records;
 use super::script::{Actor, Bench};
 use crate::Script;
 use crate::run;
@@ -24,23 +22,17 @@ use crate::run;
 /// The observations of a followed counterexample.
 #[derive(Default)]
 pub(super) struct Recorded {
-    observed: Vec<(Time, NodeId, Obs)>,
-    series: Series,
-    partitions: BTreeMap<TopicIdPartition, PartitionState>,
+    footage: Footage,
     /// The number of the observation that broke the property, from 0.
     broken_at: Option<u64>,
 }
 
 impl Recorded {
     pub(super) fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, broken: bool) {
+        let number = self.footage.observe(at, node, obs);
         if broken {
-            self.broken_at.get_or_insert(self.observed.len() as u64);
+            self.broken_at.get_or_insert(number);
         }
-        if let Obs::PartitionCommitted { state, .. } = obs {
-            self.partitions.insert(state.partition, state.clone());
-        }
-        self.series.observe(at, node, obs, &self.partitions);
-        self.observed.push((at, node, obs.clone()));
     }
 }
 
@@ -96,26 +88,14 @@ impl Film<'_> {
         let (names, zero) = (self.names(), self.zero);
         let Some(recorded) = &self.kernel.judge().recorded else { return Ok(()) };
         let trace = self.kernel.trace();
-        records::write_recorded(folder, (&History::new(), &recorded.series, trace), &names, zero)?;
-        super::group_records::write(folder, &recorded.observed, trace, &names, zero)?;
-        let observations = Observations::of(trace, &recorded.observed, &names, zero);
-        observations.write(folder)?;
         self.write_scene(folder, recorded, &names)?;
         let broken: Vec<Violation> = match self.kernel.stop() {
             Some(Stop::Violation(violation)) => vec![violation.clone()],
             _ => self.ended.iter().filter_map(|ended| ended.stuck.clone()).collect(),
         };
-        let mut told: Vec<run::Violation> = broken
-            .iter()
-            .map(|violation| {
-                let at = violation.at.0 as i64 - zero.0 as i64;
-                let mut told = run::Violation::new(violation.property, violation.detail.clone(), at);
-                told.topic = violation.partition.and_then(|partition| names.of_topic(partition)).map(str::to_owned);
-                told.cause = violation.cause_line(&names);
-                told
-            })
-            .collect();
-        observations.explain(&broken, recorded.broken_at.as_slice(), &mut told);
+        let (history, seen_at) = (&History::new(), recorded.broken_at.as_slice());
+        let filmed = Filmed { history, trace, names: &names, zero, violations: &broken, seen_at };
+        let told = recorded.footage.write(folder, filmed)?;
         folder.write_text("plan.toml", &script.to_toml())?;
         folder.write_verdict(&VerdictRecord {
             format: FORMAT,
@@ -136,7 +116,7 @@ impl Film<'_> {
             other_hash: None,
             limit: None,
             notes: Vec::new(),
-            reached: recorded.reached().into_keys().collect(),
+            reached: recorded.footage.reached().into_keys().collect(),
             bugs: self.config.bugs.iter().map(|bug| bug.id().to_owned()).collect(),
             replay: CommandLine::new("replay").word(path).finish(),
             folder: Some(folder.path().display().to_string()),
@@ -181,7 +161,7 @@ impl Film<'_> {
             read_committed: Vec::new(),
             topics: topic.into_iter().collect(),
             sometimes: Vec::new(),
-            reached: recorded.reached(),
+            reached: recorded.footage.reached(),
         })?;
         let mut lines = folder.faults()?;
         for (at, (kind, nodes, began, ended)) in self.faults.0.iter().enumerate() {
@@ -196,15 +176,5 @@ impl Film<'_> {
             })?;
         }
         lines.finish()
-    }
-}
-
-impl Recorded {
-    fn reached(&self) -> BTreeMap<String, u64> {
-        let mut reached = BTreeMap::new();
-        for (.., obs) in &self.observed {
-            *reached.entry(obs.name().to_owned()).or_insert(0) += 1;
-        }
-        reached
     }
 }

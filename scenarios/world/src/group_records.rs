@@ -12,15 +12,15 @@ use tribunal_sim::trace::{Trace, TraceKind};
 use super::records::seconds;
 
 /// Writes `groups.jsonl`, unless the run has no group.
-pub(super) fn write(
+pub(super) fn write<'o>(
     folder: &RunFolder,
-    observed: &[(Time, NodeId, Obs)],
+    observed: impl Iterator<Item = &'o (Time, NodeId, Obs)> + Clone,
     trace: Option<&Trace>,
     names: &Names,
     zero: Time,
 ) -> Result<(), ReportError> {
     let mut records: Vec<(Time, GroupRecord)> = observed
-        .iter()
+        .clone()
         .filter_map(|(at, node, obs)| Some((*at, record(seconds(*at, zero), names.of_node(*node), obs)?)))
         .collect();
     if records.is_empty() {
@@ -30,7 +30,7 @@ pub(super) fn write(
         Obs::Client(ClientObs::PartitionsAssigned { group, .. }) => Some((*node, group.clone())),
         _ => None,
     };
-    let members: BTreeSet<(NodeId, Str)> = observed.iter().filter_map(of_member).collect();
+    let members: BTreeSet<(NodeId, Str)> = observed.filter_map(of_member).collect();
     for event in trace.iter().flat_map(|trace| &trace.events) {
         if matches!(event.kind, TraceKind::Crashed | TraceKind::Halted | TraceKind::PowerLost) {
             let stopped = members.iter().filter(|(node, _)| *node == event.node);

@@ -43,6 +43,7 @@ mod explain;
 mod fault_log;
 mod faults;
 mod film;
+mod footage;
 mod group_records;
 mod healing;
 mod membership;
@@ -68,7 +69,8 @@ use crate::run::{How, Trial, World};
 
 pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
 pub use counterexample::Script;
-pub use node::{Node, NodeInput, Packet, Report};
+pub use footage::{Filmed, Footage};
+pub use node::{Node, NodeInput, Packet, Report, digest_of};
 pub use script::{Followed, follow, follow_into};
 
 /// Runs plans on the kernel.

@@ -64,17 +64,20 @@ pub struct Report {
     pub client: Option<u32>,
 }
 
+/// What a trace keeps of a message: its API, its version, and whether it is an answer.
+#[inline]
+pub fn digest_of(message: &Message) -> u64 {
+    let is_answer = matches!(message, Message::Response { .. });
+    (message.api_key() as u64) << 32 | (message.version() as u64 & 0xffff) << 1 | u64::from(is_answer)
+}
+
 impl Wire for Packet {
     fn wire_size(&self) -> usize {
         self.0.wire_size()
     }
 
     fn digest(&self) -> u64 {
-        let (kind, version) = match &*self.0 {
-            Message::Request { version, .. } => (0, *version),
-            Message::Response { version, .. } => (1, *version),
-        };
-        (self.0.api_key() as u64) << 32 | (version as u64 & 0xffff) << 1 | kind
+        digest_of(&self.0)
     }
 
     fn label(&self) -> &'static str {

@@ -103,7 +103,7 @@ pub(super) fn write(folder: &RunFolder, kernel: &SimKernel, names: &Names, zero:
     let court = kernel.judge();
     let series = court.series.clone().unwrap_or_default();
     let observed = court.record.as_deref().unwrap_or_default();
-    super::group_records::write(folder, observed, kernel.trace(), names, zero)?;
+    super::group_records::write(folder, observed.iter(), kernel.trace(), names, zero)?;
     write_recorded(folder, (&court.history, &series, kernel.trace()), names, zero)
 }
 

@@ -182,7 +182,8 @@ impl Trace {
         rolling.0
     }
 
-    fn label(&mut self, label: &str) -> u16 {
+    /// The index of a label, which is added if it is new.
+    pub fn label(&mut self, label: &str) -> u16 {
         let found = self.labels.iter().position(|known| known == label).unwrap_or_else(|| {
             self.labels.push(label.to_owned());
             self.labels.len() - 1

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use tribunal::testing::app::{Context, Error, ProducerRecord, Span};
 
-use super::{Compared, lot, read_all, trials};
+use super::audit::audit;
+use super::{Compared, key, lot, read_all, trials};
 
 const EVENTS: u64 = 150;
 
@@ -22,7 +23,7 @@ async fn rebuild(ctx: &Context) -> Result<State, Error> {
     let partitions = [("accounts", 0), ("accounts", 1)];
     for record in read_all(ctx, &ctx.reader(&partitions), &partitions).await? {
         let (balance, last) = record.text().split_once(' ').expect("a balance and a number");
-        let key = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default()).into_owned();
+        let key = key(&record);
         state.insert(key, (balance.parse().expect("a balance"), last.parse().expect("a number")));
     }
     Ok(state)
@@ -34,6 +35,7 @@ async fn accounts(ctx: Context, compared: Compared) -> Result<(), Error> {
     let producer = ctx.producer();
     for number in next..EVENTS {
         let (account, change) = event(number);
+        producer.send(ProducerRecord::new("events", format!("[{number}, {change}]")).with_key(account.clone())).await?;
         let entry = state.entry(account.clone()).or_default();
         *entry = (entry.0 + change, number);
         let value = format!("{} {number}", entry.0);
@@ -47,6 +49,7 @@ async fn accounts(ctx: Context, compared: Compared) -> Result<(), Error> {
     }
     let found: BTreeMap<String, i64> = state.into_iter().map(|(account, (balance, _))| (account, balance)).collect();
     assert_eq!(found, balances);
+    audit(&ctx, &[("events", 1), ("accounts", 2)], include_str!("event-sourcing.sql")).await?;
     compared.note();
     Ok(())
 }

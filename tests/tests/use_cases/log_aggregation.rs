@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use tribunal::testing::app::{Context, Error, ProducerRecord, Span};
 
-use super::{Compared, lot, read_all, trials};
+use super::audit::audit;
+use super::{Compared, key, lot, read_all, trials};
 
 const HOSTS: u64 = 6;
 const LINES: u64 = 60;
@@ -43,11 +44,12 @@ async fn collect(ctx: Context, compared: Compared) -> Result<(), Error> {
     let mut logs: BTreeMap<String, Vec<String>> = BTreeMap::new();
     let partitions = [("logs", 0), ("logs", 1), ("logs", 2)];
     for record in read_all(&ctx, &ctx.reader(&partitions), &partitions).await? {
-        let host = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default()).into_owned();
+        let host = key(&record);
         logs.entry(host).or_default().push(record.text().to_owned());
     }
     let expected = (0..HOSTS).map(|host| (format!("web-{host}"), (0..LINES).map(|n| line(host, n)).collect()));
     assert_eq!(logs, expected.collect::<BTreeMap<String, Vec<String>>>());
+    audit(&ctx, &[("logs", 3)], include_str!("log-aggregation.sql")).await?;
     compared.note();
     Ok(())
 }

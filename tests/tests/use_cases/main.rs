@@ -1,8 +1,14 @@
 //! What people use Kafka for: each use case is a scenario file, and an application of a few lines that survives its faults.
 //!
-//! Each application ends by comparing its result with one that is computed directly from the data, without a topic.
+//! Each application ends by comparing its result with one that is computed directly from the data, without a topic. A script in
+//! SQL, which knows only the records of the topics, computes it a second time (`audit.rs`).
 
+mod activity;
+mod audit;
+mod commit_log;
 mod event_sourcing;
+mod failed_messages;
+mod join;
 mod log_aggregation;
 mod metrics;
 mod patterns;
@@ -37,6 +43,18 @@ where
 {
     let path = format!("{}/tests/use_cases/{name}.toml", env!("CARGO_MANIFEST_DIR"));
     Trials::of_file(path).app(name, main)
+}
+
+/// Requires that the trials of an application with a mistake fail with these words.
+#[track_caller]
+fn assert_found(trials: Trials, words: &str) {
+    let failed = trials.outcome().expect_err("the mistake is found");
+    assert!(failed.message.contains(words), "{}", failed.message);
+}
+
+/// The key of a record as text.
+fn key(record: &Record) -> String {
+    String::from_utf8_lossy(record.key.as_deref().unwrap_or_default()).into_owned()
 }
 
 /// Every record that was acknowledged before this call, from the reader's position on. A new leader does not know at once how

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use tribunal::testing::app::{Context, Error, ProducerRecord, Span};
 
-use super::{Compared, lot, read_all, trials};
+use super::audit::audit;
+use super::{Compared, key, lot, read_all, trials};
 
 const MEASUREMENTS: u64 = 300;
 
@@ -42,7 +43,7 @@ async fn aggregate(ctx: Context) -> Result<(), Error> {
     while seen < MEASUREMENTS {
         for record in reader.poll(Span::from_millis(500)).await? {
             seen += 1;
-            let sensor = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default()).into_owned();
+            let sensor = key(&record);
             let (second, value) = record.text().split_once(' ').expect("a time and a value");
             let (second, value) = (second.parse().expect("a time"), value.parse().expect("a value"));
             let key = add(&mut windows, &sensor, second, value);
@@ -60,7 +61,7 @@ async fn metrics(ctx: Context, compared: Compared) -> Result<(), Error> {
     let mut found = Windows::new();
     for record in read_all(&ctx, &ctx.reader(&[("windows", 0)]), &[("windows", 0)]).await? {
         let numbers: Vec<i64> = record.text().split(' ').map(|number| number.parse().expect("a number")).collect();
-        let key = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default()).into_owned();
+        let key = key(&record);
         found.insert(key, (numbers[0] as u64, numbers[1], numbers[2]));
     }
     let mut expected = Windows::new();
@@ -68,6 +69,7 @@ async fn metrics(ctx: Context, compared: Compared) -> Result<(), Error> {
         add(&mut expected, &sensor, second, value);
     }
     assert_eq!(found, expected);
+    audit(&ctx, &[("measurements", 2), ("windows", 1)], include_str!("metrics.sql")).await?;
     compared.note();
     Ok(())
 }

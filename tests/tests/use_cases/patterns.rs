@@ -11,6 +11,7 @@ use tribunal_outbox::{PollerConfig, Retries, Schedule, create, enqueue, rusqlite
 use tribunal_patterns::{BackOff, Classifier, DeadLetters, Failure, ListenerConfig, Origin, Recovery};
 use tribunal_patterns_app::{Service, listen, send_stored};
 
+use super::audit::audit;
 use super::{Compared, read_all, trials};
 
 const ORDERS: usize = 120;
@@ -63,6 +64,7 @@ async fn shop(ctx: Context, compared: Compared) -> Result<(), Error> {
     let (bad, good): (BTreeSet<String>, BTreeSet<String>) =
         (0..ORDERS).map(order).partition(|order| order.ends_with("unicorn"));
     assert_eq!((shipped, letters), (good, bad));
+    audit(&ctx, &[("orders", 2), ("shipped", 1), ("orders-dlt", 2)], include_str!("messaging.sql")).await?;
     compared.note();
     Ok(())
 }

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use tribunal::testing::app::{Context, Error, GroupConfig, Isolation, ProducerConfig, ProducerRecord, Span};
 
-use super::{Compared, read_all, trials};
+use super::audit::audit;
+use super::{Compared, key, read_all, trials};
 
 const LINES: [&str; 8] = [
     "the log is the table and the table is the log",
@@ -57,7 +58,7 @@ async fn compare(ctx: &Context) -> Result<(), Error> {
     let mut found: BTreeMap<String, usize> = BTreeMap::new();
     let partitions = [("words", 0), ("words", 1)];
     for record in read_all(ctx, &ctx.reader_with(config, &partitions), &partitions).await? {
-        let word = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default()).into_owned();
+        let word = key(&record);
         *found.entry(word).or_default() += record.text().parse::<usize>().expect("a number");
     }
     let mut expected: BTreeMap<String, usize> = BTreeMap::new();
@@ -66,7 +67,7 @@ async fn compare(ctx: &Context) -> Result<(), Error> {
         .flat_map(|line| line.split(' '))
         .for_each(|word| *expected.entry(word.to_owned()).or_default() += TIMES);
     assert_eq!(found, expected);
-    Ok(())
+    audit(ctx, &[("lines", 2), ("words", 2)], include_str!("word-count.sql")).await
 }
 
 #[test]

@@ -10,6 +10,7 @@
 //! | values as bytes | `fields.rs`, `config.rs` |
 //! | the effects of a machine, and the answers to them | `answers.rs`, `disk.rs` |
 //! | running the machines again | `replay.rs` |
+//! | recordings without the payloads of records | `vault.rs` |
 //!
 //! Events of all brokers have numbers in one order, in which a cause is before its effects.
 
@@ -20,6 +21,7 @@ mod error;
 mod fields;
 mod file;
 mod replay;
+mod vault;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -39,6 +41,8 @@ pub use error::{Damage, Difference, RecordingError};
 use fields::Field;
 use file::Writer;
 pub use replay::{Ending, Replay, Step};
+pub use vault::Values;
+pub(crate) use vault::Vault;
 
 /// The ending of the files of a recording.
 const EXTENSION: &str = "events";
@@ -70,14 +74,19 @@ pub struct Recording {
     end: AtomicU64,
     /// The number of starts of each broker.
     starts: Mutex<BTreeMap<i32, u32>>,
+    /// The payloads of records, if the brokers get stand-ins.
+    pub(crate) vault: Option<Arc<Vault>>,
 }
 
 impl Recording {
     /// A recording in a folder, which is created if it does not exist. It ends once it has `limit` bytes.
     ///
+    /// Unless all values are recorded, the logs of the brokers have stand-ins that only this process can exchange. The cluster
+    /// must then begin empty, and have no broker elsewhere.
+    ///
     /// # Errors
     /// If the folder cannot be used, or has a recording.
-    pub fn create(folder: &Path, limit: u64) -> Result<Arc<Recording>, RecordingError> {
+    pub fn create(folder: &Path, limit: u64, values: Values) -> Result<Arc<Recording>, RecordingError> {
         let unusable = |error| RecordingError::Folder { folder: folder.to_owned(), error };
         fs::create_dir_all(folder).map_err(unusable)?;
         if !files_of(folder).map_err(unusable)?.is_empty() {
@@ -90,6 +99,7 @@ impl Recording {
             next: AtomicU64::new(0),
             end: AtomicU64::new(u64::MAX),
             starts: Mutex::default(),
+            vault: Vault::new(values).map_err(unusable)?.map(Arc::new),
         }))
     }
 

@@ -144,6 +144,11 @@ impl Replay {
         brokers.iter().filter_map(first).all(|player| player.is_new && !player.cfg.may_have_lost_disk)
     }
 
+    /// The bugs that were planted in the brokers.
+    pub fn bugs(&self) -> tribunal_common::Bugs {
+        self.players.first().map(|player| player.cfg.bugs).unwrap_or_default()
+    }
+
     /// The time of the first start.
     pub fn began(&self) -> Time {
         self.began
@@ -191,7 +196,7 @@ impl Replay {
             match std::mem::replace(&mut player.next, Next::Unknown) {
                 Next::Event(recorded) => {
                     let event = moment.event;
-                    return match player.play(recorded) {
+                    return match player.play(recorded, self.witness.as_ref()) {
                         (true, told) => Ok(Some(Step { broker, event, at: moment.at, told })),
                         (false, told) => {
                             let after = moment.at.since(self.began);
@@ -291,22 +296,29 @@ impl Player {
 
     /// Lets the machine handle an event again. Returns whether it did the same as before, and what it did if that is to
     /// be told.
-    fn play(&mut self, mut recorded: Recorded) -> (bool, Vec<String>) {
+    fn play(&mut self, mut recorded: Recorded, witness: Option<&Witness>) -> (bool, Vec<String>) {
         self.last = recorded.moment;
         let (Some(process), Some(event)) = (&mut self.process, Field::take(&mut recorded.event)) else {
             return (false, Vec::new());
         };
+        let mut caller = Str::default();
         match &event {
             Event::Up { conn, inbound: true, .. } => {
                 let (name, host) = <(Str, String)>::take(&mut recorded.event).unwrap_or_default();
                 let link = Link::new(Str::default());
                 link.introduce(Some(&name), host);
                 process.connected(*conn, Rc::new(link));
+                caller = name;
             }
             Event::Down { conn, .. } => {
                 process.disconnected(*conn);
             }
             _ => {}
+        }
+        if let Some(witness) = witness {
+            let (broker, at) = (self.cfg.node_id, recorded.moment.at);
+            // Without a judge nobody needs the reports.
+            let _ = witness.send(Report::Heard { broker, at, event: Box::new(event.clone()), caller });
         }
         let Some((disk, world)) = process.answers() else { return (false, Vec::new()) };
         disk.feed(recorded.read);
@@ -360,7 +372,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let to = folder.path().join("recording");
         let mut config = ClusterConfig::local(1, "127.0.0.1:0".parse().unwrap(), &folder.path().join("data")).unwrap();
-        config.recording = Some(Recording::create(&to, u64::MAX).unwrap());
+        config.recording = Some(Recording::create(&to, u64::MAX, Default::default()).unwrap());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let cluster = Cluster::start(config).unwrap();
         runtime.block_on(cluster.ready(Duration::from_secs(30))).unwrap();

@@ -15,7 +15,11 @@ use super::{Exit, complain, json, print, say_error, select};
 pub(super) fn diff(args: &DiffArgs, world: Option<&dyn World>) -> Exit {
     let mut traces = Vec::new();
     for (n, what) in [&args.a, &args.b].into_iter().enumerate() {
-        match trace(what, n, world) {
+        let what = match super::recording::as_run(what, args.output) {
+            Ok(what) => what,
+            Err(exit) => return exit,
+        };
+        match trace(&what, n, world) {
             Ok(trace) => traces.push(trace),
             Err(Unread::Wrong(wrong)) => return complain(&wrong, args.output),
             Err(Unread::Failed(error)) => {

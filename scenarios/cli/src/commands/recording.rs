@@ -1,22 +1,28 @@
 //! Recordings of `tribunal serve --record`, and their replay.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
 use serde::Serialize;
+use tribunal_common::Bug;
 use tribunal_contract::Span;
-use tribunal_live::{Judges, Script, Verdict};
-use tribunal_server::recording::{Ending, Recording, RecordingError, Replay, Step};
+use tribunal_live::{Judges, Origin, Script, Verdict};
+use tribunal_reports::causal::ChainStep;
+use tribunal_reports::{FaultRecord, ReportError, ReportOptions, RunFolder, write_report};
+use tribunal_server::recording::{Ending, Recording, RecordingError, Replay, Step, Values};
 
-use super::args::{MessageFormat, ReplayArgs, Until};
+use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, ReplayArgs, Until};
 use super::select::Wrong;
-use super::serve_args::ServeArgs;
+use super::serve_args::{RecordValues, ServeArgs};
 use super::{Exit, complain, json, print, say_error};
 
 /// The copy of the scenario that the brokers were served with. It says which violations are expected.
 const SCENARIO: &str = "scenario.toml";
+/// The faults that struck the brokers, which the brokers do not know of.
+const FAULTS: &str = "faults.json";
+const NOT_JUDGED: &str = "not judged: the cluster had data before the recording, or brokers elsewhere";
 /// The length of a line of `--log`. Messages may have megabytes of records.
 const LINE: usize = 400;
 
@@ -27,12 +33,33 @@ pub(super) fn is_in(folder: &Path) -> bool {
 
 /// Begins to record.
 pub(super) fn begin(folder: &Path, args: &ServeArgs) -> Result<Arc<Recording>, RecordingError> {
-    let recording = Recording::create(folder, args.record_limit)?;
+    let values = match args.record_values {
+        RecordValues::None => Values::None,
+        RecordValues::Hash => Values::Hash,
+        RecordValues::All => Values::All,
+    };
+    let recording = Recording::create(folder, args.record_limit, values)?;
     if let Some(scenario) = &args.scenario {
         let copied = fs::copy(scenario, folder.join(SCENARIO));
         copied.map_err(|error| RecordingError::Folder { folder: folder.to_owned(), error })?;
     }
     Ok(recording)
+}
+
+/// Adds the faults of a run to its recording, for the report.
+pub(super) fn keep_faults(folder: &Path, verdict: &Verdict) {
+    let (path, text) = (folder.join(FAULTS), serde_json::to_vec(&verdict.faults).expect("faults are plain data"));
+    if let Err(error) = fs::write(&path, text) {
+        eprintln!("warning: cannot write {}: {error}; the report will show no faults", path.display());
+    }
+}
+
+/// The faults of a recording. There are none without a scenario or a console, or if `serve` was killed.
+fn faults(folder: &Path) -> Result<Vec<FaultRecord>, ReportError> {
+    let path = folder.join(FAULTS);
+    let Ok(text) = fs::read(&path) else { return Ok(Vec::new()) };
+    let why = |error| format!("{error}; remove the file to get a report without faults");
+    serde_json::from_slice(&text).map_err(|error| ReportError::Corrupt { path, why: why(error) })
 }
 
 /// What a recording has cost, in a line.
@@ -57,6 +84,14 @@ struct Replayed {
     cut: Option<String>,
     judged: bool,
     violations: Vec<Violation>,
+    /// The steps that led to the first violation.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    chain: Vec<ChainStep>,
+    /// The folder of the run, if one was written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    folder: Option<PathBuf>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    report: Option<PathBuf>,
 }
 
 #[derive(Serialize)]
@@ -67,8 +102,15 @@ struct Violation {
 
 /// Runs the machines of a recording again.
 pub(super) fn replay(args: &ReplayArgs) -> Exit {
-    let output = args.how.output;
-    match run(args) {
+    let (how, output) = (&args.how, args.how.output);
+    let changes = args.seed.is_some() || !args.drop_faults.is_empty() || !how.bugs.is_empty();
+    if changes || how.check_determinism || how.check_refinement {
+        let why = "a recording is replayed as it is: only --until and the options of the output go with it";
+        return complain(&Wrong::Usage(why.into()), output);
+    }
+    // The folder of a long recording is large, so it is written only for a report or where it is asked for.
+    let out = how.out.clone().or_else(|| (!how.no_report).then(usual_out));
+    match run(&Asked { what: &args.what, until: args.until, logs: &args.logs, out, report: !how.no_report }) {
         Ok((replayed, took)) => {
             let exit = if replayed.violations.is_empty() { Exit::AllHeld } else { Exit::Violation };
             match output.message_format {
@@ -77,16 +119,34 @@ pub(super) fn replay(args: &ReplayArgs) -> Exit {
             }
             exit
         }
-        Err(Unseen::Wrong(wrong)) => complain(&wrong, output),
-        Err(Unseen::Failed(why)) => {
-            say_error(why, output);
-            Exit::Failed
-        }
-        Err(Unseen::Recording(error)) => {
-            say_error(&error, output);
-            if matches!(error, RecordingError::Different(_)) { Exit::NotReproduced } else { Exit::BadFile }
-        }
+        Err(unseen) => unseen.say(output),
     }
+}
+
+/// The folder of the run that a recording has, which a replay writes. Any other path stays as it is.
+///
+/// # Errors
+/// The exit code, if the recording cannot be replayed. The reason has been said.
+pub(super) fn as_run(what: &Path, output: OutputArgs) -> Result<PathBuf, Exit> {
+    if !is_in(what) {
+        return Ok(what.to_owned());
+    }
+    let asked = Asked { what, until: None, logs: &[], out: Some(usual_out()), report: false };
+    run(&asked).map(|(replayed, _)| replayed.folder.unwrap_or_default()).map_err(|unseen| unseen.say(output))
+}
+
+fn usual_out() -> PathBuf {
+    Path::new(DEFAULT_OUT).join("replay")
+}
+
+/// A replay that is asked for.
+struct Asked<'a> {
+    what: &'a Path,
+    until: Option<Until>,
+    logs: &'a [u32],
+    /// The folder for the folder of the run. `None` writes none.
+    out: Option<PathBuf>,
+    report: bool,
 }
 
 enum Unseen {
@@ -101,16 +161,32 @@ impl From<RecordingError> for Unseen {
     }
 }
 
-fn run(args: &ReplayArgs) -> Result<(Replayed, f64), Unseen> {
-    let how = &args.how;
-    let changes = args.seed.is_some() || !args.drop_faults.is_empty() || !how.bugs.is_empty();
-    if changes || how.check_determinism || how.check_refinement || how.out.is_some() {
-        let why = "a recording is replayed as it is: only --until, --log and --message-format go with it";
-        return Err(Unseen::Wrong(Wrong::Usage(why.into())));
+impl From<ReportError> for Unseen {
+    fn from(error: ReportError) -> Unseen {
+        Unseen::Failed(error.to_string())
     }
+}
+
+impl Unseen {
+    fn say(self, output: OutputArgs) -> Exit {
+        match self {
+            Unseen::Wrong(wrong) => complain(&wrong, output),
+            Unseen::Failed(why) => {
+                say_error(why, output);
+                Exit::Failed
+            }
+            Unseen::Recording(error) => {
+                say_error(&error, output);
+                if matches!(error, RecordingError::Different(_)) { Exit::NotReproduced } else { Exit::BadFile }
+            }
+        }
+    }
+}
+
+fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
     let logs: Vec<i32> = args.logs.iter().map(|id| *id as i32).collect();
     // The first look is for who was there, which the judge has to know.
-    let seen = Replay::open(&args.what, None, &[])?;
+    let seen = Replay::open(args.what, None, &[])?;
     let (brokers, began) = (seen.brokers(), seen.began());
     if let Some(id) = logs.iter().find(|id| !brokers.contains(id)) {
         let why = format!("there is no broker {id} in the recording: it has {brokers:?}");
@@ -126,8 +202,8 @@ fn run(args: &ReplayArgs) -> Result<(Replayed, f64), Unseen> {
     script.judged = seen.is_of_new_cluster();
     let (judges, witness) =
         Judges::new(&script).map_err(|error| Unseen::Failed(format!("cannot start a thread: {error}")))?;
-    judges.begin(began);
-    let mut replay = Replay::open(&args.what, Some(witness), &logs)?;
+    judges.begin(began, &brokers);
+    let mut replay = Replay::open(args.what, Some(witness), &logs)?;
     let started = Instant::now();
     let (mut events, mut last) = (0, began);
     let is_wanted = |step: &Step| match args.until {
@@ -158,13 +234,32 @@ fn run(args: &ReplayArgs) -> Result<(Replayed, f64), Unseen> {
         }
         Some(Ending::Limit) => Some("the recording has reached --record-limit".to_owned()),
     };
-    let hash = format!("{:016x}", replay.hash());
+    let hash = replay.hash();
     drop(replay);
-    let verdict = judges.conclude(&script);
-    let seconds = last.since(began).as_nanos() as f64 / 1e9;
-    let Verdict { judged, violations, .. } = verdict;
-    let violations = violations.into_iter().map(|(property, detail)| Violation { property, detail }).collect();
-    let replayed = Replayed { events, brokers: brokers.len(), seconds, hash, cut, judged, violations };
+    let origin = Origin {
+        name: if scenario.exists() { script.plan.scenario.clone() } else { "recording".to_owned() },
+        path: args.what.display().to_string(),
+        hash,
+        bugs: Bug::ALL.iter().filter(|bug| seen.bugs().has(**bug)).map(|bug| bug.id().to_owned()).collect(),
+        faults: faults(args.what)?,
+        notes: cut.iter().cloned().chain((!script.judged).then(|| NOT_JUDGED.to_owned())).collect(),
+    };
+    let folder = args.out.as_ref().map(|out| RunFolder::create(&RunFolder::path_of(out, &origin.name, hash)));
+    let folder = folder.transpose()?;
+    let (verdict, record) = judges.conclude(&script, folder.as_ref().map(|folder| (folder, origin)))?;
+    let report = folder.as_ref().filter(|_| args.report).map(|folder| write_report(folder, ReportOptions::default()));
+    let replayed = Replayed {
+        events,
+        brokers: brokers.len(),
+        seconds: last.since(began).as_secs_f64(),
+        hash: format!("{hash:016x}"),
+        cut,
+        judged: verdict.judged,
+        violations: verdict.violations.into_iter().map(|(property, detail)| Violation { property, detail }).collect(),
+        chain: record.and_then(|record| Some(record.violations.into_iter().next()?.chain)).unwrap_or_default(),
+        report: report.transpose()?,
+        folder: folder.map(|folder| folder.path().to_owned()),
+    };
     Ok((replayed, started.elapsed().as_secs_f64()))
 }
 
@@ -182,17 +277,19 @@ fn log(broker: i32, event: u64, after: Span, told: &[String]) {
 }
 
 fn text(replayed: &Replayed, took: f64) -> String {
-    let Replayed { events, brokers, seconds, hash, cut, judged, violations } = replayed;
+    let Replayed { events, brokers, seconds, hash, cut, judged, violations, chain, report, .. } = replayed;
     let brokers = if *brokers == 1 { "1 broker".to_owned() } else { format!("{brokers} brokers") };
     let mut text = format!(
         "replayed {events} events of {brokers}, {seconds:.1} s, in {took:.1} s: the same effects, hash {hash}\n"
     );
     text.extend(cut.iter().map(|why| format!("it ends there: {why}\n")));
     text.extend(violations.iter().map(|broken| format!("VIOLATION {}: {}\n", broken.property, broken.detail)));
+    text.extend(chain.iter().map(|step| format!("  {:7.3} s  {:<10} {}\n", step.time_s, step.node, step.text)));
+    text.extend(report.iter().map(|page| format!("report: {}\n", page.display())));
     text.push_str(match (judged, violations.is_empty()) {
-        (false, _) => "not judged: the cluster had data before the recording, or brokers elsewhere\n",
-        (true, true) => "PASS every promise of the brokers held\n",
-        (true, false) => "FAIL a promise of the brokers broke\n",
+        (false, _) => NOT_JUDGED,
+        (true, true) => "PASS every promise of the brokers held",
+        (true, false) => "FAIL a promise of the brokers broke",
     });
-    text
+    text + "\n"
 }

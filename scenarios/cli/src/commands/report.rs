@@ -7,7 +7,7 @@ use tribunal_reports::compare::Comparison;
 use tribunal_reports::{Format, ReportError, ReportOptions, RunFolder, hunt_file, write_hunt_page, write_report};
 
 use super::args::{DEFAULT_OUT, ExportArgs, ExportFormat, MessageFormat, OutputArgs, ReportArgs};
-use super::{Exit, json, print, say_error};
+use super::{Exit, json, print, recording, say_error};
 
 /// A written file, as JSON.
 #[derive(Serialize)]
@@ -18,11 +18,15 @@ struct Written<'p> {
 
 pub(super) fn report(args: &ReportArgs) -> Exit {
     let options = ReportOptions { png: args.png };
+    let runs: Vec<PathBuf> = match args.runs.iter().map(|run| recording::as_run(run, args.output)).collect() {
+        Ok(runs) => runs,
+        Err(exit) => return exit,
+    };
     if args.compare {
         let out = args.out.clone().unwrap_or_else(|| PathBuf::from(DEFAULT_OUT).join("compare"));
-        return told(Comparison::of_runs(&args.runs).and_then(|all| all.write(&out, options)), args.output);
+        return told(Comparison::of_runs(&runs).and_then(|all| all.write(&out, options)), args.output);
     }
-    for run in &args.runs {
+    for run in &runs {
         let written = match hunt_file(run) {
             Some(hunt) => write_hunt_page(&hunt, options),
             None => RunFolder::open(run).and_then(|folder| write_report(&folder, options)),
@@ -43,8 +47,12 @@ pub(super) fn export(args: &ExportArgs) -> Exit {
         ExportFormat::Perfetto => Format::Perfetto,
         ExportFormat::Shiviz => Format::Shiviz,
     };
+    let run = match recording::as_run(&args.run, args.output) {
+        Ok(run) => run,
+        Err(exit) => return exit,
+    };
     let written =
-        RunFolder::open(&args.run).and_then(|folder| tribunal_reports::export(&folder, format, args.out.as_deref()));
+        RunFolder::open(&run).and_then(|folder| tribunal_reports::export(&folder, format, args.out.as_deref()));
     told(written, args.output)
 }
 

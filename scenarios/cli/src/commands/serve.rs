@@ -17,7 +17,7 @@ use tribunal_server::{ClusterConfig, Member};
 
 use super::args::{MessageFormat, OutputArgs, distinct};
 use super::select::Wrong;
-use super::serve_args::{Advertised, ServeArgs, listen_address};
+use super::serve_args::{Advertised, RecordValues, ServeArgs, listen_address};
 use super::serving::run;
 use super::{Exit, complain, recording};
 
@@ -36,6 +36,11 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
     let addresses = [Some(args.listen), args.console];
     if let Err(wrong) = addresses.into_iter().flatten().try_for_each(|listen| check_reach(listen, args.allow_remote)) {
         return fail(Exit::Usage, wrong);
+    }
+    if args.record_values != RecordValues::All && (args.data.is_some() || args.node_id.is_some()) {
+        let why = "--record-values: the logs would have stand-ins that only this process can read; leave out --data and \
+                   --node-id, or record all values";
+        return fail(Exit::Usage, why);
     }
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,

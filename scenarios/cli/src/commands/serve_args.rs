@@ -53,12 +53,22 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "HOST:PORT", value_parser = listen_address)]
     pub(crate) registry: Option<SocketAddr>,
     /// Record what comes into the brokers, so that `tribunal replay DIR` runs them again without clients, network and
-    /// clock. The recording has the records of clients as they were sent
+    /// clock, and writes their report
     #[arg(long, value_name = "DIR", help_heading = "Recording")]
     pub(crate) record: Option<PathBuf>,
     /// End the recording at this size; the brokers go on
     #[arg(long, value_name = "SIZE", default_value = "4GiB", value_parser = parse_size, requires = "record", help_heading = "Recording")]
     pub(crate) record_limit: u64,
+    /// What the recording tells of the keys, values and header values of records
+    #[arg(
+        long,
+        value_enum,
+        value_name = "WHAT",
+        default_value = "all",
+        requires = "record",
+        help_heading = "Recording"
+    )]
+    pub(crate) record_values: RecordValues,
     /// A setting of every broker by Kafka's name, such as message.max.bytes=5242880; may be given several times
     #[arg(long = "config", value_name = "NAME=VALUE")]
     pub(crate) settings: Vec<String>,
@@ -79,6 +89,16 @@ pub(crate) struct ServeArgs {
     /// TRIBUNAL_BOOTSTRAP
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum RecordValues {
+    /// Their lengths, and which keys are equal
+    None,
+    /// Their lengths, and which of them are equal
+    Hash,
+    /// Their bytes, as clients sent them
+    All,
 }
 
 /// The arguments of `registry`.

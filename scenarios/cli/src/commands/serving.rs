@@ -214,6 +214,9 @@ async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exi
         match served {
             Served::Docked(dock) => {
                 let verdict = dock.close(keeps_data).await;
+                if let Some(folder) = &args.record {
+                    super::recording::keep_faults(folder, &verdict);
+                }
                 (verdict.killed.clone(), Some(verdict))
             }
             Served::Plain(cluster) if keeps_data => (cluster.shut_down().await, None),
@@ -243,7 +246,8 @@ fn judge(verdict: &Verdict, exit: Exit) -> Exit {
     }
     verdict.missing.iter().for_each(|what| eprintln!("MISSING {what}"));
     verdict.unstruck.iter().for_each(|what| eprintln!("{what}"));
-    let faults = if verdict.struck == 1 { "1 fault".to_owned() } else { format!("{} faults", verdict.struck) };
+    let struck = verdict.faults.len();
+    let faults = if struck == 1 { "1 fault".to_owned() } else { format!("{struck} faults") };
     let allowed = if verdict.allowed > 0 { format!(", {} allowed violations", verdict.allowed) } else { String::new() };
     let (word, held, exit) = match exit {
         _ if !verdict.violations.is_empty() => ("FAIL", "a promise of the brokers broke", Exit::Violation),

@@ -8,9 +8,11 @@ use super::dock::{Served, brokers};
 use super::serve::{at_last, produce, values};
 use super::support::{TRIBUNAL, err, lines, out, scratch, tribunal};
 
-/// What is in the files of a folder.
-fn files(folder: &Path) -> Vec<Vec<u8>> {
-    fs::read_dir(folder).unwrap().map(|entry| fs::read(entry.unwrap().path()).unwrap()).collect()
+/// Whether a file of the recording has a text.
+fn tells(folder: &Path, text: &str) -> bool {
+    let mut files =
+        fs::read_dir(folder.join("recording")).unwrap().map(|entry| fs::read(entry.unwrap().path()).unwrap());
+    files.any(|file| file.windows(text.len()).any(|part| part == text.as_bytes()))
 }
 
 /// Serves with a recording and a few records, until a signal. Returns what it says at the end.
@@ -26,7 +28,7 @@ fn record(folder: &Path, signal: &str, arguments: &[&str]) -> String {
     }
     assert_eq!(at_last(&brokers, values), sent);
     // A killed process loses what was not written yet, which is soon done.
-    while !files(&folder.join("recording")).iter().any(|file| file.windows(5).any(|part| part == b"third")) {
+    while signal == "-KILL" && !tells(folder, "third") {
         std::thread::yield_now();
     }
     err(&served.signal(signal))
@@ -75,4 +77,39 @@ fn a_killed_cluster_is_replayed_up_to_its_end_and_a_changed_file_is_refused() {
     let (_, event) = err(&refused).rsplit_once("--until ").map(|(a, b)| (a.to_owned(), b.trim().to_owned())).unwrap();
     let before = tribunal(&folder, &["replay", "recording", "--until", &event]);
     assert_eq!(before.status.code(), Some(0), "{}", err(&before));
+}
+
+#[test]
+fn a_recording_has_a_history_a_report_and_exports() {
+    let folder = scratch("reported");
+    record(&folder, "-INT", &["--brokers", "2"]);
+    let replayed = tribunal(&folder, &["replay", "recording", "--message-format", "json"]);
+    let run = folder.join(lines(&replayed, "replayed")[0]["folder"].as_str().unwrap());
+    let history = fs::read_to_string(run.join("history.jsonl")).unwrap();
+    for event in ["send", "polled"] {
+        assert!(history.lines().any(|line| line.contains(event) && line.contains("third")), "{history}");
+    }
+    assert!(fs::read_to_string(run.join("report.html")).unwrap().contains("on real brokers"));
+    for format in ["csv", "edn", "jsonl", "perfetto", "shiviz"] {
+        let exported = tribunal(&folder, &["export", "recording", "--as", format]);
+        assert_eq!(exported.status.code(), Some(0), "{format}: {}", err(&exported));
+    }
+    let part = tribunal(&folder, &["replay", "recording", "--until", "30", "--message-format", "json"]);
+    let part = &lines(&part, "replayed")[0]["folder"];
+    assert_eq!(tribunal(&folder, &["diff", "recording", run.to_str().unwrap()]).status.code(), Some(0));
+    assert_eq!(tribunal(&folder, &["diff", "recording", part.as_str().unwrap()]).status.code(), Some(100));
+}
+
+#[test]
+fn a_recording_without_values_replays_and_tells_none() {
+    for values in ["all", "hash", "none"] {
+        let folder = scratch(&format!("values-{values}"));
+        record(&folder, "-INT", &["--record-values", values]);
+        assert_eq!(tells(&folder, "third"), values == "all");
+        let replayed = tribunal(&folder, &["replay", "recording", "--no-report"]);
+        assert_eq!(replayed.status.code(), Some(0), "{}", err(&replayed));
+    }
+    let kept = tribunal(&scratch("values-kept"), &["serve", "--record", "r", "--record-values", "none", "--data", "d"]);
+    assert_eq!(kept.status.code(), Some(2));
+    assert!(err(&kept).contains("leave out --data"), "{}", err(&kept));
 }

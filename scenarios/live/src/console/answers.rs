@@ -23,7 +23,7 @@ impl Dock {
             Ask::Inject(keys, answer) => {
                 let done = self.inject(&keys);
                 if let Ok(what) = &done {
-                    self.strikes(&format!("{what}, by the console"));
+                    self.strikes(what, ", by the console");
                 }
                 let _ = answer.send(done);
             }

@@ -1,0 +1,88 @@
+//! The polls of real consumers, read off Fetch: the records that a correct client passes on to its program.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tribunal_common::{ClientObs, TopicIdPartition};
+use tribunal_contract::{ConnId, NodeId};
+use tribunal_protocol::messages::fetch_request::FetchRequest;
+use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
+use tribunal_records::{Batches, ControlType, Record};
+use tribunal_reports::Role;
+
+use super::Exchange;
+
+type Offsets = BTreeMap<TopicIdPartition, i64>;
+
+#[derive(Default)]
+pub(super) struct Polls {
+    /// The consumer of the fetch that waits on a connection, and its fetch offsets.
+    waiting: BTreeMap<ConnId, (NodeId, Offsets)>,
+    /// The fetch offsets of each broker's sessions, whose requests name only what has changed (KIP-227).
+    sessions: BTreeMap<(NodeId, i32), Offsets>,
+    /// The offset at which each consumer goes on, unless it seeks.
+    positions: BTreeMap<(NodeId, TopicIdPartition), i64>,
+    pub(super) read_committed: BTreeSet<NodeId>,
+}
+
+impl Polls {
+    pub(super) fn fetch(&mut self, request: &FetchRequest, cx: &mut Exchange<'_>) {
+        if cx.cast.clients.get(&cx.client) == Some(&Role::Admin) {
+            cx.cast.clients.insert(cx.client, Role::Consumer);
+        }
+        let mut consumer = cx.client;
+        if request.isolation_level == 1 {
+            consumer = cx.cast.part(consumer, "committed");
+            self.read_committed.insert(consumer);
+        }
+        let session = self.sessions.get(&(cx.conn.acceptor, request.session_id));
+        let mut offsets = session.cloned().unwrap_or_default();
+        for topic in &request.topics {
+            offsets.extend(topic.partitions.iter().filter_map(|asked| {
+                Some((cx.partition(&topic.topic, topic.topic_id, asked.partition)?, asked.fetch_offset))
+            }));
+        }
+        self.waiting.insert(cx.conn, (consumer, offsets));
+    }
+
+    pub(super) fn fetched(&mut self, response: &FetchResponse, cx: &mut Exchange<'_>) {
+        let Some((consumer, offsets)) = self.waiting.remove(&cx.conn) else { return };
+        for topic in &response.responses {
+            for data in topic.partitions.iter().filter(|data| data.error_code == 0) {
+                let partition = cx.partition(&topic.topic, topic.topic_id, data.partition_index);
+                let Some((&partition, &from)) = partition.and_then(|id| offsets.get_key_value(&id)) else { continue };
+                let (records, next) = visible(data, from, self.read_committed.contains(&consumer));
+                if self.positions.insert((consumer, partition), next) != Some(from) {
+                    cx.done.push((consumer, ClientObs::Assigned { partition, offset: from }));
+                }
+                cx.done.extend(records.into_iter().map(|Record { offset, timestamp, key, value, .. }| {
+                    (consumer, ClientObs::Polled { partition, offset, timestamp, key, value })
+                }));
+            }
+        }
+        if response.session_id != 0 {
+            self.sessions.insert((cx.conn.acceptor, response.session_id), offsets);
+        }
+    }
+}
+
+/// The records of an answer from the fetch offset on, and the next fetch offset. A reader of committed records leaves out
+/// the transactions that the answer lists as aborted, each up to its marker (KIP-98).
+fn visible(data: &PartitionData, from: i64, committed: bool) -> (Vec<Record>, i64) {
+    let aborted = data.aborted_transactions.iter().flatten().filter(|_| committed);
+    let mut aborted: BTreeSet<(i64, i64)> = aborted.map(|one| (one.producer_id, one.first_offset)).collect();
+    let (mut found, mut next) = (Vec::new(), from);
+    for batch in Batches::new(data.records.clone().unwrap_or_default()).map_while(Result::ok) {
+        let header = batch.header;
+        next = header.next_offset();
+        let begun = (header.producer_id, i64::MIN)..(header.producer_id, next);
+        let mut records = batch.decompressed_records().into_iter().flatten().map_while(Result::ok);
+        if header.attributes.is_control() {
+            if records.next().and_then(|marker| ControlType::from_key(&marker.key?)) == Some(ControlType::Abort) {
+                aborted.extract_if(begun, |_| true).for_each(drop);
+            }
+        } else if !header.attributes.is_transactional() || aborted.range(begun).next().is_none() {
+            found.extend(records.filter(|record| record.offset >= from));
+        }
+    }
+    (found, next)
+}
