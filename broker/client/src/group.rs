@@ -252,11 +252,15 @@ impl GroupConsumer {
     }
 
     /// This member, for a commit in a transaction (KIP-447).
+    ///
+    /// A member that has lost its generation names the one in which it got its partitions, which the coordinator refuses. A
+    /// commit without a generation would count as that of a consumer outside of any group, and be accepted.
     pub fn metadata(&self) -> GroupMetadata {
+        let is_lost = self.generation < 0;
         GroupMetadata {
             group: self.config.group.clone(),
-            generation: self.generation,
-            member: self.member.clone(),
+            generation: if is_lost { self.last_generation } else { self.generation },
+            member: if is_lost { &self.last_member } else { &self.member }.clone(),
             instance: self.config.instance.clone(),
         }
     }

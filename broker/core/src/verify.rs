@@ -325,6 +325,13 @@ pub trait Verifying: Member {
                 refused.insert(guarded.partition, error);
             }
         }
+        if let RequestBody::Produce(request) = &held.body {
+            let asked = held.partitions.iter().map(|(_, guarded)| guarded.partition).collect();
+            let others = replicas.guard_others(held.version, request, held.adds(), &asked);
+            // The producer sends them again, and then the coordinator is asked.
+            let unconfirmed = others.into_iter().flat_map(|(_, others)| others);
+            refused.extend(unconfirmed.map(|other| (other.partition, ErrorCode::NotLeaderOrFollower)));
+        }
         let answer = match (held.body, refused.first_key_value()) {
             (RequestBody::Produce(request), _) => replicas.produce(conn, held.version, request, &refused, io),
             (body @ RequestBody::TxnOffsetCommit(_), Some((_, error))) => {

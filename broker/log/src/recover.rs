@@ -113,7 +113,8 @@ impl Recovery<'_> {
         on_batch: &mut impl FnMut(&BatchHeader),
     ) -> Result<(i64, Indexes, bool), DiskError> {
         let on_disk = self.segments[i].read_indexes(disk)?;
-        let segment = &mut self.segments[i];
+        let (scanned, later) = self.segments.split_at_mut(i + 1);
+        let segment = &mut scanned[i];
         let size = segment.size;
         *segment = Segment::new(segment.base_offset, segment.files);
         let mut indexes = Indexes::default();
@@ -128,6 +129,18 @@ impl Recovery<'_> {
                 || header.last_offset() - segment.base_offset > i64::from(i32::MAX)
             {
                 break Some(Unsound::Place { expected, found: header.base_offset });
+            }
+            // No checksum covers a base offset, and compaction leaves gaps. But if the batch would fit exactly between its
+            // neighbours without the gap, its offset has rotted.
+            if header.base_offset > expected {
+                let after = disk.read(segment.files.log, position + bytes.len() as u64, 8)?;
+                let next = after.first_chunk().map(|base| i64::from_be_bytes(*base));
+                // A power loss may bring back segments that were merged into this one.
+                let ends_merged = || later.iter().any(|later| later.base_offset == header.next_offset());
+                let next = next.or_else(|| later.first().filter(|_| !ends_merged()).map(|next| next.base_offset));
+                if next == Some(expected + i64::from(header.last_offset_delta) + 1) {
+                    break Some(Unsound::Place { expected, found: header.base_offset });
+                }
             }
             // After a power loss, a segment of an older history may exist again although a truncation had removed it.
             if position == 0 && self.epochs.latest().is_some_and(|l| l.epoch > header.partition_leader_epoch) {

@@ -548,3 +548,18 @@ fn holes_that_kafka_has_left_cut_nothing() {
     assert_eq!(end_with_a_hole(true, &mut disk), 12);
     assert_eq!(end_with_a_hole(false, &mut disk), 12);
 }
+
+#[test]
+fn a_rotten_offset_does_not_pass_as_a_gap() {
+    // The second batch of the first segment, and its last one.
+    for rotten in [1, 3] {
+        let mut disk = TestDisk::default();
+        let mut log = create(&mut disk);
+        three_keys(&mut log, Compression::None, &mut disk);
+        disk.edit(&format!("{DIR}/{:020}.log", 0), |bytes| {
+            let batch = bytes.len() / 4;
+            bytes[rotten * batch + 6] ^= 0x80;
+        });
+        assert_eq!(reopen(log, &mut disk).end_offset(), rotten as i64);
+    }
+}

@@ -8,6 +8,8 @@
 //! batches in flight: a later one whose question succeeds must not come before the first one, which would then be out of
 //! order for ever. So the guard remembers the lowest sequence number.
 
+use std::collections::BTreeSet;
+
 use tribunal_common::TopicIdPartition;
 use tribunal_log::SequenceError;
 use tribunal_protocol::ErrorCode;
@@ -93,6 +95,18 @@ impl Replicas {
         request: &ProduceRequest,
         bumps: bool,
     ) -> Option<(Beginner, Vec<Guarded>)> {
+        self.guard_others(version, request, bumps, &BTreeSet::new())
+    }
+
+    /// The same without the partitions that the coordinator was `asked` about. While a request waits for the answer, this
+    /// broker may become the leader of another of its partitions, or a marker may end the transaction there.
+    pub fn guard_others(
+        &mut self,
+        version: i16,
+        request: &ProduceRequest,
+        bumps: bool,
+        asked: &BTreeSet<TopicIdPartition>,
+    ) -> Option<(Beginner, Vec<Guarded>)> {
         let mut producer = None;
         let mut partitions = Vec::new();
         for topic in &request.topic_data {
@@ -107,7 +121,9 @@ impl Replicas {
                     return None;
                 }
                 let place = id.map(|topic| TopicIdPartition { topic, partition: data.index });
-                partitions.extend(place.map(|partition| (partition, header.base_sequence)));
+                partitions.extend(
+                    place.filter(|place| !asked.contains(place)).map(|partition| (partition, header.base_sequence)),
+                );
             }
         }
         let producer = producer?;

@@ -150,15 +150,15 @@ impl Replicas {
         let mut builder = BatchBuilder::new(options);
         builder.append(io.now.as_millis(), Some(&control_key(kind)), Some(&value), &[]);
         let leader_epoch = partition.leader_epoch;
-        let appended = self.write(at, builder.build(), io).map_err(|refusal| refusal.error)?;
+        // A crash within the write may leave the marker in the log, so this is said before it.
         io.fx.observe(Obs::TransactionMarked {
             partition: id,
             producer: (marker.producer_id, marker.producer_epoch),
             coordinator_epoch: marker.coordinator_epoch,
             committed: marker.committed,
-            offset: appended.next_offset() - 1,
+            offset: partition.log.end_offset(),
             leader_epoch,
         });
-        Ok(appended)
+        self.write(at, builder.build(), io).map_err(|refusal| refusal.error)
     }
 }

@@ -29,8 +29,8 @@ pub struct NewTopic {
     pub partitions: i32,
     /// The replication factor. -1 for the broker's default.
     pub replication: i16,
-    /// Whether the topic keeps the last record of each key for ever (`cleanup.policy=compact`).
-    pub compacted: bool,
+    /// The topic's own settings, by Kafka's names.
+    pub settings: &'static [(&'static str, &'static str)],
 }
 
 impl std::str::FromStr for NewTopic {
@@ -52,7 +52,7 @@ impl std::str::FromStr for NewTopic {
         if parts.next().is_some() {
             return Err("too many colons: NAME:PARTITIONS:REPLICATION, as in orders:3:3".into());
         }
-        Ok(NewTopic { name: name.into(), partitions: i32::from(partitions), replication, compacted: false })
+        Ok(NewTopic { name: name.into(), partitions: i32::from(partitions), replication, settings: &[] })
     }
 }
 
@@ -130,12 +130,15 @@ pub async fn create(
 
 impl From<&NewTopic> for CreatableTopic {
     fn from(topic: &NewTopic) -> CreatableTopic {
-        let (name, value) = (Str::from_static("cleanup.policy"), Some(Str::from_static("compact")));
+        let setting = |&(name, value)| CreatableTopicConfig {
+            name: Str::from_static(name),
+            value: Some(Str::from_static(value)),
+        };
         CreatableTopic {
             name: Str::from(topic.name.as_str()),
             num_partitions: topic.partitions,
             replication_factor: topic.replication,
-            configs: if topic.compacted { vec![CreatableTopicConfig { name, value }] } else { Vec::new() },
+            configs: topic.settings.iter().map(setting).collect(),
             ..Default::default()
         }
     }
@@ -195,7 +198,7 @@ mod tests {
     #[test]
     fn the_numbers_of_a_topic_are_optional() {
         let topic = |name: &str, partitions, replication| {
-            Ok(NewTopic { name: name.into(), partitions, replication, compacted: false })
+            Ok(NewTopic { name: name.into(), partitions, replication, settings: &[] })
         };
         assert_eq!("orders:3:2".parse(), topic("orders", 3, 2));
         assert_eq!("orders:3".parse(), topic("orders", 3, -1));

@@ -286,10 +286,13 @@ impl<'a> Analysis<'a> {
         Some(later.checked_sub(1).map_or(0, |last| starts[last].start))
     }
 
-    /// Whether a leader without the record at `offset` was elected between two times. The offset then has another record.
+    /// Whether a leader without the record at `offset` was elected between two times, or a replica has cut it off after the
+    /// first. The offset then has another record.
     pub(super) fn was_replaced(&self, partition: PartitionRef, offset: i64, since: Time, until: Time) -> bool {
         let without = |reign: &Reign| since <= reign.at && reign.at <= until && reign.end <= offset;
-        self.truth_of(partition).is_some_and(|truth| truth.reigns.iter().any(without))
+        let cuts = |&(at, end): &(Time, i64)| since <= at && end <= offset;
+        self.truth_of(partition)
+            .is_some_and(|truth| truth.reigns.iter().any(without) || truth.truncations.iter().any(cuts))
     }
 
     /// Whether the record at `offset` is one that a leader took again, because its log begins above the first one.

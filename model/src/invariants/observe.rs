@@ -91,6 +91,7 @@ impl Invariants {
         let p = self.truth.index(id);
         let within = high_watermark_within_log::check(&self.truth, p, at, node, value);
         if self.truth.partitions[p].removed {
+            self.truth.partitions[p].replica_mut(node).high_watermark = value;
             return Ok(());
         }
         if !leader {
@@ -132,6 +133,7 @@ impl Invariants {
             Obs::Truncated { log, end } => {
                 let p = self.truth.index(*log);
                 self.truth.partitions[p].truncate(node, *end);
+                self.truth.partitions[p].truncations.push((at, *end));
                 self.cut(at, node, p, *end)
             }
             Obs::LogStart { log, start, emptied: false } => {

@@ -107,6 +107,8 @@ pub(crate) struct Partition {
     pub(crate) cuts: Vec<Cut>,
     /// Each rise of the highest log start of any replica.
     pub(crate) starts: Vec<Start>,
+    /// The truncations of all replicas: the time, and the new log end.
+    pub(crate) truncations: Vec<(Time, i64)>,
     /// The highest log start that an administrator asked for.
     pub(crate) asked_start: i64,
     /// The replicas before the reassignment under way, or the present ones, in ascending order.
@@ -128,6 +130,7 @@ impl Partition {
             reigns: Vec::new(),
             cuts: Vec::new(),
             starts: Vec::new(),
+            truncations: Vec::new(),
             asked_start: 0,
             settled: Vec::new(),
         }
@@ -240,7 +243,9 @@ impl Partition {
                 Ok(true)
             }
             // The log is from before an unclean election. What was compacted of its records is forgotten.
-            Err(Wrong::Missing(offset)) if self.committed.is_void(offset) && mark.epoch < self.committed.epoch() => {
+            Err(Wrong::Missing(offset))
+                if self.committed.is_void(offset) && mark.epoch < self.committed.epoch().max(self.void_below) =>
+            {
                 Ok(false)
             }
             Err(Wrong::Missing(offset)) => Err(offset),

@@ -156,6 +156,10 @@ pub fn creatable_topic(topic: &Topic) -> CreatableTopic {
     if topic.cleanup != CleanupPolicy::Delete {
         configs.push(("cleanup.policy", topic.cleanup.text().to_owned()));
     }
+    // As `tribunal registry` creates it: the time for repairs counts from the arrival of a record.
+    if topic.name == tribunal_language::SCHEMAS {
+        configs.push(("message.timestamp.type", "LogAppendTime".to_owned()));
+    }
     if let Some(percent) = topic.min_dirty_percent {
         configs.push(("min.cleanable.dirty.ratio", format!("{}.{:02}", percent / 100, percent % 100)));
     }

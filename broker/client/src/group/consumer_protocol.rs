@@ -65,12 +65,17 @@ impl GroupConsumer {
         self.heartbeat_due = false;
     }
 
+    /// The owned partitions, and those of an assignment that waits. The coordinator would take their absence for a revocation,
+    /// and give them to another member just as this one takes them.
     fn owned_by_id(&self) -> Vec<ConsumerGroupHeartbeatRequestTopicPartitions> {
-        let mut topics: BTreeMap<&Str, Vec<i32>> = BTreeMap::new();
-        self.owned.keys().for_each(|(topic, partition)| topics.entry(topic).or_default().push(*partition));
-        let topics = topics.into_iter().map(|(name, partitions)| ConsumerGroupHeartbeatRequestTopicPartitions {
-            topic_id: self.consumer.topic_id(name),
-            partitions,
+        let mut topics = self.assigned.topics.clone().unwrap_or_default();
+        for (name, partition) in self.owned.keys().chain(self.given.iter().flat_map(|Given(given)| given)) {
+            topics.entry(self.consumer.topic_id(name)).or_default().push(*partition);
+        }
+        let topics = topics.into_iter().map(|(topic_id, mut partitions)| {
+            partitions.sort_unstable();
+            partitions.dedup();
+            ConsumerGroupHeartbeatRequestTopicPartitions { topic_id, partitions }
         });
         topics.collect()
     }

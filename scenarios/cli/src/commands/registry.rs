@@ -10,6 +10,11 @@ use super::serve::{Signals, check_reach, fail, start_log};
 use super::serve_args::RegistryArgs;
 use super::{Exit, print};
 
+/// The settings of `_schemas`. Registries that write at the same time repair the record that does not count, and compaction
+/// must wait for that. The lag counts from the arrival of a record, because one may be on its way for long.
+const SETTINGS: &[(&str, &str)] =
+    &[("cleanup.policy", "compact"), ("min.compaction.lag.ms", "3600000"), ("message.timestamp.type", "LogAppendTime")];
+
 /// The time in which the topic must be there and read.
 const READY_WITHIN: Duration = Duration::from_secs(60);
 /// The number of replicas of the topic, if there are as many brokers.
@@ -80,8 +85,12 @@ async fn create(bootstrap: &[String], replicas: usize, patience: Duration) -> Re
         for address in addresses {
             // A smaller cluster has fewer replicas.
             for replicas in (1..=replicas).rev() {
-                let topic =
-                    NewTopic { name: TOPIC.to_owned(), partitions: 1, replication: replicas as i16, compacted: true };
+                let topic = NewTopic {
+                    name: TOPIC.to_owned(),
+                    partitions: 1,
+                    replication: replicas as i16,
+                    settings: SETTINGS,
+                };
                 match create_topics(address, &[topic], replicas, patience).await {
                     Ok(()) => return Ok(()),
                     Err(error) => {

@@ -266,9 +266,11 @@ impl Run<'_> {
             |name: &Str| self.plan.topics.iter().any(|topic| topic.name == name.as_ref() && topic.unclean_election);
         // Retention may have deleted the probe before the consumer found the leader.
         let deleted = |id: TopicIdPartition| self.kernel.judge().invariants.truth().log_start(id) > 0;
+        // A broker that lags behind may have taken the probe for the deleted topic of the same name.
+        let renewed = |id: TopicIdPartition| self.faults.renewed.contains(&id.topic);
         let again = build::all_partitions(self.plan).into_iter().filter(|(name, partition)| {
             let id = self.faults.ids.get(name).map(|&topic| TopicIdPartition { topic, partition: *partition });
-            id.is_some_and(|id| waiting.contains(&id) && (unclean(name) || deleted(id)))
+            id.is_some_and(|id| waiting.contains(&id) && (unclean(name) || deleted(id) || renewed(id)))
         });
         let again: Vec<_> = (next..).zip(again).map(|(n, partition)| build::probe(self.plan, n, partition)).collect();
         if !again.is_empty() && prober.is_drained() {
