@@ -8,6 +8,6 @@ foreign_judges() {
 
 # The judges that kill and cut do so for longer. Then they judge Apache Kafka, which tests the judges.
 long_judges() {
-    tests/interop/run.sh producers groups transactions durability --long &&
+    tests/interop/run.sh producers groups transactions dock durability --long &&
         tests/interop/run.sh clients producers groups transactions tools --against kafka
 }

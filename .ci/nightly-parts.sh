@@ -7,9 +7,9 @@ guards() {
     "$release" bench guards
 }
 
-# The test suite of librdkafka, against our brokers.
+# The test suites of librdkafka and rskafka, against our brokers.
 foreign_suites() {
-    tests/interop/run.sh suites
+    tests/interop/run.sh suites rskafka
 }
 
 # A tenth of a sample of mutants, another one each night. MUTANTS=K/N chooses the part.

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Installs the test suite of librdkafka at a pinned version into target/interop, once. It needs npm, a C++ compiler and make.
+# Installs a test suite at a pinned version into target/interop, once: install-suites.sh librdkafka|rskafka
+# That of librdkafka needs npm, a C++ compiler and make.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 readonly here
@@ -18,5 +19,17 @@ librdkafka_suite() {
     echo "$NODE_RDKAFKA" >"$to/librdkafka.stamp"
 }
 
+# The crate carries its tests. A package of ours builds those that need no Java and no librdkafka.
+rskafka_suite() {
+    mkdir -p "$to/rskafka/src" "$to/rskafka/tests"
+    cd "$to/rskafka"
+    touch src/lib.rs
+    cp "$here/clients/rskafka.toml" Cargo.toml
+    local manifest
+    manifest=$(cargo metadata --quiet --format-version 1 | grep -o '/[^"]*/rskafka-[0-9.]*/Cargo.toml' | sort -u)
+    cp -p "${manifest%/*}"/tests/{client,consumer,producer,test_helpers}.rs tests/
+    cargo test --quiet --no-run --tests
+}
+
 mkdir -p "$to"
-librdkafka_suite
+"$1_suite"

@@ -3,6 +3,7 @@
 import subprocess
 
 from cluster import Failed, Tribunal, free_ports
+from dock import replay
 from places import HERE, INSTALLED, SHORT, TRIBUNAL, java
 
 PATIENCE = 150
@@ -21,8 +22,11 @@ def under_faults(name, scenario, command, folder):
     """Runs an application as a user does who breaks brokers under it. `command` gets the addresses. Prints its last word."""
     ports = free_ports(3)
     command = command(",".join(f"127.0.0.1:{port}" for port in ports))
-    serve = [TRIBUNAL, "serve", "--scenario", HERE / "clients" / scenario, "--listen", f"127.0.0.1:{ports[0]}", "--"]
-    said = run(name.replace(" ", "-"), [*serve, *command], folder)
+    serve = [TRIBUNAL, "serve", "--scenario", HERE / "clients" / scenario, "--listen", f"127.0.0.1:{ports[0]}"]
+    label = name.replace(" ", "-")
+    recording = folder / f"{label}.recording"
+    said = run(label, [*serve, "--record", recording, "--", *command], folder)
+    replay(recording, "--no-report")
     print(f"{name}: " + next(line for line in said.splitlines() if line.startswith("each of")), flush=True)
 
 

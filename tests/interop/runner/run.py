@@ -12,6 +12,7 @@ from pathlib import Path
 
 import applications
 import clients
+import dock
 import durability
 import files
 import groups
@@ -32,9 +33,9 @@ HOSTILE_MEMORY, HOARD_MEMORY = 64, 576
 # Random requests for each API in the differential test.
 RANDOM = 300
 # How long producers send while their connections are cut, and how long brokers are killed under transactions, in seconds; and
-# how many connections must have been cut. `--long` is for a night.
-SHORT = {"cut": 25, "cuts": 300, "torment": 30}
-LONG = {"cut": 90, "cuts": 1_000, "torment": 120}
+# how many connections must have been cut; the number of scenarios in the dock. `--long` is for a night.
+SHORT = {"cut": 25, "cuts": 300, "torment": 30, "scenarios": 1}
+LONG = {"cut": 90, "cuts": 1_000, "torment": 120, "scenarios": 10}
 # The groups by client, with the group protocol.
 GROUPS = [("kcat", "classic"), ("confluent-kafka", "classic"), ("kafka-python", "classic"), ("aiokafka", "classic"),
           ("kafkajs", "classic"), ("kafka-clients", "classic"), ("franz-go", "classic"), ("confluent-kafka", "consumer"),
@@ -150,6 +151,9 @@ class Judges:
     def applications(self):
         applications.judge(self.folder / "applications")
 
+    def dock(self):
+        dock.judge(self.folder / "dock", self.times["scenarios"])
+
     def registry(self):
         folder = self.folder / "registry"
         topics = [*(f"{name}-{kind}:1:1" for name in ["orders", "headers"] for kind in registry.FORMATS), "people:1:1"]
@@ -171,13 +175,16 @@ class Judges:
     def suites(self):
         suites.judge(self.folder / "suites")
 
+    def rskafka(self):
+        suites.rskafka(self.folder / "rskafka")
+
 
 NAMES = [
     "clients", "readme", "answers", "files", "hostile", "producers", "groups", "transactions", "registry", "registries",
-    "helpers", "tools", "applications", "durability",
+    "helpers", "tools", "applications", "dock", "durability",
 ]
 # They take long, and run only if they are named.
-MORE = ["suites"]
+MORE = ["suites", "rskafka"]
 
 
 def main():
@@ -188,7 +195,7 @@ def main():
                              "instead, to try the judge")
     parser.add_argument("--seed", type=int, default=1, metavar="N",
                         help="determines the random requests of `answers` and `registries` [default: 1]")
-    parser.add_argument("--long", action="store_true", help="run `producers` and `transactions` for longer")
+    parser.add_argument("--long", action="store_true", help="run `producers`, `transactions` and `dock` for longer")
     args = parser.parse_args()
     unknown = set(args.judges) - set(NAMES + MORE)
     if unknown:

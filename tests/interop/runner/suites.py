@@ -1,4 +1,4 @@
-"""The test suite of librdkafka, run against our brokers.
+"""The test suites of librdkafka and rskafka, run against our brokers.
 
 suites.toml lists the tests that are left out and those that are expected to fail, each with its reason. All others must pass,
 and a test that is expected to fail and passes fails the judge too.
@@ -54,13 +54,32 @@ def librdkafka(folder, wanted, left_out):
             return dict(zip(names, pool.map(lambda name: run_librdkafka(name, config, folder), names)))
 
 
-def judge(folder, wanted=()):
-    """Runs the suite and compares its results with the list."""
-    lists = tomllib.loads((HERE / "suites.toml").read_text())["librdkafka"]
+def compare(suite, run):
+    """Compares the results of a suite with its list. `run` gets the tests that are left out, and returns the results."""
+    lists = tomllib.loads((HERE / "suites.toml").read_text())[suite]
     left_out, fails = lists["left-out"], lists["fails"]
-    results = librdkafka(folder, wanted, left_out)
-    print(f"librdkafka: {sum(results.values())} of {len(results)} tests pass, {len(left_out)} are left out", flush=True)
+    results = run(left_out)
+    print(f"{suite}: {sum(results.values())} of {len(results)} tests pass, {len(left_out)} are left out", flush=True)
     wrong = [f"{test} fails" for test, passed in results.items() if not passed and test not in fails]
     wrong += [f"{test} passes, and suites.toml says why it fails" for test in fails if results.get(test)]
     if wrong or not results:
-        raise Failed("librdkafka: " + (", ".join(wrong) or "no test ran"))
+        raise Failed(f"{suite}: " + (", ".join(wrong) or "no test ran"))
+
+
+def judge(folder, wanted=()):
+    """Runs the suite of librdkafka."""
+    compare("librdkafka", lambda left_out: librdkafka(folder, wanted, left_out))
+
+
+def rskafka(folder):
+    """Runs the integration tests of rskafka, with the setting of its own brokers."""
+    def run(left_out):
+        with Tribunal(folder, brokers=3, flags=["--config", "auto.create.topics.enable=false"]) as cluster:
+            env = {**os.environ, "TEST_INTEGRATION": "1", "TEST_BROKER_IMPL": "kafka", "KAFKA_CONNECT": cluster.bootstrap}
+            command = ["cargo", "test", "--tests", "--no-fail-fast", "--", *(f"--skip={test}" for test in left_out)]
+            done = subprocess.run(command, cwd=INSTALLED / "rskafka", env=env, capture_output=True, text=True, timeout=LIMIT,
+                                  check=False)
+        (folder / "tests.log").write_text(done.stdout + done.stderr)
+        return {test: word == "ok" for test, word in re.findall(r"^test (\S+) .*\.\.\. (ok|FAILED)", done.stdout, re.MULTILINE)}
+
+    compare("rskafka", run)
