@@ -60,9 +60,8 @@ impl Replicas {
     pub(crate) fn fetcher_add<D: Disk, F: Fx>(&mut self, leader: i32, at: u32, io: &mut Io<'_, D, F>) {
         let id_of = |at: &u32| self.partitions[*at as usize].as_ref().map(|partition| partition.id);
         let fetcher = self.fetchers.entry(leader).or_default();
-        if !fetcher.partitions.contains(&at) {
-            fetcher.partitions.push(at);
-            fetcher.partitions.sort_by_key(id_of);
+        if let Err(place) = fetcher.partitions.binary_search_by_key(&id_of(&at), id_of) {
+            fetcher.partitions.insert(place, at);
         }
         fetcher.told.note(at);
         self.fetcher_run(leader, io);

@@ -25,9 +25,14 @@ const LIST_OFFSETS_VERSION: i16 = 9;
 impl Replicas {
     /// Asks the leader for points of divergence, or for its log start offset.
     pub(crate) fn send_lookup<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
-        let lookups = self.asked_in(leader, Phase::Lookup);
+        if !self.may_need_lookup(leader) {
+            return;
+        }
+        let (lookups, starts) = (self.asked_in(leader, Phase::Lookup), self.asked_in(leader, Phase::FindStart));
+        if let Some(fetcher) = self.fetchers.get_mut(&leader) {
+            fetcher.told.looked(!lookups.is_empty() || !starts.is_empty());
+        }
         let (version, asked, body) = if lookups.is_empty() {
-            let starts = self.asked_in(leader, Phase::FindStart);
             if starts.is_empty() {
                 return;
             }

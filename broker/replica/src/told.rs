@@ -26,6 +26,10 @@ pub(crate) struct Told {
     changed: BTreeSet<u32>,
     /// Whether every partition may have changed.
     all: bool,
+    /// Whether no partition needed a lookup when all were last looked at.
+    no_lookups: bool,
+    /// A partition for whose sync the next request was last found to wait.
+    waits_for: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -56,6 +60,11 @@ impl Told {
         self.all = true;
     }
 
+    /// Notes whether any partition needs a lookup.
+    pub(crate) fn looked(&mut self, found: bool) {
+        self.no_lookups = !found && self.is_open();
+    }
+
     /// Notes an answer to a request. An answer without partitions ends a quiet time, in which retention may have moved
     /// the start of any log.
     pub(crate) fn answered(&mut self, id: i32, is_quiet: bool) {
@@ -75,9 +84,21 @@ impl Told {
 }
 
 impl Replicas {
+    /// Whether a partition at a leader may need a lookup. In a session only one that has changed can have come to need it.
+    pub(crate) fn may_need_lookup(&self, leader: i32) -> bool {
+        let Some(told) = self.fetchers.get(&leader).map(|fetcher| &fetcher.told) else { return false };
+        let mut changed = told.changed.iter().filter_map(|at| self.partitions[*at as usize].as_ref());
+        !told.no_lookups || told.all || changed.any(|one| one.is_in(Phase::Lookup) || one.is_in(Phase::FindStart))
+    }
+
     /// Asks a leader for what is new, and tells it what has changed.
     pub(crate) fn send_changes<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
         let Some(fetcher) = self.fetchers.get(&leader) else { return };
+        // After a start thousands of syncs complete one by one, and each of them comes here.
+        let awaited = fetcher.told.waits_for.and_then(|at| self.partitions[at as usize].as_ref());
+        if awaited.is_some_and(|one| one.leader == leader && one.is_in(Phase::Flush)) {
+            return;
+        }
         let mut changed = Vec::new();
         if fetcher.told.all || !fetcher.told.is_open() {
             changed.clone_from(&fetcher.partitions);
@@ -88,12 +109,14 @@ impl Replicas {
         let here: Vec<u32> = changed.iter().copied().filter(|at| followed(at).is_some()).collect();
         self.flush_first(&here, io);
         let waits = |at: &u32| self.partitions[*at as usize].as_ref().is_some_and(|one| one.is_in(Phase::Flush));
-        if self.offline || here.iter().any(waits) {
+        let waits_for = here.into_iter().rfind(waits);
+        let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
+        let told = &mut fetcher.told;
+        told.waits_for = waits_for;
+        if self.offline || waits_for.is_some() {
             // The whole fetch waits for the sync, as one without a session does.
             return;
         }
-        let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
-        let told = &mut fetcher.told;
         let (mut topics, mut forgotten) = (Vec::new(), Vec::new());
         for at in changed {
             let followed = self.partitions[at as usize].as_ref();

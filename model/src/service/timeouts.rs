@@ -42,6 +42,7 @@ impl Timeouts {
             *since = can_write_since().map_or(look.now, |able| able.max(*since));
             let lasts = look.now.since(*since);
             if lasts > timeout + limits.high_watermark {
+                let lasts = Span::from_millis(lasts.as_millis());
                 let who = look.truth.names.of_node(*node);
                 let detail = format!(
                     "{who} has left the transaction of {id} open for {lasts:?} while nothing has disturbed it, and the \

@@ -14,11 +14,11 @@ const SIZES: [(u32, u32, u32, Option<f64>); 9] = [
     (3, 30, 0, None),
     (3, 300, 0, None),
     (3, 1_000, 0, Some(2.0)),
-    (3, 10_000, 0, Some(3.0)),
+    (3, 9_900, 0, Some(3.0)),
     (3, 30, 10, None),
     (3, 30, 100, None),
     (100, 300, 0, None),
-    (100, 10_000, 0, None),
+    (100, 9_900, 0, None),
 ];
 
 /// The standard scenario at another size. Each group has two members, and reads everything.

@@ -75,7 +75,7 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     let mut cluster = Cluster { rare_paths: rare_paths(seed), ..scenario.cluster };
     // Drawn scenarios have few partitions, and sessions would never be used.
     if tribunal_sim::stable_hash(&(seed, "fetch sessions")) % 100 < FETCH_SESSIONS {
-        cluster.fetch_sessions_from = 0;
+        (cluster.fetch_sessions_from, cluster.consumer_sessions_from) = (0, 0);
     }
     let mut scenario = Scenario { name: name.to_owned(), cluster, ..scenario };
     compaction::add(seed, &mut scenario);

@@ -60,8 +60,8 @@ impl<'s> Setup<'s> {
     }
 }
 
-/// The maximum number of partitions of a topic.
-const MAX_PARTITIONS: u32 = 10_000;
+/// The maximum number of partitions of a topic. As in Kafka, CreateTopics may write 10,000 records, settings included.
+const MAX_PARTITIONS: u32 = 9_900;
 /// The maximum number of clients of a workload.
 const MAX_CLIENTS: u32 = 1_000;
 

@@ -39,8 +39,10 @@ pub struct Cluster {
     pub replica_lag: Span,
     /// `replica.fetch.wait.max.ms`.
     pub replica_fetch_wait: Span,
-    /// The number of partitions at one leader from which a follower or a consumer uses a fetch session there (KIP-227).
+    /// The number of partitions at one leader from which a follower uses a fetch session there (KIP-227).
     pub fetch_sessions_from: u32,
+    /// The same for consumers and members of groups.
+    pub consumer_sessions_from: u32,
     /// `controller.quorum.election.timeout.ms`.
     pub election_timeout: Span,
     /// `controller.quorum.fetch.timeout.ms`.
@@ -101,6 +103,7 @@ impl Default for Cluster {
             replica_lag: Span::from_millis(3_000),
             replica_fetch_wait: Span::from_millis(500),
             fetch_sessions_from: 16,
+            consumer_sessions_from: 16,
             election_timeout: Span::from_millis(1_000),
             fetch_timeout: Span::from_millis(2_000),
             request_timeout: Span::from_millis(2_000),
@@ -195,8 +198,13 @@ impl Keys for Cluster {
         v.key("replica_fetch_wait", "replica.fetch.wait.max.ms", &mut self.replica_fetch_wait);
         v.key(
             "fetch_sessions_from",
-            "Partitions at one leader from which followers and consumers use a session; 0 for always, as in Kafka.",
+            "Partitions at one leader from which a follower fetches in a session; 0 for always, as in Kafka.",
             &mut self.fetch_sessions_from,
+        );
+        v.key(
+            "consumer_sessions_from",
+            "Partitions at one leader from which a consumer fetches in a session; 0 for always, as in Java.",
+            &mut self.consumer_sessions_from,
         );
         v.key("election_timeout", "controller.quorum.election.timeout.ms", &mut self.election_timeout);
         v.key("fetch_timeout", "controller.quorum.fetch.timeout.ms", &mut self.fetch_timeout);

@@ -113,7 +113,7 @@ impl NodeDisk {
         for file in self.files.iter_mut().flatten() {
             file.named = false;
         }
-        (self.used, self.unnamed) = (0, 0);
+        (self.used, self.unnamed) = (0, Vec::new());
         for index in self.names.files() {
             if let Some(file) = self.files[index as usize].as_mut() {
                 file.named = true;
@@ -165,12 +165,14 @@ impl NodeDisk {
     /// Makes every read of a byte return it with `bits` flipped. `path` is the [stable hash](crate::stable_hash) of the
     /// file's path. False if there is no such byte.
     pub(crate) fn corrupt(&mut self, path: u64, position: u64, bits: u8) -> bool {
+        self.may_rot = true;
         let file = self.by_hash(path).and_then(|index| self.files[index as usize].as_mut());
         file.is_some_and(|file| file.corrupt(position, bits))
     }
 
     /// Makes the next write to one file land in another. False if either file does not exist.
     pub(crate) fn misdirect(&mut self, from: u64, to: u64, position: u64) -> bool {
+        self.may_rot = true;
         match (self.by_hash(from), self.by_hash(to)) {
             (Some(from), Some(to)) if from != to => {
                 self.faults.misdirect(from, to, position);

@@ -50,7 +50,10 @@ pub struct NodeDisk {
     names: Names,
     /// The files by number. A file without a name stays while a power loss may bring its name back.
     files: Vec<Option<File>>,
-    unnamed: u32,
+    /// The numbers of those without a name.
+    unnamed: Vec<u32>,
+    /// Whether rot or a misdirection was ever asked for. If not, no file has to be looked at.
+    may_rot: bool,
     /// The file of each open handle of the current process, by `FileId`. `None` if the handle is closed.
     handles: Vec<Option<u32>>,
     faults: Faults,
@@ -99,7 +102,8 @@ impl NodeDisk {
             used: 0,
             names: Names::default(),
             files: Vec::new(),
-            unnamed: 0,
+            unnamed: Vec::new(),
+            may_rot: false,
             handles: Vec::new(),
             faults: Faults::default(),
             syncs: Slab::new(),
@@ -130,7 +134,8 @@ impl NodeDisk {
 
     /// Whether bytes of a file read wrong, or a misdirection is planned.
     pub fn is_rotten(&self) -> bool {
-        self.faults.will_misdirect() || self.files.iter().flatten().any(|file| file.named && file.is_rotten())
+        self.faults.will_misdirect()
+            || self.may_rot && self.files.iter().flatten().any(|file| file.named && file.is_rotten())
     }
 
     /// Bytes in use by all files.
@@ -158,20 +163,14 @@ impl NodeDisk {
         let Some(file) = self.files[index as usize].as_mut() else { return };
         file.named = false;
         self.used -= file.len();
-        self.unnamed += 1;
+        self.unnamed.push(index);
         self.collect();
     }
 
     /// Drops the files whose names cannot come back.
     fn collect(&mut self) {
-        if self.unnamed == 0 {
-            return;
-        }
-        for (index, slot) in (0..).zip(&mut self.files) {
-            if slot.as_ref().is_some_and(|file| !file.named) && !self.names.may_return(index) {
-                *slot = None;
-                self.unnamed -= 1;
-            }
+        for index in self.unnamed.extract_if(.., |index| !self.names.may_return(*index)) {
+            self.files[index as usize] = None;
         }
     }
 

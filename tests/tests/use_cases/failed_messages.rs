@@ -26,7 +26,7 @@ async fn mailer(ctx: Context, mut hangs: u32, compared: Compared) -> Result<(), 
     let send = async |mail: String| {
         send_or_keep(&ctx, &database, &producer, ProducerRecord::new("mails", mail), &retries()).await
     };
-    let poison = send("x".repeat(1_100_000)).await?.expect("it is too large");
+    let poison = send("x".repeat(3_000)).await?.expect("it is too large");
     let (instance, lease) = ("mailer".to_owned(), Span::from_secs(5));
     let poller = PollerConfig { instance, batch: 50, lease, delivery_timeout: patience, retries: retries() };
     let service = Service { poller, schedule: Schedule::FixedDelay(Span::from_millis(10)) };

@@ -132,3 +132,12 @@ fn transactional_records_of_several_producers_are_refused() {
     assert_eq!(produce(&mut world, &[(PRODUCER, 0, 0), (8, 0, 0)]), ErrorCode::InvalidProducerIdMapping);
     assert_eq!(world.end(1), 0);
 }
+
+#[test]
+fn a_partition_that_nobody_asked_about_is_not_confirmed() {
+    let (mut world, request) = (world(), request(&[(PRODUCER, 0, 0)]));
+    let mut others =
+        |asked| world.with(1, |replicas, _| replicas.guard_others(VERSION, &request, true, &asked)).unwrap().1;
+    assert_eq!(others([PARTITION].into()), []);
+    assert_eq!(others([].into()).len(), 1);
+}

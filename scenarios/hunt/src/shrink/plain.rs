@@ -129,7 +129,7 @@ pub(super) fn spans(action: &mut Action) -> Vec<&mut Span> {
 /// take.
 fn settings(search: &mut Search<'_>) -> Result<(), RunError> {
     type Setting = fn(&mut Cluster, &Cluster);
-    const SETTINGS: [Setting; 14] = [
+    const SETTINGS: [Setting; 15] = [
         |ours, default| ours.truncation = default.truncation,
         |ours, default| ours.segment_bytes = default.segment_bytes,
         |ours, default| ours.snapshot_every = default.snapshot_every,
@@ -139,6 +139,7 @@ fn settings(search: &mut Search<'_>) -> Result<(), RunError> {
         |ours, default| ours.replica_lag = default.replica_lag,
         |ours, default| ours.replica_fetch_wait = default.replica_fetch_wait,
         |ours, default| ours.fetch_sessions_from = default.fetch_sessions_from,
+        |ours, default| ours.consumer_sessions_from = default.consumer_sessions_from,
         |ours, default| {
             (ours.election_timeout, ours.fetch_timeout) = (default.election_timeout, default.fetch_timeout);
         },

@@ -205,7 +205,7 @@ fn serialize(value: &str, serializer: Serializer) -> Bytes {
 
 fn consumer_app(plan: &Plan, consumer: &Consumer, brokers: &[NodeId]) -> ConsumerAppConfig {
     let mut client = ConsumerConfig::new(brokers.to_vec());
-    client.sessions_from = plan.cluster.fetch_sessions_from;
+    client.sessions_from = plan.cluster.consumer_sessions_from;
     client.offset_reset = offset_reset(consumer.from);
     client.isolation = isolation(consumer.isolation);
     client.max_wait = consumer.fetch_max_wait;
@@ -232,7 +232,7 @@ fn consumer_app(plan: &Plan, consumer: &Consumer, brokers: &[NodeId]) -> Consume
 fn member_app(plan: &Plan, group: &Group, number: u32, brokers: &[NodeId]) -> MemberAppConfig {
     let name = Str::from(group.group.as_str());
     let mut client = GroupConfig::new(brokers.to_vec(), name);
-    client.consumer.sessions_from = plan.cluster.fetch_sessions_from;
+    client.consumer.sessions_from = plan.cluster.consumer_sessions_from;
     let instance = number % group.instances.unwrap_or(group.members).max(1);
     client.instance = group.fixed.then(|| Str::from(format!("{}-{instance}", group.group)));
     if group.protocol == Protocol::Consumer {

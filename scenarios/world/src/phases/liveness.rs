@@ -333,6 +333,7 @@ impl Run<'_> {
             let (registry, name) = (app.registry(), self.names.of_node(node));
             let why = match registry.position() {
                 position if position < end => format!("{name} has read {SCHEMAS} to {position} of {end}"),
+                _ if registry.state().needs_repairs() => format!("{name} has not repaired {SCHEMAS} after a race"),
                 _ if !app.is_idle() => format!("{name} has not answered every request"),
                 _ => return None,
             };
