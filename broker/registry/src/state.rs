@@ -66,6 +66,9 @@ pub struct Entry {
     pub guid: Guid,
     /// The time of its record, in milliseconds since the Unix epoch.
     pub timestamp: i64,
+    /// The last offset at which the version is known to have been so: that of its record, or the last one that the writer of its
+    /// repair had read.
+    as_of: i64,
 }
 
 /// The hash of a schema with its references, metadata and rules. Equal schemas have the same one in every registry.
@@ -183,7 +186,7 @@ impl State {
         match change {
             Change::Schema(value) => return self.put(*value, place),
             Change::SchemaGone(subject, version) => {
-                self.check_repair(&subject, version, place)?;
+                self.check_repair(&subject, version, None, place)?;
                 self.remove(&subject, version);
                 self.settle(subject, version, place);
                 if matches!(place.basis, Basis::Repair(_)) {
@@ -194,7 +197,8 @@ impl State {
             Change::Mode(subject, mode) => set(&mut self.modes, subject, mode),
             Change::DeleteSubject(subject, last) => {
                 for (_, entry) in self.subjects.entry(subject.clone()).or_default().range_mut(..=last) {
-                    Arc::make_mut(entry).value.deleted = true;
+                    let entry = Arc::make_mut(entry);
+                    (entry.value.deleted, entry.as_of) = (true, place.offset);
                 }
                 for (_, race) in self.races.range_mut((subject.clone(), i32::MIN)..=(subject.clone(), last)) {
                     race.changed = Some(place.offset);
@@ -249,7 +253,7 @@ impl State {
         if value.deleted && planted!(self.bugs, RegistryStaleCache) {
             return Ok(());
         }
-        self.check_repair(&name, version, place)?;
+        self.check_repair(&name, version, Some(&value), place)?;
         let is_repair = matches!(place.basis, Basis::Repair(_));
         let is_registration = !value.deleted && !is_repair;
         let differs = |old: &Arc<Entry>| old.value.id != id || old.value.schema != value.schema;
@@ -285,7 +289,8 @@ impl State {
             let newest = self.registered.entry(name.clone()).or_default();
             *newest = place.offset.max(*newest);
         }
-        let entry = Entry { value, guid, timestamp: place.timestamp };
+        let as_of = if let Basis::Repair(end) = place.basis { end.saturating_sub(1) } else { place.offset };
+        let entry = Entry { value, guid, timestamp: place.timestamp, as_of };
         self.subjects.entry(name).or_default().insert(version, Arc::new(entry));
         if replaces {
             self.reconsider();
@@ -306,15 +311,16 @@ impl State {
 
     /// Leaves a repair out if the version has changed since its writer looked. What it repeats is old, so it is to be
     /// repaired itself.
-    fn check_repair(&mut self, name: &str, version: i32, place: Place) -> Result<(), Clash> {
+    fn check_repair(&mut self, name: &str, version: i32, to: Option<&SchemaValue>, place: Place) -> Result<(), Clash> {
         let Basis::Repair(end) = place.basis else { return Ok(()) };
-        match self.races.get_mut(&(name.to_owned(), version)) {
-            Some(race) if race.changed.is_some_and(|changed| changed >= end) => {
-                race.is_shadowed = true;
-                Err(Clash)
-            }
-            _ => Ok(()),
+        let key = (name.to_owned(), version);
+        // A registry that has started after a compaction has not seen the race.
+        let is_newer = self.entry(name, version).is_some_and(|entry| entry.as_of >= end && to != Some(&entry.value));
+        if is_newer || self.races.get(&key).is_some_and(|race| race.changed >= Some(end)) {
+            self.races.entry(key).or_default().is_shadowed = true;
+            return Err(Clash);
         }
+        Ok(())
     }
 
     /// The newest record of a version is one that counts.

@@ -168,7 +168,7 @@ fn availability(data: &Data, series: &Series) -> String {
         "<p>{} of all sends were acknowledged. Partitions were unavailable for {:.2} s in {} windows: a window is at least \
          {} s without an acknowledgement while a record waits.</p>",
         share(&availability.overall),
-        availability.windows.iter().map(crate::series::Window::length_s).sum::<f64>(),
+        availability.windows.iter().fold(0.0, |sum, window| sum + window.length_s()),
         availability.windows.len(),
         crate::series::UNAVAILABLE_AFTER_S,
     );

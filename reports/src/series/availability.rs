@@ -104,7 +104,11 @@ impl Availability {
 
     /// The sum of a partition's windows, in seconds.
     pub fn unavailable_s(&self, partition: &str) -> f64 {
-        self.windows.iter().filter(|window| window.partition == partition).map(Window::length_s).sum()
+        // An empty `sum` is a negative zero, which would be printed with its sign.
+        self.windows
+            .iter()
+            .filter(|window| window.partition == partition)
+            .fold(0.0, |sum, window| sum + window.length_s())
     }
 }
 

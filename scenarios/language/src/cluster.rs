@@ -291,6 +291,8 @@ pub struct Topic {
     pub min_insync: u32,
     /// `unclean.leader.election.enable`.
     pub unclean_election: bool,
+    /// Whether leaders stamp records with their own time (`message.timestamp.type=LogAppendTime`).
+    pub log_append_time: bool,
     /// The flush policy; none uses the cluster's.
     pub flush: Option<FlushPolicy>,
     /// `segment.bytes`; none uses the cluster's.
@@ -334,6 +336,7 @@ impl Default for Topic {
             replication: 1,
             min_insync: 1,
             unclean_election: false,
+            log_append_time: false,
             flush: None,
             segment_bytes: None,
             retention_ms: None,
@@ -356,6 +359,11 @@ impl Keys for Topic {
         v.key("replication", "Number of replicas of each partition.", &mut self.replication);
         v.key("min_insync", "min.insync.replicas", &mut self.min_insync);
         v.key("unclean_election", "unclean.leader.election.enable", &mut self.unclean_election);
+        v.key(
+            "log_append_time",
+            "Leaders stamp records with their own time (message.timestamp.type).",
+            &mut self.log_append_time,
+        );
         v.key("flush", "As in [cluster]; the cluster's if left out.", &mut self.flush);
         v.key("segment_bytes", "segment.bytes; the cluster's if left out.", &mut self.segment_bytes);
         v.key("retention_ms", "retention.ms; unlimited if left out.", &mut self.retention_ms);

@@ -156,8 +156,7 @@ pub fn creatable_topic(topic: &Topic) -> CreatableTopic {
     if topic.cleanup != CleanupPolicy::Delete {
         configs.push(("cleanup.policy", topic.cleanup.text().to_owned()));
     }
-    // As `tribunal registry` creates it: the time for repairs counts from the arrival of a record.
-    if topic.name == tribunal_language::SCHEMAS {
+    if topic.log_append_time {
         configs.push(("message.timestamp.type", "LogAppendTime".to_owned()));
     }
     if let Some(percent) = topic.min_dirty_percent {

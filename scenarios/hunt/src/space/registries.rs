@@ -27,8 +27,9 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         min_insync: replication.min(2),
         cleanup: CleanupPolicy::Compact,
         segment_bytes: compacts_early.then_some(4_096),
-        // Registries that write at the same time repair their records within this time.
+        // Registries that write at the same time repair their records within this time after their arrival.
         min_compaction_lag_ms: Some(3_000),
+        log_append_time: true,
         ..Topic::default()
     });
     let registries = 1 + dice.below(3) as u32;

@@ -48,7 +48,7 @@ impl Cast {
 
     /// A part of a client that is judged on its own, such as one of its idempotent producers.
     pub(super) fn part(&mut self, client: NodeId, what: &str) -> NodeId {
-        self.node(format!("{} ({what})", self.names[(client.0 - self.first) as usize]))
+        self.node(format!("{} {what}", self.names[(client.0 - self.first) as usize]))
     }
 
     /// The nodes that have got a name since the last call.

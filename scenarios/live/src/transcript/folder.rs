@@ -13,8 +13,9 @@ use super::Transcript;
 use crate::Script;
 use crate::judge::Judge;
 
-const VIEWPOINT: &str = "Sends and polls are read off the frames at the brokers. The time in which a client reached no broker is \
-                         not in them, and clients with one client id count as one.";
+const VIEWPOINT: &str = "Sends and polls are read off the frames at the brokers, so latency and availability leave out the time in \
+                         which a client reached none: a partition whose leader is down shows a gap. Clients with one client id \
+                         count as one";
 
 /// What the folder of a run says about the recording that it was made of.
 #[derive(Clone, Debug, Default)]

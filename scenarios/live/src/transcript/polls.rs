@@ -31,7 +31,7 @@ impl Polls {
         }
         let mut consumer = cx.client;
         if request.isolation_level == 1 {
-            consumer = cx.cast.part(consumer, "committed");
+            consumer = cx.cast.part(consumer, "(committed)");
             self.read_committed.insert(consumer);
         }
         let session = self.sessions.get(&(cx.conn.acceptor, request.session_id));

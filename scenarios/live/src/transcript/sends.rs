@@ -99,7 +99,7 @@ impl Sends {
     /// The producer of a new batch. A transaction begins with its first batch.
     fn producer(&mut self, header: &BatchHeader, cx: &mut Exchange<'_>) -> NodeId {
         let producer = self.producers.entry(header.producer_id).or_insert_with(|| Producer {
-            node: cx.cast.part(cx.client, &format!("producer {}", header.producer_id)),
+            node: cx.cast.part(cx.client, &format!("#{}", header.producer_id)),
             transactions: 0,
             last: (-1, false),
         });
@@ -108,7 +108,7 @@ impl Sends {
         }
         if header.producer_epoch < producer.last.0 {
             // The records of a fenced instance are no part of its successor's transaction.
-            let zombie = cx.cast.part(producer.node, "fenced");
+            let zombie = cx.cast.part(producer.node, "(fenced)");
             cx.done.push((zombie, ClientObs::TransactionBegun { number: 0 }));
             return zombie;
         }
