@@ -75,9 +75,10 @@ impl ProducerIds {
         response: &AllocateProducerIdsResponse,
         io: &mut Io<'_, D, F>,
     ) {
-        self.asked = false;
+        // After a refusal only a producer's next request asks again. This broker's own controller answers within the step,
+        // which would otherwise never end.
+        (self.asked, self.wanted) = (false, false);
         if response.error_code == ErrorCode::None.code() {
-            self.wanted = false;
             self.next = response.producer_id_start;
             self.end = response.producer_id_start.saturating_add(i64::from(response.producer_id_len));
         }
