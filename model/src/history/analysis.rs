@@ -290,7 +290,7 @@ impl<'a> Analysis<'a> {
     /// first. The offset then has another record.
     pub(super) fn was_replaced(&self, partition: PartitionRef, offset: i64, since: Time, until: Time) -> bool {
         let without = |reign: &Reign| since <= reign.at && reign.at <= until && reign.end <= offset;
-        let cuts = |&(at, end): &(Time, i64)| since <= at && end <= offset;
+        let cuts = |(at, gone): &(Time, core::ops::Range<i64>)| since <= *at && gone.contains(&offset);
         self.truth_of(partition)
             .is_some_and(|truth| truth.reigns.iter().any(without) || truth.truncations.iter().any(cuts))
     }

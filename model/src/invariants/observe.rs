@@ -132,8 +132,9 @@ impl Invariants {
             }
             Obs::Truncated { log, end } => {
                 let p = self.truth.index(*log);
-                self.truth.partitions[p].truncate(node, *end);
-                self.truth.partitions[p].truncations.push((at, *end));
+                let partition = &mut self.truth.partitions[p];
+                partition.truncations.push((at, *end..partition.log_end(node)));
+                partition.truncate(node, *end);
                 self.cut(at, node, p, *end)
             }
             Obs::LogStart { log, start, emptied: false } => {

@@ -107,8 +107,8 @@ pub(crate) struct Partition {
     pub(crate) cuts: Vec<Cut>,
     /// Each rise of the highest log start of any replica.
     pub(crate) starts: Vec<Start>,
-    /// The truncations of all replicas: the time, and the new log end.
-    pub(crate) truncations: Vec<(Time, i64)>,
+    /// The truncations of all replicas: the time, and the offsets that went. `cuts` has only those below what is committed.
+    pub(crate) truncations: Vec<(Time, core::ops::Range<i64>)>,
     /// The highest log start that an administrator asked for.
     pub(crate) asked_start: i64,
     /// The replicas before the reassignment under way, or the present ones, in ascending order.
