@@ -14,7 +14,7 @@ use bytes::{BufMut, BytesMut};
 use clap::Parser;
 use tribunal_frames::{Connection, Member, Outcome, cases};
 use tribunal_protocol::messages::MetadataRequest;
-use tribunal_protocol::{ApiKey, RequestBody, Sampler, encode_request};
+use tribunal_protocol::{ApiKey, RequestBody, Sampler, decode_request, encode_request};
 
 /// The number of connections that send bad frames at the same time. Most of them wait: for a fetch that asks for
 /// waiting, or for the rest of a frame.
@@ -246,7 +246,11 @@ fn forget_peak(pid: u32) -> Result<(), String> {
 fn attack(args: &Args, mut g: Sampler, tally: &Tally, stop: &AtomicBool) {
     let mut connection = Connection::new(args.server, SERVED_WITHIN);
     while !stop.load(Ordering::Relaxed) {
-        let counter = match connection.exchange_within(&frame(&mut g), ANSWERED_WITHIN) {
+        let frame = frame(&mut g).freeze();
+        if unregisters_the_broker(&frame) {
+            continue;
+        }
+        let counter = match connection.exchange_within(&frame, ANSWERED_WITHIN) {
             Ok(Outcome::Answer(_)) => &tally.answered,
             Ok(Outcome::Closed) => &tally.closed,
             Ok(Outcome::Silent) => &tally.silent,
@@ -258,6 +262,13 @@ fn attack(args: &Args, mut g: Sampler, tally: &Tally, stop: &AtomicBool) {
         };
         counter.fetch_add(1, Ordering::Relaxed);
     }
+}
+
+/// Whether a frame happens to be an administrator's valid order to remove broker 1, the only one. That is no bad frame: a
+/// correct broker obeys, and every group loses its coordinator.
+fn unregisters_the_broker(frame: &bytes::Bytes) -> bool {
+    frame.get(4..6) == Some(&(ApiKey::UnregisterBroker as i16).to_be_bytes())
+        && matches!(decode_request(frame.slice(4..)), Ok((_, RequestBody::UnregisterBroker(order))) if order.broker_id == 1)
 }
 
 /// A bad frame of one of several kinds.
