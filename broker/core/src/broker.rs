@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tribunal_common::{BrokerConfig, Io, Member, Net, Obs};
 use tribunal_contract::{Disk, Effects, Event, Machine, Time};
 use tribunal_controller::MetadataImage;
-use tribunal_coordinator::Coordinator;
+use tribunal_coordinator::{Coordinator, TransactionCoordinator};
 use tribunal_protocol::Message;
 use tribunal_quorum::Quorum;
 use tribunal_replica::Replicas;
@@ -58,6 +58,11 @@ impl Broker {
     /// The group coordinator. `None` before the start.
     pub fn coordinator(&self) -> Option<&Coordinator> {
         self.parts.as_ref().map(|parts| &parts.coordinator)
+    }
+
+    /// The transaction coordinator. `None` before the start.
+    pub fn transaction_coordinator(&self) -> Option<&TransactionCoordinator> {
+        self.parts.as_ref().map(|parts| &parts.transactions)
     }
 
     /// The metadata image, which has the committed records applied so far. `None` before the start.

@@ -29,6 +29,7 @@ pub fn all(out: &mut Code, apis: &[Api<'_>], messages: &[Message]) {
     let responses: Vec<_> = apis.iter().map(|api| (api.name(), api.response)).collect();
     bodies(out, "RequestBody", "request", &requests);
     bodies(out, "ResponseBody", "response", &responses);
+    super::emit_outcomes::all(out, &responses);
     records(out, messages);
 }
 

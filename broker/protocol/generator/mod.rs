@@ -4,6 +4,7 @@ mod check;
 mod code;
 mod emit_dispatch;
 mod emit_errors;
+mod emit_outcomes;
 mod emit_read;
 mod emit_sample;
 mod emit_struct;

@@ -236,6 +236,11 @@ impl Cluster {
         &self.network
     }
 
+    /// The recording of the brokers, if there is one.
+    pub fn recording(&self) -> Option<&Recording> {
+        self.seats.first()?.recording.as_deref()
+    }
+
     /// The machine of a broker of this process.
     pub fn host(&self, broker: i32) -> Option<&Arc<Host>> {
         self.seat(broker).map(|seat| &seat.host)

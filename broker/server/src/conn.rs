@@ -187,7 +187,8 @@ impl Handler for Inbound<'_> {
         // A produce with `acks=0` gets no answer.
         let answered = !matches!(&body, RequestBody::Produce(produce) if produce.acks == 0);
         if answered {
-            self.link.serving(Call { correlation_id: header.correlation_id, api, version });
+            let traffic = self.callers.network.traffic.get().filter(|_| lane_of(conn).is_none());
+            self.link.serving(Call { correlation_id: header.correlation_id, api, version }, traffic);
         }
         let verdict = match lane_of(conn) {
             None => {

@@ -17,7 +17,7 @@
 //! | the machine, its events and effects | `core.rs` |
 //! | bounds on memory | `budget.rs` |
 //! | what can be broken around the brokers | `faults/mod.rs` |
-//! | what judges and people see of them | `witness.rs`, `view.rs` |
+//! | what judges and people see of them | `witness.rs`, `view.rs`, `traffic.rs` |
 //! | what came into the machines, and running them again | `recording/mod.rs` |
 //! | a broker, the brokers of a process, the owner of a folder | `broker.rs`, `seat.rs`, `cluster.rs`, `identity.rs` |
 //!
@@ -38,6 +38,7 @@ mod peers;
 pub mod recording;
 mod seat;
 pub mod settings;
+mod traffic;
 mod view;
 mod watching;
 mod witness;
@@ -45,5 +46,6 @@ mod witness;
 pub use broker::Death;
 pub use cluster::{Cluster, ClusterConfig, Member, PATIENCE};
 pub use error::StartError;
-pub use view::{GroupView, PartitionView, ReplicaView, TopicView, View};
+pub use traffic::{Answered, Traffic};
+pub use view::{GroupView, PartitionView, ReplicaView, TopicView, TransactionView, View};
 pub use witness::{Acknowledged, Report, Witness};

@@ -4,6 +4,7 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::sync::Arc;
+use std::time::Instant;
 
 use bytes::{Buf, Bytes};
 use tokio::net::TcpStream;
@@ -11,6 +12,7 @@ use tokio::sync::Notify;
 use tribunal_contract::Caller;
 use tribunal_protocol::{ApiKey, Message, Str, encode_request, encode_response};
 
+use crate::Traffic;
 use crate::faults::{Instead, throttle};
 use crate::recording::Vault;
 
@@ -44,6 +46,8 @@ struct State {
     held: bool,
     /// The payloads for the stand-ins in answers. `None` if there are no stand-ins, or the peer is a broker.
     vault: Option<Arc<Vault>>,
+    /// Who counts the answer to the request being served, and when the request was taken up.
+    timed: Option<(Arc<Traffic>, Instant)>,
     closed: bool,
 }
 
@@ -105,6 +109,9 @@ impl Link {
                     state.closed = true;
                     return self.wake.notify_one();
                 }
+                if let Some((traffic, asked)) = state.timed.take() {
+                    traffic.note(&body, asked, Instant::now());
+                }
                 encode_response(call.correlation_id, version, &body)
             }
         };
@@ -157,9 +164,11 @@ impl Link {
         self.wake.notify_one();
     }
 
-    /// Notes that a request is being served and will be answered.
-    pub(crate) fn serving(&self, call: Call) {
-        self.state.borrow_mut().calls.push_back(call);
+    /// Notes that a request is being served and will be answered. `traffic` counts the answer.
+    pub(crate) fn serving(&self, call: Call, traffic: Option<&Arc<Traffic>>) {
+        let mut state = self.state.borrow_mut();
+        state.calls.push_back(call);
+        state.timed = traffic.map(|traffic| (traffic.clone(), Instant::now()));
     }
 
     /// Takes the oldest request without an answer.

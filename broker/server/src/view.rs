@@ -23,6 +23,8 @@ pub struct View {
     pub replicas: Vec<ReplicaView>,
     /// The groups that this broker coordinates.
     pub groups: Vec<GroupView>,
+    /// The transactional ids that this broker coordinates.
+    pub transactions: Vec<TransactionView>,
 }
 
 /// A topic according to the committed metadata.
@@ -81,6 +83,19 @@ pub struct GroupView {
     pub offsets: Vec<(String, i32, i64)>,
 }
 
+/// A transactional id on its coordinator.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TransactionView {
+    /// The transactional id.
+    pub id: String,
+    /// Kafka's name of its state.
+    pub state: &'static str,
+    /// The producer id and epoch.
+    pub producer: (i64, i16),
+    /// The partitions of its transaction, such as `orders/0`.
+    pub partitions: Vec<String>,
+}
+
 impl View {
     /// What this broker knows now.
     pub(crate) fn of(broker: &Broker) -> View {
@@ -115,6 +130,7 @@ impl View {
             });
         }
         view.groups = groups(broker);
+        view.transactions = transactions(broker);
         view
     }
 
@@ -155,4 +171,17 @@ fn groups(broker: &Broker) -> Vec<GroupView> {
         }
     }
     found.into_values().collect()
+}
+
+/// The transactional ids that a broker coordinates.
+fn transactions(broker: &Broker) -> Vec<TransactionView> {
+    let shards = 0..broker.config().transactions.topic_partitions;
+    let all = shards.filter_map(|shard| broker.transaction_coordinator()?.state(shard)).flat_map(|shard| shard.iter());
+    let views = all.map(|(id, transaction)| TransactionView {
+        id: id.to_string(),
+        state: transaction.entry.state.name(),
+        producer: (transaction.entry.producer_id, transaction.entry.epoch),
+        partitions: transaction.entry.partitions.iter().map(|(topic, index)| format!("{topic}/{index}")).collect(),
+    });
+    views.collect()
 }

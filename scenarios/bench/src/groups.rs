@@ -8,7 +8,7 @@ use tribunal_contract::Span;
 use tribunal_coordinator::Tenant;
 use tribunal_groups::{Context, Groups, NO_TIMINGS, Out};
 use tribunal_language::plan::Plan;
-use tribunal_language::{Commit, Group, Scenario, Workload};
+use tribunal_language::{Commit, Consumer, Group, Isolation, Producer, Scenario, Workload};
 use tribunal_protocol::messages::group_metadata_value::MemberMetadata;
 use tribunal_protocol::messages::{GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue};
 use tribunal_protocol::{GroupRecord, Str};
@@ -137,46 +137,65 @@ fn rebalance(rounds: usize, world: &dyn World, tell: &mut dyn FnMut(&Figure)) ->
     Ok(())
 }
 
-/// Measures the standard scenario with a group and an idempotent producer, in comparison with neither.
+/// Measures the standard scenario with a group and an idempotent producer, and with transactions, in comparison with none of
+/// these.
 fn standard(rounds: usize, world: &dyn World, tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
-    let scenario = parse(STANDARD);
-    let [by_time, each_poll, plain] = [Some(Commit::Auto), Some(Commit::After), None].map(|commit| {
-        let workloads = scenario.workloads.iter().map(|workload| match (workload, commit) {
-            (Workload::Producer(producer), _) => {
-                let mut producer = producer.clone();
-                producer.idempotent = Some(commit.is_some());
-                Workload::Producer(producer)
+    let variants = [
+        ("standard, with group and idempotence", grouped(Commit::Auto), Some(Goal::AtLeast(70.0))),
+        // Here the coordinator writes more records than the producer, so there is no goal.
+        ("the same, with a commit for each poll", grouped(Commit::After), None),
+        ("standard, transactions of 10 records", transactional(), Some(Goal::AtLeast(50.0))),
+    ];
+    let plain = changed(|producer| producer.idempotent = Some(false), Workload::Consumer);
+    for (name, scenario, goal) in variants {
+        let mut shares = Vec::with_capacity(rounds);
+        for _ in 0..rounds {
+            let mut seconds = [0.0; 2];
+            for seed in plain.seeds.iter() {
+                for (scenario, seconds) in [&plain, &scenario].into_iter().zip(&mut seconds) {
+                    let plan = Plan::generate(scenario, seed);
+                    let start = Instant::now();
+                    run(world, &plan, None)?;
+                    *seconds += start.elapsed().as_secs_f64();
+                }
             }
-            (Workload::Consumer(consumer), Some(commit)) => Workload::Group(Group {
-                group: "payments".to_owned(),
-                topics: vec![consumer.topic.clone()],
-                members: consumer.clients,
-                commit,
-                commit_interval: AUTO_COMMIT_INTERVAL,
-                ..Group::default()
-            }),
-            _ => workload.clone(),
-        });
-        Scenario { workloads: workloads.collect(), ..scenario.clone() }
-    });
-    let mut shares = [Vec::with_capacity(rounds), Vec::with_capacity(rounds)];
-    for _ in 0..rounds {
-        let mut seconds = [0.0; 3];
-        for seed in scenario.seeds.iter() {
-            for (scenario, seconds) in [&by_time, &each_poll, &plain].into_iter().zip(&mut seconds) {
-                let plan = Plan::generate(scenario, seed);
-                let start = Instant::now();
-                run(world, &plan, None)?;
-                *seconds += start.elapsed().as_secs_f64();
-            }
+            shares.push(100.0 * seconds[0] / seconds[1]);
         }
-        shares.iter_mut().zip(seconds).for_each(|(shares, grouped)| shares.push(100.0 * seconds[2] / grouped));
+        tell(&Figure::new(name, "% of its speed", shares, goal));
     }
-    let [by_time, each_poll] = shares;
-    tell(&Figure::new("standard, with group and idempotence", "% of its speed", by_time, Some(Goal::AtLeast(70.0))));
-    // Here the coordinator writes more records than the producer, so there is no goal.
-    tell(&Figure::new("the same, with a commit for each poll", "% of its speed", each_poll, None));
     Ok(())
+}
+
+fn grouped(commit: Commit) -> Scenario {
+    let group = |consumer: Consumer| {
+        Workload::Group(Group {
+            group: "payments".to_owned(),
+            topics: vec![consumer.topic],
+            members: consumer.clients,
+            commit,
+            commit_interval: AUTO_COMMIT_INTERVAL,
+            ..Group::default()
+        })
+    };
+    changed(|producer| producer.idempotent = Some(true), group)
+}
+
+fn transactional() -> Scenario {
+    let committed = |consumer| Workload::Consumer(Consumer { isolation: Isolation::ReadCommitted, ..consumer });
+    changed(|producer| producer.transactional_id = Some("payments".to_owned()), committed)
+}
+
+/// The standard scenario with other clients.
+fn changed(writer: impl Fn(&mut Producer), reader: impl Fn(Consumer) -> Workload) -> Scenario {
+    let mut scenario = parse(STANDARD);
+    for workload in &mut scenario.workloads {
+        match workload {
+            Workload::Producer(producer) => writer(producer),
+            Workload::Consumer(consumer) => *workload = reader(consumer.clone()),
+            _ => {}
+        }
+    }
+    scenario
 }
 
 #[cfg(test)]

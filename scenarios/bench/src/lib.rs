@@ -12,7 +12,7 @@
 //! | the judge of histories with transactions | `history.rs` |
 //! | the checker | `check.rs` |
 //! | which comparisons of epochs the checker exercises | `guards.rs` |
-//! | real brokers in comparison with Apache Kafka's | `serve.rs` |
+//! | real brokers in comparison with Apache Kafka's, and with a recording | `serve.rs` |
 //! | the schema registry in comparison with Apicurio's | `registry.rs` |
 //! | the time in which hunts find each planted bug | `zoo.rs` |
 //!
@@ -46,6 +46,8 @@ pub use zoo::{Find, Zoo, ZooFigure, zoo};
 pub enum Bench {
     /// The model checker.
     Check,
+    /// Real brokers under a scenario, and with a recording.
+    Dock,
     /// Consumer groups.
     Groups,
     /// The guards that the checker's configurations exercise.
@@ -116,6 +118,7 @@ pub fn measure(
     let rounds = options.rounds.get();
     match bench {
         Bench::Check => check::measure(rounds, options.bugs, tell),
+        Bench::Dock => serve::dock(rounds, tell),
         Bench::Groups => groups::measure(rounds, world, tell),
         Bench::Guards => guards::measure(tell),
         Bench::History => history::measure(rounds, tell),

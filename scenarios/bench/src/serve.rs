@@ -5,11 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 
 use super::{BenchError, Figure, Goal};
 
 /// The path of the driver, relative to the root of the checkout.
 const DRIVER: &str = "tests/interop/runner/bench.py";
+/// The driver that measures scenarios and recordings.
+const DOCK_DRIVER: &str = "tests/interop/runner/bench_dock.py";
 /// The Python of the installer, which has the client libraries.
 pub(super) const PYTHON: &str = "target/interop/python/bin/python";
 /// The stamp of Apache Kafka, which the installer installs last.
@@ -28,25 +31,49 @@ struct Pair {
 
 /// Measures this program's own brokers and Apache Kafka's with the same clients. Reports each figure and their ratio.
 pub(super) fn side_by_side(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
-    let root = checkout(DRIVER, &[PYTHON, KAFKA])?;
-    let me = std::env::current_exe().map_err(|error| BenchError::Failed(format!("this program's path: {error}")))?;
-    let output = Command::new(root.join(PYTHON))
-        .arg(root.join(DRIVER))
-        .env("TRIBUNAL", me)
-        .stderr(Stdio::inherit())
-        .output()
-        .map_err(|error| BenchError::Failed(format!("{DRIVER}: {error}")))?;
-    if !output.status.success() {
-        return Err(BenchError::Failed(format!("{DRIVER} failed, {}", output.status)));
-    }
-    for line in String::from_utf8_lossy(&output.stdout).lines() {
-        let pair: Pair = serde_json::from_str(line)
-            .map_err(|error| BenchError::Failed(format!("{DRIVER} printed {line:?}: {error}")))?;
+    for pair in drive::<Pair>(DRIVER, &[], &[PYTHON, KAFKA])? {
         tell(&Figure::new(format!("{}, ours", pair.name), unit(&pair.unit), vec![pair.ours], pair.ours_goal));
         tell(&Figure::new(format!("{}, Kafka 4.1.1", pair.name), unit(&pair.unit), vec![pair.kafka], None));
         tell(&Figure::new(format!("{}, ours/Kafka", pair.name), "x", vec![pair.ours / pair.kafka], pair.ratio_goal));
     }
     Ok(())
+}
+
+/// A line of the dock's driver.
+#[derive(Deserialize)]
+struct Rounds {
+    name: String,
+    unit: String,
+    rounds: Vec<f64>,
+    goal: Option<Goal>,
+}
+
+/// Measures what a scenario and a recording cost real brokers, and the speed of a replay.
+pub(super) fn dock(rounds: usize, tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
+    for line in drive::<Rounds>(DOCK_DRIVER, &[rounds.to_string()], &[PYTHON])? {
+        tell(&Figure::new(line.name, unit(&line.unit), line.rounds, line.goal));
+    }
+    Ok(())
+}
+
+/// Runs a driver on this program's brokers. Returns the lines that it printed.
+fn drive<T: DeserializeOwned>(driver: &str, arguments: &[String], needs: &[&str]) -> Result<Vec<T>, BenchError> {
+    let root = checkout(driver, needs)?;
+    let me = std::env::current_exe().map_err(|error| BenchError::Failed(format!("this program's path: {error}")))?;
+    let output = Command::new(root.join(PYTHON))
+        .arg(root.join(driver))
+        .args(arguments)
+        .env("TRIBUNAL", me)
+        .stderr(Stdio::inherit())
+        .output()
+        .map_err(|error| BenchError::Failed(format!("{driver}: {error}")))?;
+    if !output.status.success() {
+        return Err(BenchError::Failed(format!("{driver} failed, {}", output.status)));
+    }
+    let read = |line: &str| {
+        serde_json::from_str(line).map_err(|error| BenchError::Failed(format!("{driver} printed {line:?}: {error}")))
+    };
+    String::from_utf8_lossy(&output.stdout).lines().map(read).collect()
 }
 
 fn unit(name: &str) -> &'static str {
@@ -55,6 +82,8 @@ fn unit(name: &str) -> &'static str {
         "MiB" => "MiB",
         "MB/s" => "MB/s",
         "ms" => "ms",
+        "%" => "%",
+        "x" => "x",
         "records/s" => "records/s",
         "transactions/s" => "transactions/s",
         _ => "s",

@@ -141,6 +141,8 @@ impl Dock {
 
     /// Lets a console look at the cluster and break it.
     pub fn serve(&mut self, console: Console) {
+        // Requests are counted from the first look on.
+        self.cluster.network().traffic();
         self.asks = Some(console.serve());
     }
 

@@ -147,26 +147,9 @@ fn is_done(error: ErrorCode, deletes: bool) -> bool {
     }
 }
 
-/// All error codes of an answer.
+/// The error codes of an answer, other than 0.
 fn errors(answer: &ResponseBody) -> Vec<i16> {
-    match answer {
-        ResponseBody::AlterPartitionReassignments(answer) => {
-            let partitions = answer.responses.iter().flat_map(|topic| &topic.partitions);
-            partitions.map(|partition| partition.error_code).chain([answer.error_code]).collect()
-        }
-        ResponseBody::CreatePartitions(answer) => answer.results.iter().map(|topic| topic.error_code).collect(),
-        ResponseBody::DeleteRecords(answer) => {
-            answer.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code).collect()
-        }
-        ResponseBody::DeleteTopics(answer) => answer.responses.iter().map(|topic| topic.error_code).collect(),
-        ResponseBody::ElectLeaders(answer) => {
-            let partitions = answer.replica_election_results.iter().flat_map(|topic| &topic.partition_result);
-            partitions.map(|partition| partition.error_code).chain([answer.error_code]).collect()
-        }
-        ResponseBody::IncrementalAlterConfigs(answer) => {
-            answer.responses.iter().map(|resource| resource.error_code).collect()
-        }
-        ResponseBody::UnregisterBroker(answer) => vec![answer.error_code],
-        _ => vec![ErrorCode::UnknownServerError.code()],
-    }
+    let mut codes = Vec::new();
+    answer.for_each_error(&mut |code| codes.push(code));
+    codes
 }

@@ -1,13 +1,14 @@
 //! The links between brokers, and between clients and brokers.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::watch;
 use tribunal_host::lock;
 
 use super::RequestFault;
+use crate::Traffic;
 
 /// An end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -64,15 +65,22 @@ pub struct Network {
     /// The local ports of connections that brokers have opened. An accepted connection is a broker's if its remote port
     /// is one of them, which is known before its first byte has arrived.
     dialled: Mutex<HashMap<u16, i32>>,
+    /// The requests of clients, once somebody has asked for them.
+    pub(crate) traffic: OnceLock<Arc<Traffic>>,
 }
 
 impl Default for Network {
     fn default() -> Network {
-        Network { links: watch::Sender::new(Arc::default()), dialled: Mutex::default() }
+        Network { links: watch::Sender::new(Arc::default()), dialled: Mutex::default(), traffic: OnceLock::new() }
     }
 }
 
 impl Network {
+    /// The requests of clients since the first call. Before it nothing is counted.
+    pub fn traffic(&self) -> &Traffic {
+        self.traffic.get_or_init(Arc::default)
+    }
+
     /// Cuts a direction. What is on its way arrives when the last cut has ended, as with TCP.
     pub fn cut(&self, from: End, to: End) {
         self.change(|links| *links.cuts.entry((from, to)).or_insert(0) += 1);

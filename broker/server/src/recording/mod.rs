@@ -103,6 +103,11 @@ impl Recording {
         }))
     }
 
+    /// The folder of the files.
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
     /// The number of events so far, and their size in bytes.
     pub fn size(&self) -> (u64, u64) {
         let events = self.next.load(Ordering::Relaxed).min(self.end.load(Ordering::Relaxed));

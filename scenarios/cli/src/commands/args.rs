@@ -357,6 +357,8 @@ pub(crate) enum Benched {
     /// Comparisons of epochs and versions in the brokers: each is switched off, and the checker must notice; in `all`
     /// left out
     Guards,
+    /// What `serve --scenario` and `--record` cost, and the speed of a replay; in `all` left out
+    Dock,
     /// The cost of an event with up to 100 brokers, 9,900 partitions and 100 groups; in `all` left out
     Scale,
     /// The judge of histories: a million operations in transactions, every anomaly

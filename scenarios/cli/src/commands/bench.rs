@@ -46,6 +46,7 @@ pub(super) fn bench(args: &BenchArgs, world: Option<&dyn World>) -> Exit {
     let benches: &[Bench] = match args.what {
         Benched::Check => &[Bench::Check],
         Benched::Groups => &[Bench::Groups],
+        Benched::Dock => &[Bench::Dock],
         Benched::Guards => &[Bench::Guards],
         Benched::History => &[Bench::History],
         Benched::Kernel => &[Bench::Kernel],

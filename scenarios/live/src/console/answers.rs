@@ -1,10 +1,10 @@
 //! What the dock answers to the console.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tribunal_language::{Source, Trigger};
 
-use super::state::Fault;
+use super::state::{Fault, Recorded, Requests};
 use super::{Ask, Facts, State};
 use crate::Script;
 use crate::dock::Dock;
@@ -45,6 +45,18 @@ impl Dock {
         Facts {
             bootstrap: self.cluster.bootstrap(),
             brokers: brokers.map(|(id, address)| (id, address.to_string(), self.cluster.is_up(id))).collect(),
+            requests: self
+                .cluster
+                .network()
+                .traffic()
+                .answered(Instant::now())
+                .into_iter()
+                .map(Requests::from)
+                .collect(),
+            recording: self.cluster.recording().map(|recording| {
+                let (events, bytes) = recording.size();
+                Recorded { folder: recording.folder().display().to_string(), events, bytes, full: recording.is_full() }
+            }),
             faults: self.active.iter().map(|(&id, active)| Fault { id, what: active.what.clone() }).collect(),
             violations: judge
                 .violations

@@ -59,7 +59,25 @@ pub(crate) fn metrics(state: &State) -> String {
             }
         }
     }
+    requests(&mut out, state);
     out.text
+}
+
+fn requests(out: &mut Text, state: &State) {
+    out.metric("kafka_network_requestmetrics_requests_total", "Answered requests of clients.");
+    for of in &state.requests {
+        out.sample(&[("request", &of.api)], of.answered);
+    }
+    out.metric("kafka_network_requestmetrics_errors_total", "Errors in answers to clients.");
+    for of in &state.requests {
+        of.errors.iter().for_each(|(error, count)| out.sample(&[("request", &of.api), ("error", error)], count));
+    }
+    out.metric("kafka_network_requestmetrics_totaltimems", "Time from a request to its answer, in the last 10 s.");
+    for of in &state.requests {
+        for (quantile, micros) in ["0.50", "0.99", "1"].iter().zip(of.latency_us.into_iter().flatten()) {
+            out.sample(&[("request", &of.api), ("quantile", quantile)], micros as f64 / 1e3);
+        }
+    }
 }
 
 #[derive(Default)]
@@ -71,7 +89,8 @@ struct Text {
 impl Text {
     fn metric(&mut self, name: &'static str, about: &str) {
         self.name = name;
-        let _ = writeln!(self.text, "# HELP {name} {about}\n# TYPE {name} gauge");
+        let kind = if name.ends_with("_total") { "counter" } else { "gauge" };
+        let _ = writeln!(self.text, "# HELP {name} {about}\n# TYPE {name} {kind}");
     }
 
     fn sample(&mut self, labels: &[(&str, &dyn Display)], value: impl Display) {

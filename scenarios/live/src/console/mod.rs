@@ -3,7 +3,7 @@
 //! | request | answer |
 //! |---|---|
 //! | `GET /` | a page for people |
-//! | `GET /state` | brokers, topics, groups, faults and what happened, as JSON |
+//! | `GET /state` | brokers, topics, groups, transactions, requests, faults, the recording and what happened, as JSON |
 //! | `GET /metrics` | the same for Prometheus, under the names of Kafka's exporters |
 //! | `POST /faults` | a fault begins: the keys of a `[[fault]]`, as TOML or as a JSON object |
 //! | `DELETE /faults/N` | fault N ends |

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use tribunal_server::View;
+use tribunal_protocol::ErrorCode;
+use tribunal_server::{Answered, View};
 
 /// Everything that there is to see.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -12,6 +13,9 @@ pub(crate) struct State {
     pub(crate) brokers: Vec<Broker>,
     pub(crate) topics: Vec<Topic>,
     pub(crate) groups: Vec<Group>,
+    pub(crate) transactions: Vec<Transaction>,
+    pub(crate) requests: Vec<Requests>,
+    pub(crate) recording: Option<Recorded>,
     /// The faults that have begun and not ended.
     pub(crate) faults: Vec<Fault>,
     /// The promises that broke, in sentences.
@@ -77,12 +81,55 @@ pub(crate) struct Fault {
     pub(crate) what: String,
 }
 
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Transaction {
+    pub(crate) transactional_id: String,
+    pub(crate) state: &'static str,
+    pub(crate) producer_id: i64,
+    pub(crate) producer_epoch: i16,
+    pub(crate) partitions: Vec<String>,
+}
+
+/// The answers of one API to clients.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Requests {
+    pub(crate) api: &'static str,
+    pub(crate) answered: u64,
+    /// The number of each error, by Kafka's name.
+    pub(crate) errors: BTreeMap<String, u64>,
+    /// The median, the 99th percentile and the maximum of the last 10 s.
+    pub(crate) latency_us: Option<[u64; 3]>,
+}
+
+impl From<Answered> for Requests {
+    fn from(Answered { api, requests, errors, latency }: Answered) -> Requests {
+        let name = |code: i16| ErrorCode::from_code(code).name().to_owned();
+        Requests {
+            api: api.name(),
+            answered: requests,
+            errors: errors.into_iter().map(|(code, count)| (name(code), count)).collect(),
+            latency_us: latency.map(|times| times.map(|time| time.as_micros() as u64)),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Recorded {
+    pub(crate) folder: String,
+    pub(crate) events: u64,
+    pub(crate) bytes: u64,
+    /// Whether it has ended at its limit.
+    pub(crate) full: bool,
+}
+
 /// What the dock itself knows, without asking a broker.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Facts {
     pub(crate) bootstrap: String,
     /// Id, address, and whether the process runs.
     pub(crate) brokers: Vec<(i32, String, bool)>,
+    pub(crate) requests: Vec<Requests>,
+    pub(crate) recording: Option<Recorded>,
     pub(crate) faults: Vec<Fault>,
     pub(crate) violations: Vec<String>,
     pub(crate) events: Vec<String>,
@@ -133,7 +180,10 @@ impl State {
             let partition = topic.partitions.iter().find(|known| known.partition == partition)?;
             Some(partition.high_watermark).filter(|end| *end >= 0)
         };
-        let groups = views.iter().flat_map(|view| &view.groups).map(|group| {
+        // A coordinator that is cut off does not know that it has been replaced.
+        let mut newest_first: Vec<&View> = views.iter().collect();
+        newest_first.sort_by_key(|view| std::cmp::Reverse(view.metadata_offset));
+        let groups = newest_first.iter().flat_map(|view| &view.groups).map(|group| {
             let offsets = group.offsets.iter().map(|(topic, partition, offset)| Committed {
                 topic: topic.clone(),
                 partition: *partition,
@@ -151,11 +201,15 @@ impl State {
         });
         let mut groups: Vec<Group> = groups.collect();
         groups.sort_by(|a, b| a.group.cmp(&b.group));
+        groups.dedup_by(|a, b| a.group == b.group);
         State {
             bootstrap: facts.bootstrap,
             brokers: brokers.collect(),
             groups,
             topics,
+            transactions: transactions(&newest_first),
+            requests: facts.requests,
+            recording: facts.recording,
             faults: facts.faults,
             violations: facts.violations,
             events: facts.events,
@@ -169,6 +223,21 @@ impl State {
         let topic = self.topics.iter().find(|known| known.name == topic)?;
         topic.partitions.iter().find(|known| known.partition == index)
     }
+}
+
+/// The transactional ids by name, each as the first view has it.
+fn transactions(views: &[&View]) -> Vec<Transaction> {
+    let mut found = BTreeMap::new();
+    for view in views.iter().flat_map(|view| &view.transactions) {
+        found.entry(&view.id).or_insert_with(|| Transaction {
+            transactional_id: view.id.clone(),
+            state: view.state,
+            producer_id: view.producer.0,
+            producer_epoch: view.producer.1,
+            partitions: view.partitions.clone(),
+        });
+    }
+    found.into_values().collect()
 }
 
 #[cfg(test)]
@@ -202,7 +271,8 @@ pub(super) mod tests {
             members: vec![("m-1".into(), "app".into())],
             offsets: vec![("orders".into(), 0, 7)],
         };
-        let one = View { broker: 1, controller_epoch: Some(3), ..View::default() };
+        let stale = GroupView { offsets: vec![("orders".into(), 0, 4)], ..group.clone() };
+        let one = View { broker: 1, controller_epoch: Some(3), groups: vec![stale], ..View::default() };
         let two =
             View { broker: 2, replicas: vec![replica], groups: vec![group], controller_epoch: Some(5), ..topics(8) };
         let brokers = vec![(1, "127.0.0.1:1".to_owned(), true), (2, "127.0.0.1:2".to_owned(), true)];
@@ -217,6 +287,6 @@ pub(super) mod tests {
         assert_eq!(serving, [(false, false), (true, true)]);
         assert_eq!(state.partition("orders/0").map(|partition| partition.high_watermark), Some(10));
         assert_eq!(state.partition("orders/1"), None);
-        assert_eq!(state.groups[0].lag, 3);
+        assert_eq!((state.groups.len(), state.groups[0].lag), (1, 3));
     }
 }
