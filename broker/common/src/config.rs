@@ -148,6 +148,8 @@ pub struct GroupDefaults {
     pub topic_segment_bytes: u32,
     /// `group.initial.rebalance.delay.ms`.
     pub initial_rebalance_delay_ms: i32,
+    /// `group.coordinator.max.bytes`: the memory of all groups of a broker, in bytes. Kafka has no such setting.
+    pub max_bytes: u64,
     /// `group.min.session.timeout.ms`.
     pub min_session_timeout_ms: i32,
     /// `group.max.session.timeout.ms`.
@@ -410,6 +412,7 @@ impl BrokerConfig {
                 topic_replication_factor,
                 topic_segment_bytes: 100 << 20,
                 initial_rebalance_delay_ms: 3_000,
+                max_bytes: 1 << 30,
                 min_session_timeout_ms: 6_000,
                 max_session_timeout_ms: 1_800_000,
                 max_size: i32::MAX,

@@ -388,6 +388,15 @@ pub enum Obs {
         /// The log start offset now.
         start: i64,
     },
+    /// A coordinator could not load a part of its internal topic.
+    RecordsUnread {
+        /// The partition.
+        log: TopicIdPartition,
+        /// The offset at which the part begins.
+        from: i64,
+        /// What is wrong with it, and what the coordinator does.
+        why: Str,
+    },
 }
 
 impl Obs {
@@ -401,6 +410,7 @@ impl Obs {
             Obs::FolderSetAside { .. } => ObsKind::FolderSetAside,
             Obs::RecordsDeleted { .. } => ObsKind::RecordsDeleted,
             Obs::RecordsLost { .. } => ObsKind::RecordsLost,
+            Obs::RecordsUnread { .. } => ObsKind::RecordsUnread,
             Obs::LogDeleted { .. } => ObsKind::LogDeleted,
             Obs::BatchCleaned { .. } => ObsKind::BatchCleaned,
             Obs::LogCleaned { .. } => ObsKind::LogCleaned,

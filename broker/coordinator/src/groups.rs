@@ -46,6 +46,7 @@ pub struct Desk {
     pub(crate) gathers: BTreeMap<ConnId, Gather>,
     /// Time limits that differ from the broker's.
     pub(crate) timings: Timings,
+    pub(crate) room: crate::room::Room,
 }
 
 impl Coordinator {
@@ -124,15 +125,13 @@ impl Tenant for Groups {
         cfg.groups.offsets_retention_check
     }
 
-    fn replay(&mut self, header: &BatchHeader, key: Bytes, value: Option<Bytes>) -> bool {
-        match GroupRecord::decode(key, value) {
-            Ok(Some(record)) if header.attributes.is_transactional() => {
-                self.replay_in_transaction(header.producer_id, record);
-                true
-            }
-            Ok(Some(record)) => Groups::replay(self, record),
-            Ok(None) | Err(_) => false,
+    fn replay(&mut self, header: &BatchHeader, key: Bytes, value: Option<Bytes>) -> Option<bool> {
+        let record = GroupRecord::decode(key, value).ok()??;
+        if header.attributes.is_transactional() {
+            self.replay_in_transaction(header.producer_id, record);
+            return Some(true);
         }
+        Some(Groups::replay(self, record))
     }
 
     fn replay_control(&mut self, header: &BatchHeader, key: Option<Bytes>) {

@@ -30,6 +30,7 @@ mod groups;
 mod markers;
 mod partition;
 mod requests;
+mod room;
 mod runtime;
 mod shard;
 mod tenant;

@@ -73,7 +73,10 @@ impl Coordinator {
         io: &mut Io<'_, D, F>,
     ) -> Answer {
         let Some(group) = group_of(&body) else { return Answer::Close };
-        let partition = match self.serving(group, replicas) {
+        let admitted = self.serving(group, replicas).and_then(|partition| {
+            self.admit((partition, group), (version, &body), io.cfg.groups.max_bytes as usize).map(|()| partition)
+        });
+        let partition = match admitted {
             Ok(partition) => partition,
             Err(error) => {
                 let error = invalid(&body, io.cfg).unwrap_or(error);

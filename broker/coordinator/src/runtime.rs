@@ -99,12 +99,24 @@ impl<T: Tenant> Runtime<T> {
         let Phase::Loading(from) = shard.phase else { return };
         if from < shard.end {
             let read = replicas.read_internal(shard.id, (from, shard.end), LOAD_BYTES, io);
-            shard.phase = match read.and_then(|batches| shard.replay(batches, from)) {
-                Ok((_, odd)) if odd > 0 && planted!(io.cfg.bugs, Kafka17306) => Phase::Failed,
+            let replayed = read.and_then(|batches| shard.replay(batches, from, io.cfg.bugs));
+            shard.phase = match replayed {
                 Ok((next, _)) if next > from => Phase::Loading(next),
                 // The log has records here, but none can be read, so the log is damaged.
                 Ok(_) | Err(_) => Phase::Failed,
             };
+            let why = match (shard.phase, replayed) {
+                (Phase::Failed, _) => {
+                    Some("it is damaged, so this broker does not coordinate what is in it".to_owned())
+                }
+                (_, Ok((next, odd @ 1..))) => {
+                    Some(format!("{odd} rotten or unknown records before offset {next} are skipped"))
+                }
+                _ => None,
+            };
+            if let Some(why) = why {
+                io.fx.observe(tribunal_common::Obs::RecordsUnread { log: shard.id, from, why: Str::from(why) });
+            }
             let timer = TimerId { class: T::TIMERS.load, index: partition as u32 };
             return io.fx.set_timer(timer, Span::from_nanos(1), Span::from_nanos(1));
         }

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use tribunal_common::TopicIdPartition;
+use tribunal_common::{Bugs, TopicIdPartition, planted};
 use tribunal_protocol::ErrorCode;
 use tribunal_records::Batches;
 
@@ -54,25 +54,40 @@ impl<T: Tenant> Shard<T> {
     }
 
     /// Applies the batches of the log. Returns the offset at which to continue, and the number of skipped records.
-    /// Records of unknown types, and those that cannot be decoded, are skipped.
+    /// Records of unknown types, and those that cannot be decoded, are skipped. A rotten batch counts as one.
     ///
     /// # Errors
     /// If a batch is malformed.
-    pub(crate) fn replay(&mut self, batches: tribunal_protocol::Bytes, from: i64) -> Result<(i64, u32), ErrorCode> {
+    pub(crate) fn replay(
+        &mut self,
+        batches: tribunal_protocol::Bytes,
+        from: i64,
+        bugs: Bugs,
+    ) -> Result<(i64, u32), ErrorCode> {
         let (mut next, mut unknown) = (from, 0);
-        for batch in Batches::new(batches) {
+        let mut rest = &batches[..];
+        for batch in Batches::new(batches.clone()) {
             let batch = batch.map_err(|_| ErrorCode::CorruptMessage)?;
             let header = batch.header;
+            let is_rotten = tribunal_records::validate(rest).is_err();
+            rest = &rest[header.total_size()..];
+            next = header.next_offset();
+            if is_rotten {
+                unknown += 1;
+                continue;
+            }
             for record in batch.records().map_err(|_| ErrorCode::CorruptMessage)? {
                 let record = record.map_err(|_| ErrorCode::CorruptMessage)?;
                 if header.attributes.is_control() {
                     self.state.replay_control(&header, record.key);
                     continue;
                 }
-                let understood = record.key.is_some_and(|key| self.state.replay(&header, key, record.value));
-                unknown += u32::from(!understood);
+                match record.key.and_then(|key| self.state.replay(&header, key, record.value)) {
+                    None => unknown += 1,
+                    Some(false) if planted!(bugs, Kafka17306) => return Err(ErrorCode::CorruptMessage),
+                    Some(_) => {}
+                }
             }
-            next = header.next_offset();
         }
         Ok((next, unknown))
     }

@@ -44,9 +44,9 @@ pub trait Tenant: Clone + Debug + PartialEq + Eq + Hash {
     fn patience(cfg: &BrokerConfig) -> Span;
     /// The interval between two searches for expired entries.
     fn expiry_period(cfg: &BrokerConfig) -> Span;
-    /// Applies a record of the log, from a batch with this header. Returns whether the record was understood, and did not
-    /// remove what is not there.
-    fn replay(&mut self, header: &BatchHeader, key: Bytes, value: Option<Bytes>) -> bool;
+    /// Applies a record of the log, from a batch with this header. Returns `None` if the record is not understood, and
+    /// false if it removes what is not there, as the rest of a compacted log may.
+    fn replay(&mut self, header: &BatchHeader, key: Bytes, value: Option<Bytes>) -> Option<bool>;
     /// Applies a control batch of the log.
     fn replay_control(&mut self, header: &BatchHeader, key: Option<Bytes>);
     /// The observation after the state is loaded, if any.

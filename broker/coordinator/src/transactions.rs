@@ -82,11 +82,8 @@ impl Tenant for Transactions {
         cfg.transactions.expiration_interval
     }
 
-    fn replay(&mut self, _: &BatchHeader, key: Bytes, value: Option<Bytes>) -> bool {
-        match TransactionRecord::decode(key, value) {
-            Ok(Some(record)) => Transactions::replay(self, record),
-            Ok(None) | Err(_) => false,
-        }
+    fn replay(&mut self, _: &BatchHeader, key: Bytes, value: Option<Bytes>) -> Option<bool> {
+        Transactions::replay(self, TransactionRecord::decode(key, value).ok()??).then_some(true)
     }
 
     fn replay_control(&mut self, _: &BatchHeader, _: Option<Bytes>) {}

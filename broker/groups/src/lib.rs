@@ -34,6 +34,7 @@ mod rebalance;
 mod replay;
 mod sync;
 mod transactional;
+mod weight;
 
 pub use consumer::{
     Classic, ClassicPart, ConsumerGroup, ConsumerMember, Matched, Partitions, Phase, Progress, Topics, refuse_heartbeat,

@@ -21,7 +21,7 @@ pub(crate) type Place = (Str, Str, i32);
 /// An offset of an open transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Pending {
-    offset: Offset,
+    pub(crate) offset: Offset,
     /// Its place among the pending offsets of the log: a later one has a greater number.
     order: u64,
     /// Whether a later offset counts already, so that this one never will.

@@ -350,7 +350,7 @@ fn serve(
 
 /// Whether every batch is as it was written: its checksum, and the two fields that the checksum does not cover, base
 /// offset and leader epoch.
-fn is_sound(records: &Bytes, from: i64, log: &Log) -> bool {
+pub(crate) fn is_sound(records: &Bytes, from: i64, log: &Log) -> bool {
     let (mut at, mut expected) = (0, None);
     while at < records.len() {
         let Ok(header) = validate(&records[at..]) else { return false };

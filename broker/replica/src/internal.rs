@@ -71,16 +71,25 @@ impl Replicas {
     /// unless there is none.
     ///
     /// # Errors
-    /// If this broker does not have the partition, or its log cannot be read.
+    /// If this broker does not have the partition, or its log cannot be read. If there are other replicas, a failed read or a
+    /// rotten batch takes the log directory offline, so that one of them leads. The only replica returns what it has.
     pub fn read_internal<D: Disk, F: Fx>(
-        &self,
+        &mut self,
         id: TopicIdPartition,
         (from, to): (i64, i64),
         max_bytes: usize,
         io: &mut Io<'_, D, F>,
     ) -> Result<Bytes, ErrorCode> {
         let partition = self.get(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
-        partition.log.read(from, max_bytes, to, true, io.disk).map_err(|_| ErrorCode::KafkaStorageError)
+        let why = match partition.log.read(from, max_bytes, to, true, io.disk) {
+            read if partition.replicas.len() == 1 => return read.map_err(|_| ErrorCode::KafkaStorageError),
+            Ok(batches) if crate::fetch::is_sound(&batches, from, &partition.log) => return Ok(batches),
+            Ok(_) => "the records are not as they were written".to_owned(),
+            Err(error) => error.to_string(),
+        };
+        let what = format!("read offset {from} of {}-{}: {why}", partition.topic, id.partition);
+        self.fail(&what, io);
+        Err(ErrorCode::KafkaStorageError)
     }
 
     /// Appends a coordinator's batch that belongs to a producer's transaction. The batch has no sequence number,

@@ -90,7 +90,8 @@ const fn limit(name: &'static str, min: i64, max: i64, set: fn(&mut ClusterConfi
 
 /// The settings that `--config` accepts. Names, units, meanings and bounds are Kafka's, with two exceptions. Where
 /// Kafka has no lower bound for a time between two attempts, the bound here is 1 ms. `log.segment.bytes` may be smaller
-/// than Kafka's 1 MiB, for tests with many segments.
+/// than Kafka's 1 MiB, for tests with many segments. `group.coordinator.max.bytes` is ours, and `transaction.version` is the
+/// level of a new cluster, which Kafka takes when it formats its folders.
 const SETTINGS: &[Setting] = &[
     boolean("auto.create.topics.enable", |c, v| put(&mut c.settings.topic.auto_create, Ok(v == 1))),
     number("broker.heartbeat.interval.ms", 1, INT_MAX, |c, v| millis(&mut c.settings.heartbeat_interval, v)),
@@ -148,6 +149,9 @@ const SETTINGS: &[Setting] = &[
             Some(())
         },
     },
+    number("group.coordinator.max.bytes", 1 << 20, i64::MAX, |c, v| {
+        put(&mut c.settings.groups.max_bytes, v.try_into())
+    }),
     number("group.initial.rebalance.delay.ms", 0, INT_MAX, |c, v| {
         put(&mut c.settings.groups.initial_rebalance_delay_ms, v.try_into())
     }),
@@ -261,6 +265,7 @@ const SETTINGS: &[Setting] = &[
         put(&mut c.settings.transactions.topic_segment_bytes, v.try_into())
     }),
     boolean("transaction.partition.verification.enable", |c, v| put(&mut c.settings.transactions.verify, Ok(v == 1))),
+    number("transaction.version", 0, 2, |c, v| put(&mut c.settings.transactions.version, v.try_into())),
     number("transactional.id.expiration.ms", 1, INT_MAX, |c, v| {
         put(&mut c.settings.transactions.id_expiration_ms, Ok(v))
     }),

@@ -50,6 +50,7 @@ impl Lines {
             | Obs::IsrProposed { .. }
             | Obs::FollowerTruncated { .. }
             | Obs::RecordsLost { .. }
+            | Obs::RecordsUnread { .. }
             | Obs::BrokerFenced { .. }
             | Obs::BrokerUnfenced { .. }
             | Obs::FolderSetAside { .. }
@@ -139,6 +140,10 @@ fn log(broker: &Broker, observation: &Obs) {
                 bytes,
                 "records are lost, at least this many, from this offset on: {why}"
             );
+        }
+        Obs::RecordsUnread { log, from, why } => {
+            let partition = named(log);
+            tracing::warn!(broker = me, partition, from, "a coordinator cannot load all of its log: {why}");
         }
         Obs::FolderSetAside { folder, start, end, bytes } => {
             tracing::warn!(broker = me, %folder, start, end, bytes, "a folder that is no replica of this broker was set aside; remove it if its records are not needed");

@@ -95,8 +95,8 @@ fn replay(groups: &mut Groups, batch: &Bytes) {
         let batch = batch.expect("it was just built");
         for record in batch.records().expect("it was just built") {
             let record = record.expect("it was just built");
-            let known = record.key.is_some_and(|key| Tenant::replay(groups, &batch.header, key, record.value));
-            assert!(known, "every record has a meaning");
+            let known = record.key.and_then(|key| Tenant::replay(groups, &batch.header, key, record.value));
+            assert_eq!(known, Some(true), "every record has a meaning");
         }
     }
 }

@@ -153,6 +153,9 @@ fn told(obs: &Obs, names: &Names) -> Option<Told> {
         Obs::TransactionalOffset { ref group, ref topic, partition, offset, producer_id } => plain(format!(
             "commits offset {offset} of {topic}-{partition} for group {group} in the transaction of producer {producer_id}"
         )),
+        Obs::RecordsUnread { log, from, ref why } => {
+            of(log, None, Some(from), format!("cannot load all from offset {from} on ({why})"))
+        }
         Obs::StartRefused { ref why } => plain(format!("does not start ({why})")),
         Obs::LogDirOffline { ref why } => plain(format!("takes its log directory offline ({why})")),
         Obs::LeaderStarted { partition, epoch, end } => {

@@ -7,12 +7,15 @@ use tribunal_protocol::messages::incremental_alter_configs_request::{AlterConfig
 use tribunal_protocol::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
-use tribunal_protocol::messages::offset_fetch_request::{OffsetFetchRequest, OffsetFetchRequestGroup};
+use tribunal_protocol::messages::offset_fetch_request::{
+    OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
+};
 use tribunal_protocol::messages::{
     ConsumerGroupHeartbeatRequest, DeleteTopicsRequest, DescribeConfigsRequest, FindCoordinatorRequest,
     IncrementalAlterConfigsRequest, JoinGroupRequest, join_group_request,
 };
-use tribunal_protocol::{ApiKey, ErrorCode, RequestBody, ResponseBody, Sampler, Str, versions};
+use tribunal_protocol::{ApiKey, ErrorCode, RequestBody, ResponseBody, Sampler, Str, Uuid, versions};
+use tribunal_records::{BatchBuilder, BatchHeader, BatchOptions};
 
 use super::clients::produce;
 use super::support::Cluster;
@@ -210,4 +213,120 @@ fn requests_of_any_content_leave_a_coordinator_that_serves_others() {
     }
     assert_eq!(cluster.halted(first), None);
     cluster.until(|cluster| committed(cluster, first) == Ok(42));
+}
+
+#[test]
+fn offsets_are_committed_and_fetched_by_topic_id() {
+    let mut cluster = cluster();
+    let first = coordinator(&mut cluster, 1);
+    cluster.until(|cluster| commit(cluster, first, 1) == ErrorCode::None);
+    let known = cluster.metadata(1, Some("orders")).topics[0].topic_id;
+    for (topic_id, offset, error) in [(known, 42, ErrorCode::None), (Uuid(7), -1, ErrorCode::UnknownTopicId)] {
+        let partitions = vec![OffsetCommitRequestPartition { committed_offset: 42, ..Default::default() }];
+        let topics = vec![OffsetCommitRequestTopic { topic_id, partitions, ..Default::default() }];
+        let request =
+            OffsetCommitRequest { group_id: GROUP, generation_id_or_member_epoch: -1, topics, ..Default::default() };
+        let ResponseBody::OffsetCommit(response) = cluster.ask(first, 10, request.into()) else { panic!() };
+        assert_eq!(response.topics[0].partitions[0].error_code, error.code());
+        let topics =
+            Some(vec![OffsetFetchRequestTopics { topic_id, partition_indexes: vec![0], ..Default::default() }]);
+        let groups = vec![OffsetFetchRequestGroup { group_id: GROUP, topics, ..Default::default() }];
+        let request = OffsetFetchRequest { groups, ..Default::default() };
+        let ResponseBody::OffsetFetch(response) = cluster.ask(first, 10, request.into()) else { panic!() };
+        let topic = &response.groups[0].topics[0];
+        let found = (topic.topic_id, topic.partitions[0].committed_offset, topic.partitions[0].error_code);
+        assert_eq!(found, (topic_id, offset, error.code()));
+    }
+}
+
+/// One broker with little room for groups, where the group has committed offset 41.
+fn alone() -> Cluster {
+    let mut cluster = Cluster::new(1, |cfg| {
+        (cfg.groups.topic_partitions, cfg.groups.topic_replication_factor, cfg.groups.max_bytes) = (1, 1, 1 << 20);
+    });
+    cluster.create_topic(1, "orders", 1);
+    coordinator(&mut cluster, 1);
+    cluster.until(|cluster| commit(cluster, 1, 41) == ErrorCode::None);
+    cluster
+}
+
+/// Changes the first batch of the internal topic on a broker's disk.
+fn damage(cluster: &mut Cluster, at: u32, change: impl Fn(&mut [u8])) {
+    let disk = cluster.disk(at);
+    for path in disk.paths().iter().filter(|path| path.starts_with("__consumer_offsets") && path.ends_with(".log")) {
+        disk.edit(path, |log| {
+            if let Ok(header) = BatchHeader::parse(log) {
+                change(&mut log[..header.total_size()]);
+            }
+        });
+    }
+}
+
+fn rot(batch: &mut [u8]) {
+    batch[batch.len() - 8] ^= 1;
+}
+
+/// Replaces a batch by a sound one of the same size, whose record is of a type that no Kafka has.
+fn estrange(batch: &mut [u8]) {
+    let with = |len| {
+        let mut builder = BatchBuilder::new(BatchOptions::default());
+        builder.append(1, Some(&[0x70, 0]), Some(&vec![0; len]), &[]);
+        builder.build()
+    };
+    let other = (0..batch.len()).map(with).find(|other| other.len() == batch.len()).unwrap();
+    // Offset, length and leader epoch stay.
+    batch[16..].copy_from_slice(&other[16..]);
+}
+
+#[test]
+fn the_only_replica_skips_rotten_and_unknown_records_and_says_so() {
+    for change in [rot, estrange] {
+        let mut cluster = alone();
+        // A start reads the end of the log.
+        (0..100).for_each(|_| assert_eq!(commit(&mut cluster, 1, 42), ErrorCode::None));
+        cluster.shut_down(1);
+        cluster.until(|cluster| cluster.halted(1).is_some());
+        damage(&mut cluster, 1, change);
+        cluster.start(1);
+        cluster.until(|cluster| committed(cluster, 1) == Ok(42));
+        let says = |obs: &Obs| matches!(obs, Obs::RecordsUnread { why, .. } if why.starts_with("1 rotten or unknown"));
+        assert!(cluster.observed(1).iter().any(says));
+    }
+}
+
+#[test]
+fn a_coordinator_with_a_rotten_log_leaves_it_to_other_replicas() {
+    let mut cluster = cluster();
+    let first = coordinator(&mut cluster, 1);
+    cluster.until(|cluster| commit(cluster, first, 42) == ErrorCode::None);
+    let others = [first % 3 + 1, (first + 1) % 3 + 1];
+    others.into_iter().for_each(|other| damage(&mut cluster, other, rot));
+    cluster.kill(first);
+    let seen = |cluster: &Cluster, is: fn(&Obs) -> bool| others.iter().flat_map(|id| cluster.observed(*id)).any(is);
+    cluster.until(|cluster| seen(cluster, |obs| matches!(obs, Obs::LogDirOffline { .. })));
+    assert!(!seen(&cluster, |obs| matches!(obs, Obs::CoordinatorLoaded { groups: 1, .. })));
+}
+
+#[test]
+fn a_flood_of_members_or_groups_is_refused_and_other_groups_go_on() {
+    let mut cluster = alone();
+    let join = |cluster: &mut Cluster, group: usize, member: usize| {
+        let request = ConsumerGroupHeartbeatRequest {
+            group_id: format!("flood-{group}").into(),
+            member_id: format!("member-{member}").into(),
+            rebalance_timeout_ms: 30_000,
+            subscribed_topic_names: Some(vec!["x".repeat(8_000).into()]),
+            topic_partitions: Some(Vec::new()),
+            ..Default::default()
+        };
+        let ResponseBody::ConsumerGroupHeartbeat(answer) = cluster.ask(1, 1, request.into()) else { panic!() };
+        ErrorCode::from_code(answer.error_code)
+    };
+    let members = (0..100).position(|member| join(&mut cluster, 0, member) == ErrorCode::GroupMaxSizeReached);
+    assert!(matches!(members, Some(10..20)), "{members:?}");
+    let groups = (1..200).position(|group| join(&mut cluster, group, 0) == ErrorCode::CoordinatorNotAvailable);
+    assert!(matches!(groups, Some(25..60)), "{groups:?}");
+    assert_eq!(commit(&mut cluster, 1, 42), ErrorCode::None);
+    // There is room again once the sessions have ended.
+    cluster.until(|cluster| (0..10).any(|_| join(cluster, 999, 0) == ErrorCode::None));
 }

@@ -25,7 +25,7 @@ structures! {
         min_heartbeat_interval_ms, max_heartbeat_interval_ms, max_size, assignors, migration
     }
     GroupDefaults {
-        topic_partitions, topic_replication_factor, topic_segment_bytes, initial_rebalance_delay_ms,
+        topic_partitions, topic_replication_factor, topic_segment_bytes, initial_rebalance_delay_ms, max_bytes,
         min_session_timeout_ms, max_session_timeout_ms, max_size, offset_metadata_max_bytes, commit_timeout,
         offsets_retention_ms, offsets_retention_check, consumer
     }

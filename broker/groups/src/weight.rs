@@ -1,0 +1,55 @@
+//! The memory that groups take, estimated from what clients have put into them.
+
+use tribunal_protocol::{Bytes, Str};
+
+use crate::consumer::ConsumerGroup;
+use crate::group::Group;
+use crate::groups::Groups;
+
+/// The bytes of a group or a member without its texts, with its share of maps and timers.
+const NODE: usize = 1_024;
+/// The bytes of an offset or of a name without its text.
+const ENTRY: usize = 128;
+
+impl Groups {
+    /// The estimated memory of all groups, in bytes. It looks at every member and offset.
+    pub fn weight(&self) -> usize {
+        let classic = self.groups.iter().map(|(id, group)| id.len() + group.weight());
+        let consumers = self.consumers.iter().map(|(id, group)| id.len() + group.weight());
+        let open = self.open.values().flatten();
+        let open = open.map(|((group, ..), pending)| ENTRY + group.len() + pending.offset.metadata.len());
+        classic.chain(consumers).chain(open).sum()
+    }
+}
+
+impl Group {
+    fn weight(&self) -> usize {
+        let members = self.members.values().map(|member| {
+            let names = texts([&member.id, &member.client_id].into_iter().chain(&member.instance));
+            NODE + names + protocols(&member.protocols) + member.assignment.len()
+        });
+        let offsets = self.offsets.values().flatten().map(|(_, offset)| ENTRY + offset.metadata.len());
+        let names = texts(self.pending.iter().chain(&self.protocol_type));
+        NODE * (1 + self.offsets.len()) + names + members.chain(offsets).sum::<usize>()
+    }
+}
+
+impl ConsumerGroup {
+    /// The estimated memory of the group without its offsets, in bytes.
+    pub fn weight(&self) -> usize {
+        let members = self.members.iter().map(|(id, member)| {
+            let optional = [&member.instance, &member.rack, &member.pattern].into_iter().flatten();
+            let names = texts([id, &member.client_id].into_iter().chain(optional).chain(&member.topics));
+            NODE + names + member.classic.as_ref().map_or(0, |classic| protocols(&classic.protocols))
+        });
+        NODE + members.sum::<usize>()
+    }
+}
+
+fn texts<'a>(texts: impl Iterator<Item = &'a Str>) -> usize {
+    texts.map(|text| ENTRY + text.len()).sum()
+}
+
+fn protocols(protocols: &[(Str, Bytes)]) -> usize {
+    protocols.iter().map(|(name, metadata)| ENTRY + name.len() + metadata.len()).sum()
+}
