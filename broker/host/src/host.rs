@@ -33,7 +33,7 @@ pub struct Host {
     /// Whether the machine has any fault. Most events look at nothing else.
     faulty: AtomicBool,
     state: Mutex<State>,
-    /// Notified when a fault ends.
+    /// Notified when a fault ends, or the process dies amid a step.
     healed: Condvar,
 }
 
@@ -55,6 +55,8 @@ struct State {
     sync_factor: u32,
     /// The number of faults that stall syncs.
     stalls: u32,
+    /// The number of changes of files until the one at which the process dies. 0 once it has died.
+    fuse: Option<u32>,
 }
 
 impl Host {
@@ -71,6 +73,20 @@ impl Host {
     /// Ends every pause, because the process is about to be killed.
     pub fn release(&self) {
         self.change(|state| state.pauses = 0);
+    }
+
+    /// Lets the process die at its `nth` next change of a file, counted from 1: neither that one nor a later one happens. Waits for
+    /// this at most `patience`, and then calls `kill`, which must end the process.
+    pub fn kill_amid_step(&self, nth: u32, patience: Duration, kill: impl FnOnce()) {
+        self.change(|state| state.fuse = Some(nth));
+        drop(self.healed.wait_timeout_while(lock(&self.state), patience, |state| state.fuse != Some(0)));
+        kill();
+        self.change(|state| state.fuse = None);
+    }
+
+    /// Whether the process has died amid a step, so that nothing may leave it any more.
+    pub fn is_dead(&self) -> bool {
+        self.is_faulty() && lock(&self.state).fuse == Some(0)
     }
 
     /// Makes every event of the broker take this time. Zero ends the fault.
@@ -162,6 +178,14 @@ impl Host {
             return Ok(());
         }
         let mut state = lock(&self.state);
+        let changes = !matches!(operation, DiskOperation::Open | DiskOperation::Read | DiskOperation::Sync);
+        if let Some(left) = state.fuse.as_mut().filter(|_| changes) {
+            *left = left.saturating_sub(1);
+            if *left == 0 {
+                self.healed.notify_all();
+                return Err(DiskError::Io);
+            }
+        }
         if let Some(place) = state.failures.iter().position(|(failing, ..)| *failing == operation) {
             let (_, error, once) = state.failures[place];
             if once {
@@ -204,7 +228,8 @@ impl State {
     }
 
     fn is_faulty(&self) -> bool {
-        self.pauses > 0
+        self.fuse.is_some()
+            || self.pauses > 0
             || !self.event.is_zero()
             || self.clock != 0
             || self.drift.is_some()
@@ -285,5 +310,18 @@ mod tests {
         assert_eq!(host.clock(Time(1_000)), Time(1_500));
         host.drift(0, Time(2_000));
         assert_eq!(host.clock(Time(5_000)), Time(6_000));
+    }
+
+    #[test]
+    fn a_process_that_dies_amid_a_step_changes_no_further_file() {
+        let host = Host::default();
+        let append = || host.check(DiskOperation::Append, 1).is_ok();
+        host.kill_amid_step(2, Duration::ZERO, || {
+            assert_eq!(
+                [append(), host.is_dead(), append(), append(), host.is_dead()],
+                [true, false, false, false, true]
+            );
+        });
+        assert!(append() && !host.is_dead());
     }
 }

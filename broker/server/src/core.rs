@@ -107,7 +107,7 @@ impl Core {
         self.host.before_event();
         let mut state = self.state.borrow_mut();
         let State { process, stage, controls } = &mut *state;
-        if process.world.halted.is_some() {
+        if process.world.halted.is_some() || self.host.is_dead() {
             return;
         }
         let now = wall_clock();
@@ -118,6 +118,10 @@ impl Core {
             process.step(clocks, event);
         }
         let Process { broker, world, .. } = process;
+        if self.host.is_dead() {
+            // The machine has taken the refused write for a failed disk. Nobody hears what it made of that.
+            return world.links.values().for_each(|link| link.abort());
+        }
         if world.halted.is_some() {
             self.halted.notify_one();
         }

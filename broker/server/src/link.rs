@@ -136,6 +136,12 @@ impl Link {
         self.wake.notify_one();
     }
 
+    /// Closes the connection, and drops what is queued.
+    pub(crate) fn abort(&self) {
+        *self.state.borrow_mut() = State::default();
+        self.close();
+    }
+
     /// Whether this side has closed it.
     pub(crate) fn is_closed(&self) -> bool {
         self.state.borrow().closed

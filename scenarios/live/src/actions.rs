@@ -18,6 +18,9 @@ use crate::errands::Errand;
 use crate::links::between;
 use crate::undo::Undo;
 
+/// The time for which a crash in mid-step waits for a step that writes. An idle broker then dies between two steps.
+const MID_STEP_WITHIN: std::time::Duration = std::time::Duration::from_millis(250);
+
 impl Dock {
     /// Performs an action. Returns what it did, and to whom.
     ///
@@ -56,7 +59,13 @@ impl Dock {
                     if damages && !self.may_damage(broker) {
                         continue;
                     }
-                    self.cluster.kill(broker, if damages { Death::PowerLoss } else { Death::Killed });
+                    let death = if damages { Death::PowerLoss } else { Death::Killed };
+                    match self.cluster.host(broker).filter(|_| what.mid_step).cloned() {
+                        Some(host) => host.kill_amid_step(1 + chance as u32 % 4, MID_STEP_WITHIN, || {
+                            self.cluster.kill(broker, death)
+                        }),
+                        None => self.cluster.kill(broker, death),
+                    }
                     if what.disk == DiskLoss::Wiped {
                         self.cluster.wipe(broker, what.metadata).map_err(|error| error.to_string())?;
                     }

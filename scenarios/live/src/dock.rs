@@ -91,6 +91,8 @@ pub struct Dock {
     count: u64,
     /// The planned faults whose time has come.
     struck: BTreeSet<usize>,
+    /// Those of them that had nobody to strike, in sentences.
+    missed: Vec<String>,
     /// The faults that had somebody to strike, planned or by the console.
     faults: Vec<FaultRecord>,
     pub(crate) atlas: Atlas,
@@ -121,6 +123,7 @@ impl Dock {
             active: BTreeMap::new(),
             count: 0,
             struck: BTreeSet::new(),
+            missed: Vec::new(),
             faults: Vec::new(),
             atlas: Atlas::default(),
             buried: BTreeSet::new(),
@@ -210,7 +213,13 @@ impl Dock {
                 let line = if planned.line > 0 { format!(", line {}", planned.line) } else { String::new() };
                 match self.act(&planned.action, subject, chance) {
                     Ok(what) => self.strikes(&what, &line),
-                    Err(why) => self.say(&format!("{} is left out: {why}{line}", planned.action.name())),
+                    Err(why) => {
+                        let name = planned.action.name();
+                        self.say(&format!("{name} is left out: {why}{line}"));
+                        self.missed.push(format!(
+                            "the fault `{name}`{line}, struck nobody: {why}; give it another target or trigger"
+                        ));
+                    }
                 }
             }
         }
@@ -373,7 +382,12 @@ impl Dock {
             format!("the fault `{name}` of line {line} never struck: the run ended before its trigger came true")
         });
         let unmet = self.active.values().filter(|active| active.undo.iter().any(Undo::is_unmet));
-        waiting.chain(unmet.map(|active| format!("`{}` met no request that it is about", active.what))).collect()
+        self.missed
+            .iter()
+            .cloned()
+            .chain(waiting)
+            .chain(unmet.map(|active| format!("`{}` met no request that it is about", active.what)))
+            .collect()
     }
 
     /// Waits until every replica is in sync. Returns a partition that is not in time.

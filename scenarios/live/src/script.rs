@@ -116,7 +116,7 @@ impl Script {
                     wrong.extend(action_mistake(&places, &path, &fault.action));
                 }
                 ScenarioFault::Random(random) => {
-                    let beyond = [FaultKind::Corrupt, FaultKind::HalfOpen, FaultKind::MidStepCrash, FaultKind::OldDisk];
+                    let beyond = [FaultKind::Corrupt, FaultKind::HalfOpen, FaultKind::OldDisk];
                     for (place, _) in random.kinds.iter().enumerate().filter(|(_, kind)| beyond.contains(kind)) {
                         let path = format!("{path}.random.kinds[{place}]");
                         wrong.push(simulator_only(&places, &path, "this kind of fault"));
@@ -167,6 +167,7 @@ impl Script {
         settings.topic.replication_factor = usual.topic.replication_factor;
         settings.transactions.topic_replication_factor = usual.transactions.topic_replication_factor;
         settings.transactions.topic_min_isr = usual.transactions.topic_min_isr;
+        settings.transactions.version = cluster.transaction_version as i16;
         config.settings = settings;
         config.controllers = Some(cluster.controllers as usize);
         let racks = config.members.iter_mut().zip(&cluster.racks);
@@ -206,7 +207,6 @@ fn action_mistake(places: &Places, path: &str, action: &Action) -> Option<Diagno
         Action::Corrupt(_) | Action::Decommission(_) | Action::Join(_) => {
             Some(simulator_only(places, &format!("{path}.{}", action.name()), &format!("`{}`", action.name())))
         }
-        Action::Crash { what, .. } if what.mid_step => Some(simulator_only(places, &at("mid_step"), "`mid_step`")),
         Action::Crash { what, .. } if what.disk == DiskLoss::Old => {
             Some(simulator_only(places, &at("disk"), "an old disk"))
         }
@@ -263,7 +263,13 @@ fn left_out(scenario: &Scenario, places: &Places) -> Vec<String> {
         all.push(format!("the file's {clients} simulated clients: the clients are those that connect"));
     }
     let validations: Vec<&str> = match places.has("expect.never") {
-        true => scenario.expect.never.iter().filter(|name| !name.always_on()).map(|name| name.name()).collect(),
+        true => scenario
+            .expect
+            .never
+            .iter()
+            .filter(|name| !name.always_on() || name.kind() == PropertyKind::Validation)
+            .map(|name| name.name())
+            .collect(),
         false => Vec::new(),
     };
     if !validations.is_empty() {

@@ -42,6 +42,17 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
                    --node-id, or record all values";
         return fail(Exit::Usage, why);
     }
+    // A port in use is refused before a folder is touched, so that the same command can be given again.
+    for (option, address) in ["--console", "--registry"].into_iter().zip(&addresses[1..]) {
+        if let Some(address) = address
+            && let Err(error) = std::net::TcpListener::bind(address)
+        {
+            return fail(
+                Exit::Failed,
+                format!("{option}: cannot listen on {address}: {error}; choose another port, or 0 for any"),
+            );
+        }
+    }
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return fail(Exit::Failed, format!("cannot start: {error}")),

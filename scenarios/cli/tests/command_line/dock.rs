@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{Read, Write};
-use std::net::TcpStream;
+use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
+use std::time::Instant;
 
 use serde_json::Value;
 
@@ -162,10 +163,12 @@ fn the_command_and_the_promises_decide_the_exit_code() {
     let folder = scratch("command");
     let quiet = "name = \"quiet\"\n[cluster]\nbrokers = 1\n";
     let missing = format!("{quiet}[expect]\nsometimes = [\"isr-shrunk\"]\n");
+    let nobody = format!("{quiet}[[fault]]\nat = \"0s\"\npause = {{ broker = \"coordinator:nobody\" }}\n");
     let same = "test -n \"$TRIBUNAL_BOOTSTRAP\" && test \"$TRIBUNAL_BOOTSTRAP\" = \"$KAFKA_BOOTSTRAP_SERVERS\"";
     for (scenario, command, code, says) in [
         (quiet, same, 0, "PASS"),
         (quiet, "exit 3", 110, "the command has failed: exit status: 3"),
+        (&nobody, "sleep 1", 0, "struck nobody: `coordinator:nobody` means no broker"),
         (&missing, "true", 100, "MISSING `isr-shrunk` did not happen"),
     ] {
         let output = serve(&folder, scenario, &["--", "sh", "-c", command]).output().unwrap();
@@ -182,7 +185,7 @@ fn what_real_brokers_cannot_do_is_refused_with_its_line() {
     let base = "name = \"live\"\n[[topic]]\nname = \"t\"\n[[fault]]\nat = \"1s\"\n";
     for (fault, says) in [
         ("corrupt = { broker = \"any\" }", "`corrupt` is for simulated runs"),
-        ("crash = { broker = \"any\", mid_step = true }", "`mid_step` is for simulated runs"),
+        ("crash = { broker = \"any\", disk = \"old\" }", "an old disk is for simulated runs"),
         ("pause = { broker = \"client producer 0\" }", "there is no producer 0"),
         ("request = { api = \"Produce\" }", "a request to which nothing happens"),
         ("request = { api = \"Prodce\", close = true }", "did you mean `Produce`?"),
@@ -276,4 +279,65 @@ fn the_console_shows_breaks_and_heals_the_cluster() {
     }
     let output = served.interrupt();
     assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+}
+
+#[test]
+fn a_port_in_use_leaves_data_and_recording_untouched() {
+    let (folder, taken) = (scratch("port-in-use"), TcpListener::bind("127.0.0.1:0").unwrap());
+    let address = taken.local_addr().unwrap().to_string();
+    for option in ["--console", "--registry"] {
+        let arguments = [option, &address, "--data", "data", "--record", "recording"];
+        let output = serve(&folder, FAILOVER, &arguments).output().unwrap();
+        assert!(err(&output).contains(&format!("{option}: cannot listen on {address}")), "{}", err(&output));
+        assert!(!output.status.success() && !folder.join("data").exists() && !folder.join("recording").exists());
+    }
+}
+
+#[test]
+fn faults_of_machines_and_links_take_effect_heal_and_replay() {
+    let scenario = "name = \"one\"\n[cluster]\nbrokers = 1\nflush = \"every-write\"\n[[topic]]\nname = \"t\"\n";
+    let folder = scratch("every-fault");
+    let (served, line) =
+        Served::start(serve(&folder, scenario, &["--console", "127.0.0.1:0", "--record", "recording"]));
+    let (console, brokers) = (said(&line, "console"), brokers(&line));
+    let strike = |fault: &str| {
+        let (status, done) = ask(console, "POST", "/faults", "", fault);
+        assert_eq!(status, 200, "{fault}: {done}");
+    };
+    let mut acknowledged = Vec::new();
+    let mut send = |value: &'static str| acknowledged.push((at_last(&brokers, |broker| produce(broker, value)), value));
+    send("first");
+    // Each of these delays a record by 300 ms at least. A busy machine only adds to that.
+    for fault in [
+        r#"{"slow_cpu": {"broker": "any", "event": "300ms"}, "for": "1s"}"#,
+        r#"{"stall_disk": {"broker": "any"}, "for": "1s"}"#,
+        r#"{"slow_link": {"between": ["clients", "all"], "latency": "300ms"}, "for": "1s"}"#,
+        r#"{"request": {"api": "Produce", "delay": "300ms"}}"#,
+    ] {
+        let began = Instant::now();
+        strike(fault);
+        send(fault);
+        assert!(began.elapsed().as_millis() >= 300, "{fault}");
+        ask(console, "DELETE", "/faults", "", "");
+    }
+    strike(r#"{"slow_disk": {"broker": "any", "factor": 3}, "for": "1s"}"#);
+    strike(r#"{"clock": {"broker": "any", "offset": "10s"}}"#);
+    std::thread::scope(|scope| {
+        let kill =
+            scope.spawn(|| strike(r#"{"crash": {"broker": "any", "mid_step": true}, "restart_after": "100ms"}"#));
+        while !kill.is_finished() {
+            send("amid a kill");
+        }
+    });
+    send("after the kill");
+    strike(r#"{"full_disk": {"broker": "any"}, "for": "1h"}"#);
+    assert_eq!(produce(brokers[0], "no room"), None);
+    at_last(&brokers, |_| (ask(console, "GET", "/state", "", "").1["brokers"][0]["up"] == false).then_some(()));
+    ask(console, "DELETE", "/faults", "", "");
+    send("last");
+    let stored = at_last(&brokers, values);
+    acknowledged.iter().for_each(|(offset, value)| assert_eq!(stored[*offset as usize], *value));
+    for output in [served.interrupt(), tribunal(&folder, &["replay", "recording", "--no-report"])] {
+        assert_eq!(output.status.code(), Some(0), "{}{}", out(&output), err(&output));
+    }
 }
