@@ -35,6 +35,7 @@ tribunal_common::named! {
             IsrJoinedByActive = "isr-joined-by-active", "A broker joins an ISR only while it is unfenced and not shutting down (KIP-841).";
             IsrWithinReplicas = "isr-within-replicas", "ISR and ELR are disjoint sets of assigned replicas, and the leader is in the ISR.";
             LateCommitsRefused = "late-commits-refused", "A commit of an older generation is never written after a newer generation of its group has begun.";
+            LastStableOffset = "last-stable-offset", "A leader's last stable offset follows its high watermark up to the first open transaction and no further, and compaction stays below that transaction (KIP-98).";
             LeaderCompleteness = "leader-completeness", "A leader's log holds everything that leaders of earlier epochs exposed below their high watermarks.";
             LogContiguous = "log-contiguous", "Batches are appended at the log end, in epochs that never go back.";
             LogMatching = "log-matching", "Any two replicas hold the same records below both their high watermarks.";
@@ -139,6 +140,7 @@ impl Property {
     pub fn always_on(self) -> bool {
         let always = [
             Property::DeadLetterIntact,
+            Property::Duplicate,
             Property::ExactlyOnce,
             Property::GroupMissed,
             Property::GroupRepeated,

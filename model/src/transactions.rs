@@ -183,6 +183,15 @@ impl Transactions {
         truth: &Truth,
     ) -> Option<Broken> {
         let ledger = self.ledgers.get(&id)?;
+        let open = ledger.all_open().find(|(_, first)| (part.0..part.1).contains(first) && !truth.is_rebased(id));
+        if let Some((producer_id, first)) = open {
+            let (called, replica, to) = (names.of_partition(id), names.of_node(node), part.1);
+            let detail = format!(
+                "{called}: {replica} has compacted up to offset {to}, but the transaction of producer {producer_id} is open \
+                 since offset {first}"
+            );
+            return Some((Property::LastStableOffset, Some(id), detail));
+        }
         let (marker, first) = ledger.clean(node, part, |base, epoch| truth.has_batch(id, node, base, epoch))?;
         let (called, replica) = (names.of_partition(id), names.of_node(node));
         let detail = format!(
@@ -248,6 +257,38 @@ impl Transactions {
         let (called, reader) = (names.of_partition(id), names.of_node(node));
         let detail = format!("{called} offset {offset}: {reader} reads it, but its transaction is {state}");
         Some((Property::TransactionIsolation, Some(id), detail))
+    }
+
+    /// Whether a partition has ever had a transaction.
+    pub fn knows(&self, id: TopicIdPartition) -> bool {
+        self.ledgers.contains_key(&id)
+    }
+
+    /// Judges the last stable offset that a leader has after an event. `committed` reaches from its log start to its high
+    /// watermark.
+    pub fn judge_stable(
+        &self,
+        (at, node): (Time, NodeId),
+        id: TopicIdPartition,
+        committed: std::ops::Range<i64>,
+        stable: i64,
+        truth: &Truth,
+    ) -> Option<Violation> {
+        let high_watermark = committed.end;
+        let (least, most) = self.ledgers.get(&id)?.stable(node, high_watermark)?;
+        // Replicas differ in what they know of transactions that began in deleted records.
+        if (least..=most).contains(&stable) || stable.min(most) < committed.start || truth.is_rebased(id) {
+            return None;
+        }
+        let why = match stable < least {
+            true => format!("every transaction before offset {least} has ended"),
+            false => format!("offset {most} is not stable"),
+        };
+        let (called, leader) = (truth.names().of_partition(id), truth.names().of_node(node));
+        let detail =
+            format!("{called}: {leader} has last stable offset {stable} at high watermark {high_watermark}, but {why}");
+        let property = Property::LastStableOffset;
+        Some(Violation { property, partition: Some(id), at, node: Some(node), detail, cause: Vec::new() })
     }
 
     /// A transaction that is open in a partition though its coordinator has none, if there is one.

@@ -276,3 +276,30 @@ fn what_a_producer_was_told_is_committed_is_not_aborted() {
         assert_eq!(detail, "orders/0 offset 0 is aborted, but its producer was told that the transaction is committed");
     }
 }
+
+#[test]
+fn the_last_stable_offset_stops_at_an_open_transaction_and_passes_an_ended_one() {
+    let allowed = |run: &Run, high_watermark: i64| -> Vec<i64> {
+        let (when, truth) = ((Time(run.now), NodeId(1)), run.invariants.truth());
+        (0..5)
+            .filter(|at| run.transactions.judge_stable(when, ORDERS, 0..high_watermark, *at, truth).is_none())
+            .collect()
+    };
+    let mut run = Run::new();
+    run.moved(0, TransactionState::Open);
+    run.writes(0);
+    assert_eq!(allowed(&run, 1), [0]);
+    run.moved(0, TransactionState::Committing);
+    let marker = run.marker(0, 0, true);
+    run.holds(1, marker);
+    assert_eq!((allowed(&run, 1), allowed(&run, 2)), (vec![0, 1], vec![2]));
+}
+
+#[test]
+fn compaction_stays_below_an_open_transaction() {
+    let mut run = Run::new();
+    run.moved(0, TransactionState::Open);
+    run.writes(0);
+    run.holds(1, exposes(1));
+    run.breaks(1, Obs::LogCleaned { log: ORDERS, from: 0, to: 1 }, Property::LastStableOffset);
+}

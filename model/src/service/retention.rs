@@ -32,6 +32,8 @@ struct Moved {
     node: NodeId,
     partition: TopicIdPartition,
     start: i64,
+    /// Whether the log was truncated since, so that its size says nothing about the deletion.
+    cut: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -47,8 +49,12 @@ pub(super) struct Retention {
 impl Retention {
     pub(super) fn begins(&mut self, at: Time, node: NodeId, partition: TopicIdPartition, start: i64, truth: &Truth) {
         if truth.leads(partition, node) {
-            self.moved.push(Moved { at, node, partition, start });
+            self.moved.push(Moved { at, node, partition, start, cut: false });
         }
+    }
+
+    pub(super) fn truncated(&mut self, node: NodeId, partition: TopicIdPartition) {
+        self.moved.iter_mut().for_each(|moved| moved.cut |= (moved.node, moved.partition) == (node, partition));
     }
 
     pub(super) fn asked(&mut self, partition: TopicIdPartition, start: i64) {
@@ -108,9 +114,9 @@ impl Retention {
     }
 }
 
-/// A deletion that no setting allows, or that leaves less than must stay. The log has only grown since.
+/// A deletion that no setting allows, or that leaves less than must stay.
 fn too_much<S: Scene>(look: &Look<'_, S>, moved: &Moved, kept: Kept) -> Option<Violation> {
-    let Moved { at, node, partition, start } = *moved;
+    let Moved { at, node, partition, start, cut } = *moved;
     let segments = look.scene.segments(node, partition);
     if kept.age.is_some() || segments.is_empty() {
         return None;
@@ -118,7 +124,7 @@ fn too_much<S: Scene>(look: &Look<'_, S>, moved: &Moved, kept: Kept) -> Option<V
     let left: u64 = segments.iter().map(|(_, bytes)| bytes).sum();
     let wrong = match kept.bytes {
         None => "no setting lets it delete anything".to_owned(),
-        Some(bytes) if left < bytes => format!("keeps {left} bytes, and retention.bytes is {bytes}"),
+        Some(bytes) if left < bytes && !cut => format!("keeps {left} bytes, and retention.bytes is {bytes}"),
         Some(_) => return None,
     };
     let (called, who) = (look.truth.names.of_partition(partition), look.truth.names.of_node(node));

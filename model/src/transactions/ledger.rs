@@ -150,6 +150,15 @@ impl Ledger {
         self.open.iter().filter_map(|(producer_id, open)| Some((*producer_id, *open.batches.first()?)))
     }
 
+    /// The least and the greatest last stable offset of the leader at this high watermark; `None` for another broker. Between
+    /// the two are transactions whose markers are not committed yet: a snapshot of producers does not have these.
+    pub(super) fn stable(&self, node: NodeId, high_watermark: i64) -> Option<(i64, i64)> {
+        self.leader.filter(|(leader, _)| *leader == node)?;
+        let most = self.all_open().map(|(_, first)| first).fold(high_watermark, i64::min);
+        let ending = self.ended.range(high_watermark..).filter_map(|(_, batches)| batches.first().copied());
+        Some((ending.fold(most, i64::min), most))
+    }
+
     /// The outcome of the transaction of a record: committed, aborted, or open. `None` for a record without transaction.
     pub(super) fn outcome(&self, offset: i64) -> Option<Option<bool>> {
         let (_, (last, outcome)) = self.outcomes.range(..=offset).next_back()?;

@@ -48,6 +48,8 @@ pub(super) struct Court {
     transaction_coordinators: BTreeMap<Str, NodeId>,
     /// Transactions.
     pub(super) transactions: Transactions,
+    /// The partitions whose last stable offset the present event may have moved.
+    unsettled: Vec<TopicIdPartition>,
     /// Schema registries. None if the plan has none.
     pub(super) schemas: Option<Box<Schemas>>,
     /// Counts from the workload's zero, because the warm-up says nothing about the scenario.
@@ -105,6 +107,7 @@ impl Court {
             coordinators: BTreeMap::new(),
             transaction_coordinators: BTreeMap::new(),
             transactions: Transactions::default(),
+            unsettled: Vec::new(),
             schemas: plan.workloads.iter().any(|workload| matches!(workload, Workload::Registry(_))).then(Box::default),
             reached: Reached::new(),
             progress: Vec::new(),
@@ -160,6 +163,21 @@ impl Court {
         self.ended |= self.is_ended_by(violation.property, topic);
         self.violations.push(violation);
         self.seen_at.push(self.observed);
+    }
+
+    /// Judges the last stable offset of a partition, if this broker leads it.
+    fn judge_stable(
+        &self,
+        at: Time,
+        node: NodeId,
+        id: TopicIdPartition,
+        machines: Machines<'_, Node>,
+    ) -> Option<Violation> {
+        let Node::Broker(broker) = machines.get(node)? else { return None };
+        let replicas = broker.replicas().filter(|replicas| !replicas.is_offline())?;
+        let replica = replicas.get(id).filter(|replica| replica.leading().is_some())?;
+        let committed = replica.log.start_offset()..replica.high_watermark;
+        self.transactions.judge_stable((at, node), id, committed, replica.last_stable_offset(), self.invariants.truth())
     }
 
     /// Notes that the ISR shrank without a request of the leader, because a broker was fenced.
@@ -308,6 +326,13 @@ impl Judge<Node> for Court {
         {
             self.broken(*violation);
         }
+        if let Obs::HighWatermark { partition, leader: true, .. }
+        | Obs::LeaderStarted { partition, .. }
+        | Obs::TransactionMarked { partition, .. } = obs
+            && self.transactions.knows(*partition)
+        {
+            self.unsettled.push(*partition);
+        }
         if let Obs::TransactionMoved { id, .. } = obs {
             self.transaction_coordinators.insert(id.clone(), node);
         }
@@ -357,7 +382,12 @@ impl Judge<Node> for Court {
         }
     }
 
-    fn after_event(&mut self, _: Time, _: NodeId, _: Machines<'_, Node>) -> Result<(), Ended> {
+    fn after_event(&mut self, at: Time, node: NodeId, machines: Machines<'_, Node>) -> Result<(), Ended> {
+        while let Some(id) = self.unsettled.pop() {
+            if let Some(violation) = self.judge_stable(at, node, id, machines) {
+                self.found(violation);
+            }
+        }
         if self.ended { Err(Ended) } else { Ok(()) }
     }
 

@@ -141,9 +141,9 @@ impl<'p> Run<'p> {
         let sessions = build::consumer_sessions(plan);
         let made: Rc<RefCell<Vec<(Str, i32)>>> = Rc::default();
         let also_audited = made.clone();
-        // Without transactions the feature stays at level 0, which needs no metadata record.
+        // Without transactions the feature stays at level 0, which needs no metadata record. Applications may have some.
         let transaction_version =
-            if build::has_transactions(plan) { plan.cluster.transaction_version as i16 } else { 0 };
+            if build::has_transactions(plan) || !apps.is_empty() { plan.cluster.transaction_version as i16 } else { 0 };
         let factory = move |node: NodeId, incarnation: u32| match node {
             ADMIN => Node::Admin(AdminApp::new(admin.clone())),
             _ if node.0 < first_client => {

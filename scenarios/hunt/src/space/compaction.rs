@@ -26,6 +26,9 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     topic.delete_retention_ms = Some(dice.pick(&[500, 5_000]));
     scenario.cluster.cleaner_backoff = Span::from_millis(dice.pick(&[100, 500]));
     let (keys, null_every) = (dice.pick(&[5, 50, 500]), dice.pick(&[0, 4]));
+    topic.segment_ms = dice.pick(&[topic.segment_ms, topic.segment_ms, Some(700)]);
+    (topic.min_compaction_lag_ms, topic.max_compaction_lag_ms) =
+        dice.pick(&[(None, None), (Some(300), None), (None, Some(1_000))]);
     for workload in &mut scenario.workloads {
         if let Workload::Producer(producer) = workload
             && producer.topic == topic.name

@@ -80,7 +80,11 @@ fn reading(property: Property) -> &'static str {
             "observations.jsonl ends with what the members of the group did last: whether a generation began after\n\
              healing, and which member did not join it. \"Faults\" shows what was still broken."
         }
-        P::TransactionAtomicity | P::TransactionEpochs | P::TransactionMarkers | P::HangingTransaction => {
+        P::TransactionAtomicity
+        | P::TransactionEpochs
+        | P::TransactionMarkers
+        | P::HangingTransaction
+        | P::LastStableOffset => {
             "observations.jsonl has each step of a transaction: what its coordinator decided, which leader wrote records or\n\
              a marker, and in which epochs. Follow the producer id from the last decision before the violation."
         }
