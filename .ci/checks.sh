@@ -30,6 +30,7 @@ quorum-3-lost-vote vote-persistence
 controller KAFKA-10706
 producer lost-producers
 group-848 KIP-447
+group-classic KIP-447
 transaction KAFKA-9144
 END
 }

@@ -6,8 +6,12 @@ foreign_judges() {
     tests/interop/run.sh
 }
 
-# The judges that kill and cut do so for longer. Then they judge Apache Kafka, which tests the judges.
+# The judges that kill and cut do so for longer.
 long_judges() {
-    tests/interop/run.sh producers groups transactions dock durability --long &&
-        tests/interop/run.sh clients producers groups transactions tools --against kafka
+    tests/interop/run.sh producers groups transactions dock durability --long
+}
+
+# The judges judge Apache Kafka, which tests them.
+kafka_judged() {
+    tests/interop/run.sh clients producers groups transactions tools --against kafka
 }

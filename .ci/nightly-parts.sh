@@ -1,5 +1,40 @@
 # shellcheck shell=bash
-# Parts of .ci/nightly: the checker's guards, librdkafka's test suite, mutants.
+# The parts of .ci/nightly, beside those in judges.sh.
+
+# Searches the large configurations of the model checker.
+large_configurations() {
+    "$release" check --nightly --out "$work/checks"
+}
+
+# Hunts with seeds that no night before had. HUNTED=A..B chooses others.
+hunts() {
+    local first=$(($(date +%s) / 86400 * 100000))
+    local seeds=${HUNTED:-$first..$((first + 20000))}
+    covered="seeds $seeds"
+    "$release" hunt --seeds "$seeds" --check-refinement --no-report --no-shrink --out "$work/hunt"
+}
+
+# Draws cases for the tests of properties that no night before had, ten times as many where a test does not fix their number.
+properties() {
+    local seed
+    seed=$(date +%s)
+    covered="PROPTEST_RNG_SEED=$seed"
+    PROPTEST_RNG_SEED=$seed PROPTEST_CASES=2560 cargo test --workspace --locked --no-fail-fast
+}
+
+# Runs 2,000 seeds of each scenario of the catalog that matches the first pattern, and not the second.
+seeds_of() {
+    local files
+    mapfile -t files < <(grep -lE "$1" scenarios/catalog/*.toml | xargs grep -LE "${2:-^none$}")
+    covered="2,000 seeds of ${#files[@]} scenarios"
+    "$release" run "${files[@]}" --seeds 0..2000 --no-fail-fast --no-report --out "$work/seeds" | grep --line-buffered -v '^PASS'
+}
+
+readonly TRANSACTIONAL='^transactional_id|^commit = "transaction"'
+seeds_of_groups() { seeds_of '^kind = "group"|^name = "(compaction|retried)-' "$TRANSACTIONAL"; }
+seeds_of_listeners() { seeds_of '^kind = "listener"'; }
+seeds_of_registries() { seeds_of '^kind = "registry"'; }
+seeds_of_transactions() { seeds_of "$TRANSACTIONAL"; }
 
 # Lists for every comparison of epochs and versions the configuration of the checker that notices its absence. One that none
 # notices needs another configuration, or an argument why it cannot matter.
@@ -16,5 +51,7 @@ foreign_suites() {
 mutants() {
     cargo mutants --version >/dev/null 2>&1 || cargo install --quiet --locked --debug cargo-mutants
     local day=$(($(date +%s) / 86400))
-    tests/mutants/run.py --sample 300 --part "${MUTANTS:-$((day % 10 + 1))/10}" --out "${CARGO_TARGET_DIR:-target}/mutants"
+    local which=${MUTANTS:-$((day % 10 + 1))/10}
+    covered="part $which of 300 mutants"
+    tests/mutants/run.py --sample 300 --part "$which" --out "${CARGO_TARGET_DIR:-target}/mutants"
 }
