@@ -6,7 +6,7 @@ set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 readonly here
 readonly to=${INTEROP_HOME:-$here/../../target/interop}
-readonly KCAT=1.7.1 KAFKA_JARS=96 JUNIT=1.14.2 APICURIO=3.3.3
+readonly KCAT=1.7.1 KAFKA_JARS=96 JUNIT=1.14.2 APICURIO=3.3.3 KASKADE=5.1.0
 
 fail() {
     printf 'tests/interop/install.sh: %s\n' "$*" >&2
@@ -32,13 +32,13 @@ done_with() {
     stamp_of "$@" >"$to/$part.stamp"
 }
 
-# kcat, and the librdkafka that kafka-avro is linked with.
+# kcat, tmux, and the librdkafka that kafka-avro is linked with.
 debian_packages() {
-    if ! dpkg-query -s kcat librdkafka-dev &>/dev/null; then
-        need apt-get "install kcat $KCAT and librdkafka-dev by hand"
+    if ! dpkg-query -s kcat librdkafka-dev tmux &>/dev/null; then
+        need apt-get "install kcat $KCAT, tmux and librdkafka-dev by hand"
         apt-get -qq -o DPkg::Lock::Timeout=120 update
         DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=120 install -y --no-install-recommends \
-            "kcat=$KCAT-*" librdkafka-dev >/dev/null || fail "apt-get could not install kcat $KCAT and librdkafka-dev"
+            "kcat=$KCAT-*" librdkafka-dev tmux >/dev/null || fail "apt-get could not install kcat $KCAT, tmux and librdkafka-dev"
     fi
     [[ $(dpkg-query -W -f '${Version}' kcat) == "$KCAT"-* ]] || fail "kcat is not $KCAT"
 }
@@ -51,6 +51,13 @@ python_clients() {
     python3 -m venv "$to/python"
     "$to/python/bin/pip" --quiet --disable-pip-version-check install --only-binary :all: -r "$pins"
     done_with python "$pins"
+}
+
+kaskade_interface() {
+    [[ -f $to/kaskade/$KASKADE.stamp ]] && return
+    python3 -m venv --clear "$to/kaskade"
+    "$to/kaskade/bin/pip" --quiet --disable-pip-version-check install "kaskade==$KASKADE"
+    touch "$to/kaskade/$KASKADE.stamp"
 }
 
 kafkajs_client() {
@@ -197,7 +204,7 @@ parts=("$@")
 if [[ $# -eq 0 ]]; then
     parts=(
         python_clients kafkajs_client apache_kafka spring_application junit_launcher franz_client other_clients
-        registry_clients kafka_avro_client apicurio_registry
+        registry_clients kafka_avro_client apicurio_registry kaskade_interface
     )
 fi
 pids=()

@@ -78,7 +78,8 @@ def trial(name, values, folder):
         acknowledged = work(cluster.bootstrap, topic, folder)
     # Real clients need not reach the rare states that a scenario asks of one of its many simulated runs.
     said = cluster.log_of("serve")
-    if "VIOLATION" in said or cluster.processes["serve"].returncode not in (0, 100) or not acknowledged:
+    missing = [line for line in said.splitlines() if line.startswith("MISSING") and not line.endswith("did not happen")]
+    if "VIOLATION" in said or missing or cluster.processes["serve"].returncode not in (0, 100) or not acknowledged:
         raise Failed(f"{name}: the programs missed none of {len(acknowledged)} records, and serve says:\n{said}")
     replayed = replay(recording, "--out", folder / "runs")
     if replay(recording, "--no-report", build=TRIBUNAL.parent.parent / "debug/tribunal")["hash"] != replayed["hash"]:

@@ -30,8 +30,8 @@ def use(bootstrap):
     producer = Producer({"bootstrap.servers": bootstrap, "transactional.id": "a transaction"})
     producer.init_transactions(PATIENCE)
     committed = {}
-    for group in ("members", "transactions", "aborted", "offsets"):
-        member = consumer(bootstrap, group)
+    for group in ("members", "transactions", "aborted", "offsets", "kip-848"):
+        member = consumer(bootstrap, group, **{"group.protocol": "consumer" if group == "kip-848" else "classic"})
         if group != "offsets":
             member.subscribe([TOPIC])
             deadline = time.monotonic() + PATIENCE
@@ -45,6 +45,7 @@ def use(bootstrap):
         if group in ("transactions", "aborted"):
             producer.begin_transaction()
             producer.produce(TOPIC, "in a transaction", partition=0)
+            producer.flush(PATIENCE)
             place[0].offset += 100
             producer.send_offsets_to_transaction(place, member.consumer_group_metadata(), PATIENCE)
             if group == "aborted":
@@ -73,6 +74,11 @@ def kafka_decodes_ours(folder, dump):
             raise Failed(f"the decoder of offsets does not find that {group} has committed {offset}:\n{said[-3_000:]}")
     if not re.search(r'"protocolType":"consumer","generation":1,', said):
         raise Failed(f"the decoder of offsets finds no generation:\n{said[-3_000:]}")
+    if not re.search(rf'"groupId":"kip-848".*"subscribedTopicNames":\["{TOPIC}"\]', said):
+        raise Failed(f"the decoder of offsets finds no member of the consumer protocol:\n{said[-3_000:]}")
+    aborted = dump(sorted(partition_of(data, TOPIC).glob("*.txnindex")))
+    if "firstOffset: 2 lastOffset: 3" not in aborted:
+        raise Failed(f"DumpLogSegments does not find the aborted transaction in its index:\n{aborted}")
     said = dump(sorted(partition_of(data, TRANSACTIONS).glob("*.log")), "--transaction-log-decoder")
     found = set(re.findall(r'"transactionalId":"a transaction".*"transactionStatus":(\d)', said))
     if not {COMMITTED, ABORTED} <= found:
@@ -105,4 +111,6 @@ def ours_loads_kafkas(kafka, folder):
             reader.close()
             if (found.offset, found.metadata) != (offset, f"by {group}"):
                 raise Failed(f"Kafka wrote that {group} has committed {offset}; our broker reads {found}")
+        if "cannot load all" in cluster.log_of("serve"):
+            raise Failed(f"our broker skips records that Kafka wrote:\n{cluster.log_of('serve')}")
     print(f"our broker has loaded the offsets of {len(committed)} groups that Kafka wrote", flush=True)

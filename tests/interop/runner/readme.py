@@ -1,4 +1,4 @@
-"""Runs the client snippets of the guide's page on serving."""
+"""Runs the client snippets of the guide's page on serving, and README's test that a scenario breaks."""
 
 import os
 import re
@@ -6,7 +6,7 @@ import subprocess
 
 from clients import PYTHON
 from cluster import Failed
-from places import HERE, INSTALLED, REPO
+from places import HERE, INSTALLED, REPO, TRIBUNAL
 
 # The page, and the address of the brokers in it.
 PAGE = REPO / "scenarios/guide/serving.md"
@@ -45,3 +45,27 @@ def judge(bootstrap, folder):
         if done.returncode or says not in done.stdout:
             raise Failed(f"{PAGE.name}'s {language} ended with {done.returncode}:\n{done.stdout}{done.stderr[-2_000:]}")
         print(f"{PAGE.name}'s {language}: {done.stdout.strip()}", flush=True)
+
+
+def minute(folder):
+    """README's test fails under its scenario as README shows it, is replayed, and passes with README's remedy."""
+    section = (REPO / "README.md").read_text().split("\n## Your own program in the dock\n")[1].split("\n## ")[0]
+    blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```", section, re.MULTILINE | re.DOTALL))
+    folder.mkdir(parents=True)
+    (folder / "test_orders.py").write_text(blocks["python"])
+    (folder / "lost-answer.toml").write_text(blocks["toml"])
+
+    def run(line, code, shown=""):
+        words = line.replace("serve", "serve --listen 127.0.0.1:0").replace("pytest", f"{PYTHON} -m pytest").split()
+        done = subprocess.run([TRIBUNAL, *words], cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              timeout=PATIENCE, check=False)
+        if done.returncode != code or not all(piece in done.stdout for piece in re.split("[…\n]", shown)):
+            raise Failed(f"README's `{line}` ended with {done.returncode}:\n{done.stdout[-3_000:]}")
+
+    serve, replay = (part.split("\n", 1) for part in blocks["text"].split("$ tribunal ")[1:])
+    run(serve[0], 110, serve[1])
+    run(replay[0], 0, replay[1])
+    remedy = 'Producer({**cluster, "enable.idempotence": True})'
+    (folder / "test_orders.py").write_text(blocks["python"].replace("Producer(cluster)", remedy))
+    run(serve[0].replace("recording", "second"), 0, "strikes")
+    print("README's test fails under its scenario, is replayed, and passes with idempotence", flush=True)

@@ -21,6 +21,7 @@ import producers
 import readme
 import registries
 import registry
+import screens
 import suites
 import tools
 import transactions
@@ -107,10 +108,11 @@ class Judges:
     def readme(self):
         with Tribunal(self.folder / "readme/tribunal", flags=["--create", "orders:3:3"]) as ours:
             readme.judge(ours.bootstrap, self.folder / "readme/snippets")
+        readme.minute(self.folder / "readme/minute")
 
-    def trio(self, folder):
+    def trio(self, folder, more=()):
         """Three brokers, each in a process of its own, that may be killed."""
-        settings = {**WATCHFUL, **REPLICATED, **SESSIONS, "group.initial.rebalance.delay.ms": "0"}
+        settings = {**WATCHFUL, **REPLICATED, **SESSIONS, "group.initial.rebalance.delay.ms": "0", **dict(more)}
         if self.against == "kafka":
             return Kafka(folder, 3, {**settings, **LEAST})
         return Tribunals(folder, 3, [flag for name, value in settings.items() for flag in ("--config", f"{name}={value}")])
@@ -131,6 +133,10 @@ class Judges:
     def transactions(self):
         with self.trio(self.folder / "transactions/brokers") as cluster:
             transactions.judge(cluster, [1, 2, 3], self.folder / "transactions", self.times["torment"])
+        if self.against != "kafka":
+            # With this level Java and franz-go add their partitions themselves, as the other clients always do.
+            with self.trio(self.folder / "version-0/brokers", {"transaction.version": 0}) as cluster:
+                transactions.judge(cluster, [1, 2, 3], self.folder / "version-0", SHORT["torment"])
         # Leaders that ask the coordinator first let no transaction hang (KIP-890).
         trusting = ("transaction.partition.verification.enable", "false")
         folder = self.folder / "hanging"
@@ -147,6 +153,10 @@ class Judges:
         with (Kafka(folder / "brokers", 3, settings) if self.against == "kafka" else
               Tribunal(folder / "brokers", 3, flags)) as cluster:
             tools.judge(cluster.bootstrap, folder / "files", ours=self.against != "kafka")
+
+    def screens(self):
+        with Tribunal(self.folder / "screens", 3, [*PROMPT, "--create", "orders:1:3"]) as ours:
+            screens.judge(ours.bootstrap, self.folder / "screens")
 
     def applications(self):
         applications.judge(self.folder / "applications")
@@ -181,7 +191,7 @@ class Judges:
 
 NAMES = [
     "clients", "readme", "answers", "files", "hostile", "producers", "groups", "transactions", "registry", "registries",
-    "helpers", "tools", "applications", "dock", "durability",
+    "helpers", "tools", "screens", "applications", "dock", "durability",
 ]
 # They take long, and run only if they are named.
 MORE = ["suites", "rskafka"]

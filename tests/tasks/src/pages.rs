@@ -28,9 +28,9 @@ pub(crate) fn compare(root: &Path) -> io::Result<bool> {
         let name = page.strip_prefix(root).unwrap_or(&page).display().to_string();
         let folder = scratch(root, &name)?;
         for shown in commands(&fs::read_to_string(&page)?) {
-            // `serve` runs until it is stopped.
-            let Some(arguments) = shown.command.strip_prefix("tribunal ").filter(|rest| !rest.starts_with("serve"))
-            else {
+            // `serve` runs until it is stopped, and only it makes recordings. The foreign judges run README's.
+            let is_live = |rest: &str| rest.starts_with("serve") || rest.starts_with("replay recording");
+            let Some(arguments) = shown.command.strip_prefix("tribunal ").filter(|rest| !is_live(rest)) else {
                 continue;
             };
             all += 1;

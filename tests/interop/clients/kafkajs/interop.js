@@ -42,7 +42,7 @@ function headersOf(pairs) {
 
 async function produce(kafka, args) {
   installCodecs();
-  const producer = kafka.producer();
+  const producer = kafka.producer({ idempotent: true });
   await producer.connect();
   const lines = fs.readFileSync(args.input, 'utf8').split('\n').filter(Boolean);
   const messages = lines.map((line) => {

@@ -10,7 +10,7 @@ import line
 
 async def produce(args):
     producer = AIOKafkaProducer(
-        bootstrap_servers=args.bootstrap, max_request_size=line.MAX_REQUEST, linger_ms=20,
+        bootstrap_servers=args.bootstrap, max_request_size=line.MAX_REQUEST, linger_ms=20, enable_idempotence=True,
         max_batch_size=line.MAX_REQUEST, compression_type=None if args.compression == "none" else args.compression,
     )
     await producer.start()

@@ -9,7 +9,7 @@ import line
 
 def produce(args):
     producer = Producer({
-        "bootstrap.servers": args.bootstrap, "compression.type": args.compression,
+        "bootstrap.servers": args.bootstrap, "compression.type": args.compression, "enable.idempotence": True,
         "message.max.bytes": line.MAX_REQUEST, "message.timeout.ms": line.PATIENCE * 1000, "linger.ms": 20,
     })
     reports = []

@@ -30,7 +30,7 @@ def produce(args):
     for key, value, headers, timestamp in line.records(args.input):
         if timestamp is not None:
             line.fail("kcat cannot set timestamps")
-        command = kcat(args, "-P", "-q", "-t", args.topic, "-p", str(args.partition), "-X", "acks=all",
+        command = kcat(args, "-P", "-q", "-t", args.topic, "-p", str(args.partition), "-X", "enable.idempotence=true",
                        "-z", args.compression, "-D", RECORD)
         for name, content in headers:
             command += ["-H", name if content is None else f"{name}={content.decode()}"]
