@@ -1,5 +1,8 @@
 //! Applications that are async functions: crashed and judged in the simulator, and run against real brokers.
 
+#[path = "async_application/members.rs"]
+mod members;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};

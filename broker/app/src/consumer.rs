@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
 use tribunal_client::group::{CommitId, GroupConfig, GroupConsumer, GroupEvent, TopicPartition};
-use tribunal_client::{ClientIo, GroupMetadata, Isolation, OffsetReset, SeekTo};
+use tribunal_client::{ClientIo, GroupMetadata, Isolation, OffsetReset, SeekTo, TopicPattern};
 use tribunal_common::{ClientKind, Fx};
 use tribunal_contract::{Event, Span};
 use tribunal_protocol::{ErrorCode, Message, Str};
@@ -37,14 +37,20 @@ pub enum Rebalance {
     Lost(Vec<TopicPartition>),
 }
 
+/// What a member subscribes to.
+#[derive(Debug)]
+pub(crate) enum Topics {
+    Matching(TopicPattern),
+    Named(Vec<Str>),
+}
+
 impl Consumer {
-    pub(crate) fn new(context: &Context, config: GroupConfig, topics: &[&str]) -> Consumer {
+    pub(crate) fn new(context: &Context, config: GroupConfig, topics: Topics) -> Consumer {
         let kind = ClientKind::Member {
             group: config.group.clone(),
             committed: config.consumer.isolation == Isolation::ReadCommitted,
             earliest: config.consumer.offset_reset == OffsetReset::Earliest,
         };
-        let topics = topics.iter().map(|topic| Str::from(*topic)).collect();
         Consumer(context.open(Core::new(config, topics), kind))
     }
 
@@ -152,7 +158,7 @@ enum Call {
 pub(crate) struct Core {
     member: GroupConsumer,
     /// The subscription, until the first poll.
-    topics: Vec<Str>,
+    topics: Option<Topics>,
     calls: VecDeque<Call>,
     polling: Option<Answer<Result<Vec<Record>, ErrorCode>>>,
     commits: BTreeMap<CommitId, Answer<Result<(), ErrorCode>>>,
@@ -163,10 +169,10 @@ pub(crate) struct Core {
 }
 
 impl Core {
-    fn new(config: GroupConfig, topics: Vec<Str>) -> Core {
+    fn new(config: GroupConfig, topics: Topics) -> Core {
         Core {
             member: GroupConsumer::new(config),
-            topics,
+            topics: Some(topics),
             calls: VecDeque::new(),
             polling: None,
             commits: BTreeMap::new(),
@@ -233,9 +239,10 @@ impl crate::clients::Core for Core {
         match self.calls.pop_front() {
             Some(Call::Poll(answer)) => {
                 self.polling = Some(answer);
-                if !self.topics.is_empty() {
-                    let topics = std::mem::take(&mut self.topics);
-                    self.member.subscribe(&topics, io);
+                match self.topics.take() {
+                    Some(Topics::Matching(pattern)) => self.member.subscribe_matching(pattern, io),
+                    Some(Topics::Named(names)) if !names.is_empty() => self.member.subscribe(&names, io),
+                    _ => {}
                 }
                 self.member.begin_poll(io);
             }
@@ -263,7 +270,7 @@ impl crate::clients::Core for Core {
     fn close<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
         self.polling = None;
         // One that never joined has nothing to leave.
-        self.is_closed = !self.topics.is_empty() || self.failed.is_some();
+        self.is_closed = self.topics.is_some() || self.failed.is_some();
         if !self.is_closed {
             self.member.close(io);
         }

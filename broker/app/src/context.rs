@@ -9,12 +9,13 @@ use std::rc::Rc;
 use std::task::Poll;
 
 use tribunal_client::group::GroupConfig;
-use tribunal_client::{ConsumerConfig, NetConfig, OffsetReset, ProducerConfig};
+use tribunal_client::{ConsumerConfig, NetConfig, OffsetReset, PatternError, ProducerConfig, TopicPattern};
 use tribunal_common::{ClientKind, Obs};
 use tribunal_contract::{Disk, NodeId, Span, SyncOp, Time};
 use tribunal_protocol::Str;
 
 use crate::clients::{Client, Core};
+use crate::consumer::Topics;
 use crate::reply::reply;
 use crate::sleep::Sleeps;
 use crate::stream::Addresses;
@@ -177,7 +178,16 @@ impl Context {
 
     /// A member of a group with these settings: `GroupConfig { instance: Some("till-1".into()), ..ctx.group_config("tills") }`.
     pub fn consumer_with(&self, config: GroupConfig, topics: &[&str]) -> Consumer {
-        Consumer::new(self, config, topics)
+        Consumer::new(self, config, Topics::Named(topics.iter().map(|topic| Str::from(*topic)).collect()))
+    }
+
+    /// A member of a group that reads every topic whose whole name matches a regular expression, such as `orders-.*`. With
+    /// the classic protocol it notices a new topic within `metadata.max.age.ms`, and leaves out internal topics.
+    ///
+    /// # Errors
+    /// If the pattern is empty or no regular expression.
+    pub fn consumer_matching(&self, config: GroupConfig, pattern: &str) -> Result<Consumer, PatternError> {
+        Ok(Consumer::new(self, config, Topics::Matching(TopicPattern::new(pattern)?)))
     }
 
     /// The settings of [`Context::consumer`].

@@ -1,6 +1,6 @@
 //! The errors that an application may see.
 
-use tribunal_client::{DeliveryError, NoAnswer, SendError, TransactionError};
+use tribunal_client::{DeliveryError, NoAnswer, PatternError, SendError, TransactionError};
 use tribunal_contract::DiskError;
 use tribunal_protocol::{ErrorCode, Str};
 
@@ -86,6 +86,8 @@ pub enum Error {
     Code(ErrorCode),
     /// Of a file.
     Disk(DiskError),
+    /// Of a pattern for topics.
+    Pattern(PatternError),
     /// Of a record that was sent.
     Produce(ProduceError),
     /// Of a transaction.
@@ -98,6 +100,7 @@ impl core::fmt::Display for Error {
             Error::Admin(error) => error.fmt(f),
             Error::Code(code) => write!(f, "{code}: {}", code.sentence()),
             Error::Disk(error) => error.fmt(f),
+            Error::Pattern(error) => error.fmt(f),
             Error::Produce(error) => error.fmt(f),
             Error::Transaction(error) => error.fmt(f),
         }
@@ -121,6 +124,12 @@ impl From<ErrorCode> for Error {
 impl From<DiskError> for Error {
     fn from(error: DiskError) -> Error {
         Error::Disk(error)
+    }
+}
+
+impl From<PatternError> for Error {
+    fn from(error: PatternError) -> Error {
+        Error::Pattern(error)
     }
 }
 

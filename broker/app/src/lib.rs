@@ -75,8 +75,9 @@ pub use tasks::Task;
 pub use bytes::Bytes;
 pub use tribunal_client::group::{Assignor, GroupConfig, GroupProtocol, TopicPartition};
 pub use tribunal_client::{
-    Acks, BytesSerde, ConsumerConfig, DeliveryError, Deserializer, Isolation, OffsetReset, ProducerConfig,
-    ProducerRecord, RecordMetadata, SeekTo, SendError, SerdeError, Serializer, TransactionError, TypedRecord,
+    Acks, BytesSerde, ConsumerConfig, DeliveryError, Deserializer, Isolation, OffsetReset, PatternError,
+    ProducerConfig, ProducerRecord, RecordMetadata, SeekTo, SendError, SerdeError, Serializer, TransactionError,
+    TypedRecord,
 };
 pub use tribunal_contract::{DiskError, Span, Time};
 pub use tribunal_protocol::{ErrorCode, Str};

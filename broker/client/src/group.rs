@@ -9,6 +9,7 @@ mod membership;
 mod owned;
 mod requests;
 mod sticky;
+mod subscribe;
 mod wire;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -48,8 +49,10 @@ pub struct GroupConsumer {
     consumer: Consumer,
     links: Links<GroupCall>,
     coordinator: Coordinator,
-    /// The topics that the member subscribes to.
+    /// The topics that the member subscribes to: by their names, or those that are known to match its pattern.
     topics: BTreeSet<Str>,
+    /// Whether the member has ever subscribed by a pattern.
+    had_pattern: bool,
     stage: Stage,
     /// The member id. Empty until the coordinator has given one.
     member: Str,
@@ -123,6 +126,7 @@ impl GroupConsumer {
             links: Links::new(config.lane, &config.consumer.net),
             coordinator: Coordinator::Unknown,
             topics: BTreeSet::new(),
+            had_pattern: false,
             stage: Stage::Out,
             member: Str::new(),
             generation: -1,
@@ -148,16 +152,6 @@ impl GroupConsumer {
             events: VecDeque::new(),
             config,
         }
-    }
-
-    /// Replaces the subscription by these topics, and joins the group.
-    pub fn subscribe<F: Fx>(&mut self, topics: &[Str], io: &mut ClientIo<'_, F>) {
-        self.topics = topics.iter().map(Str::detach).collect();
-        for topic in topics {
-            self.consumer.use_topic(topic);
-        }
-        self.rejoin = true;
-        self.go_on(io);
     }
 
     /// Handles an event of the machine. Returns it if it does not concern the member.

@@ -14,6 +14,7 @@
 //! | connections and requests in flight | `links.rs` |
 //! | a group's member: join, assign, commit, leave | `group.rs`, `group/membership.rs`, `group/assignor.rs`, `group/commits.rs` |
 //! | a member of the consumer protocol (KIP-848) | `group/consumer_protocol.rs` |
+//! | subscriptions by names and by pattern | `group/subscribe.rs`, `pattern.rs` |
 //! | an administrator's requests | `admin.rs` |
 //! | settings under Kafka's names | `config.rs` |
 //!
@@ -33,6 +34,7 @@ pub mod limits;
 mod links;
 mod metadata;
 mod partitioner;
+mod pattern;
 mod producer;
 mod record;
 mod refresh;
@@ -44,6 +46,7 @@ pub use config::{Acks, ConsumerConfig, Isolation, NetConfig, OffsetReset, Produc
 pub use consumer::{Consumer, ConsumerRecord, SeekTo};
 pub use io::ClientIo;
 pub use partitioner::{Partitioner, partition_for_key};
+pub use pattern::{PatternError, TopicPattern};
 pub use producer::{
     Delivery, DeliveryError, GroupMetadata, Producer, RecordMetadata, SendError, TransactionError, TransactionEvent,
 };

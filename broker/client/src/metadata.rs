@@ -4,7 +4,7 @@
 //! everything else, timers included, is an array indexed by slot. A topic also has a slot of its own, for the time
 //! before its partitions are known.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::NodeId;
@@ -14,6 +14,7 @@ use tribunal_protocol::messages::metadata_response::{
 };
 use tribunal_protocol::{ErrorCode, Str, Uuid};
 
+use crate::TopicPattern;
 use crate::limits::{MAX_PARTITIONS, MAX_TOPICS};
 
 /// A topic that the client uses.
@@ -43,12 +44,23 @@ pub(crate) struct Slot {
     pub(crate) epoch: i32,
 }
 
+/// A search among all topics of the cluster. The topics that it finds come into use.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Search {
+    pub(crate) pattern: TopicPattern,
+    /// Whether internal topics may match.
+    pub(crate) internal: bool,
+    /// The matching topics of the last answer.
+    pub(crate) found: BTreeSet<Str>,
+}
+
 /// The metadata cache. Its leader epochs never go back within one topic id (KIP-320): a broker that lags behind may
 /// answer with an older leader.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Metadata {
     /// The brokers of the last answer, ascending.
     pub(crate) brokers: Vec<NodeId>,
+    pub(crate) search: Option<Box<Search>>,
     topics: Vec<Topic>,
     by_name: BTreeMap<Str, u32>,
     slots: Vec<Slot>,
@@ -138,11 +150,11 @@ impl Metadata {
         true
     }
 
-    /// The request for all topics in use.
+    /// The request for all topics in use, or during a search for all that exist.
     pub(crate) fn request(&self, allow_auto_create: bool) -> MetadataRequest {
         let topic = |topic: &Topic| MetadataRequestTopic { topic_id: Uuid::ZERO, name: Some(topic.name.clone()) };
         MetadataRequest {
-            topics: Some(self.topics.iter().map(topic).collect()),
+            topics: self.search.is_none().then(|| self.topics.iter().map(topic).collect()),
             allow_auto_topic_creation: allow_auto_create,
             ..MetadataRequest::default()
         }
@@ -154,12 +166,29 @@ impl Metadata {
         self.brokers.extend(response.brokers.iter().filter(|b| b.node_id >= 0).map(|b| NodeId(b.node_id as u32)));
         self.brokers.sort_unstable();
         self.brokers.dedup();
+        self.update_search(response);
         for topic in &response.topics {
             let number = topic.name.as_ref().and_then(|name| self.by_name.get(name));
             if let Some(&number) = number {
                 self.update_topic(number, topic);
             }
         }
+    }
+
+    fn update_search(&mut self, response: &MetadataResponse) {
+        let Some(mut search) = self.search.take() else { return };
+        let regex = search.pattern.compile();
+        search.found.clear();
+        for topic in &response.topics {
+            if let Some(name) = &topic.name
+                && (search.internal || !topic.is_internal)
+                && regex.is_match(name)
+                && self.topic_or_new(name).is_some()
+            {
+                search.found.insert(name.detach());
+            }
+        }
+        self.search = Some(search);
     }
 
     fn update_topic(&mut self, number: u32, answer: &MetadataResponseTopic) {

@@ -8,6 +8,7 @@ use crate::ClientIo;
 use crate::consumer::Consumer;
 use crate::consumer::assigned::{Activity, Assigned, Stage};
 use crate::limits::MAX_PARTITIONS;
+use crate::metadata::Search;
 
 impl Consumer {
     /// Adds a partition. It begins at this offset, which was read in this leader epoch (-1 if unknown), or at the
@@ -97,6 +98,19 @@ impl Consumer {
             self.refresh.want_new_topic();
         }
         Some(number)
+    }
+
+    /// Begins or ends a search among all topics.
+    pub(crate) fn set_search(&mut self, search: Option<Search>) {
+        if search.is_some() {
+            self.refresh.want_new_topic();
+        }
+        self.metadata.search = search.map(Box::new);
+    }
+
+    /// The search among all topics, if there is one.
+    pub(crate) fn search(&self) -> Option<&Search> {
+        self.metadata.search.as_deref()
     }
 
     /// The number of partitions of a topic. 0 if it is unknown.

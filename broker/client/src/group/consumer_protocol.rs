@@ -54,7 +54,8 @@ impl GroupConsumer {
             member_epoch: self.generation.max(0),
             instance_id: self.config.instance.clone(),
             rebalance_timeout_ms: if full { millis(self.config.max_poll_interval) } else { -1 },
-            subscribed_topic_names: full.then(|| self.topics.iter().cloned().collect()),
+            subscribed_topic_names: full.then(|| self.subscribed_names()),
+            subscribed_topic_regex: self.subscribed_regex().filter(|_| full),
             server_assignor: self.config.server_assignor.filter(|_| full).map(|it| Str::from_static(it.name())),
             topic_partitions: owned,
             ..ConsumerGroupHeartbeatRequest::default()

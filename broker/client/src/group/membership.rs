@@ -387,6 +387,7 @@ impl GroupConsumer {
     }
 
     pub(super) fn metadata_renewed<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+        self.follow_pattern();
         if let Stage::Leading { renewed, .. } = &mut self.stage {
             *renewed = true;
         } else if self.is_reconciled() {
