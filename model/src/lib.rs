@@ -20,6 +20,7 @@
 //! This crate knows the reports of brokers and clients, and nothing of the world: the same properties judge the
 //! simulator, the checker and the server.
 
+mod cycle;
 mod digest;
 mod groups;
 mod history;
@@ -35,6 +36,7 @@ mod transactions;
 mod truth;
 mod violation;
 
+pub use cycle::CycleStep;
 pub use groups::{GroupPromise, Groups};
 pub use history::{
     Begin, History, Judgement, Op, OpKind, PartitionRef, Pipeline, Promises, ValueRef, Values, processed,

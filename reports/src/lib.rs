@@ -17,7 +17,7 @@
 //! | owners, rebalances and lag of consumer groups | `groups.rs`, `series/groups.rs`, `charts/groups.rs` |
 //! | the contents of charts, and their drawing | `charts/panels.rs`, `charts/draw.rs` |
 //! | the page of a run, its diagram and timeline | `page/run.rs`, `page/spacetime.rs`, `page/timeline.rs` |
-//! | the causes of a violation | `causal/graph.rs`, `causal/story.rs` |
+//! | the causes of a violation | `causal/graph.rs`, `causal/story.rs`, `page/cycle.rs` |
 //! | several runs side by side; the record of a hunt | `compare/mod.rs`, `hunt.rs` |
 //! | Perfetto, ShiViz, Jepsen, JSON lines | `export` |
 //!
@@ -54,4 +54,4 @@ pub use page::{hunt_file, thousands, write_hunt_page};
 pub use report::{Reading, ReportOptions, write_report};
 pub use run::{FaultRecord, NodeRecord, RUN_FORMAT, Role, RunRecord, TopicRecord};
 pub use tables::{OperationRow, SeriesRow, Table};
-pub use verdict::{FORMAT, VerdictRecord, ViolationRecord};
+pub use verdict::{CycleRecord, FORMAT, VerdictRecord, ViolationRecord};

@@ -82,7 +82,23 @@ pub struct ViolationRecord {
     /// The steps that led to it. Empty if the run was not recorded.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub chain: Vec<ChainStep>,
+    /// The cycle of transactions, if the violation is one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cycle: Vec<CycleRecord>,
     /// The signature that failures of the same cause share. Empty if the run was not recorded.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub signature: String,
+}
+
+/// A transaction of a cycle, and its edge to the next one. The edge of the last one leads to the first.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct CycleRecord {
+    /// The process of the transaction.
+    pub node: String,
+    /// The beginning of the transaction, in simulated seconds since the workload's zero.
+    pub began_s: f64,
+    /// The kind of the edge: `ww`, `wr`, `rw`, `process` or `realtime`.
+    pub edge: String,
+    /// What the transaction does that puts it before the next, in words.
+    pub operation: String,
 }

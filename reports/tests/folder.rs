@@ -26,6 +26,7 @@ fn verdict() -> VerdictRecord {
             property: "lost-write".into(),
             detail: "orders/0 offset 517".into(),
             cause: String::new(),
+            cycle: Vec::new(),
             line: Some(18),
             time_s: 6.911,
             event: Some(48_211),

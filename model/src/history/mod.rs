@@ -28,7 +28,7 @@ use tribunal_common::{ClientObs, TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Uuid;
 
-use crate::{Kept, Names, Truth, Violation};
+use crate::{CycleStep, Kept, Names, Property, Truth, Violation};
 use analysis::Analysis;
 pub use exactly_once::{Pipeline, processed};
 pub use offset_lookup::Begin;
@@ -103,6 +103,8 @@ pub struct Promises {
 pub struct Judgement {
     /// One violation for each broken property and partition. Its sentence gives the number of cases.
     pub violations: Vec<Violation>,
+    /// The cycle behind each violation that is one. A property has at most one.
+    pub cycles: BTreeMap<Property, Vec<CycleStep>>,
     /// Number of values at two offsets that break no promise, because their producers are not idempotent.
     pub duplicates: u64,
     /// Number of acknowledged records, by partition, that were deleted before any client read them. This breaks no
@@ -224,7 +226,7 @@ impl History {
         let steps = polls::steps(&analysis, promises);
         poll_skip::check(&analysis, &steps, violations);
         nonmonotonic_poll::check(&analysis, &steps, violations);
-        transactions::check(&analysis, promises, violations);
+        judgement.cycles = transactions::check(&analysis, promises, violations);
         if promises.final_polls {
             exactly_once::check(&analysis, promises, violations);
         }

@@ -24,7 +24,7 @@ use tribunal_contract::{NodeId, Time};
 
 use super::analysis::Analysis;
 use super::{Op, OpKind, PartitionRef, Promises};
-use crate::Violation;
+use crate::{CycleStep, Property, Violation};
 
 /// An offset that a transaction has written or read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,16 +68,19 @@ struct Process {
     sent: Vec<u32>,
 }
 
-pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
+/// Returns the cycles behind the violations that it adds.
+pub(super) fn check(
+    analysis: &Analysis,
+    promises: &Promises,
+    violations: &mut Vec<Violation>,
+) -> BTreeMap<Property, Vec<CycleStep>> {
     if !analysis.has_transactions {
-        return;
+        return BTreeMap::new();
     }
     let transactions = Transactions::new(analysis, promises);
     sends::check(analysis, &transactions, violations);
     reads::check(analysis, &transactions, violations);
-    if promises.cycles {
-        cycles::check(analysis, &transactions, violations);
-    }
+    if promises.cycles { cycles::check(analysis, &transactions, violations) } else { BTreeMap::new() }
 }
 
 impl Transactions {

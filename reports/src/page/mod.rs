@@ -2,6 +2,7 @@
 //!
 //! The scripts in `assets/page` were written for this project.
 
+mod cycle;
 mod html;
 mod hunt;
 mod run;

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::html::{escaped, milliseconds, table, thousands};
 use super::spacetime::SpaceTime;
 use super::timeline::Timeline;
-use super::{PageData, Section, charts, document};
+use super::{PageData, Section, charts, cycle, document};
 use crate::ViolationRecord;
 use crate::causal::chain_line;
 use crate::charts::{Panel, Scene};
@@ -113,7 +113,8 @@ fn head(data: &Data) -> String {
     for (title, violations) in [("As the scenario expects", &verdict.expected), ("Allowed", &verdict.allowed)] {
         if !violations.is_empty() {
             let all: String = violations.iter().map(|violation| violation_text(violation, " quiet")).collect();
-            let _ = write!(out, "<details><summary>{title}: {}</summary>{all}</details>", violations.len());
+            let open = if violations.iter().all(|violation| violation.cycle.is_empty()) { "" } else { " open" };
+            let _ = write!(out, "<details{open}><summary>{title}: {}</summary>{all}</details>", violations.len());
         }
     }
     out
@@ -125,6 +126,7 @@ fn violation_text(violation: &ViolationRecord, class: &str) -> String {
         escaped(&violation.property),
         escaped(&violation.detail)
     );
+    out += &cycle::drawing(&violation.cycle);
     let told = chain_line(&violation.chain);
     for sentence in [&told, &violation.cause].into_iter().filter(|sentence| !sentence.is_empty()) {
         let _ = write!(out, "<p class=\"cause\">{}</p>", escaped(sentence));

@@ -1,13 +1,13 @@
 //! Cycles of dependencies: g0, g1c, g-single, g2-item, and those with the orders of processes and real time.
 //!
-//! A cycle is reported once for each anomaly, as a sentence with its operations. The anomalies exclude each other: a g1c has
+//! A cycle is reported once for each anomaly, as a sentence and as steps to draw. The anomalies exclude each other: a g1c has
 //! a read, a g-single has one missed write, a g2-item has several.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::graph::{Edge, PROCESS, REALTIME, RW, WR, WW, components, edges};
 use super::{Analysis, Transactions};
-use crate::{Property, Violation};
+use crate::{CycleStep, Property, Violation};
 
 /// An anomaly: a cycle that begins with an edge of one kind and continues with others.
 struct Class {
@@ -32,7 +32,11 @@ const CLASSES: [Class; 8] = [
 /// The number of first edges that are tried for an anomaly, so that a history full of other cycles is judged in time.
 const MAX_TRIES: usize = 1_000;
 
-pub(super) fn check(analysis: &Analysis, transactions: &Transactions, violations: &mut Vec<Violation>) {
+pub(super) fn check(
+    analysis: &Analysis,
+    transactions: &Transactions,
+    violations: &mut Vec<Violation>,
+) -> BTreeMap<Property, Vec<CycleStep>> {
     let count = transactions.all.len();
     let mut edges = edges(transactions);
     let of = components(count, &edges);
@@ -42,6 +46,7 @@ pub(super) fn check(analysis: &Analysis, transactions: &Transactions, violations
     // Good histories end here.
     edges.retain(|edge| within(&of, edge));
     edges.sort_unstable();
+    let mut found = BTreeMap::new();
     for class in &CLASSES {
         let allowed: Vec<Edge> =
             edges.iter().filter(|edge| edge.kind & (class.first | class.rest) != 0).copied().collect();
@@ -53,8 +58,10 @@ pub(super) fn check(analysis: &Analysis, transactions: &Transactions, violations
         let firsts = allowed.iter().filter(|edge| edge.kind == class.first).take(MAX_TRIES);
         if let Some(cycle) = firsts.filter_map(|first| cycle(&allowed, *first, class)).next() {
             violations.push(violation(analysis, transactions, class.property, &cycle));
+            found.insert(class.property, cycle.iter().map(|edge| step(analysis, transactions, edge)).collect());
         }
     }
+    found
 }
 
 /// A transaction, and whether the way there has an edge of the required kind.
@@ -97,9 +104,7 @@ fn cycle(edges: &[Edge], first: Edge, class: &Class) -> Option<Vec<Edge>> {
 fn violation(analysis: &Analysis, transactions: &Transactions, property: Property, cycle: &[Edge]) -> Violation {
     let steps = cycle.iter().map(|edge| {
         let (from, to) = (transactions.called(edge.from, analysis), transactions.called(edge.to, analysis));
-        let write = transactions.writes.get(edge.write as usize);
-        let place = write.map(|write| format!("{} offset {}", analysis.called(write.partition), write.offset));
-        let place = place.unwrap_or_default();
+        let place = record_of(analysis, transactions, edge);
         match edge.kind {
             WW => format!("{from} writes {place}, and {to} the next record there"),
             WR => format!("{from} writes {place}, which {to} reads"),
@@ -111,4 +116,23 @@ fn violation(analysis: &Analysis, transactions: &Transactions, property: Propert
     let detail = steps.collect::<Vec<_>>().join("; ");
     let last = cycle.iter().map(|edge| transactions.all[edge.from as usize].ended).max().unwrap_or_default();
     Violation { property, partition: None, at: last, node: None, detail, cause: Vec::new() }
+}
+
+fn step(analysis: &Analysis, transactions: &Transactions, edge: &Edge) -> CycleStep {
+    let place = record_of(analysis, transactions, edge);
+    let (kind, operation) = match edge.kind {
+        WW => ("ww", format!("writes {place}, after which the next writes")),
+        WR => ("wr", format!("writes {place}, which the next reads")),
+        RW => ("rw", format!("misses {place}, which the next writes")),
+        PROCESS => ("process", "precedes the next in its process".to_owned()),
+        _ => ("realtime", "ends before the next begins".to_owned()),
+    };
+    let transaction = &transactions.all[edge.from as usize];
+    CycleStep { node: transaction.node, began: transaction.began, edge: kind, operation }
+}
+
+/// The record that makes an edge: `orders/0 offset 2`. Empty if the edge has none.
+fn record_of(analysis: &Analysis, transactions: &Transactions, edge: &Edge) -> String {
+    let write = transactions.writes.get(edge.write as usize);
+    write.map(|write| format!("{} offset {}", analysis.called(write.partition), write.offset)).unwrap_or_default()
 }

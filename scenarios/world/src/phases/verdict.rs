@@ -6,9 +6,11 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::plan::Plan;
 use tribunal_language::{Action, Topic, Workload};
-use tribunal_model::{Names, Pipeline, Promises, Property, PropertyKind};
+use tribunal_model::{CycleStep, Names, Pipeline, Promises, Property, PropertyKind};
 use tribunal_protocol::{Str, Uuid};
-use tribunal_reports::{NodeRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord, thousands};
+use tribunal_reports::{
+    CycleRecord, NodeRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord, thousands,
+};
 use tribunal_sim::Stop;
 
 use super::Run;
@@ -98,7 +100,8 @@ impl Run<'_> {
             self.write_scene(folder, &promises.read_committed)?;
             observations.write(folder)?;
         }
-        let mut told: Vec<Violation> = violations.iter().map(|violation| self.tell(violation)).collect();
+        let mut told: Vec<Violation> =
+            violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
         // The trace knows processes only.
         for violation in &mut violations {
             violation.node = violation.node.map(|node| clients.process(node));
@@ -164,9 +167,16 @@ impl Run<'_> {
         records::write_faults(folder, plan, &self.faults.log.finish(plan, end), &self.names, self.zero)
     }
 
-    fn tell(&self, violation: &tribunal_model::Violation) -> Violation {
+    fn tell(&self, violation: &tribunal_model::Violation, cycles: &BTreeMap<Property, Vec<CycleStep>>) -> Violation {
         let mut told = crate::footage::tell(violation, &self.names, self.zero);
         told.line = self.faults.last_line(self.plan, violation.at);
+        let record = |step: &CycleStep| CycleRecord {
+            node: self.names.of_node(step.node),
+            began_s: records::seconds(step.began, self.zero),
+            edge: step.edge.to_owned(),
+            operation: step.operation.clone(),
+        };
+        told.cycle = cycles.get(&violation.property).into_iter().flatten().map(record).collect();
         told
     }
 }

@@ -10,7 +10,7 @@ use tribunal_contract::{NodeId, Span};
 use tribunal_language::command::CommandLine;
 use tribunal_model::Property;
 use tribunal_reports::causal::ChainStep;
-use tribunal_reports::{VerdictRecord, ViolationRecord};
+use tribunal_reports::{CycleRecord, VerdictRecord, ViolationRecord};
 
 use super::marks::Marks;
 
@@ -33,6 +33,8 @@ pub struct Violation {
     pub event: Option<u64>,
     /// The causal chain, step by step, if the run was recorded.
     pub chain: Vec<ChainStep>,
+    /// The cycle of transactions, if the violation is one.
+    pub cycle: Vec<CycleRecord>,
     /// The identity of the failure, without names and numbers.
     pub signature: Signature,
 }
@@ -219,6 +221,7 @@ impl Violation {
             at,
             event: None,
             chain: Vec::new(),
+            cycle: Vec::new(),
             signature: Signature { property, tuple: Vec::new() },
         }
     }
@@ -233,6 +236,7 @@ impl Violation {
             time_s: self.at as f64 / 1e9,
             event: self.event,
             chain: self.chain.clone(),
+            cycle: self.cycle.clone(),
             signature: self.signature.to_string(),
         }
     }

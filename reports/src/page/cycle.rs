@@ -1,0 +1,66 @@
+//! The drawing of a cycle: its transactions one below the other, and an arrow from the last back to the first.
+//!
+//! The colours are in `page.css`, so they follow the theme.
+
+use std::fmt::Write as _;
+
+use super::html::escaped;
+use crate::CycleRecord;
+
+/// The height of a transaction with its edge, in pixels.
+const ROW: usize = 72;
+/// The height of a transaction's box.
+const BOX: usize = 28;
+/// The space above the first box.
+const MARGIN: usize = 8;
+/// The width of a letter, rounded up.
+const LETTER: usize = 8;
+
+/// The cycle as inline SVG. Empty if there is none.
+pub(super) fn drawing(cycle: &[CycleRecord]) -> String {
+    if cycle.is_empty() {
+        return String::new();
+    }
+    let (mut shapes, mut widest) = (String::new(), 0_usize);
+    for (n, step) in cycle.iter().enumerate() {
+        let name = format!("transaction of {} at {:.3} s", step.node, step.began_s);
+        let (top, width) = (MARGIN + n * ROW, name.len() * LETTER + 20);
+        widest = widest.max(width).max((step.edge.len() + 1 + step.operation.len()) * LETTER);
+        let (bottom, down) = (top + BOX, ROW - BOX);
+        let arrow = if n + 1 < cycle.len() {
+            format!("v{down} m-5 -8 l5 8 l5 -8")
+        } else {
+            format!("v{down} H8 V{} H36 m-8 -5 l8 5 l-8 5", MARGIN + BOX / 2)
+        };
+        let _ = write!(
+            shapes,
+            "<rect x=\"36\" y=\"{top}\" width=\"{width}\" height=\"{BOX}\" rx=\"6\"/><text x=\"46\" y=\"{}\">{}</text>\
+             <path d=\"M60 {bottom} {arrow}\"/><text x=\"72\" y=\"{}\"><tspan>{}</tspan> {}</text>",
+            top + 18,
+            escaped(&name),
+            bottom + 26,
+            escaped(&step.edge),
+            escaped(&step.operation),
+        );
+    }
+    format!(
+        "<div class=\"wide\"><svg class=\"cycle\" role=\"img\" aria-label=\"A cycle of {} transactions\" width=\"{}\" \
+         height=\"{}\">{shapes}</svg></div>",
+        cycle.len(),
+        widest + 80,
+        cycle.len() * ROW + 2 * MARGIN,
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_transaction_has_a_box_and_an_arrow_with_escaped_text() {
+        let step = CycleRecord { node: "<b>".into(), began_s: 0.5, edge: "<b>".into(), operation: "<b>".into() };
+        let svg = drawing(&[step.clone(), step]);
+        assert_eq!(["<rect", "<path", "&lt;b&gt;", "<b>"].map(|part| svg.matches(part).count()), [2, 2, 6, 0]);
+        assert_eq!(drawing(&[]), "");
+    }
+}
