@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use tribunal_contract::{ConnId, Lane, NodeId, SyncOp, Time};
 use tribunal_reports::{
-    FORMAT, FaultRecord, NodeRecord, OperationRow, RUN_FORMAT, Reading, ReportOptions, Role, RunFolder, RunRecord,
-    SeriesRow, TopicRecord, VerdictRecord, write_report,
+    FORMAT, FaultRecord, GroupEvent, GroupRecord, NodeRecord, OperationRow, RUN_FORMAT, Reading, ReportOptions, Role,
+    RunFolder, RunRecord, SeriesRow, TopicRecord, VerdictRecord, write_report,
 };
 use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
 
@@ -266,4 +266,57 @@ fn an_error_in_a_file_names_its_line() {
     fs::write(folder.path().join("operations.csv"), "client,operation\nproducer 0,send\n").unwrap();
     let said = Reading::of(&folder).unwrap_err().to_string();
     assert!(said.contains("operations.csv: line 2"), "{said}");
+}
+
+/// The known run with a group: `a` hands the partition to `b`, whose process ends, and takes it again.
+fn reading_with_a_group(test: &str) -> Reading {
+    let folder = folder(test);
+    let mut lines = folder.groups().unwrap();
+    for (time_s, generation, event, node, members, offset) in [
+        (0.5, 1, GroupEvent::Started, "b1", Some(1), None),
+        (1.0, 1, GroupEvent::Assigned, "a", None, None),
+        (2.75, 1, GroupEvent::Committed, "a", None, Some(4)),
+        (4.0, 1, GroupEvent::Revoked, "a", None, None),
+        (5.0, 2, GroupEvent::Started, "b2", Some(2), None),
+        (5.5, 2, GroupEvent::Assigned, "b", None, None),
+        (7.0, 2, GroupEvent::Stopped, "b", None, None),
+        (8.0, 3, GroupEvent::Started, "b2", Some(1), None),
+        (8.25, 3, GroupEvent::Assigned, "a", None, None),
+        (9.0, 3, GroupEvent::Committed, "a", None, Some(17)),
+    ] {
+        let (group, node, partitions) = ("billing".to_owned(), node.to_owned(), vec!["orders/0".to_owned()]);
+        lines.push(&GroupRecord { time_s, group, generation, event, node, members, partitions, offset }).unwrap();
+    }
+    lines.finish().unwrap();
+    Reading::of(&folder).unwrap()
+}
+
+#[test]
+fn owners_rebalances_and_lag_of_a_known_group_are_exact() {
+    let Reading { series, data, .. } = reading_with_a_group("group-series");
+    let groups = &series.groups;
+    let owners: Vec<_> =
+        groups.owners.iter().map(|it| (it.member.as_str(), it.generation, it.from_s, it.to_s)).collect();
+    assert_eq!(owners, [("a", 1, 1.0, 4.0), ("b", 2, 5.5, 7.0), ("a", 3, 8.25, 10.0)]);
+    let rebalances: Vec<_> =
+        groups.rebalances.iter().map(|it| (it.generation, it.members, it.began_s, it.ended_s)).collect();
+    assert_eq!(rebalances, [(1, 1, 0.5, 1.0), (2, 2, 4.0, 5.5), (3, 1, 8.0, 8.25)]);
+    let [lag] = &groups.lag[..] else { panic!("{:?}", groups.lag) };
+    let records = [2.0, 2.85, 6.0, 8.5, 9.5].map(|time_s| lag.records[data.bins.of_time(time_s)]);
+    assert_eq!(records, [None, Some(2), Some(5), Some(13), Some(0)]);
+}
+
+#[test]
+fn charts_show_the_owners_rebalances_and_lag_of_a_group() {
+    let Reading { series, data, .. } = reading_with_a_group("group-charts");
+    let panels = tribunal_reports::charts::panels(&data, &series);
+    let [owners, lag] = ["owners", "group-lag"].map(|id| panels.iter().find(|panel| panel.id == id).unwrap());
+    assert_eq!(owners.rows, ["billing rebalances", "orders/0"]);
+    let [_, rebalance, _, a, b, a_again] = &owners.cells[..] else { panic!("{:?}", owners.cells) };
+    assert_eq!((rebalance.row, rebalance.text.as_str()), (0, "1.50 s to generation 2, 2 members"));
+    assert_eq!((b.row, b.from, b.to, b.text.as_str()), (1, 5.5, 7.0, "b since generation 2"));
+    assert!(a.colour == a_again.colour && a.colour != b.colour, "each member has its colour");
+    let at = |time_s| lag.layers[0].points[data.bins.of_time(time_s)].1;
+    assert!(at(2.0).is_nan(), "there is no line before the first commit");
+    assert_eq!([at(6.0), at(9.5)], [5.0, 0.0]);
 }
