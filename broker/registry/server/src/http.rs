@@ -1,24 +1,25 @@
 //! HTTP around the registry: bodies in, answers out, bounded memory.
 
+mod bodies;
+#[cfg(test)]
+mod tests;
+
 use std::sync::Arc;
 
 use axum::Router;
-use axum::body::{Body, to_bytes};
+use axum::body::Body;
 use axum::extract::{Request as HttpRequest, State};
-use axum::http::header::{ACCEPT, CONTENT_LENGTH, CONTENT_TYPE};
+use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::{HeaderMap, Method};
 use axum::response::Response;
 use tokio::net::TcpListener;
-use tokio::sync::{Semaphore, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tribunal_registry::{Answer, Refusal, Request};
+
+use self::bodies::Bodies;
 
 /// The largest number of requests that wait for the registry.
 pub(crate) const MAX_WAITING: usize = 1_024;
-/// The largest body, in bytes. It is more than any schema that can be registered, so that a client with a large one
-/// gets the registry's own refusal.
-const MAX_BODY: usize = 16 << 20;
-/// The memory for bodies that are being read, in KiB.
-const BODIES: usize = 32 << 10;
 
 /// A request, and where its answer goes.
 pub(crate) type Asked = (Request, oneshot::Sender<Answer>);
@@ -26,12 +27,15 @@ pub(crate) type Asked = (Request, oneshot::Sender<Answer>);
 #[derive(Clone)]
 struct Gate {
     requests: mpsc::Sender<Asked>,
-    bodies: Arc<Semaphore>,
+    bodies: Arc<Bodies>,
 }
 
 /// Serves until the task is aborted.
 pub(crate) async fn serve(listener: TcpListener, requests: mpsc::Sender<Asked>) {
-    let gate = Gate { requests, bodies: Arc::new(Semaphore::new(BODIES)) };
+    serve_through(listener, Gate { requests, bodies: Arc::default() }).await;
+}
+
+async fn serve_through(listener: TcpListener, gate: Gate) {
     let service = Router::new().fallback(handle).with_state(gate);
     if let Err(error) = axum::serve(listener, service).await {
         tracing::error!(%error, "the registry does not serve any more");
@@ -59,19 +63,8 @@ async fn ask(gate: &Gate, request: HttpRequest) -> Result<Answer, Refusal> {
     if has_body && !is_json(&parts.headers) {
         return Err(Refusal::http(415, "HTTP 415 Unsupported Media Type"));
     }
-    let mut content = axum::body::Bytes::new();
-    let mut _memory = None;
-    if has_body {
-        let too_large = || Refusal::http(413, format!("the body is larger than {MAX_BODY} bytes"));
-        let length = parts.headers.get(CONTENT_LENGTH).and_then(|length| length.to_str().ok()?.parse::<usize>().ok());
-        let length = length.unwrap_or(MAX_BODY);
-        if length > MAX_BODY {
-            return Err(too_large());
-        }
-        let permits = (length / 1024 + 1) as u32;
-        _memory = gate.bodies.acquire_many(permits).await.ok();
-        content = to_bytes(body, MAX_BODY).await.map_err(|_| too_large())?;
-    }
+    // The memory is held until the answer, because the parsed request is as large as its body.
+    let (content, _memory) = gate.bodies.read(if has_body { body } else { Body::empty() }).await?;
     let (path, query) = (parts.uri.path(), parts.uri.query().unwrap_or_default());
     let request = Request::new(parts.method.as_str(), path, query, &content)?;
     drop(content);

@@ -9,7 +9,7 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | HTTP requests and responses; the bounds on memory | `http.rs` |
+//! | HTTP requests and responses; the bounds on memory and time | `http.rs`, `http/bodies.rs` |
 //! | connections to brokers, timers, the clock | `world.rs` |
 //!
 //! It does not know what a schema is: every decision is made in `tribunal-registry` and `tribunal-registry-node`.
