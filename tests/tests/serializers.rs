@@ -1,5 +1,7 @@
 //! Serializers of registered schemas: in the simulator, with faults, and against a real registry.
 
+#[path = "serializers/evolution.rs"]
+mod evolution;
 #[path = "serializers/orders.rs"]
 mod guide;
 
