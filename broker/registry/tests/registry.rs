@@ -1,5 +1,10 @@
 //! The registry as its clients see it: requests in, answers out, and every change through its record.
 
+#[path = "registry/odd_input.rs"]
+mod odd_input;
+#[path = "registry/published.rs"]
+mod published;
+
 use serde_json::{Value, json};
 use tribunal_registry::record::Change;
 use tribunal_registry::state::{Basis, Place, State};
