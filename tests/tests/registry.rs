@@ -1,6 +1,9 @@
 //! Two schema registries on one cluster, in the simulator: what one of them has answered stays true, although both write,
 //! one is killed, and the leader of their topic crashes.
 
+#[path = "registry/bad_input.rs"]
+mod bad_input;
+
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
