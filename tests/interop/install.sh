@@ -174,7 +174,7 @@ registry_clients() {
     (cd "$to/registry/js" && npm ci --silent --ignore-scripts --no-audit --no-fund)
     (cd "$from/franz" && go build -o "$(cd "$to" && pwd)/registry/franz" .)
     mvn --quiet --batch-mode -f "$from/java/pom.xml" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/registry/java"
-    javac -cp "$to/registry/java/*" -d "$to/registry/java" "$from/java/Judge.java"
+    javac -cp "$to/registry/java/*" -d "$to/registry/java" "$from"/java/*.java
     done_with registry "${pins[@]}"
 }
 

@@ -15,10 +15,14 @@ CLIENTS = {
     "kafkajs": ["node", HERE / "clients/registry/kafkajs.js"],
     "tribunal": [TRIBUNAL.parent / "serializers"],
 }
+JARS = INSTALLED / "registry/java"
+JAVA = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", f"{JARS}:{JARS}/*"]
+# Clients of the registry alone. They encode and decode values, which confluent-kafka carries unchanged.
+CODERS = {"franz-go": [INSTALLED / "registry/franz"], "java": [*JAVA, "Records"]}
 # The clients that can have the id of a schema in a header.
 WITH_HEADERS = ["confluent-kafka", "tribunal"]
 FORMATS = ["avro", "json", "protobuf"]
-AVRO_ONLY = ["kafka-avro"]
+AVRO_ONLY = ["kafka-avro", *CODERS]
 # kafkajs's client leaves out the place of a Protobuf message, so that no other client can read what it writes.
 READS_ONLY = {("kafkajs", "protobuf")}
 # The pages with a program for a client, and the addresses in it.
@@ -40,32 +44,55 @@ def run(command, text=""):
     return done.stdout.splitlines()
 
 
+def code(name, command, where, lines):
+    """The lines, encoded or decoded by one of CODERS."""
+    url, topic = (where[where.index(flag) + 1] for flag in ["--registry", "--topic"])
+    return run([*CODERS[name], url, command, f"{topic}-value"], "\n".join(lines))
+
+
+def write(name, where, orders):
+    """Sends orders by a client."""
+    lines = [*map(json.dumps, orders)]
+    if name in CODERS:
+        lines = code(name, "encode", where, lines)
+        name, where = "confluent-kafka", [*where, "--hex"]
+    run([*CLIENTS[name], "write", *where], "".join(f"{line}\n" for line in lines))
+
+
+def read(name, where):
+    """The orders that a client reads."""
+    if name in CODERS:
+        lines = code(name, "decode", where, run([*CLIENTS["confluent-kafka"], "read", *where, "--hex"]))
+    else:
+        lines = run([*CLIENTS[name], "read", *where])
+    return [*map(json.loads, lines)]
+
+
 def agree(writers, readers, where, flags=()):
     """The writers send orders, and every reader must read all of them."""
     wanted = []
     for number, name in enumerate(writers, 1):
         orders = [{"count": number * 10 + i, "item": f"{name} häuser {i}"} for i in range(1, 4)]
-        run([*CLIENTS[name], "write", *where, *flags], "".join(json.dumps(order) + "\n" for order in orders))
+        write(name, [*where, *flags], orders)
         wanted += orders
     for name in readers:
-        read = [json.loads(line) for line in run([*CLIENTS[name], "read", *where])]
-        if read != wanted:
-            raise Failed(f"{name} reads {read} by {' '.join(where)}, not {wanted}")
+        found = read(name, where)
+        if found != wanted:
+            raise Failed(f"{name} reads {found} by {' '.join(where)}, not {wanted}")
 
 
 def judge(bootstrap, url):
     """Every client writes, in every format, and every client reads all of it."""
     for kind in FORMATS:
-        readers = [name for name in CLIENTS if kind == "avro" or name not in AVRO_ONLY]
+        readers = [name for name in [*CLIENTS, *CODERS] if kind == "avro" or name not in AVRO_ONLY]
         writers = [name for name in readers if (name, kind) not in READS_ONLY]
         where = ["--registry", url, "--bootstrap", bootstrap, "--format", kind]
         agree(writers, readers, [*where, "--topic", f"orders-{kind}"])
         agree(WITH_HEADERS, WITH_HEADERS, [*where, "--topic", f"headers-{kind}"], ["--id-in-header"])
         run([*CLIENTS["confluent-kafka"], "evolve", *where, "--topic", f"orders-{kind}"])
     run([INSTALLED / "registry/franz", url])
-    java = INSTALLED / "registry/java"
-    run(["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", f"{java}:{java}/*", "Judge", url])
-    print(f"registry: franz-go and Confluent's Java client agree; {len(CLIENTS)} clients agree on {len(FORMATS)} formats")
+    run([*JAVA, "Judge", url])
+    print(f"registry: {len(CLIENTS) + len(CODERS)} clients read each other's records, in up to {len(FORMATS)} formats")
 
 
 def guide(bootstrap, url, folder):

@@ -2,7 +2,7 @@
 
 confluent.py write|read|evolve --registry URL --bootstrap SERVERS --topic TOPIC --format avro|json|protobuf [--id-in-header]
 `write` sends the orders of its input, `read` prints those of the topic, one JSON object a line. `evolve` registers a
-schema that may follow, and one that may not.
+schema that may follow, and one that may not. With `--hex`, the lines are values that another client encodes or decodes.
 """
 
 import argparse
@@ -74,7 +74,8 @@ def write(args, registry):
     for line in sys.stdin:
         headers = []
         context = SerializationContext(args.topic, MessageField.VALUE, headers)
-        producer.produce(args.topic, serialize(json.loads(line), context), partition=0, headers=headers)
+        value = bytes.fromhex(line) if args.hex else serialize(json.loads(line), context)
+        producer.produce(args.topic, value, partition=0, headers=headers)
     if producer.flush(PATIENCE):
         sys.exit("not everything was delivered")
 
@@ -86,7 +87,8 @@ def read(args, registry):
     deserialize = deserializer(args.format, registry)
     while (message := consumer.poll(PATIENCE)) is not None and not message.error():
         context = SerializationContext(args.topic, MessageField.VALUE, message.headers())
-        print(json.dumps(deserialize(message.value(), context), sort_keys=True), flush=True)
+        value = message.value()
+        print(value.hex() if args.hex else json.dumps(deserialize(value, context), sort_keys=True), flush=True)
     consumer.close()
 
 
@@ -124,6 +126,7 @@ def main():
     for name in ["registry", "bootstrap", "topic", "format"]:
         parser.add_argument(f"--{name}", required=True)
     parser.add_argument("--id-in-header", action="store_true")
+    parser.add_argument("--hex", action="store_true")
     args = parser.parse_args()
     {"write": write, "read": read, "evolve": evolve}[args.command](args, SchemaRegistryClient({"url": args.registry}))
 

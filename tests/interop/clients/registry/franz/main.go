@@ -1,5 +1,6 @@
 // franz-go's registry client as a judge: it registers, looks up, evolves, is refused, and deletes.
-// franz URL
+// With a command, it turns orders in JSON into values of records in hex, or back.
+// franz URL [encode|decode SUBJECT]
 package main
 
 import (
@@ -24,6 +25,17 @@ func main() {
 	defer cancel()
 	client, err := sr.NewClient(sr.URLs(os.Args[1]))
 	check(err)
+	switch {
+	case len(os.Args) == 2:
+		judge(ctx, client)
+	case os.Args[2] == "encode":
+		encode(ctx, client, os.Args[3])
+	default:
+		decode(ctx, client)
+	}
+}
+
+func judge(ctx context.Context, client *sr.Client) {
 	const subject = "franz/häuser-value"
 	one, err := client.CreateSchema(ctx, subject, sr.Schema{Schema: first})
 	check(err)

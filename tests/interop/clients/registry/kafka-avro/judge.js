@@ -54,7 +54,8 @@ async function main() {
   const options = { registry: text, bootstrap: text, topic: text, format: text };
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
   await register(values.registry, values.topic);
-  const avro = new KafkaAvro({ kafkaBroker: values.bootstrap, schemaRegistry: values.registry, topics: [values.topic] });
+  // The topic has records of several versions, and kafka-avro otherwise loads only the latest.
+  const avro = new KafkaAvro({ kafkaBroker: values.bootstrap, fetchAllVersions: true, schemaRegistry: values.registry, topics: [values.topic] });
   // The option of this name has no effect in version 3.2.0.
   avro.setShouldFailWhenSchemaIsMissing(true);
   await avro.init();
