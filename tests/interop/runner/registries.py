@@ -16,6 +16,7 @@ import tomllib
 import urllib.parse
 from pathlib import Path
 
+import registry_features
 import registry_schemas
 from cluster import Failed, end_in_order, free_ports
 from places import HERE, INSTALLED
@@ -91,13 +92,18 @@ class Both:
         # Ids of schemas: each of ours belongs to one of theirs.
         self.ids, self.back = {}, {}
 
-    def ask(self, what, method, path, body=None):
-        """Sends a request to both, and compares. Returns whether both have done the same."""
+    def ask(self, what, method, path, body=None, view=None):
+        """Sends a request to both, and compares. Returns whether both have done the same.
+
+        `view` makes a good answer comparable. It gets the body, and a function that turns an id of that side into ours.
+        """
         self.requests += 1
         theirs = path
         if isinstance(path, tuple):
             path, theirs = path
         ours, theirs = self.ours.ask(method, path, body), self.theirs.ask(method, theirs, body)
+        if view and ours[0] == theirs[0] == 200:
+            ours, theirs = (200, view(ours[1], int)), (200, view(theirs[1], self.back.get))
         said = [self.outcome(*ours), self.outcome(*theirs)]
         if said[0] == said[1] == "200":
             for part in self.unlike(ours[1], theirs[1]):
@@ -216,6 +222,7 @@ def judge(ours, folder, seed, steps=1_500):
         both = Both((host, int(port), ""), oracle.address)
         evolve(both, rng)
         wander(both, rng, steps)
+        registry_features.compare(both)
 
     def is_like(seen, entry):
         return all(map(fnmatch.fnmatchcase, seen, entry))
