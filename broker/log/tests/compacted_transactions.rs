@@ -48,7 +48,7 @@ fn end(log: &mut Log, (producer_id, producer_epoch): Producer, commit: bool, dis
 fn at(log: &Log, millis: i64) -> CleanBy {
     let now = Time(u64::try_from(millis).unwrap() * 1_000_000);
     let bound = log.last_stable_offset(log.end_offset());
-    CleanBy { bound, now, memory: 1 << 20, delete_retention_ms: DAY, forgets_transactions: false }
+    CleanBy { bound, now, memory: 1 << 20, delete_retention_ms: DAY, keeps_markers: false, forgets_transactions: false }
 }
 
 /// Cleans all closed segments, with syncs that complete.

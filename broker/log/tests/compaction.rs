@@ -33,7 +33,14 @@ fn put(log: &mut Log, epoch: i32, codec: Compression, records: &[(&str, Option<&
 
 fn at(millis: i64) -> CleanBy {
     let now = Time(u64::try_from(millis).unwrap() * 1_000_000);
-    CleanBy { bound: i64::MAX, now, memory: 1 << 20, delete_retention_ms: DAY, forgets_transactions: false }
+    CleanBy {
+        bound: i64::MAX,
+        now,
+        memory: 1 << 20,
+        delete_retention_ms: DAY,
+        keeps_markers: false,
+        forgets_transactions: false,
+    }
 }
 
 /// Cleans to the end, with syncs that complete.

@@ -49,7 +49,15 @@ impl Replicas {
                     };
                     let (bound, memory) = (bound(partition, io), io.cfg.cleaner.dedupe_buffer_bytes);
                     let forgets_transactions = planted!(io.cfg.bugs, Kafka8351);
-                    let by = CleanBy { bound, now: io.now, memory, delete_retention_ms, forgets_transactions };
+                    let keeps_markers = partition.isr.len() < partition.replicas.len();
+                    let by = CleanBy {
+                        bound,
+                        now: io.now,
+                        memory,
+                        delete_retention_ms,
+                        keeps_markers,
+                        forgets_transactions,
+                    };
                     partition.log.start_cleaning(by);
                 }
                 self.set_cleaner(PAUSE, io);

@@ -84,7 +84,7 @@ impl Filter<'_> {
             return Ok((Some(marker.bytes), true));
         }
         match marker.header.delete_horizon() {
-            Some(horizon) if self.by.now.as_millis() >= horizon => Ok((None, false)),
+            Some(horizon) if self.by.now.as_millis() >= horizon && !self.by.keeps_markers => Ok((None, false)),
             Some(_) => Ok((Some(marker.bytes), true)),
             None => {
                 let records = read(&marker)?;

@@ -51,6 +51,8 @@ pub struct CleanBy {
     /// `delete.retention.ms`: how long a tombstone stays after the first cleaning that met it, and a marker after the
     /// first one that met no batch of its transaction.
     pub delete_retention_ms: i64,
+    /// Whether markers stay beyond their time, because another replica may not have them yet.
+    pub keeps_markers: bool,
     /// Whether each group of segments is cleaned without knowledge of the transactions that earlier groups begin. This is
     /// the bug KAFKA-8351, so it is false in a correct broker.
     pub forgets_transactions: bool,

@@ -7,6 +7,9 @@
 //!    transaction otherwise, and nobody would end it.
 //! 3. After that it stays for `delete.retention.ms`, because a reader may have the records and not the marker.
 //! 4. The last marker of a producer that the log still knows stays: recovery has its epochs from there.
+//!
+//! One rule is ours: no marker goes while a replica is out of sync. That replica may have the records of the transaction.
+//! Without their marker it would give them the outcome of the producer's next transaction, or keep them open for ever.
 
 use std::collections::{BTreeMap, BTreeSet};
 
