@@ -63,17 +63,18 @@ impl Consumer {
         }
     }
 
-    /// Pauses a partition: it returns no records until it is resumed. Records that were already fetched are fetched
-    /// again then.
+    /// Pauses a partition: it returns no records until it is resumed. Records that were already fetched are kept, as in
+    /// Kafka: another fetch would wait behind a parked one.
     pub(crate) fn pause(&mut self, source: u32) {
         let Some(partition) = self.partitions.get(source as usize) else { return };
         if partition.paused || matches!(partition.stage, Stage::Free) {
             return;
         }
-        self.drop_fetched(source);
         let partition = &mut self.partitions[source as usize];
         partition.paused = true;
-        if partition.stage == Stage::Read && partition.activity != Activity::Todo {
+        if partition.activity == Activity::Holding {
+            self.holding.retain(|&other| other != source);
+        } else if partition.stage == Stage::Read && partition.activity != Activity::Todo {
             partition.activity = Activity::Stopped;
         }
     }
@@ -81,8 +82,10 @@ impl Consumer {
     /// Resumes a partition.
     pub(crate) fn resume(&mut self, source: u32) {
         let Some(partition) = self.partitions.get_mut(source as usize) else { return };
-        if std::mem::take(&mut partition.paused) && partition.activity == Activity::Stopped {
-            self.enlist(source);
+        match (std::mem::take(&mut partition.paused), partition.activity) {
+            (true, Activity::Stopped) => self.enlist(source),
+            (true, Activity::Holding) => self.holding.push_back(source),
+            _ => {}
         }
     }
 

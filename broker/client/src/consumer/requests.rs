@@ -89,6 +89,8 @@ impl Consumer {
                 partition.move_to(0, -1);
                 partition.announce = Announce::Assigned;
                 partition.stage = match self.config.offset_reset.place(io.now) {
+                    // ListOffsets has no topic ids, so a broker that lags would tell the start of the old topic. Fetch has them.
+                    Some(SeekTo::Beginning) => Stage::Read,
                     Some(place) => Stage::Lookup(place),
                     None => {
                         self.fail(source, ErrorCode::OffsetOutOfRange);
