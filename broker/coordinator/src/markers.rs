@@ -42,6 +42,7 @@ pub enum Leader {
 struct Waiting {
     epoch: i32,
     producer: (i64, i16),
+    ends_epoch: bool,
     commit: bool,
     partitions: BTreeSet<Partition>,
 }
@@ -65,7 +66,13 @@ impl Sender {
     /// Adds markers. They replace the unsent markers of an earlier transaction with this id.
     pub(crate) fn send(&mut self, at: At, markers: Markers) {
         let producer = (markers.producer_id, markers.epoch);
-        let waiting = Waiting { epoch: at.epoch, producer, commit: markers.commit, partitions: markers.partitions };
+        let waiting = Waiting {
+            epoch: at.epoch,
+            producer,
+            ends_epoch: markers.ends_epoch,
+            commit: markers.commit,
+            partitions: markers.partitions,
+        };
         self.waiting.insert((at.partition, markers.id), waiting);
         self.due = true;
     }
@@ -182,6 +189,7 @@ fn request(markers: &[(Key, Waiting)]) -> WriteTxnMarkersRequest {
             transaction_result: waiting.commit,
             topics,
             coordinator_epoch: waiting.epoch,
+            ends_epoch: waiting.ends_epoch,
         }
     };
     WriteTxnMarkersRequest { markers: markers.iter().map(marker).collect() }

@@ -21,6 +21,8 @@ pub struct Marker {
     pub producer_id: i64,
     /// The producer epoch. The partition refuses batches of earlier epochs from then on.
     pub producer_epoch: i16,
+    /// Whether the records of the transaction have an earlier epoch (`transaction.version` 2).
+    pub ends_epoch: bool,
     /// The leader epoch of the coordinator's partition of `__transaction_state`.
     pub coordinator_epoch: i32,
     /// Whether the transaction is committed. Otherwise it is aborted.
@@ -59,6 +61,7 @@ impl Replicas {
             let marker = Marker {
                 producer_id: wanted.producer_id,
                 producer_epoch: wanted.producer_epoch,
+                ends_epoch: wanted.ends_epoch,
                 coordinator_epoch: wanted.coordinator_epoch,
                 committed: wanted.transaction_result,
             };
@@ -127,7 +130,11 @@ impl Replicas {
         // The bug: a producer whose newest epoch has only markers counts as expired.
         let forgets = planted!(io.cfg.bugs, Kafka9144);
         if let Some(known) = known.filter(|known| !forgets || known.last_sequence().is_some()) {
-            if marker.producer_epoch < known.epoch {
+            // Records in the marker's own epoch belong to the next transaction, so this is a late copy (KAFKA-19446).
+            let is_late = marker.ends_epoch
+                && marker.producer_epoch == known.epoch
+                && known.first_offset_of_transaction.is_some();
+            if marker.producer_epoch < known.epoch || is_late {
                 return Err(ErrorCode::InvalidProducerEpoch);
             }
             if marker.coordinator_epoch < known.coordinator_epoch {

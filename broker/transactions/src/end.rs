@@ -104,6 +104,7 @@ impl Transactions {
             id: id.clone(),
             producer_id: entry.producer_id,
             epoch: entry.epoch,
+            ends_epoch: entry.client_version >= BUMPS_SINCE,
             commit,
             partitions: entry.partitions.clone(),
         });

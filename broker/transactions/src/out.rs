@@ -161,6 +161,8 @@ pub struct Markers {
     pub producer_id: i64,
     /// The producer epoch.
     pub epoch: i16,
+    /// Whether that epoch follows the one of the transaction's records (`transaction.version` 2).
+    pub ends_epoch: bool,
     /// Whether the transaction commits.
     pub commit: bool,
     /// The partitions that get a marker.

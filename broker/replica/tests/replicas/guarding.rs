@@ -60,17 +60,34 @@ fn produce(world: &mut World, batches: &[(i64, i16, i32)]) -> ErrorCode {
 
 /// Ends the producer's transaction.
 fn mark(world: &mut World, producer_epoch: i16) {
+    assert_eq!(write_marker(world, producer_epoch, false), ErrorCode::None);
+}
+
+fn write_marker(world: &mut World, producer_epoch: i16, ends_epoch: bool) -> ErrorCode {
     let marker = WritableTxnMarker {
         producer_id: PRODUCER,
         producer_epoch,
         transaction_result: true,
         topics: vec![WritableTxnMarkerTopic { name: Str::from_static("orders"), partition_indexes: vec![0] }],
         coordinator_epoch: 1,
+        ends_epoch,
     };
     let request = WriteTxnMarkersRequest { markers: vec![marker] };
     let (answer, _) = world.with(1, |replicas, io| replicas.write_txn_markers(client(2), request, |_, _| None, io));
     let Answer::Now(ResponseBody::WriteTxnMarkers(response)) = answer else { panic!("{answer:?}") };
-    assert_eq!(response.markers[0].topics[0].partitions[0].error_code, 0);
+    ErrorCode::from_code(response.markers[0].topics[0].partitions[0].error_code)
+}
+
+#[test]
+fn a_marker_may_be_repeated_until_the_next_transaction_has_records() {
+    let mut world = world();
+    assert_eq!(produce(&mut world, &[(PRODUCER, 0, 0)]), ErrorCode::None);
+    assert_eq!([1, 1].map(|epoch| write_marker(&mut world, epoch, true)), [ErrorCode::None; 2]);
+    assert_eq!(produce(&mut world, &[(PRODUCER, 1, 0)]), ErrorCode::None);
+    assert_eq!(
+        [1, 2].map(|epoch| write_marker(&mut world, epoch, true)),
+        [ErrorCode::InvalidProducerEpoch, ErrorCode::None]
+    );
 }
 
 #[test]

@@ -266,6 +266,7 @@ fn transactional(step: i16) -> Story {
     story.ask("transactions by no pattern", pattern("transactions-["));
     let marker = |topic, coordinator_epoch| WriteTxnMarkersRequest {
         markers: vec![WritableTxnMarker {
+            ends_epoch: false,
             producer_id: SECOND,
             producer_epoch: 0,
             transaction_result: false,
