@@ -110,7 +110,7 @@ tribunal_common::named! {
             IsolatedLeaderEnds = "isolated-leader-ends", "A quorum leader without contact to a majority resigns, and a partition leader without contact to the controller is replaced, within a bound.";
             MajorityElects = "majority-elects", "A majority of voters that can reach each other has a leader within a bound.";
             NoNeedlessElection = "no-needless-election", "No leader is replaced, and no broker is fenced, while it can reach the controller and a majority of the voters.";
-            NoNeedlessShrink = "no-needless-shrink", "No replica leaves the ISR while nothing keeps it from its leader and the controller.";
+            NoNeedlessShrink = "no-needless-shrink", "No replica leaves the ISR while nothing keeps it from its leader and the controller, unless it appends and the leader appends faster.";
             NoNeedlessStop = "no-needless-stop", "A broker stops, refuses to start or takes its log directory offline only on command or after a fault of its disk.";
             RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound.";
             ServedInTime = "served-in-time", "A record that is sent to a partition with enough in-sync replicas is acknowledged within a bound.";

@@ -86,6 +86,10 @@ impl Transactions {
                 }
                 None
             }
+            Obs::LogOpened { log, .. } => {
+                self.ledgers.get_mut(log).into_iter().for_each(|ledger| ledger.give_up(node));
+                None
+            }
             Obs::LogCleaned { log, from, to } => self.cleaned(node, *log, (*from, *to), names, truth),
             Obs::TransactionalOffset { group, topic, partition, offset, producer_id } => {
                 self.offsets.add(*producer_id, (group.clone(), topic.clone(), *partition), *offset);

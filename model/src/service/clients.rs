@@ -74,6 +74,12 @@ impl Clients {
             ClientObs::Acknowledged { id, .. } | ClientObs::Failed { id, .. } => {
                 if let Some(open) = self.open.get_mut(&node) {
                     open.end(at, id);
+                    // What was sent to a topic that has been recreated since is acknowledged by its successor.
+                    if let ClientObs::Acknowledged { partition, .. } = obs
+                        && let Some((_, since)) = open.partitions.get_mut(partition)
+                    {
+                        *since = at;
+                    }
                 }
             }
             _ => {}

@@ -32,6 +32,14 @@ struct Outside {
     stands_since: Time,
 }
 
+/// A follower in the ISR that lacked records of its leader at the last look.
+#[derive(Clone, Copy, Debug)]
+struct Behind {
+    end: i64,
+    /// The number of looks in a row before that at which it lacked records too, and since each of which it has appended.
+    chases: u32,
+}
+
 /// The ISR of a partition, as the newest committed state says.
 #[derive(Clone, Debug)]
 struct InSync {
@@ -57,6 +65,7 @@ struct Left {
 pub(super) struct Followers {
     due: BTreeMap<TopicIdPartition, Due>,
     outside: BTreeMap<(TopicIdPartition, NodeId), Outside>,
+    behind: BTreeMap<(TopicIdPartition, NodeId), Behind>,
     in_sync: BTreeMap<TopicIdPartition, InSync>,
     /// Since the last look.
     left: Vec<Left>,
@@ -104,6 +113,10 @@ impl Followers {
             if added.is_some_and(|added| at < added + limits.lag) {
                 continue;
             }
+            // Producers that do not wait for the ISR may write faster than a follower's disk does.
+            if self.behind.get(&(partition, follower)).is_some_and(|behind| behind.chases >= 2) {
+                continue;
+            }
             // A leader that has just started has not heard its followers yet.
             let started = look.truth.partition(partition).and_then(|one| one.reigns.last());
             if started.is_some_and(|reign| at < reign.at + limits.lag) {
@@ -133,6 +146,7 @@ impl Followers {
         found: &mut Vec<Violation>,
     ) {
         self.needless(look, limits, found);
+        let before = std::mem::take(&mut self.behind);
         for partition in &look.truth.partitions[QUORUM + 1..] {
             let led = partition.state.as_ref().and_then(|(_, state)| {
                 let leader = NodeId(u32::try_from(state.leader).ok()?);
@@ -154,6 +168,13 @@ impl Followers {
                 let follower = NodeId(id as u32);
                 if state.isr.contains(&id) {
                     self.outside.remove(&(partition.id, follower));
+                    let (key, end, leader_end) =
+                        ((partition.id, follower), partition.log_end(follower), partition.log_end(leader));
+                    if end < leader_end {
+                        let chases =
+                            before.get(&key).filter(|before| before.end < end).map_or(0, |before| before.chases + 1);
+                        self.behind.insert(key, Behind { end, chases });
+                    }
                 } else {
                     found.extend(self.follower(look, limits, partition, (leader, state), (follower, served)));
                 }

@@ -119,6 +119,11 @@ impl Ledger {
         kept.insert(base, epoch);
     }
 
+    /// A replica has opened its log, so no cleaning is under way.
+    pub(super) fn give_up(&mut self, node: NodeId) {
+        self.kept.remove(&node);
+    }
+
     /// What the cleaner of a replica has kept replaces the log from `from` to below `to`. Returns a marker that is gone, and
     /// the first batch of its transaction that is not, if there are such. `has` tells whether the replica's log still has a
     /// batch.

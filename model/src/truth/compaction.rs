@@ -47,6 +47,11 @@ impl Compaction {
         written.push(mark);
     }
 
+    /// `node`'s process has ended amid a cleaning, or without one.
+    pub(crate) fn give_up(&mut self, node: NodeId) {
+        self.written.remove(&node);
+    }
+
     /// What `node`'s cleaner has written takes the place of the part of `log` from `from` to `to`. Returns the first of
     /// the new batches that is none of those that were there, if any.
     pub(crate) fn replace(&mut self, node: NodeId, log: &Log, from: i64, to: i64) -> Option<BatchMark> {

@@ -95,6 +95,8 @@ pub(crate) struct Partition {
     pub(super) replicas: Vec<Replica>,
     /// The offsets of batches that a leader took again, because its log begins above the first ones.
     pub(crate) taken_again: Vec<i64>,
+    /// For each producer: the highest epoch and sequence number that any replica has appended, and the offset of that batch.
+    pub(crate) furthest: std::collections::BTreeMap<i64, ((i16, i32), i64)>,
     /// The metadata offset and the state of the partition in the newest committed record, if any.
     pub(crate) state: Option<(i64, PartitionState)>,
     pub(crate) committed: Committed,
@@ -122,6 +124,7 @@ impl Partition {
             removed: false,
             replicas: Vec::new(),
             taken_again: Vec::new(),
+            furthest: Default::default(),
             state: None,
             committed: Committed::default(),
             compaction: Compaction::default(),
@@ -363,6 +366,7 @@ impl Partition {
 
     /// `node` has opened its log. The records below `kept` are unchanged, and the node will report the rest.
     pub(crate) fn open(&mut self, node: NodeId, start: i64, kept: i64) {
+        self.compaction.give_up(node);
         let replica = self.replica_mut(node);
         let began_at = replica.began_at.max(replica.log.start());
         replica.sequences.truncate(kept.max(start));

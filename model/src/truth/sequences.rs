@@ -22,7 +22,7 @@ pub(crate) struct Sequences {
     /// The newest batches, so that a truncation can be followed.
     batches: VecDeque<Numbered>,
     /// The offset up to which batches were forgotten.
-    forgotten: i64,
+    pub(crate) forgotten: i64,
 }
 
 /// The number of batches that are kept. Truncations are seldom longer.

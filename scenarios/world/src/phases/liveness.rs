@@ -284,8 +284,8 @@ impl Run<'_> {
             Workload::Group(group) => Some(group),
             _ => None,
         });
-        for (group, (_, members)) in groups.zip(&self.groups) {
-            let members: Vec<_> = members
+        for (group, (_, nodes)) in groups.zip(&self.groups) {
+            let members: Vec<_> = nodes
                 .iter()
                 .filter_map(|&node| match self.kernel.machine(node) {
                     Some(Node::Listener(listener)) => Some(Reader::Listener(listener)),
@@ -294,8 +294,8 @@ impl Run<'_> {
                 })
                 .collect();
             let name = &group.group;
-            if members.is_empty() {
-                // All of them were to stay down.
+            // A member that was still shutting down when the cluster was healed is down only for the moment.
+            if members.is_empty() && nodes.iter().all(|node| self.faults.buried.contains(node)) {
                 continue;
             }
             // Where two members have one instance id, the earlier one has been replaced.
