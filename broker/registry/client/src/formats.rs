@@ -171,17 +171,13 @@ impl Avro {
     fn parse<T: DeserializeOwned>(&self, headers: &[Header], bytes: &Bytes) -> Result<T, SerdeError> {
         let (known, _, mut value) = self.written(headers, bytes)?;
         let Shape::Avro(written) = &known.shape else { return Err(other(Kind::Avro)) };
-        match self.own.as_ref().map(|own| &own.shape) {
-            Some(Shape::Avro(own)) if own != written => {
-                let reader = GenericDatumReader::builder(written).reader_schema(own).build().map_err(format)?;
-                let value = reader.read_value(&mut value).map_err(format)?;
-                apache_avro::from_value(&value).map_err(format)
-            }
-            _ => {
-                let reader = GenericDatumReader::builder(written).build().map_err(format)?;
-                reader.read_deser(&mut value).map_err(format)
-            }
-        }
+        let reader = match self.own.as_ref().map(|own| &own.shape) {
+            Some(Shape::Avro(own)) if own != written => GenericDatumReader::builder(written).reader_schema(own).build(),
+            _ => GenericDatumReader::builder(written).build(),
+        };
+        // The direct way, `read_deser`, refuses a struct that is not called like the record.
+        let value = reader.map_err(format)?.read_value(&mut value).map_err(format)?;
+        apache_avro::from_value(&value).map_err(format)
     }
 }
 
