@@ -197,6 +197,10 @@ impl Consumer {
             self.partitions[query.source as usize].stage = Stage::Lookup(SeekTo::End);
             return self.enlist(query.source);
         }
+        // ListOffsets has no topic ids, so the epoch may be one of a deleted topic, which its successor never reaches.
+        if error == ErrorCode::UnknownLeaderEpoch {
+            self.refresh.want();
+        }
         if error.is_error() || answer.offset < 0 {
             return self.try_later(query.source, error, io);
         }
