@@ -268,9 +268,9 @@ fn rot(batch: &mut [u8]) {
 
 /// Replaces a batch by a sound one of the same size, whose record is of a type that no Kafka has.
 fn estrange(batch: &mut [u8]) {
-    let with = |len| {
+    let with = |len: usize| {
         let mut builder = BatchBuilder::new(BatchOptions::default());
-        builder.append(1, Some(&[0x70, 0]), Some(&vec![0; len]), &[]);
+        builder.append(1, Some(&vec![0x70; 2 + len / 2]), Some(&vec![0; len.div_ceil(2)]), &[]);
         builder.build()
     };
     let other = (0..batch.len()).map(with).find(|other| other.len() == batch.len()).unwrap();

@@ -330,7 +330,7 @@ fn faults_of_machines_and_links_take_effect_heal_and_replay() {
         }
     });
     send("after the kill");
-    strike(r#"{"full_disk": {"broker": "any"}, "for": "1h"}"#);
+    strike(r#"{"full_disk": {"broker": "any", "free": 0}, "for": "1h"}"#);
     assert_eq!(produce(brokers[0], "no room"), None);
     at_last(&brokers, |_| (ask(console, "GET", "/state", "", "").1["brokers"][0]["up"] == false).then_some(()));
     ask(console, "DELETE", "/faults", "", "");
