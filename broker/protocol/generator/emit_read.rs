@@ -84,6 +84,10 @@ fn expression(scope: Scope<'_>, field: &Field) -> String {
             };
             format!("r.{opt}array({compact}, {null}{min}, {at}, |r| {read})?")
         }
+        // In a tagged field Kafka writes null as 0, and elsewhere as -1.
+        Type::Struct(name) if field.nullable.is_some() && field.tag.is_some() => {
+            format!("if r.i8({at})? > 0 {{ Some({name}::read(r, ver)?) }} else {{ None }}")
+        }
         Type::Struct(name) if field.nullable.is_some() => {
             format!("if r.present({null}{at})? {{ Some({name}::read(r, ver)?) }} else {{ None }}")
         }
