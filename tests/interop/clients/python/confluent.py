@@ -9,9 +9,7 @@ import line
 
 def produce(args):
     producer = Producer({
-        "bootstrap.servers": args.bootstrap, "compression.type": args.compression, "enable.idempotence": True,
-        # A leader that is just starting refuses the first batch, and takes the second one as the beginning.
-        "max.in.flight": 1,
+        "bootstrap.servers": args.bootstrap, "compression.type": args.compression,
         "message.max.bytes": line.MAX_REQUEST, "message.timeout.ms": line.PATIENCE * 1000, "linger.ms": 20,
     })
     reports = []
