@@ -264,7 +264,7 @@ impl Groups {
                     let there = self.audited.get(partition);
                     let processed = group.processed.get(partition);
                     // A group that is slower than retention begins where the log does now.
-                    let start = truth.map_or(0, |truth| truth.log_start(*partition));
+                    let start = truth.map_or(0, |truth| truth.deleted_below(*partition));
                     let is_missed = |offset: &&i64| {
                         **offset >= start
                             && there.is_some_and(|there| there.contains(offset))

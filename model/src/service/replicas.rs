@@ -113,7 +113,8 @@ impl Followers {
             if added.is_some_and(|added| at < added + limits.lag) {
                 continue;
             }
-            // Producers that do not wait for the ISR may write faster than a follower's disk does.
+            // A fetch ends with its segment, so producers may write faster than a follower fetches. Several of them can do
+            // so with acks=all too.
             if self.behind.get(&(partition, follower)).is_some_and(|behind| behind.chases >= 2) {
                 continue;
             }

@@ -192,6 +192,13 @@ impl Truth {
         self.get(partition).map_or(0, |p| p.replicas().map(|(_, replica)| replica.log.start()).max().unwrap_or(0))
     }
 
+    /// The offset below which nobody owes the records of a partition. A crash may bring deleted records back, so earlier log
+    /// starts count too, unless a loss may have given their offsets to other records.
+    pub(crate) fn deleted_below(&self, partition: TopicIdPartition) -> i64 {
+        let highest = self.get(partition).filter(|p| !p.may_have_lost()).and_then(|p| p.starts.last());
+        self.log_start(partition).max(highest.map_or(0, |highest| highest.start))
+    }
+
     /// Whether `node`'s log has the batch that was appended at `base` in this leader epoch.
     pub(crate) fn has_batch(&self, partition: TopicIdPartition, node: NodeId, base: i64, epoch: i32) -> bool {
         let batch = self.get(partition).and_then(|p| p.replica(node)?.log.batch_at(base));

@@ -22,7 +22,9 @@ pub(crate) struct Sequences {
     /// The newest batches, so that a truncation can be followed.
     batches: VecDeque<Numbered>,
     /// The offset up to which batches were forgotten.
-    pub(crate) forgotten: i64,
+    forgotten: i64,
+    /// The offset at which the log began anew. Its replica knows no producer from below it.
+    pub(crate) began: i64,
 }
 
 /// The number of batches that are kept. Truncations are seldom longer.
@@ -59,7 +61,8 @@ impl Sequences {
     /// Removes the batches at `end` and above.
     pub(crate) fn truncate(&mut self, end: i64) {
         if end < self.forgotten {
-            return self.restart(end);
+            *self = Sequences { forgotten: end, began: self.began.min(end), ..Sequences::default() };
+            return;
         }
         while let Some(last) = self.batches.pop_back_if(|last| last.base >= end) {
             match last.before {
@@ -71,7 +74,7 @@ impl Sequences {
 
     /// Begins anew with a log that has nothing below `base`.
     pub(crate) fn restart(&mut self, base: i64) {
-        *self = Sequences { forgotten: base, ..Sequences::default() };
+        *self = Sequences { forgotten: base, began: base, ..Sequences::default() };
     }
 }
 
@@ -115,6 +118,19 @@ mod tests {
         log.truncate(3);
         assert_eq!(log.append(3, &batch(7, 0, 3, 3)), None);
         assert_eq!(log.append(4, &batch(8, 0, 5, 5)), None, "the log does not know it any more");
+    }
+
+    #[test]
+    fn a_long_log_has_not_begun_anew() {
+        let mut log = Sequences::default();
+        for n in 0..2 * KEPT as i32 {
+            log.append(n.into(), &batch(7, 0, n, n));
+        }
+        assert_eq!(log.began, 0);
+        log.truncate(5);
+        assert_eq!(log.began, 0);
+        log.restart(9);
+        assert_eq!(log.began, 9);
     }
 
     #[test]

@@ -25,11 +25,11 @@ pub(in crate::invariants) fn check(
     let compacted = partition.compaction.is_any();
     let replica = partition.replica_mut(node);
     let due = replica.sequences.append(batch.base, sequence);
-    let (forgotten, this) = (replica.sequences.forgotten, ((sequence.epoch, sequence.last), batch.base));
+    let (began, this) = (replica.sequences.began, ((sequence.epoch, sequence.last), batch.base));
     let furthest = partition.furthest.entry(sequence.producer).or_insert(this);
     if this.0 > furthest.0 {
         *furthest = this;
-    } else if furthest.1 < forgotten {
+    } else if furthest.1 < began {
         // The batch was in the log before this replica began anew. No replica need be left that knows it.
         partition.taken_again.extend(batch.base..=batch.last);
     }
