@@ -56,6 +56,8 @@ pub struct Consumer {
     holding: VecDeque<u32>,
     /// Whether the metadata was updated since a group member last asked.
     renewed: bool,
+    /// The number of paused partitions.
+    paused: u32,
 }
 
 /// A record that was read. Key, value and headers share the memory of the fetch, so copy what is kept for long.
@@ -111,6 +113,7 @@ impl Consumer {
             todo: VecDeque::new(),
             holding: VecDeque::new(),
             renewed: false,
+            paused: 0,
             config,
         }
     }
@@ -119,6 +122,7 @@ impl Consumer {
     /// Partitions with an invalid number, or beyond the limit of topics, are assigned as failed.
     pub fn assign<F: Fx>(&mut self, partitions: &[(Str, i32)], io: &mut ClientIo<'_, F>) {
         self.partitions.clear();
+        self.paused = 0;
         self.todo.clear();
         self.holding.clear();
         for (topic, partition) in partitions {

@@ -197,10 +197,6 @@ impl Consumer {
             self.partitions[query.source as usize].stage = Stage::Lookup(SeekTo::End);
             return self.enlist(query.source);
         }
-        // ListOffsets has no topic ids, so the epoch may be one of a deleted topic, which its successor never reaches.
-        if error == ErrorCode::UnknownLeaderEpoch {
-            self.refresh.want();
-        }
         if error.is_error() || answer.offset < 0 {
             return self.try_later(query.source, error, io);
         }
@@ -324,6 +320,10 @@ impl Consumer {
     /// Retries after a backoff, and refreshes the metadata if that may help. The partition fails if nothing can help.
     pub(super) fn try_later<F: Fx>(&mut self, source: u32, error: ErrorCode, io: &mut ClientIo<'_, F>) {
         match error {
+            // Only Fetch has topic ids. Otherwise the epoch may be one of a deleted topic, which its successor never reaches.
+            ErrorCode::UnknownLeaderEpoch if self.partitions[source as usize].stage != Stage::Read => {
+                self.refresh.want()
+            }
             // The broker lags behind. It will learn of the epoch or the high watermark by itself.
             ErrorCode::UnknownLeaderEpoch | ErrorCode::OffsetNotAvailable => {}
             ErrorCode::None | ErrorCode::UnknownServerError => {}

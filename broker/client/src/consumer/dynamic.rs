@@ -57,6 +57,7 @@ impl Consumer {
         self.drop_fetched(source);
         let partition = &mut self.partitions[source as usize];
         partition.stage = Stage::Free;
+        self.paused -= u32::from(std::mem::take(&mut partition.paused));
         // A listed partition leaves the list when its turn comes.
         if partition.activity != Activity::Todo {
             partition.activity = Activity::Stopped;
@@ -72,6 +73,7 @@ impl Consumer {
         }
         let partition = &mut self.partitions[source as usize];
         partition.paused = true;
+        self.paused += 1;
         if partition.activity == Activity::Holding {
             self.holding.retain(|&other| other != source);
         } else if partition.stage == Stage::Read && partition.activity != Activity::Todo {
@@ -82,6 +84,7 @@ impl Consumer {
     /// Resumes a partition.
     pub(crate) fn resume(&mut self, source: u32) {
         let Some(partition) = self.partitions.get_mut(source as usize) else { return };
+        self.paused -= u32::from(partition.paused);
         match (std::mem::take(&mut partition.paused), partition.activity) {
             (true, Activity::Stopped) => self.enlist(source),
             (true, Activity::Holding) => self.holding.push_back(source),

@@ -1,7 +1,7 @@
 //! The consumer's requests.
 
 use tribunal_common::Fx;
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, Span};
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use tribunal_protocol::messages::offset_for_leader_epoch_request::{
@@ -16,6 +16,9 @@ use crate::{ClientIo, SeekTo, versions};
 
 /// The maximum number of requests in flight to one broker on the lane for lookups.
 const MAX_LOOKUPS: usize = 5;
+
+/// The longest wait of a fetch while a partition is paused. Once that is resumed, it waits for the fetch to return.
+const WAIT_DURING_PAUSE: Span = Span::from_millis(100);
 
 /// The ListOffsets timestamps that stand for the ends of a log.
 const EARLIEST: i64 = -2;
@@ -201,8 +204,9 @@ impl Consumer {
                 }),
             }
         }
+        let wait = if self.paused > 0 { self.config.max_wait.min(WAIT_DURING_PAUSE) } else { self.config.max_wait };
         FetchRequest {
-            max_wait_ms: i32::try_from(self.config.max_wait.as_millis()).unwrap_or(i32::MAX),
+            max_wait_ms: i32::try_from(wait.as_millis()).unwrap_or(i32::MAX),
             min_bytes: self.config.min_bytes,
             isolation_level: self.config.isolation.code(),
             max_bytes: self.config.max_bytes,
