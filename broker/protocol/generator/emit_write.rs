@@ -53,6 +53,8 @@ fn tags(out: &mut Code, scope: Scope<'_>, tagged: &[&Field]) {
     };
     for field in tagged {
         let present = match scope.tag_condition(field.versions) {
+            // Without the tag, Kafka reads an empty struct and not null.
+            condition if is_tagged_option(field) => condition.unwrap_or_else(|| "true".into()),
             Some(condition) => format!("{condition} && {}", types::is_set(field)),
             None => types::is_set(field),
         };
@@ -71,6 +73,11 @@ fn tags(out: &mut Code, scope: Scope<'_>, tagged: &[&Field]) {
         out.line("}");
     }
     out.lines(end);
+}
+
+/// Whether the field is a tagged struct that may be null.
+fn is_tagged_option(field: &Field) -> bool {
+    matches!(field.ty, Type::Struct(_)) && field.nullable.is_some() && field.tag.is_some()
 }
 
 /// Emits the statements that write a field's value to the sink `s`.
@@ -110,7 +117,10 @@ fn value(out: &mut Code, scope: Scope<'_>, field: &Field, s: &str) {
             if opt.is_empty() {
                 out.line(format!("{name}.write({sink}, ver);"));
             } else {
-                out.line(format!("{s}.present({null}{name}.is_some(), {at});"));
+                out.line(match is_tagged_option(field) {
+                    true => format!("{s}.i8(i8::from({name}.is_some()));"),
+                    false => format!("{s}.present({null}{name}.is_some(), {at});"),
+                });
                 out.line(format!("if let Some(value) = &{name} {{"));
                 out.line(format!("value.write({sink}, ver);"));
                 out.line("}");

@@ -32,6 +32,15 @@ fn an_offset_that_kafka_0_8_committed_is_read() {
 }
 
 #[test]
+fn a_member_that_is_not_classic_says_so_in_a_tag() {
+    let record = GroupRecord::ConsumerMember(Default::default(), Some(Default::default()));
+    let (key, value) = record.encode().unwrap();
+    // There is one tagged field: tag 0, of one byte, which is null.
+    assert!(value.as_ref().unwrap().ends_with(&[1, 0, 1, 0]), "{value:?}");
+    assert_eq!(GroupRecord::decode(key, value), Ok(Some(record)));
+}
+
+#[test]
 fn an_unknown_type_is_skipped_and_an_unknown_version_refused() {
     assert_eq!(GroupRecord::decode(Bytes::from_static(b"\x00\x09anything"), None), Ok(None));
     let (key, _) = GroupRecord::Offset(key(), None).encode().unwrap();
