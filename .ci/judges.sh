@@ -6,9 +6,9 @@ foreign_judges() {
     tests/interop/run.sh
 }
 
-# The judges that kill and cut do so for longer.
+# The judges that kill and cut do so for longer, and a million bad frames aim at groups.
 long_judges() {
-    tests/interop/run.sh producers groups transactions dock durability --long
+    tests/interop/run.sh hostile producers groups transactions dock durability --long
 }
 
 # The judges judge Apache Kafka, which tests them.

@@ -34,9 +34,9 @@ HOSTILE_MEMORY, HOARD_MEMORY = 64, 576
 # Random requests for each API in the differential test.
 RANDOM = 300
 # How long producers send while their connections are cut, and how long brokers are killed under transactions, in seconds; and
-# how many connections must have been cut; the number of scenarios in the dock. `--long` is for a night.
-SHORT = {"cut": 25, "cuts": 300, "torment": 30, "scenarios": 1}
-LONG = {"cut": 90, "cuts": 1_000, "torment": 120, "scenarios": 10}
+# how many connections must have been cut; the number of scenarios in the dock; the kind of bad frames. `--long` is for a night.
+SHORT = {"cut": 25, "cuts": 300, "torment": 30, "scenarios": 1, "frames": []}
+LONG = {"cut": 90, "cuts": 1_000, "torment": 120, "scenarios": 10, "frames": ["--groups"]}
 # The groups by client, with the group protocol.
 GROUPS = [("kcat", "classic"), ("confluent-kafka", "classic"), ("kafka-python", "classic"), ("aiokafka", "classic"),
           ("kafkajs", "classic"), ("kafka-clients", "classic"), ("franz-go", "classic"), ("confluent-kafka", "consumer"),
@@ -103,7 +103,7 @@ class Judges:
     def hostile(self):
         with Tribunal(self.folder / "hostile", brokers=1) as ours:
             frames("hostile", "--server", ours.bootstrap, "--pid", ours.processes["serve"].pid,
-                   "--memory", HOSTILE_MEMORY, "--hoard-memory", HOARD_MEMORY)
+                   "--memory", HOSTILE_MEMORY, "--hoard-memory", HOARD_MEMORY, *self.times["frames"])
 
     def readme(self):
         with Tribunal(self.folder / "readme/tribunal", flags=["--create", "orders:3:3"]) as ours:
@@ -205,7 +205,8 @@ def main():
                              "instead, to try the judge")
     parser.add_argument("--seed", type=int, default=1, metavar="N",
                         help="determines the random requests of `answers` and `registries` [default: 1]")
-    parser.add_argument("--long", action="store_true", help="run `producers`, `transactions` and `dock` for longer")
+    parser.add_argument("--long", action="store_true",
+                        help="run `producers`, `transactions` and `dock` for longer, and aim `hostile` at groups")
     args = parser.parse_args()
     unknown = set(args.judges) - set(NAMES + MORE)
     if unknown:

@@ -29,6 +29,22 @@ const GIVEN_BACK_WITHIN: Duration = Duration::from_secs(5);
 const HOARDERS: usize = 8;
 const ANNOUNCED: u32 = 96 << 20;
 const HOARDED: usize = 90 << 20;
+/// The APIs of `--groups`.
+const OF_GROUPS: [ApiKey; 13] = [
+    ApiKey::FindCoordinator,
+    ApiKey::JoinGroup,
+    ApiKey::SyncGroup,
+    ApiKey::Heartbeat,
+    ApiKey::LeaveGroup,
+    ApiKey::ConsumerGroupHeartbeat,
+    ApiKey::ConsumerGroupDescribe,
+    ApiKey::OffsetCommit,
+    ApiKey::OffsetFetch,
+    ApiKey::OffsetDelete,
+    ApiKey::DescribeGroups,
+    ApiKey::ListGroups,
+    ApiKey::DeleteGroups,
+];
 
 /// Sends mutated and random frames, and watches the server
 #[derive(Debug, Parser)]
@@ -48,6 +64,9 @@ struct Args {
     /// The same under frames that are long and never end
     #[arg(long, value_name = "MIB", default_value_t = 576)]
     hoard_memory: u64,
+    /// Sends only requests about groups and their offsets
+    #[arg(long)]
+    groups: bool,
     /// Determines the random frames
     #[arg(long, value_name = "S", default_value_t = 1)]
     seed: u64,
@@ -245,8 +264,9 @@ fn forget_peak(pid: u32) -> Result<(), String> {
 /// Sends frames, each on the connection of the previous one as long as that is open.
 fn attack(args: &Args, mut g: Sampler, tally: &Tally, stop: &AtomicBool) {
     let mut connection = Connection::new(args.server, SERVED_WITHIN);
+    let apis: &[ApiKey] = if args.groups { &OF_GROUPS } else { &ApiKey::ALL[..] };
     while !stop.load(Ordering::Relaxed) {
-        let frame = frame(&mut g).freeze();
+        let frame = frame(apis, &mut g).freeze();
         if unregisters_the_broker(&frame) {
             continue;
         }
@@ -272,8 +292,8 @@ fn unregisters_the_broker(frame: &bytes::Bytes) -> bool {
 }
 
 /// A bad frame of one of several kinds.
-fn frame(g: &mut Sampler) -> BytesMut {
-    let api = ApiKey::ALL[g.below(ApiKey::ALL.len())];
+fn frame(apis: &[ApiKey], g: &mut Sampler) -> BytesMut {
+    let api = apis[g.below(apis.len())];
     let range = api.versions();
     let version = range.min + g.below((range.max - range.min + 1) as usize) as i16;
     let mut body = RequestBody::sample(api, version, g);
