@@ -44,6 +44,7 @@ declare -rA KNOWN=(
     [registry-id-twice]="0..10 registries-share-one-topic"
     [registry-latest-only]="0..30 registries-share-one-topic"
     [registry-stale-cache]="0..30 registries-share-one-topic"
+    [registry-stale-leader]="0..30 replaced-registry-leader-changes-no-answer"
     [registry-stale-start]="0..10 registries-share-one-topic"
     [registry-version-reused]="0..10 registries-share-one-topic"
     [vote-persistence]="0..400 voter-keeps-its-vote-across-power-loss"

@@ -3,6 +3,10 @@
 
 #[path = "registry/bad_input.rs"]
 mod bad_input;
+#[path = "registry/leader.rs"]
+mod leader;
+#[path = "registry/real.rs"]
+mod real;
 
 use std::collections::BTreeMap;
 

@@ -15,19 +15,20 @@
 //! | a group's member: join, assign, commit, leave | `group.rs`, `group/membership.rs`, `group/assignor.rs`, `group/commits.rs` |
 //! | a member of the consumer protocol (KIP-848) | `group/consumer_protocol.rs` |
 //! | subscriptions by names and by pattern | `group/subscribe.rs`, `pattern.rs` |
+//! | one leader among several processes, by a group | `election.rs` |
 //! | an administrator's requests | `admin.rs` |
 //! | settings under Kafka's names | `config.rs` |
 //!
 //! Two clients may share a machine if their lanes differ and they are one producer and one consumer: the timers of a
 //! producer's batches and of a consumer's fetches are distinguished by class alone.
 //!
-//! It does not know what a broker is beyond its protocol. Not here yet: compression, fetch sessions, fetching from
-//! followers.
+//! It does not know what a broker is beyond its protocol. Not here yet: compression, fetching from followers.
 
 mod admin;
 mod backoff;
 mod config;
 mod consumer;
+mod election;
 pub mod group;
 mod io;
 pub mod limits;
@@ -44,6 +45,7 @@ pub mod versions;
 pub use admin::{Admin, NoAnswer, RequestId};
 pub use config::{Acks, ConsumerConfig, Isolation, NetConfig, OffsetReset, ProducerConfig};
 pub use consumer::{Consumer, ConsumerRecord, SeekTo};
+pub use election::{Elected, Election, ElectionConfig};
 pub use io::ClientIo;
 pub use partitioner::{Partitioner, partition_for_key};
 pub use pattern::{PatternError, TopicPattern};

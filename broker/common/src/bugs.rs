@@ -54,6 +54,7 @@ crate::named! {
         RegistryIdTwice = "registry-id-twice", "a schema registry takes over a record whose id belongs to another schema";
         RegistryLatestOnly = "registry-latest-only", "a schema registry compares a new schema with the latest version only, whatever the level";
         RegistryStaleCache = "registry-stale-cache", "a schema registry keeps a version that was deleted through another one";
+        RegistryStaleLeader = "registry-stale-leader", "a schema registry that takes itself for the leader writes as if nobody else could have written";
         RegistryStaleStart = "registry-stale-start", "a schema registry answers before it has read its topic to the end";
         RegistryVersionReused = "registry-version-reused", "a schema registry gives the number of a deleted version again";
         SwallowedFailure = "swallowed-failure", "a listener goes on when its dead letter could not be written";

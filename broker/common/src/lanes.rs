@@ -28,6 +28,8 @@ pub const CLIENT_GROUP: Lane = Lane(10);
 pub const CLIENT_PRODUCER: Lane = Lane(12);
 /// For AddPartitionsToTxn of a partition's leader, which asks the coordinator about a producer's transaction (KIP-890).
 pub const TRANSACTION_CHECK: Lane = Lane(11);
+/// Changes that a simulated schema registry passes on to its leader.
+pub const REGISTRIES: Lane = Lane(13);
 /// The number of lanes that a broker or a single client may use. The timers of a connection are indexed by `peer * COUNT + lane`.
 pub const COUNT: u32 = 16;
 

@@ -39,4 +39,6 @@ pub enum SchemaObs {
         /// The subject.
         subject: Str,
     },
+    /// The leader of the registries has answered a change that was passed on to it.
+    PassedOn,
 }

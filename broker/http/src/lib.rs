@@ -43,18 +43,41 @@ impl Endpoint {
     /// # Errors
     /// The address and the reason, if there is no answer within 30 s or it has more than 16 MiB.
     pub async fn ask(&self, method: &str, path: &str, body: String) -> Result<(u16, String), String> {
-        let answer = tokio::time::timeout(PATIENCE, self.send(method, path, body)).await;
+        self.ask_on(self.connect(PATIENCE).await?, method, path, body).await
+    }
+
+    /// Opens a connection, for a caller that must know whether its request may have arrived.
+    ///
+    /// # Errors
+    /// The address and the reason, if the server does not accept in time.
+    pub async fn connect(&self, within: Duration) -> Result<TcpStream, String> {
+        let stream = tokio::time::timeout(within, TcpStream::connect(&self.address)).await;
+        stream.unwrap_or_else(|late| Err(late.into())).map_err(|error| format!("{}: {error}", self.address))
+    }
+
+    /// Like [`Endpoint::ask`], on a connection of [`Endpoint::connect`].
+    ///
+    /// # Errors
+    /// As for [`Endpoint::ask`].
+    pub async fn ask_on(
+        &self,
+        stream: TcpStream,
+        method: &str,
+        path: &str,
+        body: String,
+    ) -> Result<(u16, String), String> {
+        let answer = tokio::time::timeout(PATIENCE, self.send(stream, method, path, body)).await;
         let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {} s", PATIENCE.as_secs()).into()));
         answer.map_err(|error| format!("{}: {error}", self.address))
     }
 
     async fn send(
         &self,
+        stream: TcpStream,
         method: &str,
         path: &str,
         body: String,
     ) -> Result<(u16, String), Box<dyn std::error::Error + Send + Sync>> {
-        let stream = TcpStream::connect(&self.address).await?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
         let path = format!("{}{path}", self.prefix);
         let request = Request::builder()

@@ -140,4 +140,9 @@ impl Refusal {
     pub fn timeout() -> Refusal {
         Refusal::new(50002, "Register operation timed out")
     }
+
+    /// The leader has got the change and has not answered. It may still take effect.
+    pub fn forwarding() -> Refusal {
+        Refusal::new(50003, "Error while forwarding the request to the leader")
+    }
 }

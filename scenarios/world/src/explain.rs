@@ -289,6 +289,7 @@ fn schema_told(schema: &SchemaObs) -> String {
         }
         SchemaObs::Read { id, schema: Some(_) } => format!("reads the schema of id {id}"),
         SchemaObs::Read { id, schema: None } => format!("is told that there is no id {id}"),
+        SchemaObs::PassedOn => "has the leader's answer to a change".to_owned(),
         SchemaObs::Deleted { subject } => format!("has versions of {subject} deleted"),
     }
 }

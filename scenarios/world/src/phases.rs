@@ -167,7 +167,7 @@ impl<'p> Run<'p> {
                     let start_after = if incarnation > 0 { Span::ZERO } else { config.start_after };
                     let bugs = bugs.iter().fold(Bugs::NONE, |bugs, &bug| bugs.with(bug));
                     let config = RegistryAppConfig { start_after, bugs, ..config.clone() };
-                    Node::Registry(Box::new(RegistryApp::new(config)), incarnation)
+                    Node::Registry(Box::new(RegistryApp::new(node, config)), incarnation)
                 }
                 ClientConfig::Listener(config, rule) => {
                     let mut config = NodeConfig::clone(config);

@@ -76,6 +76,7 @@ impl Schemas {
             }
             SchemaObs::Read { id, schema: Some(schema) } => self.is_id(at, node, *id, schema),
             SchemaObs::Read { id, schema: None } => self.is_unknown(node, *id),
+            SchemaObs::PassedOn => None,
             SchemaObs::Deleted { subject } => {
                 self.deleted.insert(subject.clone());
                 None

@@ -242,6 +242,7 @@ impl ClientObs {
             ClientObs::Opened(_) => ObsKind::ClientOpened,
             ClientObs::Processed { .. } => ObsKind::RecordProcessed,
             ClientObs::Schema(SchemaObs::Registered { .. }) => ObsKind::SchemaRegistered,
+            ClientObs::Schema(SchemaObs::PassedOn) => ObsKind::SchemaChangePassedOn,
             ClientObs::Schema(SchemaObs::Deleted { .. }) => ObsKind::SchemaDeleted,
             ClientObs::Schema(_) => ObsKind::SchemaRead,
             ClientObs::TransactionBegun { .. } => ObsKind::TransactionBegun,

@@ -7,12 +7,15 @@
 //! **Start.** The registry writes a marker (`NOOP`) and reads up to it. So it has seen everything that was acknowledged
 //! before it started, and it can write.
 //!
-//! **Other registries.** Any registry takes changes, so there is no leader to find and none to lose. Two that write at the
-//! same time may give one id or version twice. A record says how far its writer had read, and every registry leaves it out
+//! **Other registries.** They elect a leader, which decides all changes (`peer.rs`). But a replaced leader may still write,
+//! and so does a registry that reaches none. Two that write at the same time
+//! may give one id or version twice. A record says how far its writer had read, and every registry leaves it out
 //! if the subject has got a version since. Its writer notices that when it reads back, and decides again. Compaction knows
 //! nothing of this and would keep the later record, so a registry that has seen such a record writes once more what counts.
 //!
 //! It does not know HTTP: `tribunal-registry-server` does.
+
+mod peer;
 
 use std::collections::VecDeque;
 
@@ -28,6 +31,9 @@ use tribunal_records::Header;
 use tribunal_registry::record::Change;
 use tribunal_registry::state::{Basis, Place, State};
 use tribunal_registry::{Answer, Decision, Refusal, Request, TOPIC, Written};
+
+pub use peer::{GROUP, Peer, Relayed};
+pub use tribunal_client::Elected;
 
 /// The number of times that a change is decided again because another registry wrote.
 const MAX_ATTEMPTS: u8 = 10;
@@ -101,6 +107,10 @@ pub struct Registry {
     stage: Stage,
     /// Whether the timer of the next repair is set.
     repairs_later: bool,
+    /// Whether the registry has taken over from another leader, whose last changes it may not have read.
+    takes_over: bool,
+    /// Whether the registry takes itself for the leader.
+    leads: bool,
     /// Requests that wait: all before the state is loaded, then only changes.
     waiting: VecDeque<Input>,
     served: VecDeque<Served>,
@@ -121,7 +131,7 @@ enum Stage {
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Writing {
-    /// The request. `None` if there are only repairs.
+    /// The request. `None` if there are only repairs or a marker.
     input: Option<Input>,
     written: Written,
     /// The number of the first record.
@@ -134,6 +144,8 @@ struct Writing {
     offsets: Option<(i64, i64)>,
     failure: Option<Refusal>,
     attempts: u8,
+    /// Whether the registry took itself for the leader when it decided.
+    led: bool,
 }
 
 impl Registry {
@@ -160,6 +172,8 @@ impl Registry {
             next: 0,
             stage: Stage::Marking(None),
             repairs_later: false,
+            takes_over: false,
+            leads: false,
             waiting: VecDeque::new(),
             served: VecDeque::new(),
             remarks: VecDeque::new(),
@@ -261,6 +275,10 @@ impl Registry {
                     }
                     self.finish(io);
                 }
+                Stage::Ready if self.takes_over && !self.waiting.is_empty() => {
+                    self.takes_over = false;
+                    self.write_unasked(vec![Change::Noop], io);
+                }
                 Stage::Ready => match self.waiting.pop_front() {
                     Some(input) => self.decide(input, 0, io),
                     None => return,
@@ -309,12 +327,14 @@ impl Registry {
     fn repair<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
         self.repairs_later = false;
         match self.stage {
-            Stage::Ready if self.state.needs_repairs() => {
-                let nothing = Answer { status: 204, body: String::new() };
-                self.write(None, Written { changes: Vec::new(), afterwards: Vec::new(), answer: nothing }, 0, io);
-            }
+            Stage::Ready if self.state.needs_repairs() => self.write_unasked(Vec::new(), io),
             _ => self.repair_later(io),
         }
+    }
+
+    fn write_unasked<F: Fx>(&mut self, changes: Vec<Change>, io: &mut ClientIo<'_, F>) {
+        let nothing = Answer { status: 204, body: String::new() };
+        self.write(None, Written { changes, afterwards: Vec::new(), answer: nothing }, 0, io);
     }
 
     /// Reads the topic again, after it has lost records that the state has.
@@ -400,20 +420,22 @@ impl Registry {
             offsets: None,
             failure,
             attempts,
+            led: self.leads,
         }));
     }
 
     /// Answers a change that is written and read back.
     fn finish<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
         let Stage::Writing(writing) = std::mem::replace(&mut self.stage, Stage::Ready) else { return };
-        let Writing { input, written, decided_at, offsets, failure, attempts, .. } = *writing;
+        let Writing { input, written, decided_at, offsets, failure, attempts, led, .. } = *writing;
         if offsets.is_some_and(|(first, _)| first > decided_at) {
             self.remark(Remark::OtherWriter { offset: decided_at });
         }
         if let Some(refusal) = failure {
             return self.serve(input.as_ref(), refusal.into());
         }
-        if !written.is_undone(&self.state) || planted!(self.bugs, RegistryEarlyAnswer) {
+        let trusts = planted!(self.bugs, RegistryEarlyAnswer) || led && planted!(self.bugs, RegistryStaleLeader);
+        if trusts || !written.is_undone(&self.state) {
             for change in &written.afterwards {
                 // If it fails, something stays that nobody needs.
                 let _ = self.producer.send(record(change, Basis::Unknown), io);

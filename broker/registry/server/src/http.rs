@@ -1,6 +1,7 @@
 //! HTTP around the registry: bodies in, answers out, bounded memory.
 
 mod bodies;
+mod leader;
 #[cfg(test)]
 mod tests;
 
@@ -13,26 +14,39 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::{HeaderMap, Method};
 use axum::response::Response;
 use tokio::net::TcpListener;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot, watch};
 use tribunal_registry::{Answer, Refusal, Request};
+use tribunal_registry_node::Relayed;
 
 use self::bodies::Bodies;
+pub(crate) use self::leader::Standing;
 
 /// The largest number of requests that wait for the registry.
 pub(crate) const MAX_WAITING: usize = 1_024;
 
-/// A request, and where its answer goes.
-pub(crate) type Asked = (Request, oneshot::Sender<Answer>);
+/// A task, and where its answer goes.
+pub(crate) type Asked = (Task, oneshot::Sender<Answer>);
+
+/// What the registry is to do.
+pub(crate) enum Task {
+    /// Answer a client.
+    Decide(Request),
+    /// Answer another registry.
+    Lead(Request),
+    /// Give the leader's answer to a client.
+    Relay(Relayed),
+}
 
 #[derive(Clone)]
 struct Gate {
     requests: mpsc::Sender<Asked>,
     bodies: Arc<Bodies>,
+    standing: watch::Receiver<Standing>,
 }
 
 /// Serves until the task is aborted.
-pub(crate) async fn serve(listener: TcpListener, requests: mpsc::Sender<Asked>) {
-    serve_through(listener, Gate { requests, bodies: Arc::default() }).await;
+pub(crate) async fn serve(listener: TcpListener, requests: mpsc::Sender<Asked>, standing: watch::Receiver<Standing>) {
+    serve_through(listener, Gate { requests, bodies: Arc::default(), standing }).await;
 }
 
 async fn serve_through(listener: TcpListener, gate: Gate) {
@@ -66,11 +80,21 @@ async fn ask(gate: &Gate, request: HttpRequest) -> Result<Answer, Refusal> {
     // The memory is held until the answer, because the parsed request is as large as its body.
     let (content, _memory) = gate.bodies.read(if has_body { body } else { Body::empty() }).await?;
     let (path, query) = (parts.uri.path(), parts.uri.query().unwrap_or_default());
-    let request = Request::new(parts.method.as_str(), path, query, &content)?;
+    let passed_on = gate.standing.borrow().passed_on(path);
+    let request = Request::new(parts.method.as_str(), passed_on.unwrap_or(path), query, &content)?;
+    let task = if passed_on.is_some() {
+        Task::Lead(request)
+    } else if request.is_write()
+        && let Some(relayed) = leader::pass_on(gate.standing.clone(), &parts, &content).await
+    {
+        Task::Relay(relayed?)
+    } else {
+        Task::Decide(request)
+    };
     drop(content);
     let (answer, answered) = oneshot::channel();
     let gone = || Refusal::http(503, "the registry is stopping");
-    gate.requests.send((request, answer)).await.map_err(|_| gone())?;
+    gate.requests.send((task, answer)).await.map_err(|_| gone())?;
     answered.await.map_err(|_| gone())
 }
 

@@ -10,6 +10,7 @@
 //! | for | open |
 //! |---|---|
 //! | HTTP requests and responses; the bounds on memory and time | `http.rs`, `http/bodies.rs` |
+//! | changes that are passed on to the leader | `http/leader.rs` |
 //! | connections to brokers, timers, the clock | `world.rs` |
 //!
 //! It does not know what a schema is: every decision is made in `tribunal-registry` and `tribunal-registry-node`.
@@ -29,6 +30,7 @@ pub use tribunal_registry::TOPIC;
 pub struct Running {
     address: SocketAddr,
     status: watch::Receiver<Status>,
+    standing: watch::Receiver<http::Standing>,
     tasks: Vec<tokio::task::JoinHandle<()>>,
 }
 
@@ -45,23 +47,30 @@ pub enum Status {
 
 impl Running {
     /// Starts a registry that listens here and keeps its schemas in the cluster of `bootstrap`: `host:port`, of one or
-    /// more brokers. The topic has to exist.
+    /// more brokers. The topic has to exist. Other registries reach it at `advertised`, or else where it listens.
     ///
     /// # Errors
     /// If nobody can listen there.
-    pub async fn start(listen: SocketAddr, bootstrap: Vec<String>) -> io::Result<Running> {
+    pub async fn start(listen: SocketAddr, advertised: Option<String>, bootstrap: Vec<String>) -> io::Result<Running> {
         let listener = TcpListener::bind(listen).await?;
         let address = listener.local_addr()?;
         let (report, status) = watch::channel(Status::Loading);
         let (requests, inbox) = tokio::sync::mpsc::channel(http::MAX_WAITING);
-        let world = tokio::spawn(world::run(bootstrap, inbox, report));
-        let http = tokio::spawn(http::serve(listener, requests));
-        Ok(Running { address, status, tasks: vec![world, http] })
+        let (elections, standing) = watch::channel(Default::default());
+        let advertised = advertised.unwrap_or_else(|| address.to_string());
+        let world = tokio::spawn(world::run(bootstrap, advertised, inbox, report, elections));
+        let http = tokio::spawn(http::serve(listener, requests, standing.clone()));
+        Ok(Running { address, status, standing, tasks: vec![world, http] })
     }
 
     /// The address at which it listens.
     pub fn address(&self) -> SocketAddr {
         self.address
+    }
+
+    /// The address of the registry that changes are passed on to. `None` if this one leads or knows no leader.
+    pub fn leader(&self) -> Option<String> {
+        self.standing.borrow().leader.as_ref().map(|leader| leader.address.to_string())
     }
 
     /// Waits until requests are answered.

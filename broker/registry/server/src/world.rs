@@ -4,58 +4,83 @@ use std::collections::HashMap;
 
 use tokio::sync::{mpsc, oneshot, watch};
 use tribunal_common::Bugs;
-use tribunal_contract::Event;
+use tribunal_contract::{Event, Span};
 use tribunal_host::{ClientHost, wall_clock};
 use tribunal_protocol::messages::metadata_response::MetadataResponse;
 use tribunal_protocol::{Message, ResponseBody, Str};
 use tribunal_registry::{Answer, TOPIC};
-use tribunal_registry_node::{Input, Registry, Remark};
+use tribunal_registry_node::{Input, Peer, Relayed, Remark, Served};
 
 use crate::Status;
-use crate::http::Asked;
+use crate::http::{Asked, Standing, Task};
 
-/// Runs a registry until its requests end or it cannot continue.
-pub(crate) async fn run(bootstrap: Vec<String>, mut inbox: mpsc::Receiver<Asked>, status: watch::Sender<Status>) {
+/// A leader that is silent for so long is replaced. Kafka's brokers allow no less by default.
+const SESSION_TIMEOUT: Span = Span::from_secs(6);
+
+/// Runs a registry that others reach at `address`, until its requests end or it cannot continue.
+pub(crate) async fn run(
+    bootstrap: Vec<String>,
+    address: String,
+    mut inbox: mpsc::Receiver<Asked>,
+    status: watch::Sender<Status>,
+    standing: watch::Sender<Standing>,
+) {
     let (mut host, nodes) = ClientHost::new("tribunal-registry", bootstrap);
-    let mut registry = Registry::new(nodes, Bugs::NONE);
-    let mut asked: HashMap<u64, oneshot::Sender<Answer>> = HashMap::new();
-    let mut tickets = 0;
-    let mut event = Event::Start;
-    loop {
-        let wrong = wrong_topic(&event);
-        registry.handle(wall_clock(), event, &mut host);
-        while let Some(served) = registry.next_served() {
-            if let Some(answer) = asked.remove(&served.ticket) {
-                // The client may have gone.
-                let _ = answer.send(served.answer);
+    let mut peer = Peer::new(nodes, address.into(), SESSION_TIMEOUT, Bugs::NONE);
+    // Where each answer goes, and whether that is another registry.
+    let mut asked: HashMap<u64, (oneshot::Sender<Answer>, bool)> = HashMap::new();
+    peer.handle(wall_clock(), Event::Start, &mut host);
+    for ticket in 0.. {
+        let mut wrong = None;
+        tokio::select! {
+            biased;
+            event = host.next() => {
+                wrong = wrong_topic(&event);
+                peer.handle(wall_clock(), event, &mut host);
+            }
+            next = inbox.recv() => {
+                let Some((task, to)) = next else { return };
+                asked.insert(ticket, (to, matches!(task, Task::Lead(_))));
+                match task {
+                    Task::Decide(request) | Task::Lead(request) => {
+                        peer.handle(wall_clock(), Event::Input(Input { ticket, request }), &mut host);
+                    }
+                    Task::Relay(relayed) => peer.relay(ticket, relayed, &mut host),
+                }
             }
         }
-        while let Some(remark) = registry.next_remark() {
+        while let Some(Served { ticket, mut answer }) = peer.next_served() {
+            let Some((to, is_registry)) = asked.remove(&ticket) else { continue };
+            if is_registry {
+                answer =
+                    Answer { status: 200, body: Relayed { answer, position: peer.registry().position() }.encode() };
+            }
+            // The client may have gone.
+            let _ = to.send(answer);
+        }
+        while let Some(remark) = peer.next_remark() {
             log(&remark);
         }
         if let Some(why) = wrong.or_else(|| host.halted().map(str::to_owned)) {
             status.send_replace(Status::Ended(why));
             return;
         }
-        status.send_if_modified(|status| {
-            let is_new = registry.is_ready() && *status == Status::Loading;
-            if is_new {
-                *status = Status::Ready;
-            }
-            is_new
-        });
-        event = tokio::select! {
-            biased;
-            event = host.next() => event,
-            asked_for = inbox.recv() => match asked_for {
-                Some((request, answer)) => {
-                    tickets += 1;
-                    asked.insert(tickets, answer);
-                    Event::Input(Input { ticket: tickets, request })
-                }
-                None => return,
-            },
-        };
+        publish(&peer, &status, &standing);
+    }
+}
+
+/// Tells the other tasks what has changed.
+fn publish(peer: &Peer, status: &watch::Sender<Status>, standing: &watch::Sender<Standing>) {
+    if peer.registry().is_ready() && *status.borrow() == Status::Loading {
+        status.send_replace(Status::Ready);
+    }
+    let now = Standing { member: peer.member().clone(), leader: peer.leader().cloned() };
+    if *standing.borrow() != now {
+        match &now.leader {
+            Some(leader) => tracing::info!("changes are passed on to the leader at {}", leader.address),
+            None => tracing::info!("changes are decided here"),
+        }
+        standing.send_replace(now);
     }
 }
 

@@ -7,7 +7,7 @@ use tribunal_registry_server::{Running, TOPIC};
 use tribunal_server::admin::{CreateError, NewTopic, create_topics};
 
 use super::serve::{Signals, check_reach, fail, start_log};
-use super::serve_args::RegistryArgs;
+use super::serve_args::{Advertised, RegistryArgs};
 use super::{Exit, print};
 
 /// The settings of `_schemas`. Registries that write at the same time repair the record that does not count, and compaction
@@ -37,8 +37,12 @@ async fn run(args: &RegistryArgs, started: Instant) -> Exit {
         Ok(signals) => signals,
         Err(error) => return fail(Exit::Failed, format!("cannot listen for Ctrl-C: {error}")),
     };
+    let advertised = args.advertised.as_ref().map(|Advertised { host, port }| match host.contains(':') {
+        true => format!("[{host}]:{port}"),
+        false => format!("{host}:{port}"),
+    });
     let ready = tokio::select! {
-        ready = start(args.listen, args.bootstrap.clone(), REPLICAS, Duration::ZERO) => ready,
+        ready = start(args.listen, advertised, args.bootstrap.clone(), REPLICAS, Duration::ZERO) => ready,
         _ = signals.next() => Err("stopped before it was ready".to_owned()),
     };
     let registry = match ready {
@@ -58,12 +62,13 @@ async fn run(args: &RegistryArgs, started: Instant) -> Exit {
 /// `patience`.
 pub(super) async fn start(
     listen: SocketAddr,
+    advertised: Option<String>,
     bootstrap: Vec<String>,
     brokers: usize,
     patience: Duration,
 ) -> Result<Running, String> {
     create(&bootstrap, brokers.min(REPLICAS), patience).await?;
-    let running = Running::start(listen, bootstrap).await;
+    let running = Running::start(listen, advertised, bootstrap).await;
     let running = running.map_err(|error| format!("the registry cannot listen at {listen}: {error}"))?;
     match tokio::time::timeout(READY_WITHIN, running.ready()).await {
         Ok(ready) => ready.map(|()| running),

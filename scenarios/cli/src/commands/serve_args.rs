@@ -111,6 +111,9 @@ pub(crate) struct RegistryArgs {
     /// Address of the registry. Port 0 takes any free port
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8081", value_parser = listen_address)]
     pub(crate) listen: SocketAddr,
+    /// Address at which other registries reach this one, to pass changes on [default: where it listens]
+    #[arg(long, value_name = "HOST:PORT", value_parser = advertised_address)]
+    pub(crate) advertised: Option<Advertised>,
     /// Allow an address that other machines can reach: nothing is encrypted and nobody is authenticated
     #[arg(long)]
     pub(crate) allow_remote: bool,

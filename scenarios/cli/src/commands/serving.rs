@@ -148,7 +148,7 @@ async fn prepare(args: &ServeArgs, cluster: &Cluster, script: Option<&Script>) -
     #[cfg(feature = "registry")]
     if let Some(listen) = args.registry {
         let brokers = cluster.addresses().map(|(_, address)| address.to_string()).collect();
-        return super::registry::start(listen, brokers, cluster.voters(), READY_WITHIN).await.map(Some);
+        return super::registry::start(listen, None, brokers, cluster.voters(), READY_WITHIN).await.map(Some);
     }
     Ok(None)
 }

@@ -3,15 +3,18 @@
 //! The application asks its own registry only, so that no request is lost between the two. What it may expect of each
 //! answer follows from the schemas alone, see [`Family`].
 
+mod post;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use tribunal_common::{Bugs, ClientObs, Fx, Obs, SchemaObs, timers};
-use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Span, Time, TimerId};
+use tribunal_contract::{ConnId, Disk, Effects, Event, Machine, NodeId, Span, Time, TimerId};
 use tribunal_protocol::{Message, Str};
 use tribunal_registry::{Answer, Request};
-use tribunal_registry_node::{Input, Registry};
+use tribunal_registry_node::{Input, Peer, Registry, Relayed};
 
+use self::post::{News, Post};
 use super::schemas::{self, Family};
 
 /// The settings of a registry and its application.
@@ -50,7 +53,11 @@ enum Question {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RegistryApp {
     config: RegistryAppConfig,
-    registry: Registry,
+    node: NodeId,
+    peer: Peer,
+    post: Post,
+    /// The changes of other registries without an answer, by ticket.
+    passed_on: BTreeMap<u64, ConnId>,
     /// The requests without an answer, by ticket.
     asked: BTreeMap<u64, Question>,
     tickets: u64,
@@ -67,12 +74,17 @@ const BEGIN: TimerId = TimerId { class: timers::WORKLOAD, index: 0 };
 const DUE: TimerId = TimerId { class: timers::WORKLOAD, index: 1 };
 /// The largest number of requests without an answer.
 const MAX_ASKED: usize = 8;
+/// A leader that is silent for so long is replaced.
+const SESSION_TIMEOUT: Span = Span::from_secs(2);
 
 impl RegistryApp {
-    /// A registry that has not started.
-    pub fn new(config: RegistryAppConfig) -> RegistryApp {
+    /// A registry on this node that has not started.
+    pub fn new(node: NodeId, config: RegistryAppConfig) -> RegistryApp {
         RegistryApp {
-            registry: Registry::new(config.brokers.clone(), config.bugs),
+            node,
+            peer: Peer::new(config.brokers.clone(), node.0.to_string().into(), SESSION_TIMEOUT, config.bugs),
+            post: Post::default(),
+            passed_on: BTreeMap::new(),
             config,
             asked: BTreeMap::new(),
             tickets: 0,
@@ -85,12 +97,15 @@ impl RegistryApp {
 
     /// The registry.
     pub fn registry(&self) -> &Registry {
-        &self.registry
+        self.peer.registry()
     }
 
     /// Whether every request is answered, and nothing is left to repair.
     pub fn is_idle(&self) -> bool {
-        self.registry.is_ready() && self.asked.is_empty() && !self.registry.state().needs_repairs()
+        self.registry().is_ready()
+            && self.asked.is_empty()
+            && self.passed_on.is_empty()
+            && !self.registry().state().needs_repairs()
     }
 
     fn ask<F: Effects<Message, Obs>>(&mut self, now: Time, fx: &mut F) {
@@ -99,10 +114,35 @@ impl RegistryApp {
             return;
         }
         let question = self.question(fx);
-        let request = question.request();
+        let text = question.text();
+        let request = request(&text);
         self.tickets += 1;
         self.asked.insert(self.tickets, question);
-        self.registry.handle(now, Event::Input(Input { ticket: self.tickets, request }), fx);
+        match request.is_write() && self.peer.leader().is_some() {
+            true => self.post.add(self.tickets, text),
+            false => self.decide(now, self.tickets, request, fx),
+        }
+    }
+
+    fn decide<F: Fx>(&mut self, now: Time, ticket: u64, request: Request, fx: &mut F) {
+        self.peer.handle(now, Event::Input(Input { ticket, request }), fx);
+    }
+
+    fn take_news<F: Fx>(&mut self, now: Time, news: News, fx: &mut F) {
+        match news {
+            News::Arrived(conn, member, _) if member != *self.peer.member() => Post::reply(conn, None, fx),
+            News::Arrived(conn, _, text) => {
+                self.tickets += 1;
+                self.passed_on.insert(self.tickets, conn);
+                self.decide(now, self.tickets, request(&text), fx);
+            }
+            News::Answered(ticket, relayed) => {
+                fx.observe(Obs::Client(ClientObs::Schema(SchemaObs::PassedOn)));
+                self.peer.relay(ticket, relayed, fx);
+            }
+            News::Returned(ticket) => self.decide(now, ticket, request(&self.asked[&ticket].text()), fx),
+            News::Lost(ticket) => drop(self.asked.remove(&ticket)),
+        }
     }
 
     fn question<F: Fx>(&self, fx: &mut F) -> Question {
@@ -132,10 +172,17 @@ impl RegistryApp {
         Question::Register { subject, schema: family.text() }
     }
 
-    /// Takes the answers of the registry.
-    fn take_answers<F: Fx>(&mut self, fx: &mut F) {
-        while self.registry.next_remark().is_some() {}
-        while let Some(served) = self.registry.next_served() {
+    /// Passes changes on, and takes the answers of the registry.
+    fn go_on<F: Fx>(&mut self, now: Time, fx: &mut F) {
+        while let Some(news) = self.post.go_on(self.peer.leader(), self.node, fx) {
+            self.take_news(now, news, fx);
+        }
+        while self.peer.next_remark().is_some() {}
+        while let Some(served) = self.peer.next_served() {
+            if let Some(conn) = self.passed_on.remove(&served.ticket) {
+                Post::reply(conn, Some(Relayed { answer: served.answer, position: self.registry().position() }), fx);
+                continue;
+            }
             let Some(question) = self.asked.remove(&served.ticket) else { continue };
             if question == Question::SetLevel {
                 self.is_strict |= served.answer.status == 200;
@@ -150,8 +197,16 @@ impl RegistryApp {
     }
 }
 
+/// Reads a [`Question::text`].
+fn request(text: &str) -> Request {
+    let mut parts = text.splitn(3, ' ');
+    let [method, path, body] = [(); 3].map(|()| parts.next().unwrap_or_default());
+    Request::new(method, path, "", body.as_bytes()).unwrap_or_else(|refusal| panic!("{path}: {}", refusal.message))
+}
+
 impl Question {
-    fn request(&self) -> Request {
+    /// The method, the path and the body, with spaces between them.
+    fn text(&self) -> String {
         let (method, path, body) = match self {
             Question::Delete { subject, latest_only: true } => {
                 ("DELETE", format!("/subjects/{subject}/versions/latest"), Value::Null)
@@ -167,7 +222,7 @@ impl Question {
             }
         };
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        Request::new(method, &path, "", body.as_bytes()).unwrap_or_else(|refusal| panic!("{path}: {}", refusal.message))
+        format!("{method} {path} {body}")
     }
 
     /// What an answer says about the registry's state. `None` if it says nothing.
@@ -202,6 +257,12 @@ impl Machine for RegistryApp {
         _: &mut D,
         fx: &mut F,
     ) {
+        if Post::owns(&event) {
+            if let Some(news) = self.post.handle(event, fx) {
+                self.take_news(now, news, fx);
+            }
+            return self.go_on(now, fx);
+        }
         let event = match event {
             Event::Input(RegistryInput::Stop) => {
                 self.stopped = true;
@@ -220,7 +281,7 @@ impl Machine for RegistryApp {
             }
             Event::Timer(DUE) => {
                 self.ask(now, fx);
-                return self.take_answers(fx);
+                return self.go_on(now, fx);
             }
             Event::Timer(id) => Event::Timer(id),
             Event::Up { conn, peer, inbound } => Event::Up { conn, peer, inbound },
@@ -229,7 +290,7 @@ impl Machine for RegistryApp {
             Event::Msg { conn, peer, msg } => Event::Msg { conn, peer, msg },
             Event::Synced { op, result } => Event::Synced { op, result },
         };
-        self.registry.handle(now, event, fx);
-        self.take_answers(fx);
+        self.peer.handle(now, event, fx);
+        self.go_on(now, fx);
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tribunal_registry::Answer;
 
 use super::bodies::{ALLOWANCE, Bodies, MAX_BODY};
@@ -18,7 +18,8 @@ async fn start(bodies: Arc<Bodies>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (requests, mut inbox) = mpsc::channel::<Asked>(1);
-    tokio::spawn(super::serve_through(listener, Gate { requests, bodies }));
+    let (_, standing) = watch::channel(Default::default());
+    tokio::spawn(super::serve_through(listener, Gate { requests, bodies, standing }));
     tokio::spawn(async move {
         while let Some((_, answer)) = inbox.recv().await {
             let _ = answer.send(Answer { status: 200, body: "{}".into() });

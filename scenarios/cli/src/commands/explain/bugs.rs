@@ -76,6 +76,9 @@ pub(super) fn known(bug: Bug) -> (&'static [Property], &'static str) {
         Bug::RegistryIdTwice => (&[P::SchemaIdsKept], "registries-share-one-topic"),
         Bug::RegistryLatestOnly => (&[P::SchemasCompatible], "registries-share-one-topic"),
         Bug::RegistryStaleCache => (&[P::RegistriesAgree], "registries-share-one-topic"),
+        Bug::RegistryStaleLeader => {
+            (&[P::SchemaVersionsKept, P::SchemasKept, P::SchemaIdsKept], "replaced-registry-leader-changes-no-answer")
+        }
         Bug::RegistryStaleStart => (&[P::SchemasKept], "registries-share-one-topic"),
         Bug::RegistryVersionReused => (&[P::SchemaVersionsKept], "registries-share-one-topic"),
         Bug::VotePersistence => (
