@@ -329,8 +329,11 @@ impl Producer {
         self.release(batch.charge);
     }
 
-    /// Fails a record that has no partition.
+    /// Fails a record that has no partition, and its transaction with it.
     pub(super) fn fail_waiting<F: Fx>(&mut self, waiting: Waiting, code: ErrorCode, io: &mut ClientIo<'_, F>) {
+        if let Some(transactor) = &mut self.transactor {
+            transactor.fail_transaction(code);
+        }
         let topic = self.metadata.id_of(&waiting.record.topic);
         observe_unplaced(waiting.id, &waiting.record, topic, io);
         self.report_failure(waiting.id, DeliveryError { code, definite: true }, io);

@@ -200,7 +200,7 @@ impl Transactor {
     }
 
     /// Fails the open transaction.
-    fn fail_transaction(&mut self, error: ErrorCode) {
+    pub(crate) fn fail_transaction(&mut self, error: ErrorCode) {
         if matches!(self.stage, Stage::Open | Stage::Committing) {
             self.stage = Stage::Failed(error);
             self.events.push_back(TransactionEvent::Failed(TransactionError::Abortable(error)));
