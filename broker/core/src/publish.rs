@@ -203,7 +203,8 @@ impl Parts {
 
     /// Tells the replicas all changes.
     pub(crate) fn publish_changes<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
-        if self.unpublished.is_empty() || !self.knows_this_incarnation(io.cfg) {
+        // The checkpoints of an orderly shutdown would not tell of a log that is created or deleted after them.
+        if self.unpublished.is_empty() || self.replicas.is_closing() || !self.knows_this_incarnation(io.cfg) {
             return;
         }
         if !mem::replace(&mut self.swept, true) {
