@@ -259,7 +259,8 @@ impl Group {
         self.subscribed().map_or(self.of_consumers(), |topics| topics.contains(topic))
     }
 
-    /// The members with the partitions that they own.
+    /// The members with the partitions that they own. One that missed the rebalance knows nothing of this generation, and
+    /// may still read what it had. It counts once it asks for its assignment.
     pub(crate) fn owners(&self) -> Vec<GroupMember> {
         let owned = |member: &Member| match self.of_consumers() {
             true => consumer_protocol::partitions(&member.assignment).unwrap_or_default(),
@@ -270,6 +271,10 @@ impl Group {
             instance: member.instance.clone(),
             owned: owned(member),
         };
-        self.members.values().map(|member| as_owner(member)).collect()
+        self.members
+            .values()
+            .filter(|member| !(member.is_absent && self.unsynced.contains(&member.id)))
+            .map(|member| as_owner(member))
+            .collect()
     }
 }

@@ -138,6 +138,7 @@ impl Groups {
             joining: Some(ticket),
             syncing: None,
             is_new: true,
+            is_absent: false,
         };
         group.add(member, &request.protocol_type);
         group.grew |= group.initial && group.state == State::PreparingRebalance;

@@ -30,6 +30,8 @@ pub struct Member {
     pub(crate) syncing: Option<Ticket>,
     /// Whether the member's first JoinGroup has not been answered. Such a member cannot send heartbeats.
     pub(crate) is_new: bool,
+    /// Whether the member is static, and the present generation began without a JoinGroup of it.
+    pub(crate) is_absent: bool,
 }
 
 impl Member {

@@ -129,6 +129,7 @@ impl Groups {
             let response = group.join_response(&member_id);
             let Some(member) = group.members.get_mut(&member_id) else { continue };
             member.is_new = false;
+            member.is_absent = member.joining.is_none();
             if let Some(ticket) = member.joining.take() {
                 out.reply(ticket, Reply::Join(response));
             }

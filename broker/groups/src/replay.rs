@@ -123,6 +123,7 @@ fn restore(group: &mut Group, value: GroupMetadataValue) {
         joining: None,
         syncing: None,
         is_new: false,
+        is_absent: false,
     };
     let members: BTreeMap<Str, Box<Member>> =
         value.members.into_iter().map(member).map(|member| (member.id.clone(), Box::new(member))).collect();

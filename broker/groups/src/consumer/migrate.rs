@@ -147,6 +147,7 @@ impl Draft<'_> {
                 joining: None,
                 syncing: None,
                 is_new: false,
+                is_absent: false,
             };
             group.add(joined, &Str::from_static(wire::TYPE));
         }
