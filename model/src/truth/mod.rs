@@ -195,7 +195,7 @@ impl Truth {
     /// The offset below which nobody owes the records of a partition. A crash may bring deleted records back, so earlier log
     /// starts count too, unless a loss may have given their offsets to other records.
     pub(crate) fn deleted_below(&self, partition: TopicIdPartition) -> i64 {
-        let highest = self.get(partition).filter(|p| !p.may_have_lost()).and_then(|p| p.starts.last());
+        let highest = self.get(partition).filter(|p| !p.committed.has_void()).and_then(|p| p.starts.last());
         self.log_start(partition).max(highest.map_or(0, |highest| highest.start))
     }
 

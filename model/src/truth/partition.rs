@@ -262,8 +262,13 @@ impl Partition {
         replica.sequences.truncate(end);
         let log = &mut replica.log;
         log.truncate(end);
-        if end < log.end() {
+        let (start, mirrored) = (log.start(), log.end());
+        if end < mirrored {
             self.restart(node, end);
+        } else if mirrored < end && self.compaction.is_any() && self.committed.has_void() {
+            // The log is cut in a gap of compaction, which `append_compacted` could not fill after an unclean election.
+            self.restart(node, end);
+            self.replica_mut(node).log.start_at(start);
         }
     }
 

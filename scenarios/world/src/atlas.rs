@@ -46,6 +46,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal_common::{FlushPolicy, METADATA_LOG, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
 use tribunal_language::plan::Plan;
+use tribunal_model::Scene;
 use tribunal_protocol::{Str, Uuid};
 
 use self::facts::{broker_epoch, in_sync, is_registered, known};
@@ -53,6 +54,7 @@ use super::build::ADMIN;
 use super::faults::SimKernel;
 use super::moves::Moves;
 use super::node::Node;
+use super::service::World;
 
 /// Damage to a broker or its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -317,13 +319,24 @@ impl Atlas {
     /// Whether a partition has no leader because `node` is dead. When `node` died, other replicas had everything it
     /// had. But a replica that is away for a moment, before anybody has noticed the death, leaves the ISR to the dead
     /// broker. When `node` starts again, it still has all its data.
+    ///
+    /// It is also missed if too few replicas of an internal topic live for a write: `__transaction_state` needs two.
     pub(super) fn is_missed(&self, kernel: &SimKernel, node: NodeId) -> bool {
         let lacks = |state: &PartitionState| {
             let mut eligible = state.isr.iter().chain(&state.elr).map(|&member| NodeId(member as u32));
             let held = state.replicas.contains(&(node.0 as i32));
-            held && state.leader < 0 && eligible.all(|member| self.dead.contains(&member))
+            held && match u32::try_from(state.leader) {
+                Ok(leader) => self.is_starved(kernel, NodeId(leader), state),
+                Err(_) => eligible.all(|member| self.dead.contains(&member)),
+            }
         };
         self.on && self.dead.contains(&node) && kernel.judge().partitions.values().any(lacks)
+    }
+
+    fn is_starved(&self, kernel: &SimKernel, leader: NodeId, state: &PartitionState) -> bool {
+        let is_planned = self.ids.get(&state.partition.topic).is_some_and(|name| self.topics.contains_key(name));
+        let living = state.replicas.iter().filter(|&&id| !self.dead.contains(&NodeId(id as u32))).count();
+        !is_planned && World(kernel).min_insync(leader, state.partition).is_some_and(|least| living < least as usize)
     }
 
     /// Notes that a dead broker starts again.

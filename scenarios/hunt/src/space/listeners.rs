@@ -24,6 +24,10 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         return;
     }
     let listener = listener(may_keep_order(scenario), dice);
+    // Failed records are written one after the other, and each waits for up to four syncs. A run has some 2,500 records.
+    let writing = scenario.cluster.sync_latency.max.times(100 * u64::from(listener.fail_percent));
+    let within = &mut scenario.expect.eventually.group_within;
+    *within = *within + writing;
     let main = &scenario.topics[0];
     let mut topics = vec![main.name.clone()];
     let next = listener.next_topics(&main.name);
