@@ -94,17 +94,24 @@ impl<I: Send + 'static> ClientHost<I> {
         self.halted.as_deref()
     }
 
-    /// Takes the brokers' addresses from metadata.
+    /// Takes the brokers' addresses from metadata, and from answers that name a coordinator.
     fn learn(&mut self, event: &Event<Message, I>) {
-        let Event::Msg { msg: Message::Response { body: ResponseBody::Metadata(metadata), .. }, .. } = event else {
-            return;
-        };
-        for broker in &metadata.brokers {
-            if let Ok(id) = u32::try_from(broker.node_id) {
-                let host: &str = &broker.host;
+        let Event::Msg { msg: Message::Response { body, .. }, .. } = event else { return };
+        let mut note = |id: i32, host: &str, port: i32| {
+            if let Ok(id) = u32::try_from(id) {
                 let host = if host.contains(':') { format!("[{host}]") } else { host.to_owned() };
-                self.addresses.insert(NodeId(id), format!("{host}:{}", broker.port));
+                self.addresses.insert(NodeId(id), format!("{host}:{port}"));
             }
+        };
+        match body {
+            ResponseBody::Metadata(metadata) => {
+                metadata.brokers.iter().for_each(|one| note(one.node_id, &one.host, one.port))
+            }
+            ResponseBody::FindCoordinator(answer) => {
+                let found = answer.coordinators.iter().filter(|one| one.error_code == 0);
+                found.for_each(|one| note(one.node_id, &one.host, one.port));
+            }
+            _ => {}
         }
     }
 

@@ -276,7 +276,6 @@ impl Registry {
                     self.finish(io);
                 }
                 Stage::Ready if self.takes_over && !self.waiting.is_empty() => {
-                    self.takes_over = false;
                     self.write_unasked(vec![Change::Noop], io);
                 }
                 Stage::Ready => match self.waiting.pop_front() {
@@ -431,7 +430,11 @@ impl Registry {
         if offsets.is_some_and(|(first, _)| first > decided_at) {
             self.remark(Remark::OtherWriter { offset: decided_at });
         }
+        let is_marker = input.is_none() && matches!(written.changes[..], [Change::Noop]);
+        self.takes_over &= !is_marker || failure.is_some();
         if let Some(refusal) = failure {
+            // The change that waited for a marker fails with it.
+            let input = if is_marker { self.waiting.pop_front() } else { input };
             return self.serve(input.as_ref(), refusal.into());
         }
         let trusts = planted!(self.bugs, RegistryEarlyAnswer) || led && planted!(self.bugs, RegistryStaleLeader);

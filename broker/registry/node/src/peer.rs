@@ -102,6 +102,7 @@ impl Peer {
         self.is_candidate |= self.registry.is_ready();
         let event = if self.is_candidate { self.election.handle(event, fx) } else { Some(event) };
         let follows = self.leader().is_some();
+        self.registry.takes_over |= follows;
         self.registry.leads = !follows && self.election.elected().is_some();
         match event {
             Some(Event::Timer(READ_TIMER)) => {
@@ -110,7 +111,7 @@ impl Peer {
                 self.registry.served.extend(late);
             }
             Some(event) => self.registry.handle(now, event, fx),
-            None => self.registry.takes_over |= follows,
+            None => {}
         }
         self.serve_relayed(fx);
     }

@@ -57,6 +57,11 @@ impl Running {
         let (report, status) = watch::channel(Status::Loading);
         let (requests, inbox) = tokio::sync::mpsc::channel(http::MAX_WAITING);
         let (elections, standing) = watch::channel(Default::default());
+        if advertised.is_none() && address.ip().is_unspecified() {
+            tracing::warn!(
+                "registries on other machines cannot pass changes on to {address}: see `registry --advertised`"
+            );
+        }
         let advertised = advertised.unwrap_or_else(|| address.to_string());
         let world = tokio::spawn(world::run(bootstrap, advertised, inbox, report, elections));
         let http = tokio::spawn(http::serve(listener, requests, standing.clone()));
