@@ -85,3 +85,14 @@ fn a_registry_that_reads_the_compacted_topic_has_what_the_others_have() {
     assert_eq!(versions(&all).len(), 3);
     assert!(!compacted.needs_repairs(), "it would write what nobody else has: {:?}", compacted.repairs());
 }
+
+#[test]
+fn a_late_repair_removes_no_version_that_was_registered_since() {
+    // Compaction has removed the race that the repair is about.
+    let state = read(vec![
+        (7, Basis::Read(7), schema("events", 1, 1, "a")),
+        (8, Basis::Repair(3), Change::SchemaGone("events".into(), 1)),
+    ]);
+    assert_eq!(versions(&state).len(), 1);
+    assert_eq!(state.repairs(), [schema("events", 1, 1, "a")]);
+}
