@@ -260,7 +260,7 @@ impl Group {
     }
 
     /// The members with the partitions that they own. One that missed the rebalance knows nothing of this generation, and
-    /// may still read what it had. It counts once it asks for its assignment.
+    /// may still read what it had. It is left out unless it has asked for its assignment.
     pub(crate) fn owners(&self) -> Vec<GroupMember> {
         let owned = |member: &Member| match self.of_consumers() {
             true => consumer_protocol::partitions(&member.assignment).unwrap_or_default(),

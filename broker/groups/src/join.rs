@@ -60,7 +60,7 @@ impl Groups {
         if !is_unknown {
             return self.join_again(ticket, id, request, cx, out);
         }
-        let member_id = self.next_member_id(request.group_instance_id.as_ref());
+        let member_id = self.next_member_id(request.group_instance_id.as_ref(), cx.caller);
         let Some(group) = self.groups.get_mut(&id) else { return };
         if let Some(instance) = &request.group_instance_id {
             return match group.instances.get(instance).cloned() {

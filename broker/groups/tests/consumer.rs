@@ -233,4 +233,5 @@ fn descriptions_name_the_clients_and_their_hosts_also_after_a_failover() {
     let described = run.groups.describe(&GROUP.into(), 5);
     let member = &described.members[0];
     assert_eq!((&*member.client_id, &*member.client_host), ("audit", "/10.0.0.8"));
+    assert!(member.member_id.starts_with("audit-"), "{}", member.member_id);
 }

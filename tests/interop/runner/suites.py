@@ -13,8 +13,8 @@ import tomllib
 from cluster import Failed, Tribunal
 from places import HERE, INSTALLED
 
-# A test of librdkafka, in seconds. Its own limits are below this.
-LIMIT = 600
+# A test of librdkafka, in seconds. The longest one, 0113, waits for more than ten minutes, so it starts first.
+LIMIT = 900
 # Tests of librdkafka mostly wait, so several run at a time.
 AT_ONCE = 4
 LIBRDKAFKA = INSTALLED / "librdkafka"
@@ -50,6 +50,7 @@ def librdkafka(folder, wanted, left_out):
         config = folder / "test.conf"
         config.write_text(f"bootstrap.servers={cluster.bootstrap}\ntest.timeout.multiplier=3\ntest.topic.random=true\n")
         names = [name for name in with_brokers() if name not in left_out and (not wanted or name in wanted)]
+        names.sort(key=lambda name: name != "0113")
         with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
             return dict(zip(names, pool.map(lambda name: run_librdkafka(name, config, folder), names)))
 

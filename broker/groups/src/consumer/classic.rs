@@ -82,7 +82,7 @@ impl Groups {
             return Err(refuse(ErrorCode::InconsistentGroupProtocol));
         }
         let instance = request.group_instance_id.as_ref();
-        let id = if is_unknown { self.next_member_id(instance) } else { request.member_id.detach() };
+        let id = if is_unknown { self.next_member_id(instance, cx.caller) } else { request.member_id.detach() };
         if is_unknown && instance.is_none() && version >= MEMBER_ID_SINCE {
             return Err((ErrorCode::MemberIdRequired, id));
         }

@@ -83,7 +83,7 @@ impl Groups {
             ));
         }
         let id = match request.member_id.is_empty() {
-            true => self.next_member_id(None),
+            true => self.next_member_id(None, cx.caller),
             false => request.member_id.detach(),
         };
         let owned = request
