@@ -19,7 +19,7 @@ properties() {
     local seed
     seed=$(date +%s)
     covered="PROPTEST_RNG_SEED=$seed"
-    PROPTEST_RNG_SEED=$seed PROPTEST_CASES=2560 cargo test --workspace --locked --no-fail-fast
+    PROPTEST_RNG_SEED=$seed PROPTEST_CASES=2560 PROPTEST_MAX_GLOBAL_REJECTS=10240 cargo test --workspace --locked --no-fail-fast
 }
 
 # Runs 2,000 seeds of each scenario of the catalog that matches the first pattern, and not the second.
