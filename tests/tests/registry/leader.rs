@@ -24,7 +24,7 @@ fn a_follower_answers_as_its_leader_decides_and_succeeds_it() {
         // The subject has a slash, which must stay escaped on its way.
         assert_eq!(register(&follower, "a%2Fb", r#""int""#).await["id"], json!(1));
         assert_eq!(ask(&follower, "GET", "/subjects", String::new()).await, json!(["a/b"]));
-        assert_eq!(register(&follower, "a%2Fb", r#""string""#).await["error_code"], json!(409));
+        assert_eq!(register(&follower, "a%2Fb", r#""string""#).await["error_code"], json!(40901));
         ask(&leader, "PUT", "/config", json!({ "compatibility": "NONE" }).to_string()).await;
         assert_eq!(register(&follower, "a%2Fb", r#""string""#).await["id"], json!(2));
         let stray = ask(&leader, "DELETE", "/passed-on/stranger/subjects/a%2Fb", String::new()).await;
