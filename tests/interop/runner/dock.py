@@ -17,7 +17,7 @@ from program import Program
 # Each must end with partitions that take writes, because real brokers are not healed at the end.
 SCENARIOS = [
     "leader-crash-keeps-acknowledged-records", "leader-power-loss-keeps-acknowledged-records",
-    "controller-loss-elects-another-controller", "isolated-leader-is-replaced", "lagging-follower-leaves-and-rejoins-isr",
+    "controller-loss-elects-another-controller", "fenced-broker-stays-out-of-isr", "lagging-follower-leaves-and-rejoins-isr",
     "leaders-return-to-preferred-replicas", "quorum-survives-loss-of-a-minority", "rack-loss-keeps-acknowledged-records",
     "reassignment-under-load-loses-nothing", "rolling-restart-loses-nothing",
 ]
