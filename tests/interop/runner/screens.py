@@ -20,9 +20,18 @@ def kaskade(folder, *arguments):
         command = ["tmux", "-u", "-S", folder / f"{arguments[0]}.socket", *words]
         return subprocess.run(command, env={**os.environ, "HOME": str(folder)}, capture_output=True, text=True, check=check).stdout
 
+    def drawn():
+        """The screen with its colours, after half a second."""
+        time.sleep(0.5)
+        return tmux("capture-pane", "-p", "-e")
+
     def shows(pattern, *keys):
         for key in keys:
+            # A key may overtake the one before it, so each waits until the last one is drawn.
+            before, deadline = drawn(), time.monotonic() + PATIENCE
             tmux("send-keys", key)
+            while drawn() == before and time.monotonic() < deadline:
+                pass
         deadline = time.monotonic() + PATIENCE
         while not re.search(pattern, screen := tmux("capture-pane", "-p")):
             if time.monotonic() > deadline:
