@@ -130,11 +130,18 @@ func administer(admin sarama.ClusterAdmin) {
 	for _, settings := range []map[string]*string{{"segment.ms": &day}, {"retention.ms": &week}} {
 		check("sarama replaces settings", admin.AlterConfig(sarama.TopicResource, "sarama", settings, false))
 	}
-	settings, err := admin.DescribeConfig(sarama.ConfigResource{Type: sarama.TopicResource, Name: "sarama"})
-	check("sarama asks for settings", err)
-	for _, setting := range settings {
-		if setting.Name == "retention.ms" && setting.Value != week || setting.Name == "segment.ms" && setting.Value == day {
-			check("sarama asks for settings", fmt.Errorf("%s is %s", setting.Name, setting.Value))
+	// The broker that answers may not have applied the last change yet.
+	for deadline := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		settings, err := admin.DescribeConfig(sarama.ConfigResource{Type: sarama.TopicResource, Name: "sarama"})
+		check("sarama asks for settings", err)
+		for _, setting := range settings {
+			if setting.Name == "retention.ms" && setting.Value != week || setting.Name == "segment.ms" && setting.Value == day {
+				err = fmt.Errorf("%s is %s", setting.Name, setting.Value)
+			}
+		}
+		if err == nil || time.Now().After(deadline) {
+			check("sarama asks for settings", err)
+			break
 		}
 	}
 	check("sarama adds partitions", admin.CreatePartitions("sarama", 6, nil, false))
