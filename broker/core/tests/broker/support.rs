@@ -1,6 +1,6 @@
 //! Whole brokers, joined by a network without latency, on disks that sync at once. Timers fire in the order of time.
 
-#[path = "../../../log/tests/common/disk.rs"]
+#[path = "../../../log/tests/log/common/disk.rs"]
 #[allow(dead_code, reason = "shared with the tests of the log, which use all of it")]
 mod disk;
 

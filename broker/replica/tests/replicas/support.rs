@@ -1,7 +1,7 @@
 //! The replicas of several brokers, joined by a network that delivers when the test says so. The test is the
 //! controller.
 
-#[path = "../../../log/tests/common/disk.rs"]
+#[path = "../../../log/tests/log/common/disk.rs"]
 #[allow(dead_code, reason = "shared with the tests of the log, which use all of it")]
 mod disk;
 

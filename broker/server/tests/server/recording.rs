@@ -1,12 +1,10 @@
 //! Recordings of brokers with real sockets and files, and their replays.
 
-mod common;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, sync_channel};
 
-use common::{Client, block_on, first, start_with};
+use crate::common::{Client, block_on, first, start_with};
 use tempfile::tempdir;
 use tribunal_contract::Span;
 use tribunal_server::recording::{Ending, Recording, RecordingError, Replay};
@@ -82,7 +80,7 @@ fn a_replay_does_what_the_brokers_did() {
     cluster.kill(id, Death::Killed);
     // The new process reads what the old one wrote.
     cluster.start_again(id).unwrap();
-    block_on(cluster.ready(common::PATIENCE)).unwrap();
+    block_on(cluster.ready(crate::common::PATIENCE)).unwrap();
     let leader = Client::connect(leader).leader("t", 0);
     Client::connect(leader).produce_at_last("t", &["b"]);
     block_on(cluster.shut_down());

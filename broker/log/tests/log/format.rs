@@ -1,8 +1,6 @@
 //! The bytes on disk are those of Kafka.
 
-mod common;
-
-use common::{DIR, OP, TestDisk, batch, small, sync};
+use crate::common::{DIR, OP, TestDisk, batch, small, sync};
 use tribunal_contract::Time;
 use tribunal_log::*;
 

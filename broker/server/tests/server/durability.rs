@@ -1,14 +1,12 @@
 //! Acknowledged records survive a restart and the departure of a broker, and every client can read them.
 
-mod common;
-
 use std::collections::BTreeMap;
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use common::{Client, PATIENCE, batch, block_on, first, produce, start, start_with};
+use crate::common::{Client, PATIENCE, batch, block_on, first, produce, start, start_with};
 use tempfile::tempdir;
 use tribunal_protocol::messages::DeleteTopicsRequest;
 use tribunal_protocol::{ErrorCode, ResponseBody};

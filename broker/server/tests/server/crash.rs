@@ -1,14 +1,12 @@
 //! The state of a broker on real files after its process was killed.
 
-mod common;
-
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
-use common::{Client, PATIENCE, block_on, first, start_with};
+use crate::common::{Client, PATIENCE, block_on, first, start_with};
 use tempfile::tempdir;
 use tribunal_contract::Span;
 use tribunal_protocol::ResponseBody;

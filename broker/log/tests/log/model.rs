@@ -1,12 +1,10 @@
 //! A log compared with a list of batches, through appends, rolls, truncation, retention, syncs, crashes and power
 //! losses.
 
-mod common;
-
 use std::collections::BTreeSet;
 
+use crate::common::{ALL, DIR, OP, TestDisk, batch, contents, small, stored, sync};
 use bytes::Bytes;
-use common::{ALL, DIR, OP, TestDisk, batch, contents, small, stored, sync};
 use proptest::prelude::*;
 use tribunal_contract::Time;
 use tribunal_log::*;

@@ -1,10 +1,8 @@
 //! Compaction: what stays, what goes, and what a crash at any point leaves.
 
-mod common;
-
 use std::collections::BTreeMap;
 
-use common::{ALL, DIR, OP, TestDisk, contents, small, sync};
+use crate::common::{ALL, DIR, OP, TestDisk, contents, small, sync};
 use proptest::prelude::*;
 use tribunal_contract::Time;
 use tribunal_log::{Checkpoints, CleanBy, Cleaned, Log, LogConfig, LogError};

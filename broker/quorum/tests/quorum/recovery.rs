@@ -1,17 +1,15 @@
 //! The state of a node after a crash or a power loss, and the disks from which it refuses to start.
 
-mod world;
-
+use crate::world::Dice;
+use crate::world::alone::{Alone, answer_on, follower, vote};
+use crate::world::disk::MemDisk;
+use crate::world::node::{Happens, Node, Quiet};
 use bytes::Bytes;
 use tribunal_common::{BrokerConfig, Io, Net, Obs, QuorumRole};
 use tribunal_contract::{Disk, NodeId, Time};
 use tribunal_protocol::ErrorCode;
 use tribunal_quorum::{Quorum, QuorumError};
 use tribunal_records::{BatchBuilder, BatchOptions, ControlType, control_key};
-use world::Dice;
-use world::alone::{Alone, answer_on, follower, vote};
-use world::disk::MemDisk;
-use world::node::{Happens, Node, Quiet};
 
 #[test]
 fn an_answered_vote_survives_a_crash_at_any_moment() {

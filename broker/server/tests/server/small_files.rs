@@ -4,13 +4,11 @@
 //! remedy. No acknowledged record is lost without a report. The table names the cases in which Kafka 4.1 decides
 //! differently.
 
-mod common;
-
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use common::{Client, PATIENCE, block_on, first, start_with};
+use crate::common::{Client, PATIENCE, block_on, first, start_with};
 use tempfile::{TempDir, tempdir};
 use tribunal_contract::Span;
 use tribunal_server::{Cluster, ClusterConfig, StartError};

@@ -1,8 +1,6 @@
 //! Opening a log handles whatever is on disk.
 
-mod common;
-
-use common::{ALL, DIR, TestDisk, batch, contents, fill, small, sync};
+use crate::common::{ALL, DIR, TestDisk, batch, contents, fill, small, sync};
 use tribunal_contract::{Disk, Time};
 use tribunal_log::*;
 

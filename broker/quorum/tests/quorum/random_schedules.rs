@@ -1,11 +1,9 @@
 //! Thousands of random schedules of deliveries, syncs, timers, resets, partitions, crashes and power losses. The
 //! invariants hold after every event. Once all faults have ended, the quorum makes progress.
 
-mod world;
-
+use crate::world::{Dice, World};
 use proptest::prelude::*;
 use tribunal_common::{Bug, Bugs};
-use world::{Dice, World};
 
 fn run(voters: usize, observers: usize, steps: usize, seed: u64, schedule: Vec<u16>) -> World {
     let mut world = World::new(voters, observers, Bugs::NONE, Dice::new(schedule, seed));

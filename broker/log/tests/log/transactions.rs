@@ -1,9 +1,7 @@
 //! The open and aborted transactions of a log, compared with a list of its batches.
 
-mod common;
-
+use crate::common::{DIR, TestDisk, small, sync};
 use bytes::Bytes;
-use common::{DIR, TestDisk, small, sync};
 use proptest::prelude::*;
 use tribunal_contract::{Disk, Time};
 use tribunal_log::*;
@@ -73,7 +71,7 @@ struct Said {
 
 fn said(log: &Log, disk: &mut TestDisk) -> Said {
     let mut said = Said::default();
-    for bytes in common::stored(log, disk) {
+    for bytes in crate::common::stored(log, disk) {
         let batch = tribunal_records::Batch::validated(bytes).unwrap();
         let BatchHeader { producer_id, base_offset, .. } = batch.header;
         if !batch.header.attributes.is_control() {

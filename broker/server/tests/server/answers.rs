@@ -1,10 +1,8 @@
 //! Answers that clients depend on, at versions that are easily served wrong.
 
-mod common;
-
 use std::net::SocketAddr;
 
-use common::{Client, batch, block_on, fetch, first, produce, start};
+use crate::common::{Client, batch, block_on, fetch, first, produce, start};
 use tempfile::tempdir;
 use tribunal_protocol::messages::create_partitions_request::{CreatePartitionsRequest, CreatePartitionsTopic};
 use tribunal_protocol::messages::delete_records_request::{
@@ -210,14 +208,14 @@ fn admin_clients_describe_the_cluster_and_change_topics() {
 #[test]
 fn clients_get_advertised_addresses_and_racks_spread_replicas() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = common::start_with(3, folder.path(), |config| {
+    let cluster = crate::common::start_with(3, folder.path(), |config| {
         for (member, rack) in config.members.iter_mut().zip(["a", "a", "b"]) {
             member.advertised = Some((Str::from_static("kafka.example.com"), 19_091 + member.id as u16));
             member.rack = Some(Str::from_static(rack));
         }
     });
     assert_eq!(cluster.bootstrap(), "kafka.example.com:19092,kafka.example.com:19093,kafka.example.com:19094");
-    let mut client = Client::connect(common::first(&cluster));
+    let mut client = Client::connect(crate::common::first(&cluster));
     client.create("t", 6, 2);
     let request = MetadataRequest { topics: None, ..Default::default() };
     // The broker that was asked may not have applied the topic yet.

@@ -1,8 +1,6 @@
 //! Truncation, retention, and the limits of appends.
 
-mod common;
-
-use common::{DIR, TestDisk, batch, contents, fill, small, sync};
+use crate::common::{DIR, TestDisk, batch, contents, fill, small, sync};
 use tribunal_contract::Time;
 use tribunal_log::*;
 use tribunal_records::{BatchHeader, TimestampType, validate};

@@ -1,10 +1,8 @@
 //! Compaction of logs with transactions: readers and recovery find the same outcomes as before.
 
-mod common;
-
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use common::{DIR, OP, TestDisk, contents, small, sync};
+use crate::common::{DIR, OP, TestDisk, contents, small, sync};
 use proptest::prelude::*;
 use tribunal_contract::Time;
 use tribunal_log::{Checkpoints, CleanBy, Cleaned, Log, LogConfig, ProducerEntry};

@@ -1,13 +1,11 @@
 //! Faults of a running cluster: processes, machines, links and requests.
 
-mod common;
-
 use std::io::Write;
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use std::time::Duration;
 
-use common::{Client, PATIENCE, block_on, first, start, start_with};
+use crate::common::{Client, PATIENCE, block_on, first, start, start_with};
 use tempfile::tempdir;
 use tribunal_common::Obs;
 use tribunal_contract::{DiskError, Span};
@@ -76,12 +74,12 @@ fn a_request_fails_before_or_after_it_takes_effect() {
     network.refuse(next_produce(Effect::Error { error: ErrorCode::RequestTimedOut, applied: true }));
     assert_eq!(client.produce("t", -1, &["1"]), Err(ErrorCode::RequestTimedOut));
     network.refuse(next_produce(Effect::Throttle(Duration::from_millis(70))));
-    let records = common::produce("t", -1, common::batch(&["2"]));
+    let records = crate::common::produce("t", -1, crate::common::batch(&["2"]));
     let ResponseBody::Produce(answer) = client.call(9, records) else { panic!("another answer") };
     assert_eq!((answer.throttle_time_ms, answer.responses[0].partition_responses[0].error_code), (70, 0));
     for (value, applied) in [("dropped", false), ("3", true)] {
         network.refuse(next_produce(Effect::Close { applied }));
-        let (_, frame) = client.frame(9, common::produce("t", -1, common::batch(&[value])));
+        let (_, frame) = client.frame(9, crate::common::produce("t", -1, crate::common::batch(&[value])));
         client.stream.write_all(&frame).unwrap();
         assert!(client.answer(ApiKey::Produce, 9).is_none(), "the connection is closed");
         client = Client::connect(first(&cluster));
@@ -103,7 +101,7 @@ fn what_a_cut_holds_back_arrives_when_it_heals() {
     client.produce_at_last("t", &["a"]);
     for (from, to) in [(End::Clients, End::Broker(1)), (End::Broker(1), End::Clients)] {
         network.cut(from, to);
-        let (_, frame) = client.frame(9, common::produce("t", -1, common::batch(&["b"])));
+        let (_, frame) = client.frame(9, crate::common::produce("t", -1, crate::common::batch(&["b"])));
         client.stream.write_all(&frame).unwrap();
         client.stream.set_read_timeout(Some(Duration::from_millis(50))).unwrap();
         let mut byte = [0];

@@ -1,12 +1,10 @@
 //! The limits of one connection, and the isolation of connections from each other.
 
-mod common;
-
 use std::io::{Read, Write};
 use std::net::Shutdown;
 use std::time::Duration;
 
-use common::{Client, batch, fetch, first, produce, start, start_with};
+use crate::common::{Client, batch, fetch, first, produce, start, start_with};
 use tempfile::tempdir;
 use tribunal_protocol::messages::{ApiVersionsRequest, MetadataRequest, VoteRequest};
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody, Str, decode_response};
@@ -30,7 +28,7 @@ fn a_frame_may_be_cut_at_any_byte() {
         client.stream.write_all(&frame[at..]).unwrap();
         assert_eq!(client.answer(ApiKey::ApiVersions, 4).unwrap().0, id, "cut at {at}");
     }
-    common::block_on(cluster.shut_down());
+    crate::common::block_on(cluster.shut_down());
 }
 
 #[test]
@@ -66,7 +64,7 @@ fn pipelined_requests_are_answered_in_order() {
         assert_eq!(client.answer(api, version).unwrap().0, id, "{api:?}");
     }
     assert_eq!(client.values("t"), ["a", "b"]);
-    common::block_on(cluster.shut_down());
+    crate::common::block_on(cluster.shut_down());
 }
 
 #[test]
@@ -90,7 +88,7 @@ fn an_invalid_request_closes_only_its_own_connection() {
         assert!(client.answer_frame().is_none(), "{what}: the connection stays open");
         bystander.call(4, named());
     }
-    common::block_on(cluster.shut_down());
+    crate::common::block_on(cluster.shut_down());
 }
 
 #[test]
@@ -107,7 +105,7 @@ fn an_unknown_version_of_api_versions_is_answered_in_version_0() {
     // The connection stays usable with a version that both sides know.
     let ResponseBody::ApiVersions(answer) = client.call(4, named()) else { panic!("another answer") };
     assert_eq!(answer.error_code, 0);
-    common::block_on(cluster.shut_down());
+    crate::common::block_on(cluster.shut_down());
 }
 
 #[test]
@@ -129,7 +127,7 @@ fn a_client_that_does_not_read_delays_only_itself() {
     client.call(4, named());
     // Once the client reads, it gets its answers.
     assert!(greedy.answer(ApiKey::Fetch, 11).is_some());
-    common::block_on(cluster.shut_down());
+    crate::common::block_on(cluster.shut_down());
 }
 
 #[test]
@@ -147,7 +145,7 @@ fn half_open_connections_end_and_delay_nobody() {
         assert_eq!(client.stream.read(&mut [0; 1]).unwrap(), 0, "no bytes move on the connection, and it stays open");
     }
     Client::connect(first(&cluster)).call(4, named());
-    common::block_on(cluster.shut_down());
+    crate::common::block_on(cluster.shut_down());
 }
 
 #[test]
@@ -169,5 +167,5 @@ fn incomplete_requests_have_a_common_limit() {
     assert!(refused >= 1, "400 MiB of unfinished requests are held");
     drop(hostile);
     bystander.call(4, named());
-    common::block_on(cluster.shut_down());
+    crate::common::block_on(cluster.shut_down());
 }

@@ -1,8 +1,6 @@
 //! Sync rounds, and failures of the disk.
 
-mod common;
-
-use common::{DIR, OP, TestDisk, batch, contents, fill, small, sync};
+use crate::common::{DIR, OP, TestDisk, batch, contents, fill, small, sync};
 use tribunal_contract::{DiskError, SyncOp, Time};
 use tribunal_log::*;
 

@@ -1,10 +1,8 @@
 //! The promises of the quorum, with one scenario each.
 
-mod world;
-
+use crate::world::{Dice, World};
 use tribunal_common::{Bugs, QuorumRole};
 use tribunal_contract::Disk;
-use world::{Dice, World};
 
 fn world(voters: usize, observers: usize) -> World {
     let mut world = World::new(voters, observers, Bugs::NONE, Dice::new(Vec::new(), 77));

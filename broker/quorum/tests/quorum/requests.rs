@@ -1,7 +1,7 @@
 //! Requests from any sender, and their answers.
 
-mod world;
-
+use crate::world::alone::{Alone, TOPIC, answer_on, fetch, fetched, follower, vote};
+use crate::world::node::Happens;
 use bytes::Bytes;
 use tribunal_common::{QuorumRole, lanes, timers};
 use tribunal_contract::{ConnId, Disk, NodeId};
@@ -13,8 +13,6 @@ use tribunal_protocol::messages::{
 };
 use tribunal_protocol::{ErrorCode, Message, ResponseBody, Str};
 use tribunal_records::{BatchBuilder, BatchOptions};
-use world::alone::{Alone, TOPIC, answer_on, fetch, fetched, follower, vote};
-use world::node::Happens;
 
 fn fetch_error(body: &ResponseBody) -> ErrorCode {
     match body {

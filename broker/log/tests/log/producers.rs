@@ -1,9 +1,7 @@
 //! The state of a log's producers, and the snapshot file.
 
-mod common;
-
+use crate::common::{DIR, TestDisk, batch, small, sync};
 use bytes::Bytes;
-use common::{DIR, TestDisk, batch, small, sync};
 use proptest::prelude::*;
 use tribunal_contract::{Disk, Time};
 use tribunal_log::*;
@@ -107,7 +105,7 @@ fn a_rotten_snapshot_is_rebuilt_from_the_batches() {
 fn a_log_without_producers_has_no_snapshots() {
     let disk = &mut TestDisk::default();
     let mut log = Log::create(DIR, small(), 0, disk).unwrap();
-    common::fill(&mut log, 1, 40, disk);
+    crate::common::fill(&mut log, 1, 40, disk);
     log.prepare_close(disk).unwrap();
     assert!(log.segment_base_offsets().count() > 2);
     assert!(disk.paths().iter().all(|path| !path.ends_with(".snapshot")));

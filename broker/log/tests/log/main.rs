@@ -1,0 +1,13 @@
+//! The promises of a partition's log, on a disk that loses what it may.
+
+mod common;
+mod compacted_transactions;
+mod compaction;
+mod epochs;
+mod format;
+mod model;
+mod producers;
+mod recovery;
+mod syncing;
+mod transactions;
+mod trimming;

@@ -1,0 +1,10 @@
+//! The promises of brokers behind real sockets and files.
+
+mod answers;
+mod common;
+mod connections;
+mod crash;
+mod durability;
+mod faults;
+mod recording;
+mod small_files;
