@@ -97,7 +97,8 @@ pub struct GroupConsumer {
 /// An event for the application.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum GroupEvent {
-    /// These partitions were assigned (`onPartitionsAssigned`). The list may be empty.
+    /// These partitions were assigned (`onPartitionsAssigned`). The list may be empty. If an assignment also takes partitions
+    /// away, their revocation follows this event. In Java it comes first.
     Assigned(Vec<TopicPartition>),
     /// These partitions are being revoked (`onPartitionsRevoked`). They return no more records, and the application may
     /// commit for them until it calls [`GroupConsumer::release`], which it must.
@@ -107,7 +108,7 @@ pub enum GroupEvent {
     Lost(Vec<TopicPartition>),
     /// A commit was written, or has failed with this error.
     Committed(CommitId, Result<(), ErrorCode>),
-    /// The member has left the group, and has ended.
+    /// The member has left the group, or has tried to for [`GroupConfig::close_timeout`], and has ended.
     Closed,
     /// The member cannot continue, because its settings are refused or another member has its instance id.
     Failed(ErrorCode),
@@ -117,6 +118,7 @@ const HEARTBEAT: TimerId = TimerId { class: timers::GROUP_MEMBER, index: 0 };
 const RETRY: TimerId = TimerId { class: timers::GROUP_MEMBER, index: 1 };
 const AUTO_COMMIT: TimerId = TimerId { class: timers::GROUP_MEMBER, index: 2 };
 const POLL_INTERVAL: TimerId = TimerId { class: timers::GROUP_MEMBER, index: 3 };
+const CLOSE: TimerId = TimerId { class: timers::GROUP_MEMBER, index: 4 };
 
 impl GroupConsumer {
     /// A member of no group yet.
@@ -225,8 +227,16 @@ impl GroupConsumer {
     }
 
     /// Commits these next offsets, each with the leader epoch of the last record before it, or -1. The outcome is a
-    /// [`GroupEvent::Committed`]. A commit is retried until it is written or certainly refused.
+    /// [`GroupEvent::Committed`]. A commit is retried until it is written or certainly refused. While the member joins, a
+    /// commit for a partition that it has given up fails with `REBALANCE_IN_PROGRESS`.
     pub fn commit<F: Fx>(&mut self, offsets: &[(TopicPartition, i64, i32)], io: &mut ClientIo<'_, F>) -> CommitId {
+        // It would be sent in the next generation, and could take back what the partition's new owner has committed.
+        let is_late = offsets.iter().any(|(partition, ..)| !self.owned.contains_key(partition));
+        if is_late && self.generation >= 0 && !self.stage.is_free() {
+            let id = self.commits.next_id();
+            self.events.push_back(GroupEvent::Committed(id, Err(ErrorCode::RebalanceInProgress)));
+            return id;
+        }
         let id =
             self.commits.add(offsets.iter().map(|(partition, offset, epoch)| (partition.clone(), (*offset, *epoch))));
         self.go_on(io);
@@ -269,7 +279,9 @@ impl GroupConsumer {
 
     /// Revokes the partitions, as in a rebalance, and leaves the group. A static member keeps its place in the group.
     pub fn close<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
-        self.closing = true;
+        if !std::mem::replace(&mut self.closing, true) && self.stage != Stage::Ended {
+            io.fx.set_timer(CLOSE, self.config.close_timeout, self.config.close_timeout);
+        }
         self.overrun = false;
         self.given = None;
         self.set_busy(false, io);
@@ -365,6 +377,7 @@ impl GroupConsumer {
             RETRY => self.resting = false,
             AUTO_COMMIT => self.commits.auto_due = true,
             POLL_INTERVAL if self.busy => self.poll_overrun(io),
+            CLOSE if self.stage != Stage::Ended => self.abandon(ErrorCode::RequestTimedOut, GroupEvent::Closed, io),
             _ => {}
         }
     }

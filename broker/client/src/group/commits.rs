@@ -43,11 +43,16 @@ pub(crate) struct Commits {
 
 impl Commits {
     pub(super) fn add(&mut self, offsets: impl IntoIterator<Item = (TopicPartition, (i64, i32))>) -> CommitId {
-        let id = self.next;
-        self.next = self.next.wrapping_add(1);
+        let id = self.next_id();
         let batch = self.waiting.get_or_insert_default();
         batch.offsets.extend(offsets);
         batch.ids.push(id);
+        id
+    }
+
+    pub(super) fn next_id(&mut self) -> CommitId {
+        let id = self.next;
+        self.next = id.wrapping_add(1);
         id
     }
 

@@ -45,6 +45,8 @@ pub struct GroupConfig {
     pub max_poll_interval: Span,
     /// `auto.commit.interval.ms`. `None` for `enable.auto.commit=false`.
     pub auto_commit: Option<Span>,
+    /// The time for which a member that closes tries to commit and to leave. It is the default of Java's `close`.
+    pub close_timeout: Span,
 }
 
 impl GroupConfig {
@@ -63,6 +65,7 @@ impl GroupConfig {
             heartbeat_interval: Span::from_secs(3),
             max_poll_interval: Span::from_secs(300),
             auto_commit: Some(Span::from_secs(5)),
+            close_timeout: Span::from_secs(30),
         }
     }
 

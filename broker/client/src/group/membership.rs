@@ -66,7 +66,7 @@ impl Stage {
     }
 
     /// Whether heartbeats, commits and lookups of offsets may be sent. No request is sent behind a parked one.
-    fn is_free(&self) -> bool {
+    pub(super) fn is_free(&self) -> bool {
         matches!(self, Stage::Stable | Stage::GivingUp { .. })
     }
 }
@@ -409,6 +409,11 @@ impl GroupConsumer {
 
     /// Ends a member that cannot continue.
     pub(super) fn fail<F: Fx>(&mut self, error: ErrorCode, io: &mut ClientIo<'_, F>) {
+        self.abandon(error, GroupEvent::Failed(error), io);
+    }
+
+    /// Ends the member without a word to its coordinator. Its partitions are lost, and waiting commits fail with `error`.
+    pub(super) fn abandon<F: Fx>(&mut self, error: ErrorCode, last: GroupEvent, io: &mut ClientIo<'_, F>) {
         let lost = self.owned.keys().cloned().collect();
         self.give_up(lost, Change::Lost, io);
         self.generation = -1;
@@ -417,7 +422,7 @@ impl GroupConsumer {
             io.fx.cancel_timer(timer);
         }
         self.set_busy(false, io);
-        self.end(GroupEvent::Failed(error));
+        self.end(last);
     }
 
     fn end(&mut self, event: GroupEvent) {

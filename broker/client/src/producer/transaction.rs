@@ -227,6 +227,8 @@ impl Transactor {
         self.adding.clear();
         self.offsets = None;
         self.started = false;
+        // Either the epoch has changed, or no batch was sent and no sequence number is missing.
+        self.must_bump = false;
         self.number += 1;
         self.stage = Stage::Ready;
     }
@@ -269,7 +271,7 @@ impl Producer {
     /// before it, or -1 (KIP-447).
     ///
     /// # Errors
-    /// If no transaction is open, or it must be aborted.
+    /// If no transaction is open, if it must be aborted, or if it has offsets of another group.
     pub fn send_offsets<F: Fx>(
         &mut self,
         group: GroupMetadata,
@@ -279,7 +281,7 @@ impl Producer {
         let transactor = self.transactor.as_mut().ok_or(TransactionError::NotNow)?;
         transactor.may_accept()?;
         if !offsets.is_empty() {
-            transactor.add_offsets(group, offsets);
+            transactor.add_offsets(group, offsets)?;
             self.pump(io);
         }
         Ok(())

@@ -1,6 +1,6 @@
 //! Tests of the applications in the client library's own test world.
 
-#[path = "../../../../broker/client/tests/world/mod.rs"]
+#[path = "../../../../broker/client/tests/client/world/mod.rs"]
 mod world;
 
 use std::sync::Arc;

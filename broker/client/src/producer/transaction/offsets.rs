@@ -9,7 +9,7 @@ use tribunal_protocol::messages::txn_offset_commit_request::{
 };
 
 use crate::ClientIo;
-use crate::producer::transaction::Transactor;
+use crate::producer::transaction::{TransactionError, Transactor};
 
 /// The member on whose behalf offsets are committed. A coordinator refuses the offsets of a member that is no longer in
 /// its generation.
@@ -34,6 +34,8 @@ pub(crate) enum Step {
     Adding,
     /// The group's coordinator must be told the offsets.
     Commit,
+    /// TxnOffsetCommit has no answer yet, and has all the offsets.
+    Committing,
     /// The group's coordinator has the offsets.
     Done,
 }
@@ -82,14 +84,22 @@ impl Offsets {
 
 impl Transactor {
     /// Adds offsets to the transaction. A transaction has offsets of one group.
-    pub(super) fn add_offsets(&mut self, group: GroupMetadata, offsets: &[((Str, i32), i64, i32)]) {
+    pub(super) fn add_offsets(
+        &mut self,
+        group: GroupMetadata,
+        offsets: &[((Str, i32), i64, i32)],
+    ) -> Result<(), TransactionError> {
+        if self.offsets.as_ref().is_some_and(|known| known.group.group != group.group) {
+            return Err(TransactionError::NotNow);
+        }
         let implicit = self.is_implicit();
         let known = self.offsets.take();
-        let is_known = known.as_ref().is_some_and(|known| matches!(known.step, Step::Commit | Step::Done));
+        let is_known = known.as_ref().is_some_and(|known| !matches!(known.step, Step::Add | Step::Adding));
         let mut next = known.map(|known| known.next).unwrap_or_default();
         next.extend(offsets.iter().map(|(partition, offset, epoch)| (partition.clone(), (*offset, *epoch))));
         let step = if implicit || is_known { Step::Commit } else { Step::Add };
         self.offsets = Some(Offsets { group, next, step });
+        Ok(())
     }
 
     /// Drops the offsets of a transaction that is being aborted, unless the coordinator may have heard of the group.

@@ -52,7 +52,7 @@ impl Producer {
         }
         match (offsets, commit) {
             (Some(Step::Add | Step::Adding), _) => return Some(TransactionCall::AddOffsets),
-            (Some(Step::Commit), Some(_)) => return Some(TransactionCall::CommitOffsets),
+            (Some(Step::Commit | Step::Committing), Some(_)) => return Some(TransactionCall::CommitOffsets),
             _ => {}
         }
         let ends = commit != Some(false) && self.undelivered == 0;
@@ -168,7 +168,8 @@ impl Producer {
             }
             TransactionCall::CommitOffsets => {
                 transactor.started = true;
-                let Some(offsets) = &transactor.offsets else { return (0, ApiVersionsRequest::default().into()) };
+                let Some(offsets) = &mut transactor.offsets else { return (0, ApiVersionsRequest::default().into()) };
+                offsets.step = Step::Committing;
                 let request = TxnOffsetCommitRequest {
                     transactional_id: id,
                     group_id: offsets.group.group.clone(),
@@ -267,7 +268,8 @@ impl Producer {
                 }
             }
             TransactionCall::CommitOffsets => {
-                if let Some(offsets) = &mut transactor.offsets {
+                // Offsets that were added meanwhile need another request.
+                if let Some(offsets) = transactor.offsets.as_mut().filter(|offsets| offsets.step == Step::Committing) {
                     offsets.step = Step::Done;
                 }
             }
@@ -289,6 +291,11 @@ impl Producer {
                 transactor.adding.clear();
                 transactor.fail_transaction(error);
                 self.give_up_waiting(io);
+            }
+            // The abort is under way already.
+            Verdict::Abortable if !matches!(call, TransactionCall::End { .. }) => {
+                transactor.adding.clear();
+                transactor.offsets = None;
             }
             Verdict::Abortable | Verdict::Fatal => {
                 transactor.fail(error);
@@ -346,7 +353,6 @@ impl Producer {
             transactor.stage = Stage::Initializing { after_abort: true };
             return;
         }
-        transactor.must_bump = false;
         self.transaction_ended(commit, io);
     }
 }

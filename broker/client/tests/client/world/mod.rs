@@ -3,6 +3,7 @@
 
 pub mod brokers;
 pub mod clients;
+mod coordinator;
 pub mod log;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,7 +1,5 @@
 //! Promises that hold under random errors, resets, stalls and leader changes.
 
-mod world;
-
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -11,7 +9,7 @@ use tribunal_common::ClientObs;
 use tribunal_contract::Span;
 use tribunal_protocol::Str;
 
-use world::{Brokers, ConsumerClient, ProducerClient, Rng, World};
+use crate::world::{Brokers, ConsumerClient, ProducerClient, Rng, World};
 
 const PARTITIONS: i32 = 3;
 const RECORDS: u64 = 60;

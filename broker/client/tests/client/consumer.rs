@@ -1,15 +1,13 @@
 //! The consumer against scripted brokers.
 
-mod world;
-
 use tribunal_client::{ConsumerConfig, OffsetReset, SeekTo};
 use tribunal_common::{ClientObs, TopicIdPartition};
 use tribunal_contract::NodeId;
 use tribunal_protocol::{ApiKey, ErrorCode, RequestBody, Uuid};
 
-use world::brokers::TOPIC;
-use world::log::Partition;
-use world::{Brokers, ConsumerClient, Fault, World};
+use crate::world::brokers::TOPIC;
+use crate::world::log::Partition;
+use crate::world::{Brokers, ConsumerClient, Fault, World};
 
 fn config(brokers: i32, offset_reset: OffsetReset) -> ConsumerConfig {
     ConsumerConfig { offset_reset, ..ConsumerConfig::new((0..brokers as u32).map(NodeId).collect()) }
@@ -284,7 +282,7 @@ fn no_fetch_is_sent_while_records_wait_to_be_polled() {
 /// A client that does not poll.
 struct Lazy(ConsumerClient);
 
-impl world::Client for Lazy {
+impl crate::world::Client for Lazy {
     fn event<F: tribunal_common::Fx>(
         &mut self,
         event: tribunal_contract::Event<tribunal_protocol::Message, ()>,

@@ -78,6 +78,8 @@ pub struct Brokers {
     pub unclean: bool,
     /// Whether the topic does not exist.
     pub unknown: bool,
+    /// The level of the feature `transaction.version`.
+    pub transaction_version: i16,
     rng: Rng,
     written: u64,
     /// The last producer id given out.
@@ -96,6 +98,7 @@ impl Brokers {
             fault_rate: 0,
             unclean: false,
             unknown: false,
+            transaction_version: 2,
             rng: Rng::new(seed ^ 0xb0b),
             producers: 0,
             written: 0,
@@ -132,7 +135,7 @@ impl Brokers {
             },
             RequestBody::ListOffsets(request) => self.list_offsets(broker, request, fault),
             RequestBody::OffsetForLeaderEpoch(request) => self.epochs(broker, request, fault),
-            other => panic!("a client does not ask {other:?}"),
+            other => super::coordinator::answer(other, self.transaction_version, fault),
         };
         match fault {
             Some(Fault::DoAndReset) => Reply::Reset,

@@ -1,14 +1,12 @@
 //! The producer against scripted brokers.
 
-mod world;
-
 use bytes::Bytes;
 use tribunal_client::{Acks, Partitioner, ProducerConfig, ProducerRecord, SendError, versions};
 use tribunal_common::{ClientObs, timers};
 use tribunal_contract::{NodeId, Span};
 use tribunal_protocol::{ApiKey, ErrorCode, RequestBody, Str, Uuid};
 
-use world::{Brokers, Fault, ProducerClient, World, send_all};
+use crate::world::{Brokers, Fault, ProducerClient, World, send_all};
 
 fn config(brokers: i32) -> ProducerConfig {
     let mut config = ProducerConfig::new((0..brokers as u32).map(NodeId).collect());
@@ -356,7 +354,7 @@ fn a_recreated_topic_is_followed_under_its_new_id() {
     send_all(&mut world, &mut client, 0, &["a"]);
     world.run(&mut client, 1_000);
     world.brokers.topic = Uuid(0x71);
-    world.brokers.partitions[0] = world::log::Partition::new(0);
+    world.brokers.partitions[0] = crate::world::log::Partition::new(0);
     send_all(&mut world, &mut client, 0, &["b"]);
     world.run(&mut client, 1_000);
     assert_eq!(values(&world, 0), ["b"]);

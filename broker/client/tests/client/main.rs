@@ -1,0 +1,9 @@
+//! The promises of the clients, against scripted brokers.
+
+mod assignors;
+mod consumer;
+mod faults;
+mod member;
+mod producer;
+mod transactions;
+mod world;

@@ -1,0 +1,82 @@
+//! The transactional producer against a scripted coordinator.
+
+use tribunal_client::{GroupMetadata, ProducerConfig, TransactionError, TransactionEvent};
+use tribunal_contract::NodeId;
+use tribunal_protocol::{ApiKey, ErrorCode, RequestBody};
+
+use crate::world::{Brokers, Fault, ProducerClient, World, send_all};
+
+/// A producer at this `transaction.version` whose first transaction is open.
+fn begun(level: i16) -> (World, ProducerClient) {
+    let mut world = World::new(Brokers::new(2, 2, 1), 1);
+    world.brokers.transaction_version = level;
+    let config = ProducerConfig { transactional_id: Some("shop".into()), ..ProducerConfig::new(world.brokers.nodes()) };
+    let mut client = ProducerClient::new(config);
+    client.producer.init_transactions(&mut world.io()).unwrap();
+    assert_eq!(events(&mut world, &mut client), [TransactionEvent::Ready]);
+    client.producer.begin_transaction(&mut world.io()).unwrap();
+    (world, client)
+}
+
+fn events(world: &mut World, client: &mut ProducerClient) -> Vec<TransactionEvent> {
+    world.run(client, 5_000);
+    std::iter::from_fn(|| client.producer.next_transaction_event()).collect()
+}
+
+fn offset(world: &mut World, client: &mut ProducerClient, group: &str, next: i64) -> Result<(), TransactionError> {
+    let group = GroupMetadata { group: group.into(), generation: 1, member: "member".into(), instance: None };
+    client.producer.send_offsets(group, &[(("t".into(), 0), next, -1)], &mut world.io())
+}
+
+#[test]
+fn offsets_that_are_added_while_others_are_in_flight_are_sent_too() {
+    let (mut world, mut client) = begun(2);
+    offset(&mut world, &mut client, "billing", 1).unwrap();
+    world.run(&mut client, 100);
+    offset(&mut world, &mut client, "billing", 2).unwrap();
+    offset(&mut world, &mut client, "billing", 3).unwrap();
+    client.producer.commit_transaction(&mut world.io()).unwrap();
+    assert_eq!(events(&mut world, &mut client), [TransactionEvent::Committed]);
+    let sent = world.requests.iter().filter_map(|(.., body)| match body {
+        RequestBody::TxnOffsetCommit(request) => Some(request.topics[0].partitions[0].committed_offset),
+        _ => None,
+    });
+    assert_eq!(sent.collect::<Vec<_>>(), [1, 2, 3]);
+}
+
+#[test]
+fn offsets_of_a_second_group_are_refused() {
+    let (mut world, mut client) = begun(2);
+    offset(&mut world, &mut client, "billing", 1).unwrap();
+    assert_eq!(offset(&mut world, &mut client, "audit", 2), Err(TransactionError::NotNow));
+}
+
+#[test]
+fn offsets_that_are_refused_during_an_abort_do_not_end_the_producer() {
+    let (mut world, mut client) = begun(2);
+    offset(&mut world, &mut client, "billing", 1).unwrap();
+    world.run(&mut client, 100);
+    world.brokers.script.push_back(Fault::Refuse(ErrorCode::IllegalGeneration));
+    offset(&mut world, &mut client, "billing", 2).unwrap();
+    client.producer.abort_transaction(&mut world.io()).unwrap();
+    assert_eq!(events(&mut world, &mut client), [TransactionEvent::Aborted]);
+    assert_eq!(world.count(ApiKey::TxnOffsetCommit), 2);
+}
+
+#[test]
+fn an_abort_of_unsent_records_does_not_turn_the_next_commit_into_an_abort() {
+    let (mut world, mut client) = begun(0);
+    world.down.insert(NodeId(0));
+    world.reset(NodeId(0));
+    world.run(&mut client, 10);
+    send_all(&mut world, &mut client, 1, &["a"]);
+    world.run(&mut client, 2_000);
+    client.producer.abort_transaction(&mut world.io()).unwrap();
+    assert_eq!(events(&mut world, &mut client), [TransactionEvent::Aborted]);
+    assert_eq!(world.count(ApiKey::AddPartitionsToTxn), 0);
+    world.down.clear();
+    client.producer.begin_transaction(&mut world.io()).unwrap();
+    offset(&mut world, &mut client, "billing", 1).unwrap();
+    client.producer.commit_transaction(&mut world.io()).unwrap();
+    assert_eq!(events(&mut world, &mut client), [TransactionEvent::Committed]);
+}
