@@ -84,6 +84,7 @@ impl Coordinator {
             }
         };
         let Some(shard) = self.shards.get_mut(&partition) else { return Answer::Close };
+        let may_join = invalid(&body, io.cfg).is_none();
         let ticket = Ticket { conn, part: 0 };
         let (mut cx, mut out) = (context(io, &self.desk.timings), Out::default());
         cx.caller = io.fx.caller(conn);
@@ -103,7 +104,9 @@ impl Coordinator {
                 groups.leave_shared(ticket, version, request, topics, cx, &mut out);
             }
             RequestBody::JoinGroup(request) => {
-                groups.end_empty_consumer_group(&request.group_id, topics, cx, &mut out);
+                if may_join {
+                    groups.end_empty_consumer_group(&request.group_id, topics, cx, &mut out);
+                }
                 groups.join(ticket, version, *request, cx, &mut out);
             }
             RequestBody::SyncGroup(request) => groups.sync(ticket, *request, &mut out),

@@ -26,8 +26,9 @@ impl Groups {
             for (topic, partitions) in &group.offsets {
                 for (partition, offset) in partitions {
                     let expired = match consumers {
+                        Some(group) if group.subscribes_to(topic) => false,
                         Some(_) if offset.expires_ms >= 0 => cx.now_ms >= offset.expires_ms,
-                        Some(group) => !group.subscribes_to(topic) && is_over(offset.committed_ms, cx),
+                        Some(_) => is_over(offset.committed_ms, cx),
                         None => has_expired(group, topic, offset, cx),
                     };
                     match expired && !self.is_unstable(id, topic, *partition) {

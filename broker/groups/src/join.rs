@@ -18,9 +18,11 @@ pub(crate) const MEMBER_ID_SINCE: i16 = 4;
 const SKIP_ASSIGNMENT_SINCE: i16 = 9;
 /// The maximum number of member ids given out to clients that have not returned. Kafka has no such limit.
 const MAX_PENDING: usize = 1_000;
-/// The maximum size of what the members of a group say when they join, in bytes. Kafka has no such limit, but fails later:
+/// The maximum size of the members of a group with their protocols, in bytes. Kafka has no such limit, but fails later:
 /// the record of a generation, with this for one protocol, must fit into a batch of 1 MiB.
 const MAX_METADATA: usize = 8 << 20;
+/// The maximum number of protocols of a member. Kafka has no such limit. Protocols are compared each with each.
+pub(crate) const MAX_PROTOCOLS: usize = 64;
 /// The time in milliseconds after which a waiting new member is told to ask again, because its connection may be long
 /// gone.
 const NEW_MEMBER_TIMEOUT_MS: i32 = 300_000;
@@ -53,7 +55,8 @@ impl Groups {
             refuse(ErrorCode::GroupMaxSizeReached, &Str::new(), out);
             return self.drop_if_idle(&id);
         }
-        if !group.accepts(&request.protocol_type, request.protocols.iter().map(|protocol| &protocol.name)) {
+        let names = request.protocols.iter().map(|protocol| &protocol.name);
+        if request.protocols.len() > MAX_PROTOCOLS || !group.accepts(&request.protocol_type, names) {
             refuse(ErrorCode::InconsistentGroupProtocol, &request.member_id, out);
             return self.drop_if_idle(&id);
         }
@@ -281,8 +284,8 @@ fn has_room(group: &Group, request: &JoinGroupRequest, cx: Context<'_>) -> bool 
         State::PreparingRebalance => known.is_some_and(|member| member.joining.is_some()) || group.joined() < max,
         State::CompletingRebalance | State::Stable => known.is_some() || group.members.len() < max,
     };
-    let new: usize = request.protocols.iter().map(|protocol| protocol.metadata.len()).sum();
+    let new: usize = request.protocols.iter().map(|protocol| protocol.name.len() + protocol.metadata.len()).sum();
     let others = group.members.values().filter(|other| other.id != *member);
-    let metadata = others.flat_map(|other| &other.protocols).map(|(_, metadata)| metadata.len()).sum::<usize>();
-    room && (!member.is_empty() || group.pending.len() < MAX_PENDING) && new + metadata <= MAX_METADATA
+    let said: usize = others.map(Member::weight).sum();
+    room && (!member.is_empty() || group.pending.len() < MAX_PENDING) && new + said <= MAX_METADATA
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::Ticket;
+use tribunal_common::{Ticket, planted};
 use tribunal_protocol::messages::offset_commit_key::OffsetCommitKey;
 use tribunal_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use tribunal_protocol::messages::txn_offset_commit_response::{
@@ -113,7 +113,7 @@ impl Groups {
         };
         let instance = request.group_instance_id.as_ref();
         let names_nobody = generation < 0 && request.member_id.is_empty() && instance.is_none();
-        if names_nobody || generation < 0 && group.state == State::Empty {
+        if names_nobody || generation < 0 && group.state == State::Empty || planted!(cx.bugs, Kip447) {
             return Ok(());
         }
         group.check_member(&request.member_id, instance)?;

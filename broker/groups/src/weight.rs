@@ -5,6 +5,7 @@ use tribunal_protocol::{Bytes, Str};
 use crate::consumer::ConsumerGroup;
 use crate::group::Group;
 use crate::groups::Groups;
+use crate::member::Member;
 
 /// The bytes of a group or a member without its texts, with its share of maps and timers.
 const NODE: usize = 1_024;
@@ -22,12 +23,16 @@ impl Groups {
     }
 }
 
+impl Member {
+    /// The estimated memory of what a member said when it joined, in bytes.
+    pub(crate) fn weight(&self) -> usize {
+        texts([&self.id, &self.client_id].into_iter().chain(&self.instance)) + protocols(&self.protocols)
+    }
+}
+
 impl Group {
     fn weight(&self) -> usize {
-        let members = self.members.values().map(|member| {
-            let names = texts([&member.id, &member.client_id].into_iter().chain(&member.instance));
-            NODE + names + protocols(&member.protocols) + member.assignment.len()
-        });
+        let members = self.members.values().map(|member| NODE + member.weight() + member.assignment.len());
         let offsets = self.offsets.values().flatten().map(|(_, offset)| ENTRY + offset.metadata.len());
         let names = texts(self.pending.iter().chain(&self.protocol_type));
         NODE * (1 + self.offsets.len()) + names + members.chain(offsets).sum::<usize>()

@@ -19,7 +19,7 @@ use crate::consumer::group::{ClassicPart, ConsumerGroup, ConsumerMember, Partiti
 use crate::consumer::topics::Topics;
 use crate::consumer_protocol as wire;
 use crate::groups::{Context, Groups};
-use crate::join::{MEMBER_ID_SINCE, rebalance_timeout};
+use crate::join::{MAX_PROTOCOLS, MEMBER_ID_SINCE, rebalance_timeout};
 use crate::leave::left;
 use crate::member::detached;
 use crate::out::{Alarm, Out, Reply, Then, Write};
@@ -78,7 +78,7 @@ impl Groups {
         if !has_room && !draft.next.members.contains_key(&request.member_id) {
             return Err((ErrorCode::GroupMaxSizeReached, Str::new()));
         }
-        if !accepts(&draft.next, request) {
+        if request.protocols.len() > MAX_PROTOCOLS || !accepts(&draft.next, request) {
             return Err(refuse(ErrorCode::InconsistentGroupProtocol));
         }
         let instance = request.group_instance_id.as_ref();

@@ -1,9 +1,7 @@
 //! Groups of the consumer protocol, with members of both protocols.
 
-mod common;
-
-use common::members::{Consumer, Old, Requests, run, settle};
-use common::{GROUP, Run, ticket};
+use crate::common::members::{Consumer, Old, Requests, run, settle};
+use crate::common::{GROUP, Run, ticket};
 use tribunal_common::MigrationPolicy;
 use tribunal_contract::Caller;
 use tribunal_groups::{Alarm, Context, NO_TIMINGS, Phase, Reply, State};

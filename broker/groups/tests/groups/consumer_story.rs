@@ -1,11 +1,9 @@
 //! Any sequence of requests, failures and failovers of a group with members of both protocols.
 
-mod common;
-
 use std::collections::{BTreeMap, BTreeSet};
 
-use common::members::{Consumer, Old, Requests, run, settle};
-use common::{GROUP, Run, ticket};
+use crate::common::members::{Consumer, Old, Requests, run, settle};
+use crate::common::{GROUP, Run, ticket};
 use proptest::prelude::*;
 use tribunal_groups::{Alarm, ConsumerGroup, Phase};
 use tribunal_protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;

@@ -1,8 +1,6 @@
 //! The promises of committed offsets, with one scenario each.
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use tribunal_groups::{Reply, Then};
 use tribunal_protocol::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,

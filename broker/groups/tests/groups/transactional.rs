@@ -1,11 +1,9 @@
 //! Offsets that are committed with transactions, against a model: of all offsets that count, the last one in the log is
 //! the committed one.
 
-mod common;
-
 use std::collections::BTreeMap;
 
-use common::{Cluster, GROUP, ticket};
+use crate::common::{Cluster, GROUP, ticket};
 use proptest::prelude::*;
 use tribunal_common::BrokerConfig;
 use tribunal_groups::{Context, Groups, NO_TIMINGS, Out, Reply, Then};
@@ -240,7 +238,7 @@ proptest! {
 
 #[test]
 fn a_member_of_another_generation_commits_nothing_with_its_transaction() {
-    let mut run = common::Run::new();
+    let mut run = crate::common::Run::new();
     let (first, _) = run.stable_pair();
     let mut commit = |member: &str, generation| {
         let one = TxnOffsetCommitRequestPartition { committed_offset: 7, ..Default::default() };

@@ -1,10 +1,8 @@
 //! Any order of requests of members and admin clients, alarms and failovers.
 
-mod common;
-
 use std::collections::BTreeMap;
 
-use common::*;
+use crate::common::*;
 use proptest::prelude::*;
 use tribunal_common::Obs;
 use tribunal_groups::{Alarm, Groups, Reply, State};

@@ -1,8 +1,6 @@
 //! The promises of groups, with one scenario each.
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use tribunal_common::Obs;
 use tribunal_groups::{Alarm, Reply, State};
 use tribunal_protocol::messages::join_group_request::{JoinGroupRequest, JoinGroupRequestProtocol};
@@ -153,6 +151,25 @@ fn offsets_of_an_empty_group_expire() {
     run.expire();
     assert_eq!(run.fetch(), -1);
     assert!(run.replayed().iter().next().is_none());
+}
+
+#[test]
+fn a_member_with_too_many_protocols_or_too_long_names_is_refused() {
+    let mut run = Run::new();
+    run.stable_pair();
+    let cases = [(200_000, 1, ErrorCode::InconsistentGroupProtocol), (300, 30_000, ErrorCode::GroupMaxSizeReached)];
+    for (count, length, expected) in cases {
+        let names = (0..count).map(|n| format!("{n:length$}")).chain(["range".to_owned()]);
+        let request = JoinGroupRequest {
+            group_id: GROUP.into(),
+            session_timeout_ms: 10_000,
+            protocol_type: "consumer".into(),
+            protocols: names.map(|name| JoinGroupRequestProtocol { name: name.into(), ..Default::default() }).collect(),
+            ..Default::default()
+        };
+        run.step(|groups, cx, out| groups.join(ticket(3), 3, request, cx, out));
+        assert!(matches!(run.answer(3), Some(Reply::Join(answer)) if answer.error_code == expected.code()));
+    }
 }
 
 #[test]

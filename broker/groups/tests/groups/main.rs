@@ -1,0 +1,9 @@
+//! The promises of groups and of their offsets.
+
+mod classic;
+mod common;
+mod consumer;
+mod consumer_story;
+mod machine;
+mod offsets;
+mod transactional;
