@@ -275,6 +275,19 @@ impl<'a> Analysis<'a> {
         self.compacted.may_lack(partition, offset, at)
     }
 
+    /// Whether compaction may have removed a record that no client knows of: one that took the place of a lost record at
+    /// `offset`. The loss itself is a `lost-write`.
+    pub(super) fn is_unknown_and_compacted(&self, partition: PartitionRef, offset: i64, at: Time) -> bool {
+        if !self.compacted.covers(partition)
+            || self.reads.binary_search_by_key(&(partition, offset), |read| (read.partition, read.offset)).is_ok()
+        {
+            return false;
+        }
+        let from = self.acks.partition_point(|ack| (ack.partition, ack.offset) < (partition, offset));
+        let here = self.acks[from..].iter().take_while(|ack| (ack.partition, ack.offset) == (partition, offset));
+        here.map(|ack| ack.at).max().is_some_and(|last| self.was_replaced(partition, offset, last, at))
+    }
+
     fn truth_of(&self, partition: PartitionRef) -> Option<&crate::truth::Partition> {
         self.truth?.partition(self.history.partition(partition))
     }

@@ -135,6 +135,11 @@ impl Compacted {
         }
     }
 
+    /// Whether the partition belongs to a compacted topic.
+    pub(super) fn covers(&self, partition: PartitionRef) -> bool {
+        self.retention.contains_key(&partition)
+    }
+
     /// Whether compaction may have removed the record at `offset` by `at`.
     pub(super) fn may_lack(&self, partition: PartitionRef, offset: i64, at: Time) -> bool {
         let Some(retention) = self.retention.get(&partition) else { return false };

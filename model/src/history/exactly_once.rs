@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use tribunal_contract::Time;
 use tribunal_protocol::Uuid;
 
 use super::analysis::Analysis;
@@ -28,12 +29,15 @@ pub fn processed(name: &str, value: &[u8]) -> Bytes {
     [name.as_bytes(), b"(", value, b")"].concat().into()
 }
 
+/// For each value of a topic, how often the auditor has read it, and where it did so first.
+type Read = BTreeMap<(Uuid, Bytes), (u64, PartitionRef, i64)>;
+
 pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let Some(auditor) = promises.auditor.filter(|_| !promises.pipelines.is_empty()) else { return };
     if analysis.has_lost_any() {
         return;
     }
-    let mut read: BTreeMap<(Uuid, Bytes), (u64, PartitionRef, i64)> = BTreeMap::new();
+    let mut read = Read::new();
     let mut at = Default::default();
     for op in analysis.history.ops().iter().filter(|op| op.node == auditor) {
         if let OpKind::Polled { partition, offset, value, .. } = op.kind
@@ -57,7 +61,10 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
                 first.get_or_insert((*partition, *offset, *inputs, outputs));
             }
         }
-        let Some((partition, offset, inputs, outputs)) = first else { continue };
+        let Some((partition, offset, inputs, outputs)) = first else {
+            violations.extend(invented(analysis, pipeline, &read, at));
+            continue;
+        };
         let times = |count: u64| if count == 1 { "once".to_owned() } else { format!("{count} times") };
         let mut detail = format!(
             "{} offset {offset}: the value is there {}, and what {} makes of it {}",
@@ -71,4 +78,21 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         }
         violations.push(analysis.violation(Property::ExactlyOnce, partition, at, detail));
     }
+}
+
+/// The first output of a pipeline that has no input. Others may write to its topic too.
+fn invented(analysis: &Analysis, pipeline: &Pipeline, read: &Read, at: Time) -> Option<Violation> {
+    let has_no_input = |output: &Bytes| {
+        let input = output.strip_prefix(pipeline.name.as_bytes()).and_then(|rest| rest.strip_prefix(b"("));
+        let Some(input) = input.and_then(|rest| rest.strip_suffix(b")")) else { return false };
+        !pipeline.from.iter().any(|topic| read.contains_key(&(*topic, output.slice_ref(input))))
+    };
+    let (_, &(_, partition, offset)) =
+        read.iter().find(|((topic, value), _)| *topic == pipeline.to && has_no_input(value))?;
+    let detail = format!(
+        "{} offset {offset}: {} has made it of no record that is there",
+        analysis.called(partition),
+        pipeline.name
+    );
+    Some(analysis.violation(Property::ExactlyOnce, partition, at, detail))
 }

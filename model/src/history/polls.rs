@@ -84,7 +84,9 @@ pub(super) fn steps(analysis: &Analysis, promises: &Promises) -> Vec<Step> {
                 let between = if to > from { rank(partition, from + 1)..rank(partition, to) } else { 0..0 };
                 let start = if after_reset { analysis.log_start_by(partition, at).unwrap_or(0) } else { 0 };
                 let there = |(partition, offset): &&(PartitionRef, i64)| {
-                    *offset >= start && !analysis.is_compacted(*partition, *offset, at)
+                    *offset >= start
+                        && !analysis.is_compacted(*partition, *offset, at)
+                        && !analysis.is_unknown_and_compacted(*partition, *offset, at)
                 };
                 let skipped = offsets[between].iter().filter(there).count();
                 if to <= from || skipped > 0 {

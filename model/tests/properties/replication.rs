@@ -1,8 +1,6 @@
 //! Properties of replication: for each, a history that keeps it, and a similar one that does not.
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use tribunal_common::{BatchMark, ClientObs, Obs, Sequence};
 use tribunal_model::Property;
 

@@ -1,8 +1,6 @@
 //! Properties of the controller quorum: for each, a history that keeps it, and a similar one that does not.
 
-mod common;
-
-use common::*;
+use crate::common::*;
 use tribunal_common::{METADATA_LOG, Obs, QuorumRole};
 use tribunal_model::Property;
 

@@ -1,11 +1,9 @@
 //! Anomalies of histories with transactions: hand-made histories that have each of them, and good ones that do not.
 
-mod common;
-
 use std::collections::BTreeSet;
 
+use crate::common::{BILLS, ORDERS, names};
 use bytes::Bytes;
-use common::{BILLS, ORDERS, names};
 use tribunal_common::{ClientObs, TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, Time};
 use tribunal_model::{History, Pipeline, Promises, Property, Violation, processed};
@@ -313,6 +311,8 @@ fn a_pipeline_makes_one_record_of_each() {
     let missing = run(&["a"]).expect("b is missing");
     assert_eq!(missing, "orders/0 offset 1: the value is there once, and what billing makes of it 0 times");
     assert!(run(&["a", "b", "a"]).expect("a is there twice").ends_with("makes of it 2 times"));
+    let invented = run(&["a", "b", "c"]).expect("c has no input");
+    assert!(invented.ends_with("offset 2: billing has made it of no record that is there"), "{invented}");
 }
 
 /// A listener copies a record to another topic without a transaction. Its value is committed there, and the record is not.

@@ -1,10 +1,8 @@
 //! Random histories. Those of a correct model of replication break nothing. Those of a model with a mistake, and
 //! correct ones with a change, are detected.
 
-mod common;
-
-use common::cluster::{Chance, Cluster, Flaw, Happening};
-use common::*;
+use crate::common::cluster::{Chance, Cluster, Flaw, Happening};
+use crate::common::*;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use tribunal_common::Obs;

@@ -1,11 +1,9 @@
 //! Compaction: histories that keep its promises, and similar ones that do not.
 
-mod common;
-
 use std::collections::BTreeMap;
 
+use crate::common::*;
 use bytes::Bytes;
-use common::*;
 use tribunal_common::{BatchMark, ClientObs, Obs, TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::{History, Names, Promises, Property};

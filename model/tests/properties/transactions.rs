@@ -1,11 +1,9 @@
 //! Transactions in logs: hand-made runs that break each property, and good ones that do not.
 
-mod common;
-
 use std::collections::BTreeSet;
 
+use crate::common::{ORDERS, append, appended, committed, exposes, leads, names};
 use bytes::Bytes;
-use common::{ORDERS, append, appended, committed, exposes, leads, names};
 use tribunal_common::{ClientObs, Obs, TransactionOutcome, TransactionState};
 use tribunal_contract::{NodeId, Time};
 use tribunal_model::{Invariants, ModelConfig, Property, Transactions, Violation};

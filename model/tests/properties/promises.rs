@@ -7,9 +7,7 @@ use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::{Begin, History, Kept, Names, Promises, Property, Violation};
 
-mod common;
-
-const P: TopicIdPartition = common::ORDERS;
+const P: TopicIdPartition = crate::common::ORDERS;
 const PRODUCER: NodeId = NodeId(8);
 const CONSUMER: NodeId = NodeId(9);
 
@@ -17,13 +15,13 @@ const CONSUMER: NodeId = NodeId(9);
 /// and the cluster is complete before the first.
 struct Told {
     history: History,
-    trial: common::Trial,
+    trial: crate::common::Trial,
     now: u64,
 }
 
 impl Told {
     fn new() -> Told {
-        Told { history: History::new(), trial: common::Trial::with_records(10), now: 1_000_000_000 }
+        Told { history: History::new(), trial: crate::common::Trial::with_records(10), now: 1_000_000_000 }
     }
 
     fn add(&mut self, node: NodeId, obs: ClientObs) {
@@ -173,14 +171,14 @@ fn a_leader_that_does_not_know_of_its_successor_answers_from_its_own_log() {
     let begins = |knows: bool| {
         let mut told = Told::new();
         let trial = &mut told.trial;
-        trial.holds(2, common::committed(2, 2, 2, &[2, 3]));
-        trial.holds(2, common::leads(2, 10));
-        trial.holds(3, common::follows(2, 2));
+        trial.holds(2, crate::common::committed(2, 2, 2, &[2, 3]));
+        trial.holds(2, crate::common::leads(2, 10));
+        trial.holds(3, crate::common::follows(2, 2));
         if knows {
-            trial.holds(1, common::follows(2, 2));
+            trial.holds(1, crate::common::follows(2, 2));
         }
-        (2..=3).for_each(|node| trial.holds(node, common::append(10, 2)));
-        trial.holds(2, common::exposes(11));
+        (2..=3).for_each(|node| trial.holds(node, crate::common::append(10, 2)));
+        trial.holds(2, crate::common::exposes(11));
         let asked = Time(told.now);
         told.add(CONSUMER, ClientObs::Assigned { partition: P, offset: 10 });
         told.judged(&Promises { begins: BTreeMap::from([(CONSUMER, (asked, Begin::Latest))]), ..Promises::default() })
@@ -213,10 +211,14 @@ fn a_record_that_another_leader_replaced_is_not_missed() {
         let mut told = Told::new();
         told.acknowledges(0, 10);
         let at = Time(told.now + 1_000_000_000);
-        let mut seen = vec![(2, common::committed(2, 2, 2, &[2, 3]))];
-        seen.extend(replaced.then(|| (2, common::leads(2, 10))));
-        seen.extend([(3, common::follows(2, 2)), (2, common::append(10, 2)), (3, common::append(10, 2))]);
-        seen.extend([(2, common::exposes(11)), (2, Obs::LogStart { log: P, start: 11, emptied: false })]);
+        let mut seen = vec![(2, crate::common::committed(2, 2, 2, &[2, 3]))];
+        seen.extend(replaced.then(|| (2, crate::common::leads(2, 10))));
+        seen.extend([
+            (3, crate::common::follows(2, 2)),
+            (2, crate::common::append(10, 2)),
+            (3, crate::common::append(10, 2)),
+        ]);
+        seen.extend([(2, crate::common::exposes(11)), (2, Obs::LogStart { log: P, start: 11, emptied: false })]);
         for (node, obs) in seen {
             assert_eq!(told.trial.invariants.observe(at, NodeId(node), &obs), Ok(()), "{obs:?}");
         }

@@ -8,9 +8,7 @@ use tribunal_contract::{NodeId, Time};
 use tribunal_model::{History, Judgement, Names, Promises, Property, Violation};
 use tribunal_protocol::Uuid;
 
-mod common;
-
-const P: TopicIdPartition = common::ORDERS;
+const P: TopicIdPartition = crate::common::ORDERS;
 const PRODUCER: u32 = 8;
 const CONSUMER: u32 = 9;
 
@@ -228,7 +226,7 @@ fn unread_records_below_the_log_start_are_not_lost() {
     told.add(CONSUMER, ClientObs::Reset { partition: P, offset: 2, truncated: false });
     told.polls(&[(2, 2), (3, 3)]);
     told.is(&[Property::LostWrite, Property::Unseen]);
-    let mut trial = common::Trial::with_records(4);
+    let mut trial = crate::common::Trial::with_records(4);
     trial.holds(1, Obs::LogStart { log: P, start: 2, emptied: false });
     let promises = Promises { final_polls: true, ..Promises::default() };
     let judgement = told.history.judge(&promises, &Names::default(), Some(trial.invariants.truth()));
@@ -237,14 +235,14 @@ fn unread_records_below_the_log_start_are_not_lost() {
 
 #[test]
 fn a_loss_names_acknowledgement_crash_and_election() {
-    let mut trial = common::Trial::with_records(2);
+    let mut trial = crate::common::Trial::with_records(2);
     let mut told = Told::new();
     let mut at = trial.now();
     told.send(0);
     told.history.record(at, NodeId(PRODUCER), &ClientObs::Acknowledged { id: 0, partition: P, offset: 2 });
     trial.crash(1, true);
-    trial.holds(2, common::committed(2, 2, 2, &[2, 3]));
-    trial.holds(2, common::leads(2, 2));
+    trial.holds(2, crate::common::committed(2, 2, 2, &[2, 3]));
+    trial.holds(2, crate::common::leads(2, 2));
     at = trial.now();
     told.now = at.0;
     told.polls(&[(2, 9)]);

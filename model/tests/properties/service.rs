@@ -7,9 +7,7 @@ use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::{Kept, Limits, Property, Scene, Service, TopicFacts, Violation};
 use tribunal_protocol::Str;
 
-mod common;
-
-use common::{ORDERS, PRODUCER, Trial, append, committed, follows, leads, role, votes};
+use crate::common::{ORDERS, PRODUCER, Trial, append, committed, follows, leads, role, votes};
 
 /// A world in which every node is undisturbed from the start, except for what a test says.
 #[derive(Default)]
@@ -383,7 +381,7 @@ fn retention_keeps_and_deletes_what_its_settings_say() {
         cluster.service.set_topic(ORDERS.topic, TopicFacts { min_insync: 1, kept: Some(kept) });
         appends_on_all(&mut cluster);
         (1..=3).for_each(|node| cluster.tells(node, append(1, 1)));
-        cluster.tells(1, common::exposes(2));
+        cluster.tells(1, crate::common::exposes(2));
         cluster.world.high_watermark = 2;
         cluster.world.segments = segments.to_vec();
         cluster

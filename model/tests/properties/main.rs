@@ -1,0 +1,15 @@
+//! Each property accepts good observations and refuses bad ones.
+
+mod common;
+mod compaction;
+mod groups;
+mod history;
+mod listeners;
+mod promises;
+mod quorum;
+mod random;
+mod refinement;
+mod replication;
+mod service;
+mod transaction_histories;
+mod transactions;
