@@ -85,6 +85,7 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     registries::add(seed, &mut scenario);
     listeners::add(seed, &mut scenario);
     pipelines::add(seed, &mut scenario);
+    transactions::complete(seed, &mut scenario);
     keep_topics(&mut scenario);
     scenario
 }

@@ -59,6 +59,7 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     let cluster = &mut scenario.cluster;
     cluster.offsets_partitions = 1 + dice.below(3) as u32;
     cluster.offsets_min_insync = dice.pick(&[1, 2]).min(cluster.first_brokers());
+    cluster.rebalance_delay = Span::from_millis(protocols.pick(&[0, 0, 100, 1_000]));
     if dice.percent(40) {
         // The internal topic is compacted during the run.
         (cluster.offsets_segment_bytes, cluster.cleaner_backoff) = (4_096, Span::from_millis(300));

@@ -65,6 +65,7 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         scenario.faults.push(ScenarioFault::Once(fault));
     }
     // A transaction may have no more than one small segment's records, and takes a few writes to slow disks.
-    scenario.expect.eventually.group_within = Span::from_secs(300);
+    let within = &mut scenario.expect.eventually.group_within;
+    *within = Span::from_secs(300).max(*within);
     super::make_right(scenario);
 }

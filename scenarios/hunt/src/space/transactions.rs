@@ -3,12 +3,37 @@
 
 use tribunal_common::CleanupPolicy;
 use tribunal_contract::Span;
-use tribunal_language::{Isolation, Scenario, ScenarioFault, Target, Workload};
+use tribunal_language::{
+    Action, ClientKind, Fault, Isolation, Pause, Scenario, ScenarioFault, Target, Trigger, Workload,
+};
+use tribunal_model::Property;
+
+use super::dice::Dice;
 
 /// The percentage of scenarios with transactions.
 const SHARE: u64 = 20;
 /// The percentage of those with a compacted topic, whose cleaner must keep the outcomes of transactions.
 const SHARE_OF_COMPACTED: u64 = 50;
+
+/// The percentage of transactional producers that are paused for about their timeout.
+const PAUSED: u64 = 25;
+/// The percentage of scenarios with transactions whose cluster has `transaction.version` 0.
+const OLD_PROTOCOL: u64 = 15;
+
+/// What a late EndTxn or marker may break with `transaction.version` 0: it ends the next transaction (KAFKA-17754). Epochs,
+/// markers, the last stable offset and progress must hold as with version 2.
+const LATE_END: [Property; 10] = [
+    Property::AbortedRead,
+    Property::ExactlyOnce,
+    Property::GroupMissed,
+    Property::IntPollSkip,
+    Property::LostWrite,
+    Property::PollSkip,
+    Property::TransactionAtomicity,
+    Property::TransactionIsolation,
+    Property::TransactionalOffsets,
+    Property::Unseen,
+];
 
 /// The transactional id of drawn producers.
 const ID: &str = "shop";
@@ -46,5 +71,45 @@ pub(super) fn draw(seed: u64, scenario: &mut Scenario) {
                 *target = Target::Coordinator(id.clone());
             }
         }
+    }
+}
+
+/// Completes a scenario whose workloads are all drawn: its protocol, a pause of its transactional producer, and the cycles that
+/// it must not have.
+pub(super) fn complete(seed: u64, scenario: &mut Scenario) {
+    let dice = &mut Dice::new(seed, "protocol of transactions");
+    let (mut clients, mut has_transactions) = (0, false);
+    for workload in &scenario.workloads {
+        match workload {
+            Workload::Producer(producer) => {
+                has_transactions |= producer.transactional_id.is_some();
+                if producer.transactional_id.is_some() && dice.percent(PAUSED) {
+                    let broker = Target::Client(ClientKind::Producer, clients);
+                    let lasts = Span::from_millis(producer.transaction_timeout.as_millis() * (8 + dice.below(5)) / 10);
+                    let trigger = Trigger::At(Span::from_millis(800 + dice.below(1_000)));
+                    let action = Action::Pause { what: Pause { broker }, lasts };
+                    scenario.faults.push(ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0 }));
+                }
+                clients += producer.clients;
+            }
+            Workload::Group(group) => has_transactions |= group.to.is_some(),
+            Workload::Consumer(_) | Workload::Registry(_) => {}
+        }
+    }
+    if !has_transactions {
+        return;
+    }
+    let expect = &mut scenario.expect;
+    if dice.percent(OLD_PROTOCOL) {
+        scenario.cluster.transaction_version = 0;
+        let more: Vec<Property> = LATE_END.into_iter().filter(|property| !expect.allow.contains(property)).collect();
+        expect.allow.extend(more);
+        expect.yield_defaults();
+        return;
+    }
+    // Kafka does not isolate the writes of two transactions from each other, so only a single writer has no cycles.
+    let is_plain = |workload: &Workload| matches!(workload, Workload::Producer(_) | Workload::Consumer(_));
+    if clients == 1 && scenario.workloads.iter().all(is_plain) {
+        expect.never.extend([Property::G0, Property::G0Process, Property::G1c, Property::G1cProcess]);
     }
 }
