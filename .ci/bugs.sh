@@ -95,5 +95,5 @@ planted_bugs() {
 }
 
 no_bug_nothing_found() {
-    "$release" run --seeds "$CLEAN_SEEDS" --no-fail-fast --out "$work/clean"
+    "$release" run --seeds "$CLEAN_SEEDS" --no-fail-fast --no-report --out "$work/clean" | grep -v '^PASS'
 }

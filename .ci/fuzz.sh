@@ -26,12 +26,13 @@ fetch_fuzz() {
 }
 
 build_fuzz() {
-    local target
+    local target build
+    build=$(realpath "$work")/fuzz-build
     # Safe Rust needs no address sanitizer. The targets look for panics and excessive memory.
-    (cd broker/protocol && cargo +nightly fuzz build --sanitizer none --target-dir "$work/fuzz-build") || return 1
+    (cd broker/protocol && cargo +nightly fuzz build --sanitizer none --target-dir "$build") || return 1
     mkdir -p "$work/fuzz"
     for target in "${FUZZ_TARGETS[@]}"; do
-        cp "$(find "$work/fuzz-build" -type f -name "$target" -path '*/release/*' -perm -u+x | head -n 1)" "$work/fuzz/" ||
+        cp "$(find "$build" -type f -name "$target" -path '*/release/*' -perm -u+x | head -n 1)" "$work/fuzz/" ||
             return 1
     done
 }

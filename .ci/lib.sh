@@ -14,7 +14,8 @@ step() {
     printf -- '-- %s: %d s\n' "$what" $((SECONDS - started))
 }
 
-# Runs a step beside the following ones, until `joined`. Only one at a time, because `end_beside` kills only `beside_pid`.
+# Runs a step beside the following ones, with the lowest priority, until `joined`. Only one at a time, because `end_beside` kills
+# only `beside_pid`.
 beside_pid=
 beside() {
     local started=$SECONDS
@@ -24,6 +25,8 @@ beside() {
     # The step gets a process group of its own, so that it can be killed together with its children.
     set -m
     {
+        local pid=$BASHPID
+        renice -n 19 -p "$pid" >/dev/null
         "$@" || fail "$beside_what"
         printf -- '-- %s: %d s, beside other steps\n' "$beside_what" $((SECONDS - started))
     } &>"$work/beside.log" &

@@ -55,3 +55,17 @@ mutants() {
     covered="part $which of 300 mutants"
     tests/mutants/run.py --sample 300 --part "$which" --out "${CARGO_TARGET_DIR:-target}/mutants"
 }
+
+# Checks licences, bans and sources of dependencies by deny.toml. Advisories need a clone of RustSec's database, which is no
+# package, so only `cargo xtask deny advisories` checks them. A debug build of cargo-deny takes a third of the time.
+readonly CARGO_DENY=0.20.2
+dependencies() {
+    cargo deny --version 2>/dev/null | grep -q " $CARGO_DENY$" || cargo install --quiet --locked --debug "cargo-deny@$CARGO_DENY" || return 1
+    cargo xtask deny
+}
+
+# Fuzzes every decoder. The tests run the committed seeds and random inputs through the same code.
+fuzzing() {
+    covered="${#FUZZ_TARGETS[@]} targets for $FUZZ_SECONDS s"
+    fetch_fuzz && build_fuzz && fuzz
+}

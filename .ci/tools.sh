@@ -11,34 +11,18 @@ tools() {
     rustc --version
 }
 
-# Fetches clients and Apache Kafka, Chromium and a Python environment, nightly Rust, and cargo-deny. It waits for the network
-# while the compiler works, and takes three minutes at most.
+# Nothing here is built again after a change, so a crate is one unit without lines of source, which halves the compiler's work.
+# INCREMENTAL=true uses the builds that a contributor's checkout has.
+build_once() {
+    [[ ${INCREMENTAL:-false} == true ]] ||
+        export CARGO_PROFILE_DEV_INCREMENTAL=false CARGO_PROFILE_DEV_CODEGEN_UNITS=1 CARGO_PROFILE_DEV_DEBUG=false
+}
+
+# Fetches clients and Apache Kafka, Chromium and a Python environment. It waits for the network while the compiler works.
 fetch() {
-    tests/interop/install.sh && bash tests/reports/install.sh "$work/venv" && fetch_fuzz && fetch_deny
+    tests/interop/install.sh && bash tests/reports/install.sh "$work/venv"
 }
 
-# A debug build takes a third of the time to build, and cargo-deny runs for only a second.
-readonly CARGO_DENY=0.20.2
-fetch_deny() {
-    cargo deny --version 2>/dev/null | grep -q " $CARGO_DENY$" || cargo install --quiet --locked --debug "cargo-deny@$CARGO_DENY"
-}
-
-# Checks licences, bans and sources of dependencies by deny.toml. Advisories need a clone of RustSec's database, and CI must
-# not need the network for anything except crates, so only `cargo xtask deny advisories` checks them.
-dependencies() {
-    cargo xtask deny
-}
-
-# Builds the command line and the judges of frames.
 release_build() {
-    cargo build --release --locked && cargo build --release --locked -p tribunal-frames
-}
-
-# These steps take two to five minutes of one core.
-one_after_another() {
-    step "licences, bans and sources of dependencies" dependencies
-    step "every interleaving of small configurations" configurations
-    step "counterexamples in the kernel" counterexamples
-    step "reports in a browser, figures recomputed" env TRIBUNAL_REPORTS_VENV="$work/venv" bash tests/reports/run.sh "$release"
-    step "fuzz targets are built" build_fuzz
+    cargo build --release --locked
 }

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from clients import BY_NAME
 from cluster import Failed, Tribunal
-from places import HERE, TRIBUNAL
+from places import DEBUG, HERE, TRIBUNAL
 from program import Program
 
 # Each must end with partitions that take writes, because real brokers are not healed at the end.
@@ -83,7 +83,7 @@ def trial(name, values, folder):
     if "VIOLATION" in said or missing or cluster.processes["serve"].returncode not in (0, 100) or not acknowledged:
         raise Failed(f"{name}: the programs missed none of {len(acknowledged)} records, and serve says:\n{said}")
     replayed = replay(recording, "--out", folder / "runs")
-    if replay(recording, "--no-report", build=TRIBUNAL.parent.parent / "debug/tribunal")["hash"] != replayed["hash"]:
+    if replay(recording, "--no-report", build=DEBUG / "tribunal")["hash"] != replayed["hash"]:
         raise Failed(f"{name}: the debug build replays to another hash")
     run = Path(replayed["folder"])
     history = [json.loads(line) for line in (run / "history.jsonl").read_text().splitlines()]

@@ -9,6 +9,8 @@ TARGET = Path(os.environ.get("CARGO_TARGET_DIR", REPO / "target"))
 INSTALLED = Path(os.environ.get("INTEROP_HOME", REPO / "target/interop"))
 JARS = INSTALLED / "kafka/libs"
 TRIBUNAL = Path(os.environ.get("TRIBUNAL", TARGET / "release/tribunal"))
+# The judges' own programs, and the debug build of the command line.
+DEBUG = TARGET / "debug"
 
 
 # Serial collection and one compiler, because a short program on two cores starts faster with these.

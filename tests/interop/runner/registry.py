@@ -6,14 +6,14 @@ import re
 import subprocess
 
 from cluster import Failed
-from places import HERE, INSTALLED, REPO, TRIBUNAL
+from places import DEBUG, HERE, INSTALLED, REPO
 
 PATIENCE = 120
 CLIENTS = {
     "confluent-kafka": [INSTALLED / "registry/python/bin/python", HERE / "clients/registry/confluent.py"],
     "kafka-avro": ["node", HERE / "clients/registry/kafka-avro/judge.js"],
     "kafkajs": ["node", HERE / "clients/registry/kafkajs.js"],
-    "tribunal": [TRIBUNAL.parent / "serializers"],
+    "tribunal": [DEBUG / "serializers"],
 }
 JARS = INSTALLED / "registry/java"
 JAVA = ["java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", f"{JARS}:{JARS}/*"]

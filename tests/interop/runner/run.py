@@ -26,7 +26,7 @@ import suites
 import tools
 import transactions
 from cluster import Failed, Kafka, Registry, Tribunal, Tribunals, end_in_order, free_ports
-from places import HERE, TRIBUNAL
+from places import DEBUG, HERE
 
 # The maximum memory of our server in MiB: under a million bad frames, and under long frames that never end. The server
 # holds up to 256 MiB of the latter, in buffers that may have grown to twice that.
@@ -57,9 +57,9 @@ REPLICATED = {"offsets.topic.replication.factor": "3", "transaction.state.log.re
 
 def frames(program, *arguments):
     """Runs a judge of tests/interop/frames."""
-    command = [TRIBUNAL.parent / program, *map(str, arguments)]
+    command = [DEBUG / program, *map(str, arguments)]
     if not command[0].exists():
-        raise Failed(f"{command[0]} is not there: cargo build --release -p tribunal-frames")
+        raise Failed(f"{command[0]} is not there: cargo build --workspace --bins --examples")
     if subprocess.run(command, check=False).returncode:
         raise Failed(f"{program} has found something")
 
@@ -136,7 +136,7 @@ class Judges:
         if self.against != "kafka":
             # With this level Java and franz-go add their partitions themselves, as the other clients always do.
             with self.trio(self.folder / "version-0/brokers", {"transaction.version": 0}) as cluster:
-                transactions.judge(cluster, [1, 2, 3], self.folder / "version-0", SHORT["torment"])
+                transactions.judge(cluster, [1, 2, 3], self.folder / "version-0", self.times["torment"])
         # Leaders that ask the coordinator first let no transaction hang (KIP-890).
         trusting = ("transaction.partition.verification.enable", "false")
         folder = self.folder / "hanging"
