@@ -116,10 +116,11 @@ impl State {
             return None;
         }
         // Java's serializer sends a schema with its references built in.
-        let resolved = |schema: &Schema| schema.formatted("resolved");
+        let resolved = |schema: &Schema| schema.formatted("resolved").ok();
+        let is_wanted = |schema: Schema| resolved(&schema).is_some_and(|text| Some(text) == resolved(&wanted.schema));
         entries()
             .filter(|entry| !entry.value.references.is_empty() && entry.value.schema_type == wanted.value.schema_type)
-            .find(|entry| self.parsed(entry).is_ok_and(|schema| resolved(&schema) == resolved(&wanted.schema)))
+            .find(|entry| self.parsed(entry).is_ok_and(is_wanted))
             .map(AsRef::as_ref)
     }
 

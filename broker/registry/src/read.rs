@@ -162,7 +162,10 @@ impl State {
     fn show(&self, shown: Shown<'_>, entry: &Entry, format: &str, text_only: bool) -> Result<Answer, Refusal> {
         let formatted = match format.trim() {
             "" => None,
-            format => Some(self.parsed(entry).map_err(Refusal::invalid_schema)?.formatted(format)),
+            format => {
+                let text = self.parsed(entry).and_then(|schema| schema.formatted(format));
+                Some(text.map_err(Refusal::invalid_schema)?)
+            }
         };
         let text = formatted.as_deref().unwrap_or(&entry.value.schema);
         if text_only {

@@ -103,11 +103,14 @@ impl Schema {
     }
 
     /// The text in the form that a client asks for by `format`. An unknown form is that of the registry.
-    pub fn formatted(&self, format: &str) -> String {
+    ///
+    /// # Errors
+    /// If the text would be nested too deeply.
+    pub fn formatted(&self, format: &str) -> Result<String, String> {
         match self {
             Schema::Avro(schema) if format == "resolved" => schema.resolved(),
-            Schema::Protobuf(schema) if format == "serialized" => schema.serialized(),
-            _ => self.canonical(false),
+            Schema::Protobuf(schema) if format == "serialized" => Ok(schema.serialized()),
+            _ => Ok(self.canonical(false)),
         }
     }
 

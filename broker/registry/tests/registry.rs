@@ -1,5 +1,7 @@
 //! The registry as its clients see it: requests in, answers out, and every change through its record.
 
+#[path = "registry/depth.rs"]
+mod depth;
 #[path = "registry/odd_input.rs"]
 mod odd_input;
 #[path = "registry/published.rs"]

@@ -6,6 +6,7 @@
 
 mod compatibility;
 mod defaults;
+mod depth;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -160,8 +161,11 @@ impl Schema {
     }
 
     /// The text with the types of references built in.
-    pub fn resolved(&self) -> String {
-        self.write(&self.root, None, &mut BTreeSet::new(), false).to_string()
+    ///
+    /// # Errors
+    /// If that text would be nested too deeply.
+    pub fn resolved(&self) -> Result<String, String> {
+        self.spelled_out(&self.root).map(|json| json.to_string())
     }
 
     fn write(&self, kind: &Type, space: Option<&str>, known: &mut BTreeSet<usize>, normal: bool) -> Json {

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::depth::MAX_DEPTH;
 use super::{Field, Named, Primitive, Schema, Shape, Type};
 
 /// The largest number of comparisons of types, fields and symbols. Only unions of many types need more than the schemas have,
@@ -14,6 +15,8 @@ struct Comparison<'a> {
     reader: &'a Schema,
     writer: &'a Schema,
     steps: usize,
+    depth: usize,
+    is_too_deep: bool,
     /// Pairs of named types that are being compared or have been: a recursive type is as compatible as the rest of it.
     seen: BTreeSet<(usize, usize)>,
     /// The same pairs in the order in which they were met.
@@ -63,9 +66,13 @@ impl Schema {
     /// The reasons that this schema cannot read what `writer` wrote. None if it can.
     pub(crate) fn differences(&self, writer: &Schema) -> Vec<Difference> {
         let (seen, met, path, found) = (BTreeSet::new(), Vec::new(), Vec::new(), Vec::new());
-        let mut comparison = Comparison { reader: self, writer, steps: 0, seen, met, path, found };
+        let mut comparison =
+            Comparison { reader: self, writer, steps: 0, depth: 0, is_too_deep: false, seen, met, path, found };
         comparison.compare(&self.root, &writer.root);
-        if comparison.steps > MAX_STEPS {
+        if comparison.is_too_deep {
+            comparison.found.clear();
+            comparison.differ("TOO_COMPLEX", format!("more than {MAX_DEPTH} types inside each other"));
+        } else if comparison.steps > MAX_STEPS {
             comparison.found.clear();
             comparison.differ("TOO_COMPLEX", format!("more than {MAX_STEPS} comparisons"));
         }
@@ -99,9 +106,16 @@ impl Comparison<'_> {
 
     fn compare(&mut self, reader: &Type, writer: &Type) {
         self.steps += 1;
-        if self.steps > MAX_STEPS {
+        self.is_too_deep |= self.depth == MAX_DEPTH;
+        if self.steps > MAX_STEPS || self.is_too_deep {
             return;
         }
+        self.depth += 1;
+        self.compare_kinds(reader, writer);
+        self.depth -= 1;
+    }
+
+    fn compare_kinds(&mut self, reader: &Type, writer: &Type) {
         match (reader, writer) {
             (Type::Array(reader, _), Type::Array(writer, _)) => self.at("items", |at| at.compare(reader, writer)),
             (Type::Map(reader, _), Type::Map(writer, _)) => self.at("values", |at| at.compare(reader, writer)),

@@ -3,16 +3,23 @@
 use super::{Primitive, Schema, Shape, Type};
 use crate::json::Json;
 
+/// The largest number of comparisons of a value with a type. Unions of records inside each other multiply them.
+const MAX_STEPS: usize = 2_000_000;
+
 impl Schema {
     /// Checks the defaults of the schema's own records, as Java does for new schemas.
     pub(super) fn check_defaults(&self) -> Result<(), String> {
+        let mut steps = 0;
         for named in &self.named[self.foreign..] {
             let Shape::Record { fields, .. } = &named.shape else { continue };
             for field in fields {
                 if let Some(default) = &field.default
-                    && !self.accepts(&field.kind, default)
+                    && !self.accepts(&field.kind, default, &mut steps)
                 {
-                    let kind = self.write(&field.kind, None, &mut Default::default(), false);
+                    if steps > MAX_STEPS {
+                        return Err(format!("The default for field {} is too complex to be checked", field.name));
+                    }
+                    let kind = self.spelled_out(&field.kind)?;
                     return Err(format!("Invalid default for field {}: {default} not a {kind}", field.name));
                 }
             }
@@ -20,7 +27,11 @@ impl Schema {
         Ok(())
     }
 
-    fn accepts(&self, kind: &Type, value: &Json) -> bool {
+    fn accepts(&self, kind: &Type, value: &Json, steps: &mut usize) -> bool {
+        *steps += 1;
+        if *steps > MAX_STEPS {
+            return false;
+        }
         match (kind, value) {
             (Type::Primitive(Primitive::Null, _), Json::Null)
             | (Type::Primitive(Primitive::Boolean, _), Json::Bool(_))
@@ -30,20 +41,23 @@ impl Schema {
                 number.as_i64().is_some_and(|number| i32::try_from(number).is_ok())
             }
             (Type::Primitive(Primitive::Long, _), Json::Number(number)) => number.as_i64().is_some(),
-            (Type::Array(element, _), Json::Array(values)) => values.iter().all(|value| self.accepts(element, value)),
-            (Type::Map(element, _), Json::Object(values)) => {
-                values.iter().all(|(_, value)| self.accepts(element, value))
+            (Type::Array(element, _), Json::Array(values)) => {
+                values.iter().all(|value| self.accepts(element, value, steps))
             }
-            (Type::Union(branches), value) => branches.iter().any(|branch| self.accepts(branch, value)),
+            (Type::Map(element, _), Json::Object(values)) => {
+                values.iter().all(|(_, value)| self.accepts(element, value, steps))
+            }
+            (Type::Union(branches), value) => branches.iter().any(|branch| self.accepts(branch, value, steps)),
             (Type::Named(index), value) => match (&self.named[*index].shape, value) {
                 (Shape::Enum { symbols, .. }, Json::String(value)) => symbols.contains(value),
                 (Shape::Fixed(_), Json::String(_)) => true,
-                (Shape::Record { fields, .. }, Json::Object(_)) => fields.iter().all(|field| {
-                    value.get(&field.name).or(field.default.as_ref()).is_some_and(|value| {
-                        // A default of a field was checked on its own, and may be that of a recursive record.
-                        value.as_object().is_some_and(<[_]>::is_empty) || self.accepts(&field.kind, value)
+                (Shape::Record { fields, .. }, Json::Object(_)) => {
+                    fields.iter().all(|field| match value.get(&field.name) {
+                        Some(value) => self.accepts(&field.kind, value, steps),
+                        // That default is checked on its own. Following it would not end in a recursive record.
+                        None => field.default.is_some(),
                     })
-                }),
+                }
                 _ => false,
             },
             _ => false,

@@ -33,12 +33,14 @@ struct Comparison<'a> {
     new: Messages<'a>,
     /// The pairs of messages that are being compared or have been, by their full names.
     seen: BTreeSet<(String, String)>,
+    depth: usize,
+    is_too_deep: bool,
     path: Vec<String>,
     found: Vec<Difference>,
 }
 
 /// The largest number of messages inside each other, through fields. It keeps the stack small.
-const MAX_PATH: usize = 500;
+const MAX_DEPTH: usize = 250;
 
 impl Schema {
     /// The changes from `old` to this schema that break a reader.
@@ -47,6 +49,8 @@ impl Schema {
             old: old.messages(),
             new: self.messages(),
             seen: BTreeSet::new(),
+            depth: 0,
+            is_too_deep: false,
             path: Vec::new(),
             found: Vec::new(),
         };
@@ -56,6 +60,10 @@ impl Schema {
         }
         let names = (format!(".{}", before.package()), format!(".{}", after.package()));
         comparison.types(&before.message_type, &after.message_type, (&names.0, &names.1));
+        if comparison.is_too_deep {
+            comparison.found.clear();
+            comparison.differ("TOO_COMPLEX");
+        }
         comparison.found
     }
 
@@ -106,11 +114,14 @@ impl Comparison<'_> {
 
     fn messages(&mut self, old_name: &str, new_name: &str) {
         let (Some(&old), Some(&new)) = (self.old.get(old_name), self.new.get(new_name)) else { return };
-        if self.path.len() > MAX_PATH || !self.seen.insert((old_name.to_owned(), new_name.to_owned())) {
+        self.is_too_deep |= self.depth == MAX_DEPTH;
+        if self.is_too_deep || !self.seen.insert((old_name.to_owned(), new_name.to_owned())) {
             return;
         }
+        self.depth += 1;
         self.fields(old, new);
         self.types(&old.proto.nested_type, &new.proto.nested_type, (old_name, new_name));
+        self.depth -= 1;
     }
 
     fn fields(&mut self, old: Message<'_>, new: Message<'_>) {
@@ -277,6 +288,7 @@ impl Difference {
         let Difference { kind, path } = self;
         let path = format!("#/{path}");
         let description = match *kind {
+            "TOO_COMPLEX" => format!("More than {MAX_DEPTH} messages are inside each other, too many to be compared"),
             "PACKAGE_CHANGED" => {
                 format!("The package at '{path}' in the {new} schema does not match the package in the {old} schema")
             }
