@@ -3,6 +3,7 @@
 //! A client may send a schema as text, or as a `FileDescriptorProto` in Base64, as Python's does. The registry keeps and
 //! returns text in both cases.
 
+mod built_in;
 mod compatibility;
 mod print;
 
@@ -41,6 +42,7 @@ impl Schema {
         }
         let mut resolver = ChainFileResolver::new();
         resolver.add(Files(files));
+        resolver.add(built_in::BuiltIn);
         resolver.add(GoogleFileResolver::new());
         let mut compiler = Compiler::with_file_resolver(resolver);
         compiler.include_imports(true);
