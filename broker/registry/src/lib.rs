@@ -15,7 +15,7 @@
 //! | questions and their answers | `read.rs`, `answer.rs` |
 //! | registration, deletes, settings | `write.rs` |
 //! | a request's schema: references, canonical form, lookup | `prepare.rs` |
-//! | the records, and the fold over them | `record.rs`, `state.rs`, `subject.rs` |
+//! | the records, and the fold over them | `record.rs`, `state.rs`, `subject.rs`, `guid.rs` |
 //! | schemas: parsing, canonical text, compatibility | `schema.rs`, `schema` |
 //! | the bytes of records with a schema | `wire.rs` |
 //!
@@ -23,6 +23,7 @@
 
 mod answer;
 mod error;
+mod guid;
 pub mod json;
 mod prepare;
 mod read;

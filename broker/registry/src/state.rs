@@ -2,12 +2,12 @@
 //!
 //! Nothing else is state. A registry that has read the topic to its end answers like any other one.
 
-use core::fmt;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tribunal_common::{Bugs, planted};
 
+pub use crate::guid::Guid;
 use crate::record::{Change, ConfigValue, Level, Mode, SchemaValue};
 use crate::subject::{self, DEFAULT, GLOBAL};
 
@@ -69,55 +69,6 @@ pub struct Entry {
     /// The last offset at which the version is known to have been so: that of its record, or the last one that the writer of its
     /// repair had read.
     as_of: i64,
-}
-
-/// The hash of a schema with its references, metadata and rules. Equal schemas have the same one in every registry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Guid(pub [u8; 16]);
-
-impl Guid {
-    /// The hash, computed as Confluent's registry does.
-    pub fn of(schema: &SchemaValue) -> Guid {
-        let mut hash = md5::Context::new();
-        hash.consume(&schema.schema);
-        for reference in &schema.references {
-            hash.consume(&reference.name);
-            hash.consume(&reference.subject);
-            hash.consume(reference.version.to_be_bytes());
-        }
-        for extra in [&schema.metadata, &schema.rule_set].into_iter().flatten() {
-            hash.consume([1]);
-            hash.consume(extra.sorted().to_string());
-        }
-        Guid(hash.finalize().0)
-    }
-}
-
-impl fmt::Display for Guid {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (place, byte) in self.0.iter().enumerate() {
-            let dash = if matches!(place, 4 | 6 | 8 | 10) { "-" } else { "" };
-            write!(f, "{dash}{byte:02x}")?;
-        }
-        Ok(())
-    }
-}
-
-impl core::str::FromStr for Guid {
-    type Err = ();
-
-    fn from_str(text: &str) -> Result<Guid, ()> {
-        let digits: Vec<u8> = text.bytes().filter(|byte| *byte != b'-').collect();
-        if digits.len() != 32 {
-            return Err(());
-        }
-        let mut guid = [0; 16];
-        for (byte, pair) in guid.iter_mut().zip(digits.chunks(2)) {
-            let digit = |digit: u8| (digit as char).to_digit(16).ok_or(());
-            *byte = (digit(pair[0])? * 16 + digit(pair[1])?) as u8;
-        }
-        Ok(Guid(guid))
-    }
 }
 
 /// Where a record stands in the topic, and what its writer knew.

@@ -2,6 +2,8 @@
 
 #[path = "registry/depth.rs"]
 mod depth;
+#[path = "registry/metadata.rs"]
+mod metadata;
 #[path = "registry/odd_input.rs"]
 mod odd_input;
 #[path = "registry/published.rs"]

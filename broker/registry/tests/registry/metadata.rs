@@ -1,0 +1,21 @@
+//! Metadata and rules of schemas.
+
+use serde_json::json;
+
+use super::Registry;
+
+/// The guid is the MD5 of `"int" 1 R.a PII PRIVATE owner me size 3 owner 1 check TRANSFORM WRITEREAD CEL a b k v true ERROR 1`,
+/// without the spaces, and with a byte for each 1.
+#[test]
+fn metadata_and_rules_have_confluents_guid() {
+    let metadata = json!({
+        "tags": { "R.a": ["PRIVATE", "PII"] }, "properties": { "owner": "me", "size": 3 }, "sensitive": ["owner"],
+    });
+    let rule = json!({
+        "name": "check", "doc": null, "type": "CEL", "tags": ["b", "a", "b"], "params": { "k": "v" }, "expr": "true",
+        "onFailure": "ERROR", "disabled": true,
+    });
+    let body = json!({ "schema": "\"int\"", "metadata": metadata, "ruleSet": { "domainRules": [rule] } });
+    let (_, answer) = Registry::default().ask("POST", "/subjects/x/versions", body);
+    assert_eq!(answer["guid"], json!("703e8c50-ea96-bfb6-c143-c091ba930eb3"));
+}
