@@ -207,7 +207,8 @@ impl State {
         self.check_repair(&name, version, Some(&value), place)?;
         let is_repair = matches!(place.basis, Basis::Repair(_));
         let is_registration = !value.deleted && !is_repair;
-        let differs = |old: &Arc<Entry>| old.value.id != id || old.value.schema != value.schema;
+        let guid = Guid::of(&value);
+        let differs = |old: &Arc<Entry>| old.value.id != id || old.guid != guid;
         let replaces = is_repair && self.entry(&name, version).is_some_and(differs);
         if replaces {
             self.remove(&name, version);
@@ -217,8 +218,8 @@ impl State {
             Basis::Read(end) => is_registration && newest.is_some_and(|newest| newest >= end),
             Basis::Unknown | Basis::Repair(_) => false,
         };
-        let has_other_schema = self.by_id(&context, id).is_some_and(|known| known.value.schema != value.schema)
-            && !planted!(self.bugs, RegistryIdTwice);
+        let has_other_schema =
+            self.by_id(&context, id).is_some_and(|known| known.guid != guid) && !planted!(self.bugs, RegistryIdTwice);
         let is_taken = self.entry(&name, version).is_some_and(|old| old.value.id != id);
         if is_late || has_other_schema || is_taken {
             let race = self.races.entry((name, version)).or_default();
@@ -231,7 +232,6 @@ impl State {
             let target = (subject::relative(&name, &reference.subject), reference.version);
             self.referrers.entry(target).or_default().insert((name.clone(), version));
         }
-        let guid = Guid::of(&value);
         let ids = self.ids.entry(context).or_default();
         ids.versions.entry(id).or_default().insert((name.clone(), version));
         ids.guids.insert(guid, id);

@@ -39,7 +39,7 @@ impl Written {
         self.changes.iter().any(|change| match change {
             Change::Schema(value) => {
                 let entry = state.entry(&value.subject, value.version);
-                entry.is_none_or(|entry| entry.value.id != value.id || entry.value.schema != value.schema)
+                entry.is_none_or(|entry| entry.value.id != value.id || entry.guid != Guid::of(value))
             }
             _ => false,
         })

@@ -1,8 +1,10 @@
 //! Registries that write at the same time, and the records that compaction leaves of it.
 
 use serde_json::json;
-use tribunal_registry::record::Change;
+use tribunal_registry::json::Json;
+use tribunal_registry::record::{Change, Reference, SchemaValue};
 use tribunal_registry::state::{Basis, Place, State, Which};
+use tribunal_registry::{Answer, Written};
 
 /// A version with this id. Its schema has one field.
 fn schema(subject: &str, version: i32, id: i32, field: &str) -> Change {
@@ -95,4 +97,24 @@ fn a_late_repair_removes_no_version_that_was_registered_since() {
     ]);
     assert_eq!(versions(&state).len(), 1);
     assert_eq!(state.repairs(), [schema("events", 1, 1, "a")]);
+}
+
+#[test]
+fn equal_texts_with_other_references_or_metadata_clash() {
+    let changes: [fn(&mut SchemaValue); 3] = [
+        |value| value.references.push(Reference { name: "R".into(), subject: "other".into(), version: 1 }),
+        |value| value.metadata = Json::parse(r#"{"properties":{"owner":"me"}}"#).ok(),
+        |value| value.rule_set = Json::parse(r#"{"domainRules":[{"name":"check"}]}"#).ok(),
+    ];
+    for change in changes {
+        for subject in ["events", "drafts"] {
+            let Change::Schema(mut value) = schema(subject, 1, 1, "a") else { unreachable!() };
+            change(&mut value);
+            let late = Change::Schema(value);
+            let state = read(vec![(0, Basis::Read(0), schema("events", 1, 1, "a")), (1, Basis::Read(0), late.clone())]);
+            assert_eq!(versions(&state).len(), 1, "{late:?}");
+            let answer = Answer { status: 200, body: String::new() };
+            assert!(Written { changes: vec![late], afterwards: Vec::new(), answer }.is_undone(&state), "{subject}");
+        }
+    }
 }
