@@ -147,7 +147,9 @@ impl State {
             Change::Config(subject, value) => set(&mut self.configs, subject, value),
             Change::Mode(subject, mode) => set(&mut self.modes, subject, mode),
             Change::DeleteSubject(subject, last) => {
-                for (_, entry) in self.subjects.entry(subject.clone()).or_default().range_mut(..=last) {
+                // Compaction keeps this record after the versions are gone for good.
+                let versions = self.subjects.get_mut(&subject).into_iter();
+                for (_, entry) in versions.flat_map(|versions| versions.range_mut(..=last)) {
                     let entry = Arc::make_mut(entry);
                     (entry.value.deleted, entry.as_of) = (true, place.offset);
                 }

@@ -118,3 +118,12 @@ fn equal_texts_with_other_references_or_metadata_clash() {
         }
     }
 }
+
+#[test]
+fn a_permanently_deleted_subject_stays_away_after_compaction() {
+    let state = read(vec![
+        (1, Basis::Read(1), Change::DeleteSubject("events".into(), 1)),
+        (2, Basis::Read(2), Change::SchemaGone("events".into(), 1)),
+    ]);
+    assert_eq!(state.subjects().count(), 0);
+}
