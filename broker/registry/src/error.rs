@@ -113,6 +113,11 @@ impl Refusal {
         Refusal::new(42205, message)
     }
 
+    /// An import or a foreign record has taken the largest number.
+    pub(crate) fn used_up(number: &str, scope: &str) -> Refusal {
+        Refusal::not_permitted(format!("The {scope} has had the largest {number}, {}: use another {scope}", i32::MAX))
+    }
+
     pub(crate) fn reference_exists(subject: &str, version: i32) -> Refusal {
         let key = format!("{{magic=1,keytype=SCHEMA,subject={subject},version={version}}}");
         Refusal::new(42206, format!("One or more references exist to the schema {key}."))

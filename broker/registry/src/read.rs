@@ -47,7 +47,7 @@ impl State {
                 }
                 let versions = self.versions(subject, if *negative { Which::All } else { which });
                 let number = |entry: &Entry| match entry.value.version {
-                    version if *negative && entry.value.deleted => -version,
+                    version if *negative && entry.value.deleted => version.saturating_neg(),
                     version => version,
                 };
                 Answer::json(&page.of(versions.map(|entry| number(entry))).collect::<Vec<_>>())

@@ -119,11 +119,11 @@ impl State {
             }
         }
         let ever = if planted!(self.bugs, RegistryVersionReused) { Which::Live } else { Which::All };
-        let next = self.versions(name, ever).next_back().map_or(1, |entry| entry.value.version + 1);
-        if wanted_version.is_some_and(|version| version != next) && mode != Mode::Import {
+        let next = self.versions(name, ever).next_back().map_or(Some(1), |entry| entry.value.version.checked_add(1));
+        if wanted_version.is_some_and(|version| Some(version) != next) && mode != Mode::Import {
             return Err(Refusal::invalid_schema("Version is not one more than previous version"));
         }
-        new.value.version = wanted_version.unwrap_or(next);
+        new.value.version = wanted_version.or(next).ok_or_else(|| Refusal::used_up("version", "subject"))?;
         new.value.id = self.id_for(&new, wanted_id)?;
         Ok(self.write_schema(new.value))
     }
@@ -134,7 +134,7 @@ impl State {
         let known = self.id_of(context, Guid::of(&new.value));
         match (wanted, known) {
             (None, Some(known)) => Ok(known),
-            (None, None) => Ok(self.last_id(context) + 1),
+            (None, None) => self.last_id(context).checked_add(1).ok_or_else(|| Refusal::used_up("id", "context")),
             (Some(wanted), _) => match self.by_id(context, wanted) {
                 Some(other) if other.guid != Guid::of(&new.value) => {
                     let context = subject::prefix(&new.value.subject);

@@ -90,3 +90,16 @@ fn a_stored_circle_blocks_no_request() {
         assert_eq!(registry.register("x", "\"int\""), Ok(3));
     }
 }
+
+#[test]
+fn the_largest_id_or_version_has_no_successor() {
+    for (id, version) in [(i32::MAX, 1), (1, i32::MAX)] {
+        let mut registry = Registry::default();
+        registry.ask("PUT", "/mode", json!({ "mode": "IMPORT" }));
+        let imported = json!({ "schema": "\"int\"", "id": id, "version": version });
+        assert_eq!(registry.ask("POST", "/subjects/x/versions", imported).0, 200);
+        registry.ask("PUT", "/mode", json!({ "mode": "READWRITE" }));
+        assert_eq!(registry.register("x", "\"long\""), Err(42205));
+        assert_eq!(registry.register("y", "\"int\""), Ok(id.into()));
+    }
+}
