@@ -3,6 +3,7 @@
 //! Nothing else is state. A registry that has read the topic to its end answers like any other one.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 
 use tribunal_common::{Bugs, planted};
@@ -50,11 +51,19 @@ struct Race {
 /// The ids of one context.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Ids {
-    /// The versions with this id.
-    versions: BTreeMap<i32, BTreeSet<(String, i32)>>,
+    /// The id, subject and number of each version. A set for each id would take a tree node of 368 bytes for one element.
+    versions: BTreeSet<(i32, String, i32)>,
     guids: BTreeMap<Guid, i32>,
     /// The largest id that the log has shown.
     last: i32,
+}
+
+impl Ids {
+    /// The subjects and numbers of the versions with this id.
+    fn uses(&self, id: i32) -> impl Iterator<Item = (&str, i32)> {
+        let from = self.versions.range((id, String::new(), i32::MIN)..);
+        from.take_while(move |(other, ..)| *other == id).map(|(_, subject, version)| (subject.as_str(), *version))
+    }
 }
 
 /// A version of a subject.
@@ -235,7 +244,7 @@ impl State {
             self.referrers.entry(target).or_default().insert((name.clone(), version));
         }
         let ids = self.ids.entry(context).or_default();
-        ids.versions.entry(id).or_default().insert((name.clone(), version));
+        ids.versions.insert((id, name.clone(), version));
         ids.guids.insert(guid, id);
         ids.last = ids.last.max(id);
         if is_registration {
@@ -304,12 +313,9 @@ impl State {
             }
         }
         let Some(ids) = self.ids.get_mut(subject::split(name).0) else { return };
-        if let Some(versions) = ids.versions.get_mut(&entry.value.id) {
-            versions.remove(&(name.to_owned(), version));
-            if versions.is_empty() {
-                ids.versions.remove(&entry.value.id);
-                ids.guids.retain(|_, id| *id != entry.value.id);
-            }
+        ids.versions.remove(&(entry.value.id, name.to_owned(), version));
+        if ids.uses(entry.value.id).next().is_none() {
+            ids.guids.retain(|_, id| *id != entry.value.id);
         }
     }
 
@@ -331,13 +337,11 @@ impl State {
 
     /// The subject, or all subjects of a context, or all subjects.
     fn matching(&self, subject: Option<&str>) -> impl Iterator<Item = (&String, &BTreeMap<i32, Arc<Entry>>)> {
-        let wanted = subject.map(|subject| (subject.to_owned(), subject::split(subject)));
-        let wanted = wanted.map(|(subject, (context, name))| (subject, context.to_owned(), name.is_empty()));
-        self.subjects.iter().filter(move |(known, _)| match &wanted {
-            None => true,
-            Some((_, context, true)) => context == GLOBAL || subject::split(known).0 == context,
-            Some((subject, _, false)) => *known == subject,
-        })
+        let (context, name) = subject.map_or((GLOBAL, ""), subject::split);
+        let one = subject.filter(|_| !name.is_empty()).map_or(Bound::Unbounded, Bound::Included);
+        let context = (name.is_empty() && context != GLOBAL).then(|| context.to_owned());
+        let subjects = self.subjects.range::<str, _>((one, one));
+        subjects.filter(move |(known, _)| context.as_ref().is_none_or(|context| subject::split(known).0 == context))
     }
 
     /// Whether the subject, or any subject of the context, has such a version.
@@ -359,14 +363,14 @@ impl State {
 
     /// A version with this id.
     pub fn by_id(&self, context: &str, id: i32) -> Option<&Arc<Entry>> {
-        let (subject, version) = self.ids.get(context)?.versions.get(&id)?.first()?;
-        self.entry(subject, *version)
+        let (subject, version) = self.ids.get(context)?.uses(id).next()?;
+        self.entry(subject, version)
     }
 
     /// The versions with this id.
     pub fn versions_of_id(&self, context: &str, id: i32) -> impl Iterator<Item = &Arc<Entry>> {
-        let versions = self.ids.get(context).and_then(|ids| ids.versions.get(&id));
-        versions.into_iter().flatten().filter_map(|(subject, version)| self.entry(subject, *version))
+        let versions = self.ids.get(context).into_iter().flat_map(move |ids| ids.uses(id));
+        versions.filter_map(|(subject, version)| self.entry(subject, version))
     }
 
     /// The id of the schema with this hash.

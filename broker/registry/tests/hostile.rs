@@ -153,3 +153,16 @@ fn huge_schemas_are_compared_with_their_successors_or_refused() {
         assert!([200, 409].contains(&answer.status), "{kind} {what}: {}", &answer.body[..answer.body.len().min(200)]);
     }
 }
+
+/// A question that visits every subject makes this run for minutes.
+#[test]
+fn a_question_about_one_subject_visits_no_other() {
+    let mut state = State::default();
+    let paths: Vec<String> = (0..50_000).map(|number| format!("/subjects/s{number}/versions")).collect();
+    for path in &paths {
+        ask(&mut state, "POST", path, "", br#"{"schema":"\"int\""}"#);
+    }
+    for path in &paths {
+        assert_eq!(ask(&mut state, "GET", path, "", b"").body, "[1]");
+    }
+}
