@@ -106,7 +106,12 @@ impl Refusal {
     }
 
     pub(crate) fn invalid_mode() -> Refusal {
-        Refusal::new(42204, "Invalid mode. Valid values are READWRITE, READONLY, IMPORT and FORWARD.")
+        Refusal::new(42204, "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT.")
+    }
+
+    /// A setting of Confluent's registry that would have no effect here.
+    pub(crate) fn not_supported(setting: &str) -> Refusal {
+        Refusal::not_permitted(format!("This registry does not support {setting}; nothing was changed"))
     }
 
     pub(crate) fn not_permitted(message: impl Into<String>) -> Refusal {

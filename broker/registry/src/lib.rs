@@ -11,7 +11,7 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | paths, parameters and bodies; refusals | `route.rs`, `error.rs` |
+//! | paths, parameters and bodies; refusals | `route.rs`, `alias.rs`, `error.rs` |
 //! | questions and their answers | `read.rs`, `answer.rs` |
 //! | registration, deletes, settings | `write.rs` |
 //! | a request's schema: references, canonical form, lookup | `prepare.rs` |
@@ -21,6 +21,7 @@
 //!
 //! It knows neither HTTP nor brokers. Confluent's cloud is left out: tenants, associations of topics, encryption.
 
+mod alias;
 mod answer;
 mod error;
 mod guid;

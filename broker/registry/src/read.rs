@@ -15,13 +15,13 @@ use crate::{Answer, Refusal};
 impl State {
     /// Answers a question. `None` if the request changes something: see [`State::decide`].
     pub fn answer(&self, request: &Request) -> Option<Answer> {
-        match &request.0 {
+        match &*self.without_alias(&request.kind) {
             Kind::Read(read) => Some(self.read(read).unwrap_or_else(Answer::from)),
             Kind::Write(_) => None,
         }
     }
 
-    fn read(&self, read: &Read) -> Result<Answer, Refusal> {
+    pub(crate) fn read(&self, read: &Read) -> Result<Answer, Refusal> {
         Ok(match read {
             Read::Root => Answer::json(&json!({})),
             Read::Types => Answer::json(&schema::Kind::ALL),

@@ -62,6 +62,9 @@ pub struct ConfigValue {
     /// The subject. `None` for the registry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub subject: Option<String>,
+    /// The subject that requests about this one mean. `None` or empty if they mean this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub alias: Option<String>,
     /// Whether schemas are normalized before they are compared and stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub normalize: Option<bool>,
@@ -123,6 +126,11 @@ pub enum Mode {
     Readwrite,
     /// Nothing is changed.
     Readonly,
+    /// The same. It is deprecated in Confluent's registry, and no longer overrides the mode of a subject.
+    #[serde(rename = "READONLY_OVERRIDE")]
+    ReadonlyOverride,
+    /// Confluent's registry sends changes to another cluster. Ours cannot, so it refuses them. No request sets this mode.
+    Forward,
     /// The client gives ids and versions, as when another registry is copied. Compatibility is not checked.
     Import,
 }
@@ -138,6 +146,8 @@ impl Mode {
         match self {
             Mode::Readwrite => "READWRITE",
             Mode::Readonly => "READONLY",
+            Mode::ReadonlyOverride => "READONLY_OVERRIDE",
+            Mode::Forward => "FORWARD",
             Mode::Import => "IMPORT",
         }
     }

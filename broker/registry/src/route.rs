@@ -3,6 +3,8 @@
 //! Paths may begin with more than one slash, as those of clients whose base URL ends in one. Unknown parameters are
 //! ignored. A boolean is true if it says so in any case: Python's clients send `True`.
 
+use std::collections::BTreeMap;
+
 use percent_encoding::percent_decode_str;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
@@ -15,7 +17,10 @@ use crate::subject;
 
 /// A request that makes sense.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Request(pub(crate) Kind);
+pub struct Request {
+    pub(crate) kind: Kind,
+    size: usize,
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Kind {
@@ -166,6 +171,37 @@ struct ConfigBody {
     compatibility_group: Option<String>,
     #[serde(default)]
     normalize: Option<bool>,
+    #[serde(default)]
+    alias: Option<String>,
+    #[serde(flatten)]
+    others: BTreeMap<String, Json>,
+}
+
+/// Settings that only Confluent's registry has, each with the value that describes ours, as JSON.
+const FIXED_SETTINGS: [(&str, &str); 9] = [
+    ("aliasForDeks", r#""""#),
+    ("compatibilityPolicy", r#""STRICT""#),
+    ("defaultMetadata", "{}"),
+    ("defaultRuleSet", "{}"),
+    ("overrideMetadata", "{}"),
+    ("overrideRuleSet", "{}"),
+    ("validateFields", "false"),
+    ("validateNewSchemas", "true"),
+    ("validateRules", "false"),
+];
+
+impl ConfigBody {
+    fn check(&self) -> Result<(), Refusal> {
+        for (name, fixed) in FIXED_SETTINGS {
+            if self.others.get(name).is_some_and(|value| ![fixed, "null"].contains(&value.to_string().as_str())) {
+                return Err(Refusal::not_supported(&format!("the setting {name}")));
+            }
+        }
+        match &self.alias {
+            Some(alias) if !subject::is_valid(alias, false) => Err(Refusal::invalid_subject(alias)),
+            _ => Ok(()),
+        }
+    }
 }
 
 #[derive(Deserialize)]
@@ -254,7 +290,12 @@ fn body<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, Refusal> {
 impl Request {
     /// Whether the request changes something, so that it must be written before it is answered.
     pub fn is_write(&self) -> bool {
-        matches!(self.0, Kind::Write(_))
+        matches!(self.kind, Kind::Write(_))
+    }
+
+    /// The bytes of its path, parameters and body.
+    pub fn size(&self) -> usize {
+        self.size
     }
 
     /// Reads a request. `path` is the one of the URL, still escaped, and `query` what follows its question mark.
@@ -262,6 +303,7 @@ impl Request {
     /// # Errors
     /// If there is no such path, or its parameters or body are wrong.
     pub fn new(method: &str, path: &str, query: &str, content: &[u8]) -> Result<Request, Refusal> {
+        let size = path.len() + query.len() + content.len();
         let parts: Vec<String> =
             path.trim_matches('/').split('/').filter(|part| !part.is_empty()).map(decode).collect();
         let parts: Vec<&str> = parts.iter().map(String::as_str).collect();
@@ -273,7 +315,7 @@ impl Request {
             "DELETE" => delete(&parts, &query)?.map(Kind::Write),
             _ => None,
         };
-        found.map(Request).ok_or_else(|| {
+        found.map(|kind| Request { kind, size }).ok_or_else(|| {
             // The path may exist for another method.
             let other = ["GET", "POST", "PUT", "DELETE"].iter().any(|other| *other != method && exists(other, &parts));
             if other {
@@ -388,11 +430,13 @@ fn put(parts: &[&str], query: &Query, content: &[u8]) -> Result<Option<Write>, R
     Ok(Some(match *parts {
         ["config"] | ["config", _] => {
             let given: ConfigBody = body(content)?;
+            given.check()?;
             let level = given.compatibility.or(given.compatibility_level);
             let level = level.map(|name| Level::parse(&name).ok_or_else(Refusal::invalid_compatibility)).transpose()?;
             let subject = settings_of(&parts[1..]);
             let config = ConfigValue {
                 subject: subject.clone(),
+                alias: given.alias,
                 normalize: given.normalize,
                 compatibility_level: level,
                 compatibility_group: given.compatibility_group,
@@ -402,6 +446,9 @@ fn put(parts: &[&str], query: &Query, content: &[u8]) -> Result<Option<Write>, R
         ["mode"] | ["mode", _] => {
             let given: ModeBody = body(content)?;
             let mode = given.mode.as_deref().and_then(Mode::parse).ok_or_else(Refusal::invalid_mode)?;
+            if mode == Mode::Forward {
+                return Err(Refusal::not_supported("the mode FORWARD"));
+            }
             Write::SetMode { subject: settings_of(&parts[1..]), mode, force: query.is("force") }
         }
         _ => return Ok(None),

@@ -403,7 +403,8 @@ impl State {
 
     /// The settings that apply to a subject: its own, those of its context, the global ones.
     pub fn config_for(&self, subject: Option<&str>) -> ConfigValue {
-        let mut merged = ConfigValue::default();
+        let alias = self.config(subject).and_then(|own| own.alias.clone());
+        let mut merged = ConfigValue { alias, ..ConfigValue::default() };
         for scope in scopes(subject) {
             let Some(config) = self.configs.get(&scope) else { continue };
             merged.normalize = merged.normalize.or(config.normalize);

@@ -54,8 +54,8 @@ fn write(changes: Vec<Change>, answer: Answer) -> Decision {
 impl State {
     /// Decides about a request that changes something. A question is answered at once.
     pub fn decide(&self, request: &Request) -> Decision {
-        let decided = match &request.0 {
-            Kind::Read(_) => return Decision::Answer(self.answer(request).expect("a question has an answer")),
+        let decided = match &*self.without_alias(&request.kind) {
+            Kind::Read(read) => self.read(read).map(Decision::Answer),
             Kind::Write(write) => match write {
                 Write::Register { subject, schema, normalize } => self.register(subject, schema, *normalize),
                 Write::DeleteSubject { subject, permanent } => self.delete_subject(subject, *permanent),
@@ -73,7 +73,7 @@ impl State {
     }
 
     fn check_writable(&self, name: &str) -> Result<(), Refusal> {
-        if self.mode_for(Some(name)) != Mode::Readonly {
+        if matches!(self.mode_for(Some(name)), Mode::Readwrite | Mode::Import) {
             return Ok(());
         }
         let context = subject::prefix(name);
@@ -81,7 +81,8 @@ impl State {
     }
 
     fn register(&self, name: &str, proposal: &Proposal, normalize: bool) -> Result<Decision, Refusal> {
-        let mut new = self.prepare(name, proposal, normalize)?;
+        let completed = self.latest(name).and_then(|latest| proposal.completed_by(&latest.value));
+        let mut new = self.prepare(name, completed.as_ref().unwrap_or(proposal), normalize)?;
         let wanted_id = proposal.id.filter(|id| *id >= 0);
         let wanted_version = proposal.version.filter(|version| *version > 0);
         let known = |entry: &SchemaValue| {
@@ -98,7 +99,7 @@ impl State {
                 let message = format!("Subject {name} in context {context} is not in read-write mode");
                 return Err(Refusal::not_permitted(message));
             }
-            (Mode::Readwrite | Mode::Readonly, Some(_)) => {
+            (Mode::Readwrite, Some(_)) => {
                 let message = format!("Subject {name} in context {context} is not in import mode");
                 return Err(Refusal::not_permitted(message));
             }
@@ -245,11 +246,15 @@ impl State {
         let old = self.config(name.map(String::as_str)).cloned().unwrap_or_default();
         let config = ConfigValue {
             subject: name.cloned(),
+            alias: new.alias.clone().or(old.alias),
             normalize: new.normalize.or(old.normalize),
             compatibility_level: new.compatibility_level.or(old.compatibility_level),
             compatibility_group: new.compatibility_group.clone().or(old.compatibility_group),
         };
         let mut shown = json!({});
+        if let Some(alias) = &config.alias {
+            shown["alias"] = json!(alias);
+        }
         if let Some(normalize) = config.normalize {
             shown["normalize"] = json!(normalize);
         }
@@ -308,6 +313,19 @@ impl State {
         }
         let answer = Answer { status: 204, body: String::new() };
         Ok(write(vec![Change::Context(name, false)], answer))
+    }
+}
+
+impl Proposal {
+    /// The proposal with the text of the latest version, if it brings only metadata or rules.
+    fn completed_by(&self, latest: &SchemaValue) -> Option<Proposal> {
+        let has_text = self.schema.as_deref().is_some_and(|text| !text.trim().is_empty());
+        (!has_text && (self.metadata.is_some() || self.rule_set.is_some())).then(|| Proposal {
+            schema: Some(latest.schema.clone()),
+            schema_type: Some(latest.schema_type.name().to_owned()),
+            references: Some(latest.references.clone()),
+            ..self.clone()
+        })
     }
 }
 

@@ -8,6 +8,8 @@ mod metadata;
 mod odd_input;
 #[path = "registry/published.rs"]
 mod published;
+#[path = "registry/settings.rs"]
+mod settings;
 
 use serde_json::{Value, json};
 use tribunal_registry::record::Change;

@@ -19,3 +19,15 @@ fn metadata_and_rules_have_confluents_guid() {
     let (_, answer) = Registry::default().ask("POST", "/subjects/x/versions", body);
     assert_eq!(answer["guid"], json!("703e8c50-ea96-bfb6-c143-c091ba930eb3"));
 }
+
+#[test]
+fn metadata_alone_makes_a_version_of_the_latest_text() {
+    let mut registry = Registry::default();
+    let (url, metadata) = ("/subjects/x/versions", json!({ "properties": { "owner": "me" } }));
+    assert_eq!(registry.ask("POST", url, json!({ "metadata": metadata })).1["error_code"], json!(42201));
+    registry.ask("POST", url, json!({ "schema": "{}", "schemaType": "JSON" }));
+    let (_, answer) = registry.ask("POST", url, json!({ "metadata": metadata }));
+    assert_eq!([&answer["version"], &answer["id"], &answer["schema"]], [&json!(2), &json!(2), &json!("{}")]);
+    let (_, answer) = registry.ask("POST", url, json!({ "ruleSet": { "domainRules": [] } }));
+    assert_eq!([&answer["version"], &answer["metadata"]], [&json!(3), &metadata]);
+}
