@@ -151,6 +151,11 @@ impl Refusal {
         Refusal::new(50002, "Register operation timed out")
     }
 
+    /// Too many requests wait. This one has no effect.
+    pub fn busy() -> Refusal {
+        Refusal::new(50002, "Register operation timed out: too many requests wait for the Kafka store; try again")
+    }
+
     /// The leader has got the change and has not answered. It may still take effect.
     pub fn forwarding() -> Refusal {
         Refusal::new(50003, "Error while forwarding the request to the leader")

@@ -2,7 +2,7 @@
 //!
 //! In: requests, with a number that the world chooses. Out: answers with the same number. Questions are answered from the
 //! state at once. A change is written, and answered once it is read back, so that no answer tells of what a failover may
-//! undo. Changes are made one after the other.
+//! undo. Changes are made one after the other, and `waiting.rs` bounds those that wait.
 //!
 //! **Start.** The registry writes a marker (`NOOP`) and reads up to it. So it has seen everything that was acknowledged
 //! before it started, and it can write.
@@ -16,21 +16,23 @@
 //! It does not know HTTP: `tribunal-registry-server` does.
 
 mod peer;
+mod records;
+mod waiting;
 
 use std::collections::VecDeque;
 
-use bytes::Bytes;
 use tribunal_client::{
-    ClientIo, Consumer, ConsumerConfig, Delivery, OffsetReset, Producer, ProducerConfig, ProducerRecord, RecordId,
-    SeekTo, SendError,
+    ClientIo, Consumer, ConsumerConfig, Delivery, OffsetReset, Producer, ProducerConfig, RecordId, SeekTo, SendError,
 };
 use tribunal_common::{Bugs, Fx, Obs, lanes, planted, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Span, Time, TimerId};
 use tribunal_protocol::{ErrorCode, Message, Str};
-use tribunal_records::Header;
 use tribunal_registry::record::Change;
 use tribunal_registry::state::{Basis, Place, State};
 use tribunal_registry::{Answer, Decision, Refusal, Request, TOPIC, Written};
+
+use records::{basis, record};
+use waiting::{WAIT_TIMER, Waiting};
 
 pub use peer::{GROUP, Peer, Relayed};
 pub use tribunal_client::Elected;
@@ -41,11 +43,6 @@ const MAX_ATTEMPTS: u8 = 10;
 const MAX_REMARKS: usize = 100;
 const MARKER_TIMER: TimerId = TimerId { class: timers::REGISTRY_MARKER, index: 0 };
 const REPAIR_TIMER: TimerId = TimerId { class: timers::REGISTRY_MARKER, index: 1 };
-/// The header of a record that repairs another one. Like the next one, it has the offset up to which the writer had read the
-/// topic, in decimal digits. Confluent's registries do not look at headers.
-const REPAIR: &str = "tribunal.repair";
-/// The header of every other change.
-const READ: &str = "tribunal.read";
 
 /// Why a record is left out whose version or id another one has.
 const CLASH: &str = "its version or id belongs to another schema: several registries wrote at the same time";
@@ -112,7 +109,7 @@ pub struct Registry {
     /// Whether the registry takes itself for the leader.
     leads: bool,
     /// Requests that wait: all before the state is loaded, then only changes.
-    waiting: VecDeque<Input>,
+    waiting: Waiting,
     served: VecDeque<Served>,
     remarks: VecDeque<Remark>,
 }
@@ -174,7 +171,7 @@ impl Registry {
             repairs_later: false,
             takes_over: false,
             leads: false,
-            waiting: VecDeque::new(),
+            waiting: Waiting::default(),
             served: VecDeque::new(),
             remarks: VecDeque::new(),
         }
@@ -216,6 +213,11 @@ impl Registry {
             Event::Input(input) => self.take(input),
             Event::Timer(MARKER_TIMER) => self.mark(io),
             Event::Timer(REPAIR_TIMER) => self.repair(io),
+            Event::Timer(WAIT_TIMER) => {
+                for input in self.waiting.overdue() {
+                    self.serve(Some(&input), Refusal::timeout().into());
+                }
+            }
             event => {
                 if let Some(event) = self.producer.handle(event, io) {
                     let _ = self.consumer.handle(event, io);
@@ -223,13 +225,18 @@ impl Registry {
             }
         }
         self.advance(io);
+        self.waiting.keep_time(io.fx);
     }
 
     fn take(&mut self, input: Input) {
         let is_ready = self.is_ready() || planted!(self.bugs, RegistryStaleStart);
         match self.state.answer(&input.request).filter(|_| is_ready) {
             Some(answer) => self.served.push_back(Served { ticket: input.ticket, answer }),
-            None => self.waiting.push_back(input),
+            None => {
+                if let Some(refused) = self.waiting.push(input) {
+                    self.serve(Some(&refused), Refusal::busy().into());
+                }
+            }
         }
     }
 
@@ -263,8 +270,7 @@ impl Registry {
             match &self.stage {
                 Stage::Loading(end) if self.next > *end => {
                     self.stage = Stage::Ready;
-                    // Requests that came before the state was loaded keep their order.
-                    for input in std::mem::take(&mut self.waiting) {
+                    for input in self.waiting.questions() {
                         self.take(input);
                     }
                 }
@@ -278,7 +284,7 @@ impl Registry {
                 Stage::Ready if self.takes_over && !self.waiting.is_empty() => {
                     self.write_unasked(vec![Change::Noop], io);
                 }
-                Stage::Ready => match self.waiting.pop_front() {
+                Stage::Ready => match self.waiting.pop() {
                     Some(input) => self.decide(input, 0, io),
                     None => return,
                 },
@@ -434,7 +440,7 @@ impl Registry {
         self.takes_over &= !is_marker || failure.is_some();
         if let Some(refusal) = failure {
             // The change that waited for a marker fails with it.
-            let input = if is_marker { self.waiting.pop_front() } else { input };
+            let input = if is_marker { self.waiting.pop() } else { input };
             return self.serve(input.as_ref(), refusal.into());
         }
         let trusts = planted!(self.bugs, RegistryEarlyAnswer) || led && planted!(self.bugs, RegistryStaleLeader);
@@ -453,25 +459,6 @@ impl Registry {
             }
         }
     }
-}
-
-fn record(change: &Change, basis: Basis) -> ProducerRecord {
-    let (key, value) = change.encode();
-    let record = ProducerRecord::new(Str::from_static(TOPIC), Bytes::new()).with_key(key).to_partition(0);
-    let headers = match basis {
-        Basis::Unknown => Vec::new(),
-        Basis::Read(end) => vec![Header::new(READ, Some(end.to_string().into()))],
-        Basis::Repair(end) => vec![Header::new(REPAIR, Some(end.to_string().into()))],
-    };
-    ProducerRecord { value, headers, ..record }
-}
-
-/// What the writer of a record knew, according to its headers.
-fn basis(headers: &[Header]) -> Basis {
-    let read = |value: &Bytes| core::str::from_utf8(value).ok()?.parse().ok();
-    let value =
-        |key: &str| headers.iter().find(|header| header.key == key).and_then(|header| read(header.value.as_ref()?));
-    value(REPAIR).map(Basis::Repair).or_else(|| value(READ).map(Basis::Read)).unwrap_or_default()
 }
 
 impl Machine for Registry {

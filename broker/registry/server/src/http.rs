@@ -21,8 +21,8 @@ use tribunal_registry_node::Relayed;
 use self::bodies::Bodies;
 pub(crate) use self::leader::Standing;
 
-/// The largest number of requests that wait for the registry.
-pub(crate) const MAX_WAITING: usize = 1_024;
+/// The number of requests on their way to the registry's machine. The machine itself bounds those that wait in it.
+pub(crate) const IN_TRANSIT: usize = 1_024;
 
 /// A task, and where its answer goes.
 pub(crate) type Asked = (Task, oneshot::Sender<Answer>);

@@ -55,7 +55,7 @@ impl Running {
         let listener = TcpListener::bind(listen).await?;
         let address = listener.local_addr()?;
         let (report, status) = watch::channel(Status::Loading);
-        let (requests, inbox) = tokio::sync::mpsc::channel(http::MAX_WAITING);
+        let (requests, inbox) = tokio::sync::mpsc::channel(http::IN_TRANSIT);
         let (elections, standing) = watch::channel(Default::default());
         if advertised.is_none() && address.ip().is_unspecified() {
             tracing::warn!(
