@@ -19,11 +19,12 @@ const PROTOCOL: &str = "address";
 /// The number of heartbeats in a session. A failed request is repeated after the same interval.
 const BEATS: u64 = 10;
 const DUE: TimerId = TimerId { class: timers::GROUP_MEMBER, index: 0 };
+const LAPSE: TimerId = TimerId { class: timers::GROUP_MEMBER, index: 1 };
 
 /// The settings of a candidate.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ElectionConfig {
-    /// The brokers that are asked for the coordinator.
+    /// The brokers that are asked for the coordinator, beside those that answers have named since.
     pub bootstrap: Vec<NodeId>,
     /// The lane of its connections.
     pub lane: Lane,
@@ -51,6 +52,9 @@ pub struct Elected {
 pub struct Election {
     config: ElectionConfig,
     links: Links<()>,
+    /// The brokers that may be asked for the coordinator.
+    known: Vec<NodeId>,
+    contact: Contact,
     /// The broker that gets the next request, once it is chosen.
     broker: Option<NodeId>,
     /// Whether that broker is the coordinator.
@@ -61,6 +65,16 @@ pub struct Election {
     member: Str,
     generation: i32,
     elected: Option<Elected>,
+}
+
+/// Whether the coordinator confirms the last election.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Contact {
+    Confirmed,
+    /// A request has failed since, and [`LAPSE`] is set.
+    Failing,
+    /// Requests have failed for a whole session, in which the winner may have been replaced.
+    Lapsed,
 }
 
 /// The next request to the coordinator.
@@ -81,6 +95,8 @@ impl Election {
         let net = NetConfig { request_timeout: config.session_timeout, ..NetConfig::new(Vec::new()) };
         Election {
             links: Links::new(config.lane, &net),
+            known: config.bootstrap.clone(),
+            contact: Contact::Confirmed,
             config,
             broker: None,
             is_coordinator: false,
@@ -93,8 +109,23 @@ impl Election {
     }
 
     /// The last known winner. `None` before the first election, and after the candidate has lost its place in the group.
+    /// Another winner is also forgotten while the coordinator has been out of reach for a session.
     pub fn elected(&self) -> Option<&Elected> {
-        self.elected.as_ref()
+        self.elected.as_ref().filter(|elected| self.contact != Contact::Lapsed || elected.member == self.member)
+    }
+
+    /// Notes the brokers in metadata that any client of the machine gets. They may outlive the bootstrap brokers.
+    pub fn learn<I>(&mut self, event: &Event<Message, I>) {
+        if let Event::Msg { msg: Message::Response { body: ResponseBody::Metadata(metadata), .. }, .. } = event {
+            let nodes = metadata.brokers.iter().filter_map(|broker| u32::try_from(broker.node_id).ok());
+            nodes.for_each(|node| self.remember(NodeId(node)));
+        }
+    }
+
+    fn remember(&mut self, broker: NodeId) {
+        if !self.known.contains(&broker) {
+            self.known.push(broker);
+        }
     }
 
     /// The member id. Empty until the coordinator has given one.
@@ -112,6 +143,7 @@ impl Election {
             }
             ControlFlow::Break(_) => {}
             ControlFlow::Continue(Event::Timer(DUE)) => self.resting = false,
+            ControlFlow::Continue(Event::Timer(LAPSE)) => self.contact = Contact::Lapsed,
             ControlFlow::Continue(event) => other = Some(event),
         }
         self.send(fx);
@@ -119,7 +151,7 @@ impl Election {
     }
 
     fn send<F: Fx>(&mut self, fx: &mut F) {
-        let known = &self.config.bootstrap;
+        let known = &self.known;
         if self.resting || known.is_empty() {
             return;
         }
@@ -178,7 +210,10 @@ impl Election {
             ResponseBody::FindCoordinator(response) => {
                 let found = response.coordinators.first().filter(|found| found.error_code == 0);
                 match found.and_then(|found| u32::try_from(found.node_id).ok()) {
-                    Some(node) => (self.broker, self.is_coordinator) = (Some(NodeId(node)), true),
+                    Some(node) => {
+                        self.remember(NodeId(node));
+                        (self.broker, self.is_coordinator) = (Some(NodeId(node)), true);
+                    }
                     None => self.search_later(fx),
                 }
             }
@@ -196,12 +231,12 @@ impl Election {
                     let address = String::from_utf8_lossy(&response.assignment).into_owned().into();
                     self.elected = Some(Elected { member: leader.clone(), address });
                     self.next = Next::Heartbeat;
-                    self.rest(fx);
+                    self.confirmed(fx);
                 }
                 (error, _) => self.refused(error, fx),
             },
             ResponseBody::Heartbeat(response) => match ErrorCode::from_code(response.error_code) {
-                ErrorCode::None => self.rest(fx),
+                ErrorCode::None => self.confirmed(fx),
                 error => self.refused(error, fx),
             },
             _ => self.search_later(fx),
@@ -218,8 +253,19 @@ impl Election {
         }
     }
 
+    fn confirmed<F: Fx>(&mut self, fx: &mut F) {
+        if std::mem::replace(&mut self.contact, Contact::Confirmed) == Contact::Failing {
+            fx.cancel_timer(LAPSE);
+        }
+        self.rest(fx);
+    }
+
     /// Asks for the coordinator again after a while.
     fn search_later<F: Fx>(&mut self, fx: &mut F) {
+        if self.contact == Contact::Confirmed && self.elected.is_some() {
+            self.contact = Contact::Failing;
+            fx.set_timer(LAPSE, self.config.session_timeout, self.config.session_timeout);
+        }
         (self.broker, self.is_coordinator) = (None, false);
         if self.next != Next::Heartbeat {
             self.next = Next::Join;

@@ -100,6 +100,7 @@ impl Peer {
     /// Handles one event. A request is decided here.
     pub fn handle<F: Fx>(&mut self, now: Time, event: Event<Message, Input>, fx: &mut F) {
         self.is_candidate |= self.registry.is_ready();
+        self.election.learn(&event);
         let event = if self.is_candidate { self.election.handle(event, fx) } else { Some(event) };
         let follows = self.leader().is_some();
         self.registry.takes_over |= follows;

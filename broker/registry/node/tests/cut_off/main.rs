@@ -1,5 +1,6 @@
 //! Registries and candidates whose brokers do not answer.
 
+mod election;
 mod waiting;
 
 use std::collections::BTreeMap;
