@@ -39,7 +39,7 @@ pub struct ElectionConfig {
 /// The winner of an election.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Elected {
-    /// Its member id, which no other process has had.
+    /// Its member id. It is unique in its cluster, but another cluster may give the same one.
     pub member: Str,
     /// Its [`ElectionConfig::address`].
     pub address: Str,

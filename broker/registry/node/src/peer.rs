@@ -73,7 +73,8 @@ impl Peer {
         self.election.elected().filter(|elected| elected.member != *self.member())
     }
 
-    /// The member id. A change that was passed on to another id must be refused: the address may have served another cluster.
+    /// The member id. A change that was passed on to another id must be refused: the address has a new owner.
+    /// Two clusters may give the same id, so a world with several clusters needs an address that no other process has had.
     pub fn member(&self) -> &Str {
         self.election.member()
     }

@@ -56,7 +56,7 @@ impl Running {
         let address = listener.local_addr()?;
         let (report, status) = watch::channel(Status::Loading);
         let (requests, inbox) = tokio::sync::mpsc::channel(http::IN_TRANSIT);
-        let (elections, standing) = watch::channel(Default::default());
+        let (elections, standing) = watch::channel(http::Standing::new());
         if advertised.is_none() && address.ip().is_unspecified() {
             tracing::warn!(
                 "registries on other machines cannot pass changes on to {address}: see `registry --advertised`"
@@ -75,7 +75,7 @@ impl Running {
 
     /// The address of the registry that changes are passed on to. `None` if this one leads or knows no leader.
     pub fn leader(&self) -> Option<String> {
-        self.standing.borrow().leader.as_ref().map(|leader| leader.address.to_string())
+        self.standing.borrow().leader_at().map(str::to_owned)
     }
 
     /// Waits until requests are answered.

@@ -26,7 +26,8 @@ pub(crate) async fn run(
     standing: watch::Sender<Standing>,
 ) {
     let (mut host, nodes) = ClientHost::new("tribunal-registry", bootstrap);
-    let mut peer = Peer::new(nodes, address.into(), SESSION_TIMEOUT, Bugs::NONE);
+    let address = standing.borrow().address(&address);
+    let mut peer = Peer::new(nodes, address, SESSION_TIMEOUT, Bugs::NONE);
     // Where each answer goes, and whether that is another registry.
     let mut asked: HashMap<u64, (oneshot::Sender<Answer>, bool)> = HashMap::new();
     peer.handle(wall_clock(), Event::Start, &mut host);
@@ -74,10 +75,11 @@ fn publish(peer: &Peer, status: &watch::Sender<Status>, standing: &watch::Sender
     if peer.registry().is_ready() && *status.borrow() == Status::Loading {
         status.send_replace(Status::Ready);
     }
-    let now = Standing { member: peer.member().clone(), leader: peer.leader().cloned() };
+    let mut now = standing.borrow().clone();
+    (now.member, now.leader) = (peer.member().clone(), peer.leader().cloned());
     if *standing.borrow() != now {
-        match &now.leader {
-            Some(leader) => tracing::info!("changes are passed on to the leader at {}", leader.address),
+        match now.leader_at() {
+            Some(leader) => tracing::info!("changes are passed on to the leader at {leader}"),
             None => tracing::info!("changes are decided here"),
         }
         standing.send_replace(now);

@@ -8,7 +8,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tribunal_registry::Answer;
 
 use super::bodies::{ALLOWANCE, Bodies, MAX_BODY};
-use super::{Asked, Gate};
+use super::{Asked, Gate, Standing};
 
 const SCHEMA: &str = r#"{"schema":"\"int\""}"#;
 const CHUNKED: &str = "Transfer-Encoding: chunked";
@@ -18,7 +18,7 @@ async fn start(bodies: Arc<Bodies>) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (requests, mut inbox) = mpsc::channel::<Asked>(1);
-    let (_, standing) = watch::channel(Default::default());
+    let (_, standing) = watch::channel(Standing::new());
     tokio::spawn(super::serve_through(listener, Gate { requests, bodies, standing }));
     tokio::spawn(async move {
         while let Some((_, answer)) = inbox.recv().await {
