@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use tribunal::testing::app::Context;
+use tribunal_registry_server::Running;
 
 use super::real::{ask, on_a_cluster, register, start};
 
@@ -43,4 +44,38 @@ fn a_follower_answers_as_its_leader_decides_and_succeeds_it() {
         until(|| follower.leader().is_none()).await;
         assert_eq!(register(&follower, "d", r#""float""#).await["id"], json!(4));
     });
+}
+
+#[test]
+fn changes_go_to_the_advertised_address() {
+    on_a_cluster(async |_: Context, brokers: Vec<String>| {
+        let mute = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+        let advertised = mute.local_addr().expect("it listens").to_string();
+        let (one, other) = (advertising(&advertised, &brokers).await, advertising(&advertised, &brokers).await);
+        until(|| one.leader().or(other.leader()).is_some()).await;
+        let follower = if one.leader().is_some() { &one } else { &other };
+        assert_eq!(follower.leader(), Some(advertised));
+
+        let hang_up = async move { drop(mute.accept().await) };
+        let (answer, ()) = tokio::join!(register(follower, "a", r#""int""#), hang_up);
+        assert_eq!(answer["error_code"], json!(50003));
+        assert_eq!(register(follower, "a", r#""int""#).await["id"], json!(1), "a wrong address blocks no change");
+    });
+}
+
+#[test]
+fn an_advertised_host_gets_the_listening_port() {
+    on_a_cluster(async |_: Context, brokers: Vec<String>| {
+        let (one, other) = (advertising("localhost:0", &brokers).await, advertising("localhost:0", &brokers).await);
+        until(|| one.leader().or(other.leader()).is_some()).await;
+        let (leader, follower) = if one.leader().is_none() { (one, other) } else { (other, one) };
+        assert_eq!(follower.leader(), Some(format!("localhost:{}", leader.address().port())));
+    });
+}
+
+async fn advertising(address: &str, brokers: &[String]) -> Running {
+    let registry = Running::start("127.0.0.1:0".parse().unwrap(), Some(address.to_owned()), brokers.to_vec()).await;
+    let registry = registry.expect("it listens");
+    registry.ready().await.expect("it reads its topic");
+    registry
 }

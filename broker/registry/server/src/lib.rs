@@ -48,6 +48,7 @@ pub enum Status {
 impl Running {
     /// Starts a registry that listens here and keeps its schemas in the cluster of `bootstrap`: `host:port`, of one or
     /// more brokers. The topic has to exist. Other registries reach it at `advertised`, or else where it listens.
+    /// Port 0 in `advertised` stands for the port at which it listens.
     ///
     /// # Errors
     /// If nobody can listen there.
@@ -59,10 +60,13 @@ impl Running {
         let (elections, standing) = watch::channel(http::Standing::new());
         if advertised.is_none() && address.ip().is_unspecified() {
             tracing::warn!(
-                "registries on other machines cannot pass changes on to {address}: see `registry --advertised`"
+                "registries on other machines cannot pass changes on to {address}: name this one with --advertised"
             );
         }
-        let advertised = advertised.unwrap_or_else(|| address.to_string());
+        let advertised = advertised.map_or(address.to_string(), |given| match given.strip_suffix(":0") {
+            Some(host) => format!("{host}:{}", address.port()),
+            None => given,
+        });
         let world = tokio::spawn(world::run(bootstrap, advertised, inbox, report, elections));
         let http = tokio::spawn(http::serve(listener, requests, standing.clone()));
         Ok(Running { address, status, standing, tasks: vec![world, http] })

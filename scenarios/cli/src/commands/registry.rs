@@ -37,10 +37,7 @@ async fn run(args: &RegistryArgs, started: Instant) -> Exit {
         Ok(signals) => signals,
         Err(error) => return fail(Exit::Failed, format!("cannot listen for Ctrl-C: {error}")),
     };
-    let advertised = args.advertised.as_ref().map(|Advertised { host, port }| match host.contains(':') {
-        true => format!("[{host}]:{port}"),
-        false => format!("{host}:{port}"),
-    });
+    let advertised = args.advertised.clone();
     let ready = tokio::select! {
         ready = start(args.listen, advertised, args.bootstrap.clone(), REPLICAS, Duration::ZERO) => ready,
         _ = signals.next() => Err("stopped before it was ready".to_owned()),
@@ -62,12 +59,16 @@ async fn run(args: &RegistryArgs, started: Instant) -> Exit {
 /// `patience`.
 pub(super) async fn start(
     listen: SocketAddr,
-    advertised: Option<String>,
+    advertised: Option<Advertised>,
     bootstrap: Vec<String>,
     brokers: usize,
     patience: Duration,
 ) -> Result<Running, String> {
     create(&bootstrap, brokers.min(REPLICAS), patience).await?;
+    let advertised = advertised.map(|Advertised { host, port }| match host.contains(':') {
+        true => format!("[{host}]:{port}"),
+        false => format!("{host}:{port}"),
+    });
     let running = Running::start(listen, advertised, bootstrap).await;
     let running = running.map_err(|error| format!("the registry cannot listen at {listen}: {error}"))?;
     match tokio::time::timeout(READY_WITHIN, running.ready()).await {

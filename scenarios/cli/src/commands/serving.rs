@@ -148,7 +148,10 @@ async fn prepare(args: &ServeArgs, cluster: &Cluster, script: Option<&Script>) -
     #[cfg(feature = "registry")]
     if let Some(listen) = args.registry {
         let brokers = cluster.addresses().map(|(_, address)| address.to_string()).collect();
-        return super::registry::start(listen, None, brokers, cluster.voters(), READY_WITHIN).await.map(Some);
+        // A registry that listens on all addresses is reached at the brokers' host, and at its own port.
+        let advertised = args.advertised.clone().filter(|_| listen.ip().is_unspecified());
+        let advertised = advertised.map(|brokers| super::serve_args::Advertised { port: 0, ..brokers });
+        return super::registry::start(listen, advertised, brokers, cluster.voters(), READY_WITHIN).await.map(Some);
     }
     Ok(None)
 }
