@@ -3,8 +3,10 @@
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
+use tribunal_protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
+use tribunal_protocol::{ErrorCode, ResponseBody};
 use tribunal_registry_server::{Running, TOPIC};
-use tribunal_server::admin::{CreateError, NewTopic, create_topics};
+use tribunal_server::admin::{CreateError, NewTopic, call, create_topics};
 
 use super::serve::{Signals, check_reach, fail, start_log};
 use super::serve_args::{Advertised, RegistryArgs};
@@ -19,6 +21,9 @@ const SETTINGS: &[(&str, &str)] =
 const READY_WITHIN: Duration = Duration::from_secs(60);
 /// The number of replicas of the topic, if there are as many brokers.
 const REPLICAS: usize = 3;
+/// The DescribeConfigs version, and its number for topics.
+const DESCRIBE_CONFIGS: i16 = 4;
+const OF_TOPIC: i8 = 2;
 
 /// Starts a registry, and serves until Ctrl-C or SIGTERM.
 pub(super) fn registry(args: &RegistryArgs) -> Exit {
@@ -77,7 +82,7 @@ pub(super) async fn start(
     }
 }
 
-/// Creates the topic at the first broker that answers.
+/// Creates the topic at the first broker that answers, or checks the one that exists.
 async fn create(bootstrap: &[String], replicas: usize, patience: Duration) -> Result<(), String> {
     let mut why = "no broker is named".to_owned();
     for server in bootstrap {
@@ -98,7 +103,7 @@ async fn create(bootstrap: &[String], replicas: usize, patience: Duration) -> Re
                     settings: SETTINGS,
                 };
                 match create_topics(address, &[topic], replicas, patience).await {
-                    Ok(()) => return Ok(()),
+                    Ok(()) => return check_policy(address).await,
                     Err(error) => {
                         why = format!("{server}: {error}");
                         if !matches!(error, CreateError::Refused { too_few_brokers: true, .. }) {
@@ -110,4 +115,32 @@ async fn create(bootstrap: &[String], replicas: usize, patience: Duration) -> Re
         }
     }
     Err(why)
+}
+
+/// Refuses a topic whose retention would delete schemas, as Confluent's registry does.
+async fn check_policy(broker: SocketAddr) -> Result<(), String> {
+    let unknown = |why: &str| format!("{broker}: cannot read cleanup.policy of the topic {TOPIC}: {why}");
+    let topic = DescribeConfigsResource {
+        resource_type: OF_TOPIC,
+        resource_name: TOPIC.into(),
+        configuration_keys: Some(vec!["cleanup.policy".into()]),
+    };
+    let request = DescribeConfigsRequest { resources: vec![topic], ..Default::default() };
+    let answer = call(broker, DESCRIBE_CONFIGS, request.into()).await.map_err(|error| unknown(&error.to_string()))?;
+    let ResponseBody::DescribeConfigs(answer) = answer else { return Err(unknown("an answer to another request")) };
+    let topic = answer.results.first().ok_or_else(|| unknown("the answer is empty"))?;
+    match ErrorCode::from_code(topic.error_code) {
+        ErrorCode::None => {}
+        // The topic was created a moment ago, and this broker has not heard of it yet.
+        ErrorCode::UnknownTopicOrPartition => return Ok(()),
+        error => return Err(unknown(error.sentence())),
+    }
+    let policy = topic.configs.iter().find(|config| config.name == "cleanup.policy");
+    match policy.and_then(|policy| policy.value.as_ref()).ok_or_else(|| unknown("the answer has none"))?.as_str() {
+        "compact" => Ok(()),
+        policy => Err(format!(
+            "the topic {TOPIC} has cleanup.policy={policy}, so retention would delete schemas: set cleanup.policy=compact, \
+             as with `kafka-configs.sh --bootstrap-server {broker} --alter --topic {TOPIC} --add-config cleanup.policy=compact`"
+        )),
+    }
 }

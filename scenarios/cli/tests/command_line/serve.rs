@@ -342,3 +342,16 @@ fn a_refused_log_ends_the_start_before_ready() {
     assert_eq!((output.status.code(), output.stdout.as_slice()), (Some(1), &b""[..]));
     assert!(err(&output).contains("t-0"), "{}", err(&output));
 }
+
+#[cfg(feature = "registry")]
+#[test]
+fn a_registry_refuses_a_topic_with_retention() {
+    let run = |more: &[&str]| {
+        let arguments = [&["--listen", "127.0.0.1:0", "--registry", "127.0.0.1:0"], more, &["--", "true"]].concat();
+        command(&arguments).output().unwrap()
+    };
+    let refused = run(&["--create", "_schemas:1:1"]);
+    assert!(!refused.status.success() && err(&refused).contains("set cleanup.policy=compact"), "{}", err(&refused));
+    let taken = run(&[]);
+    assert!(taken.status.success(), "{}", err(&taken));
+}
