@@ -178,12 +178,21 @@ class Tribunal(Cluster):
 class Registry(Tribunal):
     """Our schema registry alone, on a cluster that runs already."""
 
-    def __init__(self, folder, cluster):
-        super().__init__(folder, brokers=0)
-        self.cluster = cluster
+    def __init__(self, folder, cluster, port=0, flags=()):
+        super().__init__(folder, brokers=0, flags=flags)
+        self.cluster, self.port = cluster, port
 
     def commands(self):
-        return {"serve": [str(TRIBUNAL), "registry", "--bootstrap", self.cluster, "--listen", "127.0.0.1:0"]}
+        return {"serve": [str(TRIBUNAL), "registry", "--bootstrap", self.cluster, "--listen", f"127.0.0.1:{self.port}",
+                          *self.flags]}
+
+    def wait_for(self, text):
+        """Waits until the log has this text."""
+        deadline = time.monotonic() + READY
+        while text not in (self.folder / "serve.log").read_text(errors="replace"):
+            if time.monotonic() > deadline:
+                raise Failed(f"{self.folder.name} has not logged `{text}` after {READY} s:\n{self.log_of('serve')}")
+            time.sleep(0.02)
 
 
 class Tribunals(Tribunal):

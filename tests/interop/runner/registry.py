@@ -1,11 +1,13 @@
 """Clients of Confluent's registry against ours: they register, evolve, are refused, and read each other's records."""
 
+import http.client
 import json
 import os
 import re
 import subprocess
+import time
 
-from cluster import Failed
+from cluster import Failed, Registry, free_ports
 from places import DEBUG, HERE, INSTALLED, REPO
 
 PATIENCE = 120
@@ -93,6 +95,49 @@ def judge(bootstrap, url):
     run([INSTALLED / "registry/franz", url])
     run([*JAVA, "Judge", url])
     print(f"registry: {len(CLIENTS) + len(CODERS)} clients read each other's records, in up to {len(FORMATS)} formats")
+
+
+def ask(url, method, path, body=None):
+    """The status of an answer, and its body as a value."""
+    connection = http.client.HTTPConnection(url.removeprefix("http://"), timeout=PATIENCE)
+    try:
+        connection.request(method, path, body and json.dumps(body), {"Content-Type": "application/json"})
+        answer = connection.getresponse()
+        return answer.status, json.load(answer)
+    finally:
+        connection.close()
+
+
+def share(writer, reader, subject):
+    """A schema that one registry takes is there at once, and soon in the other one."""
+    schema = json.dumps({"type": "fixed", "name": subject, "size": 1})
+    status, taken = ask(writer, "POST", f"/subjects/{subject}/versions", {"schema": schema})
+    if status != 200:
+        raise Failed(f"{writer} refuses {subject}: {taken}")
+    for url, deadline in [(writer, 0), (reader, time.monotonic() + PATIENCE)]:
+        while (found := ask(url, "GET", f"/subjects/{subject}/versions/1")[1]).get("id") != taken["id"]:
+            if time.monotonic() > deadline:
+                raise Failed(f"{url} answers {found} for {subject}, which has id {taken['id']} in {writer}")
+            time.sleep(0.02)
+
+
+def pair(bootstrap, folder):
+    """Two registries on a cluster. The second one passes changes on to the first, and the clients judge the second."""
+    [port] = free_ports(1)
+    # Another name than the one at which it listens, so that the log shows which of them is used.
+    advertised, log = f"localhost:{port}", ["--log", "warn,tribunal_registry_server=debug"]
+    with Registry(folder / "leader", bootstrap, port, ["--advertised", advertised, *log]) as leader:
+        first = leader.registry
+        # It has a member id now. The first member of a group stays its leader.
+        leader.wait_for("changes are decided here")
+        with Registry(folder / "follower", bootstrap, flags=log) as follower:
+            second = follower.registry
+            follower.wait_for(f"changes are passed on to the leader at {advertised}")
+            share(first, second, "to_leader")
+            share(second, first, "to_follower")
+            follower.wait_for(f"the leader at {advertised} has answered a change")
+            judge(bootstrap, second)
+    print("registry: two registries share their changes, and one passes them on to the other")
 
 
 def guide(bootstrap, url, folder):

@@ -25,7 +25,7 @@ import screens
 import suites
 import tools
 import transactions
-from cluster import Failed, Kafka, Registry, Tribunal, Tribunals, end_in_order, free_ports
+from cluster import Failed, Kafka, Tribunal, Tribunals, end_in_order, free_ports
 from places import DEBUG, HERE
 
 # The maximum memory of our server in MiB: under a million bad frames, and under long frames that never end. The server
@@ -171,8 +171,7 @@ class Judges:
         with Tribunal(folder / "tribunal", brokers=1, flags=["--registry", "127.0.0.1:0", *PROMPT, *create]) as ours:
             registry.judge(ours.bootstrap, ours.registry)
             registry.guide(ours.bootstrap, ours.registry, folder)
-        with Registry(folder / "alone", self.kafka.bootstrap) as alone:
-            registry.judge(self.kafka.bootstrap, alone.registry)
+        registry.pair(self.kafka.bootstrap, folder)
 
     def registries(self):
         folder = self.folder / "registries"
