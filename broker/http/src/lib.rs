@@ -12,7 +12,7 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use tokio::net::TcpStream;
 
-/// A request that takes longer fails.
+/// A request fails if its connection or its answer takes longer.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// The largest answer, in bytes. A schema has up to 1 MiB, and its escaped text may be longer.
 const MAX_ANSWER: usize = 16 << 20;
@@ -41,7 +41,8 @@ impl Endpoint {
     /// Sends a request to a path below the endpoint's. Returns the status and the body of the answer.
     ///
     /// # Errors
-    /// The address and the reason, if there is no answer within 30 s or it has more than 16 MiB.
+    /// The address and the reason, if there is no connection within 30 s, no answer within 30 s more, or the answer has more
+    /// than 16 MiB.
     pub async fn ask(&self, method: &str, path: &str, body: String) -> Result<(u16, String), String> {
         self.ask_on(self.connect(PATIENCE).await?, method, path, body).await
     }
@@ -58,7 +59,7 @@ impl Endpoint {
     /// Like [`Endpoint::ask`], on a connection of [`Endpoint::connect`].
     ///
     /// # Errors
-    /// As for [`Endpoint::ask`].
+    /// The address and the reason, if there is no answer within 30 s or it has more than 16 MiB.
     pub async fn ask_on(
         &self,
         stream: TcpStream,
