@@ -5,6 +5,7 @@
 
 mod built_in;
 mod compatibility;
+mod options;
 mod print;
 
 use base64::Engine;
@@ -40,6 +41,7 @@ impl Schema {
         for reference in references {
             files.push(file(&reference.name, &reference.text)?);
         }
+        files.iter().try_for_each(|file| options::check_depth(file.file_descriptor_proto()))?;
         let mut resolver = ChainFileResolver::new();
         resolver.add(Files(files));
         resolver.add(built_in::BuiltIn);
@@ -52,7 +54,10 @@ impl Schema {
 
     /// The text as Confluent's registry writes it. With `normal`, fields are sorted by number and types are named in full.
     pub fn canonical(&self, normal: bool) -> String {
-        print::file(if normal { self.own() } else { &self.written }, normal)
+        match normal {
+            true => print::file(&options::restored(self.own(), &self.written), true),
+            false => print::file(&self.written, false),
+        }
     }
 
     /// The compiled file in Base64, for `format=serialized`.

@@ -96,6 +96,6 @@ fn deep_values_of_options_are_refused() {
         json!({ "schema": text, "schemaType": "PROTOBUF" })
     };
     let mut registry = Registry::default();
-    assert_eq!(registry.ask("POST", "/subjects/x/versions", schema(5)).0, 200);
+    assert_eq!(registry.ask("POST", "/subjects/x/versions", schema(49)).0, 200);
     assert_eq!(registry.ask("POST", "/subjects/y/versions", schema(50_000)).1["error_code"], json!(42201));
 }
