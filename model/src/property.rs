@@ -60,7 +60,7 @@ tribunal_common::named! {
             ReplacedReplicasHeld = "replaced-replicas-held", "A reassignment removes replicas only when every replica that stays is in sync, and one of them holds every committed record (KIP-455).";
             RefinesKip320 = "refines-kip-320", "Each step of a partition's replicas is one that the abstract model of KIP-320 allows (judged with --check-refinement).";
             SchemaIdsKept = "schema-ids-kept", "An id of a schema registry never stands for two schemas, and equal schemas have one id.";
-            SchemaVersionsKept = "schema-versions-kept", "A version of a subject is never given to another schema, not even after a soft delete. Only a permanent delete frees its number.";
+            SchemaVersionsKept = "schema-versions-kept", "The versions of a subject grow by one, and none is given to another schema, not even after a soft delete. Only a permanent delete frees its number.";
             SchemasCompatible = "schemas-compatible", "A schema registry registers no schema that the subject's compatibility level refuses.";
             SchemasKept = "schemas-kept", "An id that a schema registry has answered is known to that registry, to every one that starts later, and to the topic at the end.";
             SequencesContiguous = "sequences-contiguous", "In every log, the sequence numbers of an idempotent producer are consecutive, and each further epoch begins with 0.";

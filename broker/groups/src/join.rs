@@ -286,6 +286,6 @@ fn has_room(group: &Group, request: &JoinGroupRequest, cx: Context<'_>) -> bool 
     };
     let new: usize = request.protocols.iter().map(|protocol| protocol.name.len() + protocol.metadata.len()).sum();
     let others = group.members.values().filter(|other| other.id != *member);
-    let said: usize = others.map(Member::weight).sum();
+    let said: usize = others.map(|other| other.weight()).sum();
     room && (!member.is_empty() || group.pending.len() < MAX_PENDING) && new + said <= MAX_METADATA
 }

@@ -32,6 +32,8 @@ pub(super) struct Schemas {
     started: BTreeMap<NodeId, Time>,
     /// The ids that each registry has answered since its start.
     told: BTreeSet<(NodeId, i32)>,
+    /// The highest version of each subject that each registry has answered since its start.
+    highest: BTreeMap<(NodeId, Str), i32>,
     /// The newest record of each key, as the auditor read it: its offset, its timestamp and its value. This is what
     /// compaction keeps.
     records: BTreeMap<Bytes, (i64, i64, Option<Bytes>)>,
@@ -41,6 +43,7 @@ impl Schemas {
     pub(super) fn on_start(&mut self, at: Time, node: NodeId) {
         self.started.insert(node, at);
         self.told.retain(|(registry, _)| *registry != node);
+        self.highest.retain(|(registry, _), _| *registry != node);
     }
 
     /// Takes in an observation. `is_auditor` tells whether its node reads the topic to the end.
@@ -71,9 +74,9 @@ impl Schemas {
             SchemaObs::Registered { subject, version, id, schema } => self
                 .is_version(at, node, (subject, *version), *id, schema)
                 .or_else(|| self.is_compatible(subject, schema)),
-            SchemaObs::Latest { subject, version, id, schema } => {
-                self.is_version(at, node, (subject, *version), *id, schema)
-            }
+            SchemaObs::Latest { subject, version, id, schema } => self
+                .is_version(at, node, (subject, *version), *id, schema)
+                .or_else(|| self.is_latest(node, subject, *version)),
             SchemaObs::Read { id, schema: Some(schema) } => self.is_id(at, node, *id, schema),
             SchemaObs::Read { id, schema: None } => self.is_unknown(node, *id),
             SchemaObs::PassedOn => None,
@@ -103,11 +106,35 @@ impl Schemas {
         schema: &Str,
     ) -> Option<(Property, String)> {
         let found = self.is_id(at, node, id, schema);
+        let highest = self.highest.entry((node, subject.clone())).or_default();
+        *highest = version.max(*highest);
         let first = *self.versions.entry((subject.clone(), version)).or_insert(id);
         found.or_else(|| {
             let detail = || format!("version {version} of {subject} had id {first}, and now has id {id}");
             (first != id).then(|| (Property::SchemaVersionsKept, detail()))
         })
+    }
+
+    /// Applications ask for the latest version only of subjects that nobody deletes.
+    fn is_latest(&self, node: NodeId, subject: &Str, version: i32) -> Option<(Property, String)> {
+        let highest = self.highest.get(&(node, subject.clone())).filter(|highest| **highest > version)?;
+        Some((
+            Property::SchemaVersionsKept,
+            format!("it has answered version {highest} of {subject}, and now {version} is the latest"),
+        ))
+    }
+
+    /// The first version that was answered although the topic has none before it. A later schema could get that lower number.
+    fn skipped(&self, kept: &State) -> Option<String> {
+        let has: BTreeSet<_> =
+            kept.entries(None, Which::All).map(|entry| (&entry.value.subject[..], entry.value.version)).collect();
+        let skips = |(subject, version): &&(Str, i32)| {
+            has.contains(&(subject.as_str(), *version))
+                && *version > 1
+                && !has.contains(&(subject.as_str(), version - 1))
+        };
+        let (subject, version) = self.versions.keys().find(skips)?;
+        Some(format!("at the end, the topic has version {version} of {subject}, and no version {}", version - 1))
     }
 
     fn is_compatible(&mut self, subject: &Str, schema: &Str) -> Option<(Property, String)> {
@@ -147,7 +174,8 @@ impl Schemas {
             let detail = format!("{}: {difference}", names.of_node(node));
             Some(violation(Property::RegistriesAgree, at, Some(node), detail))
         });
-        lost.into_iter().chain(differ).collect()
+        let skipped = self.skipped(&kept).map(|detail| violation(Property::SchemaVersionsKept, at, None, detail));
+        lost.into_iter().chain(skipped).chain(differ).collect()
     }
 
     /// The state of a registry that reads the compacted topic.
@@ -189,4 +217,40 @@ fn difference(state: &State, kept: &State) -> Option<String> {
 
 fn violation(property: Property, at: Time, node: Option<NodeId>, detail: String) -> Violation {
     Violation { property, partition: None, at, node, detail, cause: Vec::new() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::apps::schemas::Family;
+
+    const REGISTRY: NodeId = NodeId(7);
+
+    fn latest(schemas: &mut Schemas, version: i32) -> Option<Property> {
+        let schema = Family::Optional(version as u32).text();
+        let answer = SchemaObs::Latest { subject: "events".into(), version, id: version, schema };
+        schemas.answered(Time(0), REGISTRY, &answer).map(|(property, _)| property)
+    }
+
+    #[test]
+    fn the_latest_version_of_a_registry_never_goes_back() {
+        let mut schemas = Schemas::default();
+        assert_eq!(
+            [1, 2, 2, 1].map(|version| latest(&mut schemas, version)),
+            [None, None, None, Some(Property::SchemaVersionsKept)]
+        );
+    }
+
+    #[test]
+    fn no_version_is_skipped() {
+        let mut schemas = Schemas::default();
+        latest(&mut schemas, 2);
+        for (version, is_skipped) in [(2, true), (1, false)] {
+            let schema = Family::Optional(version).text();
+            let key = serde_json::json!({ "keytype": "SCHEMA", "subject": "events", "version": version, "magic": 1 });
+            let value = serde_json::json!({ "subject": "events", "version": version, "id": version, "schema": schema.as_str() });
+            schemas.records.insert(key.to_string().into(), (version.into(), 0, Some(value.to_string().into())));
+            assert_eq!(schemas.skipped(&schemas.kept()).is_some(), is_skipped);
+        }
+    }
 }

@@ -231,6 +231,12 @@ def judge(ours, folder, seed, steps=1_500):
            if not any(is_like(seen, entry) for entry in listed)]
     gone = [" | ".join(entry) for entry, is_rare in listed.items()
             if not is_rare and not any(is_like(seen, entry) for seen in both.seen)]
+    # An entry that stands for many changes of a schema says how many, so that it hides no verdict that changes.
+    for each in filter(lambda each: "count" in each, differences):
+        entry = each["request"], each["ours"], each["theirs"]
+        met = [seen[0] for seen in both.seen if is_like(seen, entry)]
+        if len(met) != each["count"]:
+            new.append(f"{' | '.join(entry)}: {len(met)} requests, not {each['count']}: {', '.join(met)}")
     if new:
         raise Failed(f"{len(new)} differences are not in {LIST.name}:\n" + "\n".join(new))
     if gone and seed == 1:

@@ -70,9 +70,9 @@ def json_schema(properties, closed=False, required=()):
 
 
 def changes(rng):
-    """Type, what changes, old text, new text: some pairs of Avro's and Protobuf's types, and all of JSON Schema's."""
+    """Type, what changes, old text, new text: some pairs of Avro's types, and all of Protobuf's and JSON Schema's."""
     avros = rng.sample([*itertools.permutations(AVRO, 2)], 300)
-    protobufs = rng.sample([*itertools.permutations(PROTOBUF, 2)], 100)
+    protobufs = itertools.permutations(PROTOBUF, 2)
     found = [("AVRO", f"{old} to {new}", avro(AVRO[old]), avro(AVRO[new])) for old, new in avros]
     found += [("PROTOBUF", f"{old} to {new}", protobuf(PROTOBUF[old]), protobuf(PROTOBUF[new])) for old, new in protobufs]
     found += [("JSON", f"{old} to {new}", json_schema(JSON[old]), json_schema(JSON[new]))
@@ -88,8 +88,6 @@ def changes(rng):
         ("JSON", "content closed", json_schema(a), json_schema(a, True)),
         ("JSON", "content opened", json_schema(a, True), json_schema(a)),
     ]
-    # A pair whose difference is known, whatever was drawn.
-    found.append(("PROTOBUF", "two to oneof", protobuf(PROTOBUF["two"]), protobuf(PROTOBUF["oneof"])))
     return found
 
 
