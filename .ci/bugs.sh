@@ -1,7 +1,5 @@
-# Finds every planted bug, and finds nothing without one.
+# Finds every planted bug, and requires that its plan holds without it.
 
-# The seeds of every scenario that must find nothing.
-readonly CLEAN_SEEDS=0..60
 # For each planted bug, seeds and a scenario that find it fast. `tribunal bench zoo` measures hunts that do not know which
 # bug is planted; this step only guards against regressions, in bounded time.
 declare -rA KNOWN=(
@@ -92,8 +90,4 @@ planted_bugs() {
         found "$bug" || missed=1
     done
     return "$missed"
-}
-
-no_bug_nothing_found() {
-    "$release" run --seeds "$CLEAN_SEEDS" --no-fail-fast --no-report --out "$work/clean" | grep -v '^PASS'
 }

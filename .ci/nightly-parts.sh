@@ -22,6 +22,12 @@ properties() {
     PROPTEST_RNG_SEED=$seed PROPTEST_CASES=2560 PROPTEST_MAX_GLOBAL_REJECTS=10240 cargo test --workspace --locked --no-fail-fast
 }
 
+# Runs more seeds of every scenario than its file names.
+catalog() {
+    covered="60 seeds of every scenario"
+    "$release" run --seeds 0..60 --no-fail-fast --no-report --out "$work/catalog" | grep --line-buffered -v '^PASS'
+}
+
 # Runs 2,000 seeds of each scenario of the catalog that matches the first pattern, and not the second.
 seeds_of() {
     local files
