@@ -314,6 +314,16 @@ mod tests {
     }
 
     #[test]
+    fn drawn_clusters_with_the_old_protocol_of_transactions_are_valid_files() {
+        let drawn = (0..500).map(|seed| draw(seed, "drawn"));
+        let old: Vec<Scenario> = drawn.filter(|scenario| scenario.cluster.transaction_version == 0).collect();
+        assert!((5..50).contains(&old.len()), "{} of 500", old.len());
+        for scenario in old {
+            written(&scenario, "drawn.toml").unwrap_or_else(|wrong| panic!("{wrong}\n{}", scenario.to_toml()));
+        }
+    }
+
+    #[test]
     fn a_seed_draws_one_scenario() {
         assert_eq!(draw(7, "a"), draw(7, "a"));
         assert_ne!(draw(7, "a"), draw(8, "a"));

@@ -9,7 +9,7 @@ use tribunal_protocol::{Bytes, Str, Uuid};
 use tribunal_registry::record::Change;
 use tribunal_registry::state::{Basis, Place, State, Which};
 
-use crate::apps::schemas::are_incompatible;
+use crate::apps::schemas::{DRAFTS, are_incompatible};
 
 /// The context of all subjects that the applications use.
 const CONTEXT: &str = ".";
@@ -124,7 +124,8 @@ impl Schemas {
         ))
     }
 
-    /// The first version that was answered although the topic has none before it. A later schema could get that lower number.
+    /// The first version that was answered although the topic has none before it. A later schema could get that lower number. Where
+    /// versions are deleted, a schema that comes back removes its earlier versions, as in Confluent's registry.
     fn skipped(&self, kept: &State) -> Option<String> {
         let has: BTreeSet<_> =
             kept.entries(None, Which::All).map(|entry| (&entry.value.subject[..], entry.value.version)).collect();
@@ -133,7 +134,7 @@ impl Schemas {
                 && *version > 1
                 && !has.contains(&(subject.as_str(), version - 1))
         };
-        let (subject, version) = self.versions.keys().find(skips)?;
+        let (subject, version) = self.versions.keys().filter(|(subject, _)| *subject != DRAFTS).find(skips)?;
         Some(format!("at the end, the topic has version {version} of {subject}, and no version {}", version - 1))
     }
 

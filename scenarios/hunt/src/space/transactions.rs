@@ -74,8 +74,8 @@ pub(super) fn draw(seed: u64, scenario: &mut Scenario) {
     }
 }
 
-/// Completes a scenario whose workloads are all drawn: its protocol, a pause of its transactional producer, and the cycles that
-/// it must not have.
+/// Completes a scenario whose workloads are all drawn: its protocol, and a pause of its transactional producer. No cycle is
+/// forbidden: the prober is a second writer, and Kafka does not isolate writers from each other.
 pub(super) fn complete(seed: u64, scenario: &mut Scenario) {
     let dice = &mut Dice::new(seed, "protocol of transactions");
     let (mut clients, mut has_transactions) = (0, false);
@@ -96,20 +96,12 @@ pub(super) fn complete(seed: u64, scenario: &mut Scenario) {
             Workload::Consumer(_) | Workload::Registry(_) => {}
         }
     }
-    if !has_transactions {
-        return;
-    }
-    let expect = &mut scenario.expect;
-    if dice.percent(OLD_PROTOCOL) {
+    if has_transactions && dice.percent(OLD_PROTOCOL) {
         scenario.cluster.transaction_version = 0;
-        let more: Vec<Property> = LATE_END.into_iter().filter(|property| !expect.allow.contains(property)).collect();
-        expect.allow.extend(more);
+        let expect = &mut scenario.expect;
+        expect.allow.retain(|property| !LATE_END.contains(property));
+        expect.allow.extend(LATE_END);
+        expect.allow_on.iter_mut().for_each(|on| on.properties.retain(|property| !LATE_END.contains(property)));
         expect.yield_defaults();
-        return;
-    }
-    // Kafka does not isolate the writes of two transactions from each other, so only a single writer has no cycles.
-    let is_plain = |workload: &Workload| matches!(workload, Workload::Producer(_) | Workload::Consumer(_));
-    if clients == 1 && scenario.workloads.iter().all(is_plain) {
-        expect.never.extend([Property::G0, Property::G0Process, Property::G1c, Property::G1cProcess]);
     }
 }
