@@ -6,6 +6,9 @@ use tribunal_common::MigrationPolicy;
 use tribunal_contract::Caller;
 use tribunal_groups::{Alarm, Context, NO_TIMINGS, Phase, Reply, State};
 use tribunal_protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
+use tribunal_protocol::messages::offset_commit_request::{
+    OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+};
 use tribunal_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use tribunal_protocol::{ErrorCode, Str};
 
@@ -232,4 +235,26 @@ fn descriptions_name_the_clients_and_their_hosts_also_after_a_failover() {
     let member = &described.members[0];
     assert_eq!((&*member.client_id, &*member.client_host), ("audit", "/10.0.0.8"));
     assert!(member.member_id.starts_with("audit-"), "{}", member.member_id);
+}
+
+#[test]
+fn an_offset_with_its_own_retention_stays_while_the_group_reads_its_topic() {
+    let mut run = run(&[("t", 1)]);
+    let partitions = vec![OffsetCommitRequestPartition { committed_offset: 7, ..Default::default() }];
+    let request = OffsetCommitRequest {
+        group_id: GROUP.into(),
+        generation_id_or_member_epoch: -1,
+        retention_time_ms: 1_000,
+        topics: vec![OffsetCommitRequestTopic { name: "t".into(), partitions, ..Default::default() }],
+        ..Default::default()
+    };
+    run.step(|groups, cx, out| groups.commit(ticket(9), 2, request, |_, _| None, cx, out));
+    let mut member = Consumer::new(1);
+    assert_eq!(run.beat(&mut member, &["t"]), ErrorCode::None);
+    run.now_ms += 2_000;
+    run.expire();
+    assert_eq!(run.fetch(), 7);
+    assert_eq!(run.beat(&mut member, &["other"]), ErrorCode::None);
+    run.expire();
+    assert_eq!(run.fetch(), -1);
 }
