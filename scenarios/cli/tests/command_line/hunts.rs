@@ -75,10 +75,12 @@ fn a_find_shrinks_to_a_regression_that_replays() {
     let output = tribunal(&folder, &[&hunt[..], &["--regressions", "small", "--junit", "hunt.xml"]].concat());
     assert_eq!(output.status.code(), Some(100), "{output:?}");
     let shrunk = lines(&output, "shrunk");
-    let path = shrunk[0]["path"].as_str().unwrap();
-    let [before, after] = [0, 1].map(|n| shrunk[0]["operations"][n].as_u64().unwrap());
+    // Operations are the records of producers, and a scenario of registries has none.
+    let shrunk = shrunk.iter().find(|find| find["operations"][0] != 0).expect("a find has a producer");
+    let path = shrunk["path"].as_str().unwrap();
+    let [before, after] = [0, 1].map(|n| shrunk["operations"][n].as_u64().unwrap());
     assert!(after < before && after <= 10, "{before} → {after} operations");
-    assert!(shrunk[0]["faults"][1].as_u64().unwrap() <= 3);
+    assert!(shrunk["faults"][1].as_u64().unwrap() <= 3);
     assert!(fs::read_to_string(folder.join("hunt.xml")).unwrap().contains(r#"<testsuite name="hunt""#));
     // The regression file has the bug and the trace hash.
     let replayed = tribunal(&folder, &["replay", path]);
