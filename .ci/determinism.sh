@@ -5,11 +5,7 @@ readonly SAME_SEEDS=0..3
 
 # The result of a run, without anything that depends on the machine: scenario, seed, verdict, trace.
 essence() {
-    local line
-    grep '"type":"run"' "$1" | while IFS= read -r line; do
-        printf '%s %s %s %s\n' "$(field scenario <<<"$line")" "$(field seed <<<"$line")" \
-            "$(field verdict <<<"$line")" "$(field trace_hash <<<"$line")"
-    done
+    grep '"type":"run"' "$1" | grep -oE '"(scenario|seed|verdict|trace_hash)":"[^"]*"' | paste - - - -
 }
 
 same_traces() {

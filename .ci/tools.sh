@@ -11,7 +11,7 @@ tools() {
     rustc --version
 }
 
-# Nothing here is built again after a change, so a crate is one unit without lines of source, which halves the compiler's work.
+# Nothing here is built again after a change, so a crate is one unit without lines of source, which saves two fifths of the compiler's work.
 # INCREMENTAL=true uses the builds that a contributor's checkout has.
 build_once() {
     [[ ${INCREMENTAL:-false} == true ]] ||

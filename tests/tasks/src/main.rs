@@ -56,7 +56,7 @@ const TASKS: &[Task] = &[
         commands: &["cargo doc --workspace --no-deps --locked"],
         then: None,
     },
-    Task { name: "ci", about: "everything that must be green, 25 minutes", commands: &[".ci/run"], then: None },
+    Task { name: "ci", about: "everything that must be green, 70 minutes", commands: &[".ci/run"], then: None },
 ];
 
 fn main() -> ExitCode {
