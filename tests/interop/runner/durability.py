@@ -116,7 +116,7 @@ def whole_process(folder):
     """Three brokers in one process, killed and started again."""
     with Tribunal(folder, brokers=3, flags=FLAGS) as cluster:
         create(cluster.bootstrap)
-        load = Load(cluster.bootstrap, int(KILLS * (UPTIME + 1)), folder)
+        load = Load(cluster.bootstrap, KILLING, folder)
         with contextlib.closing(contextlib.ExitStack()) as stack:
             stack.callback(load.stop)
             progressed = 0

@@ -150,9 +150,9 @@ def judge(cluster, nodes, folder, protocols):
         join()
         settle(groups, [2, 3, 4], "a broker is killed, and a member joins")
         load.kill()
-        ends = ends_of(cluster.bootstrap)
+        wait_read(groups, ends_of(cluster.bootstrap))
+        ends = described(cluster.bootstrap, groups)
         wait_read(groups, ends)
-        described(cluster.bootstrap, groups, ends)
         for number in (2, 3, 4):
             each(number, lambda member: member.signal(signal.SIGTERM))
         for group in groups:
@@ -297,12 +297,14 @@ def rows(text):
             yield dict(zip(header, line.split()))
 
 
-def described(bootstrap, groups, ends):
-    """Kafka's command sees every member with its partitions, and that everything is committed."""
+def described(bootstrap, groups):
+    """Kafka's command sees every member with its partitions, and that everything is committed. Returns the ends of the
+    partitions, which may still grow by what the load had in flight when it was killed."""
     look = functools.partial(command, bootstrap, "--describe", "--all-groups")
     deadline = time.monotonic() + SETTLED
-    wanted = {(group.name, str(p)): str(end) for group in groups for p, end in ends.items()}
     while True:
+        ends = ends_of(bootstrap)
+        wanted = {(group.name, str(p)): str(end) for group in groups for p, end in ends.items()}
         seen = {(row["GROUP"], row.get("PARTITION")): row for row in rows(look())}
         committed = {place: row["CURRENT-OFFSET"] for place, row in seen.items()}
         if committed == wanted:
@@ -312,6 +314,7 @@ def described(bootstrap, groups, ends):
     for (group, partition), row in seen.items():
         if row["LAG"] != "0" or row["CONSUMER-ID"] == "-" or row["HOST"] != "/127.0.0.1":
             raise Failed(f"ConsumerGroupCommand describes {group}, partition {partition} as {row}")
+    return ends
 
 
 def administered(bootstrap, groups, ends):

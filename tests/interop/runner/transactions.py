@@ -84,7 +84,11 @@ def judge(cluster, nodes, folder, seconds):
             stack.callback(workers[-1].kill)
         kills = torment(cluster, nodes, workers, seconds)
         load.wait(REST)
-        ends = {p: len(records) for p, records in contents(cluster.bootstrap, INPUT, PARTITIONS).items()}
+        acknowledged = dict.fromkeys(range(PARTITIONS), 0)
+        for line in load.out.read_text().splitlines():
+            partition, offset = map(int, line.split()[:2])
+            acknowledged[partition] = max(acknowledged[partition], offset + 1)
+        ends = {p: len(records) for p, records in at_least(cluster.bootstrap, INPUT, acknowledged).items()}
         await_committed(cluster.bootstrap, workers, ends)
         for worker in workers:
             worker.kill()
@@ -141,10 +145,20 @@ def await_committed(bootstrap, workers, ends):
         consumer.close()
 
 
+def at_least(bootstrap, topic, counts, *isolation):
+    """The records of each partition, once there are that many or the time is over. A new leader's high watermark may be
+    behind, and so may the markers of a transaction whose offsets are already committed."""
+    deadline = time.monotonic() + REST
+    while True:
+        found = contents(bootstrap, topic, PARTITIONS, *isolation)
+        if all(len(found[p]) >= count for p, count in counts.items()) or time.monotonic() > deadline:
+            return found
+
+
 def check(worker, bootstrap, ends):
     """Requires that the output is the function of the input, no more and no less."""
     topic = f"output-{worker.name}"
-    for partition, records in contents(bootstrap, topic, PARTITIONS, "read_committed").items():
+    for partition, records in at_least(bootstrap, topic, ends, "read_committed").items():
         values = [value for _, value in records]
         wanted = [f"{partition}:{offset}" for offset in range(ends[partition])]
         if values != wanted:

@@ -133,7 +133,7 @@ fn a_client_that_does_not_read_delays_only_itself() {
 #[test]
 fn half_open_connections_end_and_delay_nobody() {
     let folder = tempdir().unwrap();
-    let cluster = start_with(1, folder.path(), |config| config.max_idle = Duration::from_millis(300));
+    let cluster = start_with(1, folder.path(), |config| config.max_idle = Duration::from_secs(5));
     let mut silent = Client::connect(first(&cluster));
     let mut partial = Client::connect(first(&cluster));
     partial.stream.write_all(&[0, 0, 1, 0, 0, 18]).unwrap();

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use crate::common::{Client, PATIENCE, batch, block_on, first, produce, start, start_with};
 use tempfile::tempdir;
+use tokio::net::TcpSocket;
 use tribunal_protocol::messages::DeleteTopicsRequest;
 use tribunal_protocol::{ErrorCode, ResponseBody};
 use tribunal_server::admin::{CreateError, NewTopic, create_topics};
@@ -35,7 +36,8 @@ fn a_restart_keeps_topics_and_records() {
 fn a_deleted_topics_folder_is_renamed_and_then_removed() {
     let folder = tempdir().unwrap();
     let cluster = start_with(1, folder.path(), |config| {
-        config.settings.file_delete_delay = tribunal_contract::Span::from_millis(200);
+        // The test must see the renamed folder, even on a busy machine.
+        config.settings.file_delete_delay = tribunal_contract::Span::from_secs(5);
     });
     let mut client = Client::connect(first(&cluster));
     client.create("t", 1, 1);
@@ -109,7 +111,7 @@ fn large_batches_need_a_limit_that_allows_them() {
 #[test]
 fn a_broker_that_shuts_down_moves_its_leaders() {
     let folder = tempdir().unwrap();
-    let addresses: BTreeMap<i32, SocketAddr> = (1..=3).zip(free_addresses()).collect();
+    let (addresses, _kept) = free_addresses();
     let one = |id: i32| {
         let mut elsewhere: BTreeMap<i32, String> =
             addresses.iter().map(|(id, address)| (*id, address.to_string())).collect();
@@ -157,7 +159,7 @@ fn a_broker_that_shuts_down_moves_its_leaders() {
 #[test]
 fn a_topic_waits_for_as_many_brokers_as_it_needs() {
     let folder = tempdir().unwrap();
-    let addresses: BTreeMap<i32, SocketAddr> = (1..=3).zip(free_addresses()).collect();
+    let (addresses, _kept) = free_addresses();
     let one = |id: i32| {
         let elsewhere = addresses.iter().filter(|(other, _)| **other != id);
         let elsewhere = elsewhere.map(|(id, address)| (*id, address.to_string())).collect();
@@ -230,8 +232,15 @@ fn broker_count(client: &mut Client) -> usize {
     answer.brokers.len()
 }
 
-/// Addresses that are free now. Another process may take one before this test uses it, but no other test does.
-fn free_addresses() -> Vec<SocketAddr> {
-    let listeners: Vec<TcpListener> = (0..3).map(|_| TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-    listeners.iter().map(|listener| listener.local_addr().unwrap()).collect()
+/// Free addresses for the brokers 1 to 3, and sockets that keep other tests from being given their ports. Only Linux lets a
+/// broker listen beside such a socket.
+fn free_addresses() -> (BTreeMap<i32, SocketAddr>, Option<[TcpSocket; 3]>) {
+    let sockets = [(); 3].map(|()| {
+        let socket = TcpSocket::new_v4().unwrap();
+        socket.set_reuseaddr(true).unwrap();
+        socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        socket
+    });
+    let addresses = (1..).zip(sockets.iter().map(|socket| socket.local_addr().unwrap())).collect();
+    (addresses, cfg!(target_os = "linux").then_some(sockets))
 }

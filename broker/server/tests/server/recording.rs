@@ -1,10 +1,12 @@
 //! Recordings of brokers with real sockets and files, and their replays.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, sync_channel};
+use std::time::Instant;
 
-use crate::common::{Client, block_on, first, start_with};
+use crate::common::{Client, PATIENCE, block_on, first, start_with};
 use tempfile::tempdir;
 use tribunal_contract::Span;
 use tribunal_server::recording::{Ending, Recording, RecordingError, Replay};
@@ -45,6 +47,18 @@ fn record_one(folder: &Path, limit: u64) -> PathBuf {
     to
 }
 
+/// Produces to whichever broker leads, and returns it. With short sessions, a busy machine makes leaders change.
+fn produce_to_leader(any: SocketAddr, values: &[&str]) -> SocketAddr {
+    let deadline = Instant::now() + PATIENCE;
+    loop {
+        let leader = Client::connect(any).leader("t", 0);
+        match Client::connect(leader).produce("t", -1, values) {
+            Ok(_) => return leader,
+            Err(error) => assert!(Instant::now() < deadline, "{error:?}"),
+        }
+    }
+}
+
 fn file(recording: &Path) -> PathBuf {
     recording.join("broker-1-0001.events")
 }
@@ -73,16 +87,13 @@ fn a_replay_does_what_the_brokers_did() {
     });
     let mut client = Client::connect(first(&cluster));
     client.create("t", 1, 3);
-    let leader = client.leader("t", 0);
-    let long = "x".repeat(10_000);
-    Client::connect(leader).produce_at_last("t", &["a", &long]);
+    let leader = produce_to_leader(first(&cluster), &["a", &"x".repeat(10_000)]);
     let (id, _) = cluster.addresses().find(|(_, address)| *address == leader).unwrap();
     cluster.kill(id, Death::Killed);
     // The new process reads what the old one wrote.
     cluster.start_again(id).unwrap();
-    block_on(cluster.ready(crate::common::PATIENCE)).unwrap();
-    let leader = Client::connect(leader).leader("t", 0);
-    Client::connect(leader).produce_at_last("t", &["b"]);
+    block_on(cluster.ready(PATIENCE)).unwrap();
+    produce_to_leader(leader, &["b"]);
     block_on(cluster.shut_down());
     let served: Vec<Report> = reports.try_iter().collect();
     let (again, replayed) = sync_channel(1 << 20);

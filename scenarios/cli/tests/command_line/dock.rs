@@ -240,9 +240,12 @@ fn the_console_shows_breaks_and_heals_the_cluster() {
     assert_eq!(at_last(&brokers, |broker| produce(broker, "a")), 0);
     let (status, done) = ask(console, "GET", "/wait?until=high-watermark+t/0+1", "", "");
     assert_eq!(status, 200, "{done}");
-    let (_, state) = ask(console, "GET", "/state", "", "");
-    let partition =
-        &state["topics"].as_array().unwrap().iter().find(|topic| topic["name"] == "t").unwrap()["partitions"][0];
+    // The console leaves out a broker that does not answer at once.
+    let partition = at_last(&brokers, |_| {
+        let (_, state) = ask(console, "GET", "/state", "", "");
+        let topic = state["topics"].as_array().unwrap().iter().find(|topic| topic["name"] == "t")?;
+        Some(topic["partitions"][0].clone()).filter(|partition| partition["high_watermark"] != -1)
+    });
     assert_eq!((partition["high_watermark"].as_i64(), partition["isr"].as_array().unwrap().len()), (Some(1), 3));
     let leader = partition["leader"].as_i64().unwrap();
     let (status, done) =
@@ -262,7 +265,10 @@ fn the_console_shows_breaks_and_heals_the_cluster() {
     assert_eq!(status, 200);
     let (status, done) = ask(console, "GET", &format!("/wait?until=serves+{leader}"), "", "");
     assert_eq!(status, 200, "{done}");
-    let (_, metrics) = ask(console, "GET", "/metrics", "", "");
+    let metrics = at_last(&brokers, |_| {
+        let (_, metrics) = ask(console, "GET", "/metrics", "", "");
+        metrics.as_str().unwrap().contains("kafka_topic_partitions{").then_some(metrics)
+    });
     assert!(metrics.as_str().unwrap().contains("\nkafka_topic_partitions{topic=\"t\"} 1\n"), "{metrics}");
     for (method, path, headers, body, status, says) in [
         ("GET", "/state", "Host: evil.example\r\n", "", 403, "localhost only"),

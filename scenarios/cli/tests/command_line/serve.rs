@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
+use std::time::{Duration, Instant};
 
 use tempfile::tempdir;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -117,12 +118,19 @@ fn values_from(broker: SocketAddr, fetch_offset: i64) -> Option<Vec<String>> {
 
 /// Asks the brokers repeatedly until one of them has an answer.
 pub(crate) fn at_last<T>(brokers: &[SocketAddr], mut ask: impl FnMut(SocketAddr) -> Option<T>) -> T {
+    let began = Instant::now();
     loop {
         if let Some(said) = brokers.iter().find_map(|broker| ask(*broker)) {
             return said;
         }
-        std::thread::yield_now();
+        assert!(began.elapsed() < Duration::from_secs(120), "no broker has the answer");
+        std::thread::sleep(Duration::from_millis(1));
     }
+}
+
+/// The values, once there are at least `count`. A new leader knows the high watermark only after its followers have fetched.
+fn values_at_last(brokers: &[SocketAddr], count: usize) -> Vec<String> {
+    at_last(brokers, |broker| values(broker).filter(|values| values.len() >= count))
 }
 
 /// Requires that `serve` with these arguments ends at once, with this exit code and all of these texts.
@@ -147,7 +155,7 @@ fn ctrl_c_closes_cleanly_and_the_data_stays() {
         assert!(marker.exists(), "broker {broker} was not closed in order");
     }
     let served = serve(data.path(), &["--brokers", "3"]);
-    assert_eq!(at_last(&served.bootstrap, values), ["a"]);
+    assert_eq!(values_at_last(&served.bootstrap, 1), ["a"]);
     assert_eq!(served.signal("-TERM"), Some(0));
 }
 
@@ -166,7 +174,7 @@ fn acknowledged_records_survive_kill_9() {
         assert_eq!(served.signal("-KILL"), None);
     }
     let served = serve(data.path(), &["--brokers", "3"]);
-    assert_eq!(at_last(&served.bootstrap, values), expected);
+    assert_eq!(values_at_last(&served.bootstrap, expected.len()), expected);
 }
 
 #[test]
@@ -303,9 +311,7 @@ fn old_data_is_not_started_with_another_quorum() {
     // One new folder of three is fetched again. Two new folders would be a majority without metadata.
     std::fs::remove_dir_all(data.path().join("broker-2")).unwrap();
     let served = serve(data.path(), &["--brokers", "3", "--config", "min.insync.replicas=2"]);
-    // A leader that was a follower knows the high watermark only after its followers have fetched.
-    let found = at_last(&served.bootstrap, |broker| values(broker).filter(|values| !values.is_empty()));
-    assert_eq!(found, ["a"]);
+    assert_eq!(values_at_last(&served.bootstrap, 1), ["a"]);
     assert_eq!(served.signal("-INT"), Some(0));
     for lost in ["broker-1", "broker-3"] {
         std::fs::remove_dir_all(data.path().join(lost)).unwrap();

@@ -60,6 +60,21 @@ async function produce(kafka, args) {
   messages.forEach((_, i) => say({ partition, offset: Number(baseOffset) + i }));
 }
 
+// The broker that answers may not have applied a new topic yet.
+async function onceKnown(ask) {
+  const deadline = Date.now() + PATIENCE_MS;
+  for (;;) {
+    try {
+      return await ask();
+    } catch (error) {
+      if ((error.cause ?? error).type !== 'UNKNOWN_TOPIC_OR_PARTITION' || Date.now() > deadline) {
+        throw error;
+      }
+    }
+    await new Promise((resolve) => setTimeout(resolve, 50));
+  }
+}
+
 async function createTopic(kafka, args) {
   const admin = kafka.admin();
   await admin.connect();
@@ -75,12 +90,12 @@ async function createTopic(kafka, args) {
   if (!created) {
     throw new Error(`${args.topic} exists`);
   }
-  const { topics } = await admin.fetchTopicMetadata({ topics: [args.topic] });
+  const { topics } = await onceKnown(() => admin.fetchTopicMetadata({ topics: [args.topic] }));
   const cluster = await admin.describeCluster();
-  const configs = await admin.describeConfigs({
+  const configs = await onceKnown(() => admin.describeConfigs({
     includeSynonyms: false,
     resources: [{ type: 2, name: args.topic, configNames: configEntries.map(({ name }) => name) }],
-  });
+  }));
   await admin.disconnect();
   say({
     brokers: cluster.brokers.length,

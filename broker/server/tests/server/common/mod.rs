@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use tribunal_protocol::messages::metadata_request::MetadataRequestTopic;
 use tribunal_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use tribunal_protocol::messages::{FetchRequest, MetadataRequest, ProduceRequest};
@@ -153,14 +154,37 @@ impl Client {
         }
     }
 
+    /// Waits until the broker leads partition 0 and its high watermark is that of its own epoch. A new leader may begin with
+    /// a lower one than its predecessor had, and until then refuses to list the latest offset (KIP-207).
+    fn await_high_watermark(&mut self, topic: &str) {
+        let latest = ListOffsetsPartition { timestamp: -1, ..Default::default() };
+        let topic = ListOffsetsTopic { name: Str::from(topic), partitions: vec![latest], ..Default::default() };
+        let request = ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
+        let deadline = Instant::now() + PATIENCE;
+        loop {
+            let ResponseBody::ListOffsets(answer) = self.call(6, request.clone()) else { panic!("another answer") };
+            match ErrorCode::from_code(answer.topics[0].partitions[0].error_code) {
+                ErrorCode::None => return,
+                error => assert!(Instant::now() < deadline, "{error:?}"),
+            }
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    }
+
     /// The values of partition 0, from the log start to the high watermark.
     pub fn values(&mut self, topic: &str) -> Vec<String> {
+        self.await_high_watermark(topic);
         let mut values = Vec::new();
         loop {
             let ResponseBody::Fetch(answer) = self.call(11, fetch(topic, values.len() as i64, 1 << 20)) else {
                 panic!("another answer")
             };
             let partition = &answer.responses[0].partitions[0];
+            // On a busy machine, a broker with a short session may be fenced for a moment.
+            if partition.error_code == ErrorCode::NotLeaderOrFollower.code() {
+                self.await_high_watermark(topic);
+                continue;
+            }
             assert_eq!(partition.error_code, 0);
             for batch in Batches::new(partition.records.clone().unwrap_or_default()) {
                 for record in batch.unwrap().records().unwrap() {
