@@ -103,7 +103,10 @@ impl Log {
             return Ok(false);
         }
         let latest = self.latest_epoch();
-        let producers = self.producers.clone();
+        let mut producers = self.producers.clone();
+        // The leader cannot tell any more whether this log has diverged, and it may have a marker where this log has records.
+        // A transaction that is really open begins again with its next batch.
+        producers.forget_transactions();
         self.truncate_fully_and_start_at(end, disk)?;
         self.keep_producers(producers, disk)?;
         if let Some(epoch) = latest {

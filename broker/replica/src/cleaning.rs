@@ -121,5 +121,5 @@ impl Replicas {
 /// Nothing is compacted from the last stable offset on: an uncommitted record may be truncated, and what it replaces
 /// would be missing then (KAFKA-13194).
 fn bound<D: Disk, F: Fx>(partition: &Partition, io: &Io<'_, D, F>) -> i64 {
-    if planted!(io.cfg.bugs, Kafka13194) { i64::MAX } else { partition.last_stable_offset() }
+    if planted!(io.cfg.bugs, Kafka13194) { i64::MAX } else { partition.log.cleanable_below(partition.high_watermark) }
 }

@@ -175,6 +175,12 @@ impl Replicas {
                         partition.high_watermark = data.offset;
                         io.fx.observe(Obs::HighWatermark { partition: id, value: data.offset, leader: false });
                     }
+                } else if partition.log.latest_epoch().is_none() && partition.log.start_offset() > data.offset {
+                    // An empty log has no epoch to compare. After an unclean election it may begin beyond the leader's end.
+                    if let Err(error) = partition.truncate(data.offset, io) {
+                        return self.fail(&error, io);
+                    }
+                    set_phase(partition, Phase::Fetch);
                 } else {
                     // This log now ends within the leader's range, or beyond its end, so the epochs can be compared.
                     set_phase(partition, first_phase(partition, io.cfg.truncation));

@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use tribunal_contract::{Disk, DiskError, FileId, SyncOp, Time};
-use tribunal_records::{Batch, is_intact};
+use tribunal_records::{Batch, BatchError, validate};
 
 use super::{Producers, decode_snapshot, encode_snapshot};
 use crate::names::{self, SNAPSHOT, segment_file};
@@ -27,13 +27,16 @@ pub(crate) struct Snapshots {
     unsynced: Vec<(i64, FileId)>,
     /// Snapshots below this offset may have an open transaction whose marker was removed by compaction.
     stale_below: i64,
+    /// The offset of the snapshot that the producers were restored from, if it knows of markers; otherwise 0. A snapshot does
+    /// not say which transactions these markers have ended.
+    markers_below: i64,
 }
 
 impl Snapshots {
     /// The snapshots in a folder, according to the names of its files. The log was compacted up to `cleaned_to`.
     pub(crate) fn of(names: &[String], cleaned_to: i64) -> Snapshots {
         let offsets = names.iter().filter_map(|name| names::snapshot(name)).collect();
-        Snapshots { offsets, unsynced: Vec::new(), stale_below: cleaned_to }
+        Snapshots { offsets, unsynced: Vec::new(), stale_below: cleaned_to, markers_below: 0 }
     }
 
     fn remove<D: Disk>(&mut self, dir: &str, offset: i64, disk: &mut D) -> Result<(), DiskError> {
@@ -82,6 +85,13 @@ impl Log {
         self.producers.forget_ended(high_watermark);
     }
 
+    /// The offset below which compaction may work, if the records below `high_watermark` are committed: the last stable offset,
+    /// or 0 while a marker that only a snapshot knows of may be uncommitted. Its transaction may begin anywhere, and is open
+    /// again if the marker is truncated.
+    pub fn cleanable_below(&self, high_watermark: i64) -> i64 {
+        if high_watermark < self.snapshots.markers_below { 0 } else { self.last_stable_offset(high_watermark) }
+    }
+
     /// Writes the state of the producers at the log end, unless the log has never had a producer.
     pub(crate) fn take_snapshot<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
         let needless = self.producers.is_empty() && self.snapshots.offsets.is_empty();
@@ -125,6 +135,7 @@ impl Log {
     /// Forgets all producers, because the log begins anew.
     pub(crate) fn forget_producers<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
         self.producers.clear();
+        self.snapshots.markers_below = 0;
         self.cut_aborted(disk)?;
         let removed = self.snapshots.remove_if(|_| true, &self.dir, disk);
         self.wrote("remove a snapshot of the producers", removed).map(|_| ())
@@ -136,7 +147,8 @@ impl Log {
         self.take_snapshot(disk)
     }
 
-    /// Restores the producers after a truncation, without the truncated batches.
+    /// Restores the producers after a truncation, without the truncated batches. Fails at a rotten batch: without a marker, a
+    /// transaction would get the outcome of the next one. The recovery after that failure cuts the rot off.
     pub(crate) fn cut_producers<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
         if self.producers.is_empty() && self.snapshots.offsets.is_empty() {
             return Ok(());
@@ -145,7 +157,8 @@ impl Log {
         let removed = self.snapshots.remove_if(|offset| offset > end, &self.dir, disk);
         self.sync.names_dirty |= self.wrote("remove a snapshot of the producers", removed)?;
         self.cut_aborted(disk)?;
-        self.load_producers(self.segments[0].base_offset, disk).map(|_| ())
+        let Found { rotten, .. } = self.load_producers(self.segments[0].base_offset, disk)?;
+        rotten.map_or(Ok(()), |error| Err(error.into()))
     }
 
     /// Restores the producers when the log is opened. After an unclean shutdown only the snapshot at the first segment
@@ -162,25 +175,29 @@ impl Log {
             self.load_producers(end, disk)?;
             return self.read_aborted(disk);
         }
-        let ended = self.load_producers(first, disk)?;
+        let Found { ended, .. } = self.load_producers(first, disk)?;
         self.replace_aborted(&ended, disk)?;
         self.take_snapshot(disk)
     }
 
     /// Reads the newest valid snapshot and the later batches. Without a snapshot, it reads the batches from `from` on.
-    /// Returns the transactions that end in these batches. A segment on the way that has no snapshot gets one.
+    /// Returns what it has found in these batches. A segment on the way that has no snapshot gets one.
     ///
     /// The snapshot at the first segment replaces batches that retention has removed. Of a compacted log it counts without
     /// its open transactions: their markers may be gone, and their records are.
-    fn load_producers<D: Disk>(&mut self, from: i64, disk: &mut D) -> Result<Vec<Ended>, LogError> {
+    fn load_producers<D: Disk>(&mut self, from: i64, disk: &mut D) -> Result<Found, LogError> {
         let mut from = from;
         self.producers.clear();
+        self.snapshots.markers_below = 0;
         while let Some(&offset) = self.snapshots.offsets.last() {
             let path = segment_file(&self.dir, offset, SNAPSHOT);
             let bytes = read_file(&path, disk).map_err(LogError::disk("read a snapshot of the producers"))?;
             let is_first = offset == self.segments[0].base_offset;
             let bytes = bytes.filter(|_| is_first || offset >= self.snapshots.stale_below);
             if let Some(producers) = bytes.and_then(|bytes| decode_snapshot(&bytes).ok()) {
+                if producers.iter().any(|(_, entry)| entry.coordinator_epoch >= 0) {
+                    self.snapshots.markers_below = offset;
+                }
                 self.producers = producers;
                 if is_first && self.config.gaps {
                     self.producers.forget_transactions();
@@ -194,9 +211,9 @@ impl Log {
             // The batches contain the information of the damaged or stale snapshot, as far as they still exist.
             from = self.segments[0].base_offset;
         }
-        let mut ended = Vec::new();
+        let mut found = Found::default();
         if from >= self.end_offset {
-            return Ok(ended);
+            return Ok(found);
         }
         for at in self.segment_of(from)..self.segments.len() {
             // Once retention has removed the earlier segments, nothing else knows what they said of producers.
@@ -204,29 +221,38 @@ impl Log {
             if base > from && !self.producers.is_empty() && !self.snapshots.offsets.contains(&base) {
                 self.write_snapshot(base, disk)?;
             }
-            read_producers(&self.segments[at], from, &mut self.producers, &mut ended, disk)
+            read_producers(&self.segments[at], from, &mut self.producers, &mut found, disk)
                 .map_err(LogError::disk("read what producers wrote"))?;
         }
-        Ok(ended)
+        Ok(found)
     }
 
     /// The transactions that end in the log's batches, as far as the batches alone tell it.
     pub(crate) fn read_ended<D: Disk>(&self, disk: &mut D) -> Result<Vec<Ended>, LogError> {
-        let (mut producers, mut ended) = (Producers::default(), Vec::new());
+        let (mut producers, mut found) = (Producers::default(), Found::default());
         for segment in &self.segments {
-            read_producers(segment, segment.base_offset, &mut producers, &mut ended, disk)
+            read_producers(segment, segment.base_offset, &mut producers, &mut found, disk)
                 .map_err(LogError::disk("read what producers wrote"))?;
         }
-        Ok(ended)
+        Ok(found.ended)
     }
 }
 
-/// Applies the batches of a segment from offset `from` on. A rotten batch is ignored.
+/// What the batches tell beside the state of their producers.
+#[derive(Default)]
+struct Found {
+    /// The transactions that end in them.
+    ended: Vec<Ended>,
+    /// The error of a batch that has rotted.
+    rotten: Option<BatchError>,
+}
+
+/// Applies the batches of a segment from offset `from` on, except rotten ones.
 fn read_producers<D: Disk>(
     segment: &Segment,
     from: i64,
     producers: &mut Producers,
-    ended: &mut Vec<Ended>,
+    found: &mut Found,
     disk: &mut D,
 ) -> Result<(), DiskError> {
     let mut start = if from > segment.base_offset { segment.floor_on_disk(from, disk)? } else { 0 };
@@ -235,10 +261,18 @@ fn read_producers<D: Disk>(
         start = 0;
     }
     let mut scan = Scan::new(segment.files.log, start, segment.size);
-    while let Step::Batch { header, bytes, .. } = scan.next(disk)? {
-        if header.base_offset >= from && header.is_idempotent() && is_intact(&bytes) {
-            ended.extend(producers.append(&Batch { header, bytes }));
+    loop {
+        match scan.next(disk)? {
+            Step::Batch { header, .. } if header.base_offset < from => {}
+            Step::Batch { header, bytes, .. } => match validate(&bytes) {
+                Ok(_) => found.ended.extend(producers.append(&Batch { header, bytes })),
+                Err(error) => found.rotten = Some(error),
+            },
+            Step::Broken(error) => {
+                found.rotten = Some(error);
+                return Ok(());
+            }
+            Step::End => return Ok(()),
         }
     }
-    Ok(())
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use crate::common::{DIR, OP, TestDisk, contents, small, sync};
 use proptest::prelude::*;
 use tribunal_contract::Time;
-use tribunal_log::{Checkpoints, CleanBy, Cleaned, Log, LogConfig, ProducerEntry};
+use tribunal_log::{Checkpoints, CleanBy, Cleaned, Log, LogConfig, LogError, ProducerEntry};
 use tribunal_records::{Batch, BatchBuilder, BatchOptions, ControlType, control_key};
 
 const DAY: i64 = 24 * 3_600_000;
@@ -103,6 +103,37 @@ fn committed(log: &Log, from: i64, disk: &mut TestDisk) -> Vec<i64> {
 fn markers(log: &Log, disk: &mut TestDisk) -> Vec<i64> {
     let batches = contents(log, disk).into_iter().map(|bytes| Batch::validated(bytes).unwrap().header);
     batches.filter(|header| header.attributes.is_control()).map(|header| header.base_offset).collect()
+}
+
+#[test]
+fn a_restart_does_not_make_a_transaction_cleanable_before_its_marker_is_committed() {
+    let mut disk = TestDisk::default();
+    let mut log = Log::open(DIR, config(), Checkpoints::default(), &mut disk, |_| {}).unwrap().0;
+    put(&mut log, None, 1, &mut disk);
+    let first = put(&mut log, Some((7, 0)), 1, &mut disk);
+    let marker = end(&mut log, (7, 0), true, &mut disk);
+    assert_eq!(log.cleanable_below(marker), first);
+    // The new segment begins with a snapshot, in which the transaction has ended.
+    log.roll(&mut disk).unwrap();
+    sync(&mut log, &mut disk);
+    log.close(&mut disk);
+    let checkpoints = Checkpoints { clean: true, ..Checkpoints::default() };
+    let log = Log::open(DIR, config(), checkpoints, &mut disk, |_| {}).unwrap().0;
+    assert!(log.cleanable_below(marker) <= first);
+    assert_eq!(log.cleanable_below(marker + 1), marker + 1);
+}
+
+#[test]
+fn a_truncation_fails_rather_than_open_the_transaction_of_a_rotten_marker() {
+    let mut disk = TestDisk::default();
+    let mut log = Log::open(DIR, config(), Checkpoints::default(), &mut disk, |_| {}).unwrap().0;
+    put(&mut log, Some((7, 0)), 1, &mut disk);
+    end(&mut log, (7, 0), false, &mut disk);
+    let marker_ends = usize::try_from(log.size()).unwrap();
+    let next = put(&mut log, Some((7, 1)), 1, &mut disk);
+    sync(&mut log, &mut disk);
+    disk.edit(&format!("{DIR}/{:020}.log", 0), |bytes| bytes[marker_ends - 2] ^= 1);
+    assert!(matches!(log.truncate_to(next, &mut disk), Err(LogError::Batch(_))));
 }
 
 #[test]
