@@ -67,6 +67,9 @@ pub struct GroupConsumer {
     given_up: Vec<TopicPartition>,
     /// Whether an OffsetFetch is in flight.
     placing: bool,
+    /// Whether the coordinator was lost, and no other has confirmed the generation since. The next one that is found may be a
+    /// replaced one that does not know it yet: it refuses a newer generation, but answers OffsetFetch with old offsets.
+    unconfirmed: bool,
     /// How often the member has lost its place in the group. What was sent before does not count after.
     losses: u32,
     /// The state of the consumer protocol.
@@ -137,6 +140,7 @@ impl GroupConsumer {
             last_member: Str::new(),
             given_up: Vec::new(),
             placing: false,
+            unconfirmed: false,
             losses: 0,
             assigned: Assigned::default(),
             given: None,

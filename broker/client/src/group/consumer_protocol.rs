@@ -108,7 +108,7 @@ impl GroupConsumer {
         }
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => {
-                self.failures = 0;
+                (self.failures, self.unconfirmed) = (0, false);
                 if self.stage == Stage::Join {
                     self.stage = Stage::Stable;
                 }

@@ -79,5 +79,6 @@ impl GroupConsumer {
     /// Forgets the coordinator: the last known broker is not it, or cannot be reached.
     pub(super) fn forget_coordinator(&mut self) {
         self.coordinator = Coordinator::Unknown;
+        self.unconfirmed = true;
     }
 }

@@ -172,7 +172,7 @@ impl GroupConsumer {
             return;
         }
         let commits = self.stage.is_free() && self.commits.are_waiting();
-        let places = self.stage.is_free() && self.is_unplaced();
+        let places = self.stage.is_free() && self.is_unplaced() && !self.unconfirmed;
         let beats = self.stage.is_free() && self.generation >= 0 && self.heartbeat_due && !self.heartbeat_out;
         if (commits || places || beats)
             && let Some(node) = self.coordinator_ready(MAX_CALLS, io)
@@ -289,7 +289,7 @@ impl GroupConsumer {
         self.stage = Stage::Join;
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => {
-                self.failures = 0;
+                (self.failures, self.unconfirmed) = (0, false);
                 self.stage = Stage::Stable;
                 self.given = Some(Given(decode_assignment(&response.assignment).unwrap_or_default()));
                 self.set_heartbeat(self.config.heartbeat_interval, io);
@@ -333,7 +333,7 @@ impl GroupConsumer {
             return;
         }
         match ErrorCode::from_code(response.error_code) {
-            ErrorCode::None => self.failures = 0,
+            ErrorCode::None => (self.failures, self.unconfirmed) = (0, false),
             ErrorCode::RebalanceInProgress => self.rejoin = true,
             ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator => {
                 self.forget_coordinator();

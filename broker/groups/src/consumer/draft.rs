@@ -88,8 +88,8 @@ impl Groups {
         {
             // The members of the classic protocol join again, and then become members of this group.
             for member in group.members.values_mut() {
-                // Its session may have ended without effect while its request waited.
-                if member.waits() {
+                // Its session may have ended without effect while its request waited, and that of a new one has not begun.
+                if member.waits() || member.is_new {
                     heard_of(&draft.id, member, out);
                 }
                 answer_join(member, ErrorCode::RebalanceInProgress, out);
