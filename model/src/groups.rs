@@ -44,6 +44,8 @@ struct Group {
     generations: BTreeMap<i64, i32>,
     /// The member ids of each generation.
     members: BTreeMap<i32, BTreeSet<Str>>,
+    /// The static members that another one has replaced within a generation (KIP-345).
+    replaced: BTreeSet<Str>,
     /// The members that hold a partition, as they know it.
     holders: BTreeMap<TopicPartition, BTreeMap<NodeId, Hold>>,
     /// The last answered commit of each partition: generation, offset, and when it was answered.
@@ -97,7 +99,9 @@ impl Groups {
             Obs::GenerationStarted { group, generation, members, end } => {
                 let known = self.groups.entry(group.clone()).or_default();
                 known.generations.insert(*end, *generation);
-                known.members.insert(*generation, members.iter().map(|member| member.id.clone()).collect());
+                let ids: BTreeSet<Str> = members.iter().map(|member| member.id.clone()).collect();
+                let before = known.members.insert(*generation, ids.clone()).unwrap_or_default();
+                known.replaced.extend(before.difference(&ids).cloned());
                 match owned_twice(members) {
                     Some(why) => {
                         seen(Property::OneOwnerPerGeneration, format!("generation {generation} of {group}: {why}"))
@@ -200,15 +204,16 @@ impl Groups {
         partitions: &[TopicPartition],
         names: &Names,
     ) -> Option<(Property, String)> {
-        let Group { members, holders, .. } = self.groups.entry(group.clone()).or_default();
+        let Group { members, holders, replaced, .. } = self.groups.entry(group.clone()).or_default();
         let mut broken = None;
         for partition in partitions {
             let holders = holders.entry(partition.clone()).or_default();
             holders.insert(node, Hold { member: member.clone(), generation });
             // A member that was put out of the group may not know it yet; one that is in this generation does. And this
-            // member may be late, where the other one has taken the partition in a newer generation.
+            // member may be late, where the other one has taken the partition in a newer generation, or has replaced it.
             let other = holders.iter().find(|(holder, hold)| {
                 **holder != node
+                    && !replaced.contains(member)
                     && hold.generation <= generation
                     && members.get(&generation).is_some_and(|members| members.contains(&hold.member))
             });

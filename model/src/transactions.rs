@@ -34,8 +34,23 @@ pub struct Transactions {
 #[derive(Clone, Debug, Hash)]
 struct Decision {
     id: Str,
+    coordinator: NodeId,
+    /// The producer epoch.
+    epoch: i16,
     state: TransactionState,
     partitions: Vec<(Str, i32)>,
+}
+
+impl Decision {
+    /// Whether this is news from a coordinator that does not know yet that the one of `known` has replaced it. One that was
+    /// paused still learns that its last records were committed, which its successor has long read.
+    fn is_overtaken_by(&self, known: &Decision, truth: &Truth) -> bool {
+        // Not every world knows the names of internal topics.
+        let is_theirs = |id| truth.names().of_topic(id).is_none_or(|name| name == "__transaction_state");
+        self.coordinator != known.coordinator
+            && self.epoch <= known.epoch
+            && truth.led_unaware_of(self.coordinator, known.coordinator).any(is_theirs)
+    }
 }
 
 /// A property that does not hold, with its sentence.
@@ -71,14 +86,26 @@ impl Transactions {
                 let written = Written { offsets: (*offset, *offset), producer: *producer, kind };
                 self.write(node, *partition, *leader_epoch, written, names, truth)
             }
+            // A leader that crashes within its write does not report the records, which recovery or a follower then does.
+            Obs::Appended { log, batch, sequence: Some(sequence) }
+                if self.decisions.contains_key(&sequence.producer) =>
+            {
+                let producer = (sequence.producer, sequence.epoch);
+                let written = Written { offsets: (batch.base, batch.last), producer, kind: Kind::Records };
+                let ledger = self.ledgers.entry(*log).or_insert_with(|| Ledger::led_by(truth.newest_leader(*log)));
+                ledger.find(batch.epoch, written);
+                None
+            }
             Obs::LeaderStarted { partition, epoch, .. } => {
                 if let Some(ledger) = self.ledgers.get_mut(partition) {
                     ledger.lead(node, *epoch, |base, epoch| truth.has_batch(*partition, node, base, epoch));
                 }
                 None
             }
-            Obs::TransactionMoved { id, producer, state, partitions } => {
-                self.moved(id, *producer, *state, partitions, names, truth)
+            Obs::TransactionMoved { id, producer: (producer_id, epoch), state, partitions } => {
+                let (id, partitions) = (id.clone(), partitions.to_vec());
+                let decision = Decision { id, coordinator: node, epoch: *epoch, state: *state, partitions };
+                self.moved(*producer_id, decision, names, truth)
             }
             Obs::BatchCleaned { log, batch } => {
                 if let Some(ledger) = self.ledgers.get_mut(log) {
@@ -217,19 +244,14 @@ impl Transactions {
     }
 
     /// A coordinator has changed the state of a transaction.
-    fn moved(
-        &mut self,
-        id: &Str,
-        (producer_id, epoch): (i64, i16),
-        state: TransactionState,
-        partitions: &[(Str, i32)],
-        names: &Names,
-        truth: &Truth,
-    ) -> Option<Broken> {
+    fn moved(&mut self, producer_id: i64, decision: Decision, names: &Names, truth: &Truth) -> Option<Broken> {
+        if self.decisions.get(&producer_id).is_some_and(|known| decision.is_overtaken_by(known, truth)) {
+            return None;
+        }
+        let Decision { epoch, state, .. } = decision;
         if let TransactionState::Committing | TransactionState::Aborting = state {
             self.offsets.end(producer_id, state == TransactionState::Committing);
         }
-        let decision = Decision { id: id.clone(), state, partitions: partitions.to_vec() };
         let before = self.decisions.insert(producer_id, decision);
         let ended = before.filter(|before| {
             state == TransactionState::Complete
@@ -241,7 +263,7 @@ impl Transactions {
             let open = self.ledgers.get(&place).and_then(|ledger| ledger.open(producer_id));
             // Records of a later epoch belong to the next transaction.
             if let Some((first, _)) = open.filter(|(_, opened)| *opened <= epoch && !truth.is_rebased(place)) {
-                let called = names.of_partition(place);
+                let (called, id) = (names.of_partition(place), &ended.id);
                 let detail = format!(
                     "{called}: the transaction of {id} is complete, but its records from offset {first} on have no marker"
                 );

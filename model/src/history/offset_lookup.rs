@@ -45,8 +45,9 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             continue;
         };
         let is_renewed = promises.renewed.contains(&analysis.history.partition(partition).topic);
-        if analysis.has_lost(partition) || is_renewed && matches!(begin, Begin::Time(_)) {
-            // On a topic that was made again, the consumer asks later, for a later time.
+        if analysis.has_lost(partition) || is_renewed {
+            // On a topic that was made again, the consumer asks later, for a later time. And ListOffsets names no topic id, so
+            // a broker that lags behind answers for the deleted topic.
             continue;
         }
         let (Some(start), Some(known), Some(committed)) = (

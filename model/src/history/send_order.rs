@@ -5,7 +5,7 @@
 //! order: it reads what is in the log at the end. The values of a producer in a partition must be a subsequence of what it
 //! sent, so values may repeat. A value that two producers sent tells nothing, and a producer that restarts counts as
 //! another one, since it has another producer id. Without idempotence a record may be in the log again behind later ones;
-//! then only the first place of a value counts, and nothing where compaction may have removed that one. A batch that a
+//! then only the first place of a value counts, and nothing where compaction or deletion may have removed that one. A batch that a
 //! leader took again, because its log begins above the first one, does not count either.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +37,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
     let sent = sent(analysis);
     let mut cases = Cases::new();
     let mut next: BTreeMap<(PartitionRef, Source), (u64, i64, ValueRef)> = BTreeMap::new();
+    let mut oldest: BTreeMap<(PartitionRef, Source), u64> = BTreeMap::new();
     let mut seen: BTreeSet<(PartitionRef, ValueRef)> = BTreeSet::new();
     let mut keys: BTreeMap<(Uuid, ValueRef, Source), (PartitionRef, i64)> = BTreeMap::new();
     for (partition, offset, value, key) in polled {
@@ -64,6 +65,11 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         let is_compacted = promises.compacted.contains_key(&analysis.history.partition(partition).topic);
         let mut is_first = || ids.len() == 1 && !is_compacted && seen.insert((partition, value));
         if !(idempotent || promises.ordered.contains(&producer) && is_first()) {
+            continue;
+        }
+        // What was sent before the producer's first record that is left may have had its first place below the log start.
+        let oldest = *oldest.entry((partition, *source)).or_insert(ids[0]);
+        if !idempotent && ids[0] < oldest && analysis.is_below_start(partition, 0) {
             continue;
         }
         let newest = next.entry((partition, *source)).or_insert((0, offset, value));

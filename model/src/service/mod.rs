@@ -158,7 +158,9 @@ impl Service {
                 self.followers.sent_away(at, *broker);
             }
             Obs::LogStart { log, start, emptied: false } => self.retention.begins(at, node, *log, *start, truth),
-            Obs::Truncated { log, .. } => self.retention.truncated(node, *log),
+            Obs::Truncated { log, .. } | Obs::LogStart { log, emptied: true, .. } => {
+                self.retention.truncated(node, *log)
+            }
             Obs::RecordsDeleted { partition, start, .. } => self.retention.asked(*partition, *start),
             Obs::TransactionMoved { id, state, .. } => self.timeouts.moved(at, node, id, *state),
             Obs::LogDirOffline { why } => self.stops.offline(at, node, why),

@@ -65,6 +65,11 @@ impl Ledger {
         newest
     }
 
+    /// Keeps a batch that is in some log, for a later leader that has it.
+    pub(super) fn find(&mut self, leader_epoch: i32, written: Written) {
+        self.written.entry((written.offsets.0, leader_epoch)).or_insert(written);
+    }
+
     /// Begins anew with the batches that are in the log of a new leader.
     pub(super) fn lead(&mut self, node: NodeId, epoch: i32, has: impl Fn(i64, i32) -> bool) {
         if self.leader.is_some_and(|(_, known)| known >= epoch) {

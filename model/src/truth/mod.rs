@@ -220,6 +220,13 @@ impl Truth {
         self.get(partition)?.reigns.iter().map(|reign| (reign.node, reign.epoch)).max_by_key(|(_, epoch)| *epoch)
     }
 
+    /// The partitions that `node` reports itself as leader of, although `successor` has led them in a later epoch.
+    pub(crate) fn led_unaware_of(&self, node: NodeId, successor: NodeId) -> impl Iterator<Item = TopicIdPartition> {
+        let has_followed =
+            move |p: &Partition, epoch| p.reigns.iter().any(|next| next.node == successor && next.epoch > epoch);
+        self.partitions.iter().filter(move |p| p.leads(node).is_some_and(|epoch| has_followed(p, epoch))).map(|p| p.id)
+    }
+
     /// Whether `node` reports itself as leader of a partition.
     pub(crate) fn leads(&self, partition: TopicIdPartition, node: NodeId) -> bool {
         self.get(partition).is_some_and(|p| p.leads(node).is_some())

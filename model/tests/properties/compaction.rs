@@ -61,6 +61,19 @@ fn replicas_that_are_compacted_differently_hold_the_same_records() {
 }
 
 #[test]
+fn a_leader_that_an_unclean_election_has_replaced_compacts_below_its_own_high_watermark_only() {
+    let mut trial = Trial::with_records(5);
+    trial.holds(1, committed(2, 1, 1, &[1]));
+    trial.holds(2, with(committed(3, 2, 2, &[2]), |state| state.unclean = true));
+    trial.holds(2, leads(2, 5));
+    (5..9).for_each(|offset| trial.holds(1, append(offset, 1)));
+    trial.holds(1, exposes(7));
+    trial.holds(1, writes(6, crc_of(6)));
+    trial.holds(1, replaces(5, 7));
+    trial.breaks(1, replaces(7, 8), Property::CompactionBelowHighWatermark);
+}
+
+#[test]
 fn what_was_not_compacted_is_missed() {
     let mut trial = compacted();
     trial.crash(2, true);

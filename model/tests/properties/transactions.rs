@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 
 use crate::common::{ORDERS, append, appended, committed, exposes, leads, names};
 use bytes::Bytes;
-use tribunal_common::{ClientObs, Obs, TransactionOutcome, TransactionState};
+use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionOutcome, TransactionState};
 use tribunal_contract::{NodeId, Time};
 use tribunal_model::{Invariants, ModelConfig, Property, Transactions, Violation};
-use tribunal_protocol::Str;
+use tribunal_protocol::{Str, Uuid};
 
 const READER: u32 = 9;
+/// The log of the coordinators.
+const STATE: TopicIdPartition = TopicIdPartition { topic: Uuid(77), partition: 0 };
 
 /// A run of one leader, judged as by a world.
 struct Run {
@@ -126,6 +128,23 @@ fn a_marker_that_its_coordinator_has_not_decided_breaks_atomicity() {
     let marker = run.marker(0, 4, true);
     let detail = run.breaks(1, marker, Property::TransactionAtomicity);
     assert!(detail.contains("has decided to abort it"), "{detail}");
+}
+
+#[test]
+fn a_late_report_counts_unless_a_successor_has_replaced_its_coordinator() {
+    for is_replaced in [true, false] {
+        let mut run = Run::new();
+        run.holds(2, Obs::LeaderStarted { partition: STATE, epoch: 1, end: 0 });
+        if is_replaced {
+            run.holds(3, Obs::LeaderStarted { partition: STATE, epoch: 2, end: 0 });
+        }
+        run.holds(2, moved(0, TransactionState::Open));
+        run.writes(0);
+        run.holds(3, moved(1, TransactionState::Aborting));
+        run.holds(2, moved(0, TransactionState::Open));
+        let marker = run.marker(1, 2, false);
+        assert_eq!(run.tell(1, &marker).is_ok(), is_replaced);
+    }
 }
 
 #[test]

@@ -10,7 +10,10 @@ use tribunal_sim::{DiskOp, Fault as KernelFault, NodeDisk, Repeat, Seed, stable_
 
 use super::atlas::Damage;
 use super::faults::{Faults, SimKernel};
+use super::node::Node;
 
+/// The position of the base offset in a batch of format 2.
+const BASE_OFFSET: Range<u64> = 0..8;
 /// The position of the leader epoch in a batch of format 2.
 const LEADER_EPOCH: Range<u64> = 12..16;
 /// The distance from a byte of the leader epoch to a byte that the checksum covers.
@@ -88,7 +91,8 @@ impl Faults {
         let path = stable_hash(name);
         match how {
             Corruption::Rot => {
-                let position = under_a_checksum(&kernel.disk(node).contents(name).unwrap_or_default(), position);
+                let log = kernel.disk(node).contents(name).unwrap_or_default();
+                let position = under_a_checksum(&log, position, may_have_gaps(kernel, node, name));
                 let bits = 1 << draws.below(2, 8);
                 kernel.apply(KernelFault::DiskCorrupt { node, path, position, bits });
             }
@@ -102,13 +106,28 @@ impl Faults {
 }
 
 /// Moves the position to a byte whose corruption can be detected: in Kafka's format the checksum of a batch does not
-/// cover its leader epoch.
-fn under_a_checksum(log: &[u8], position: u64) -> u64 {
-    let starts = BatchHeaders::new(log).map_while(Result::ok).map(|(start, _)| start as u64);
-    match starts.take_while(|start| *start <= position).last() {
-        Some(start) if LEADER_EPOCH.contains(&(position - start)) => position + PAST_THE_CHECKSUM,
+/// cover its leader epoch, nor its base offset. In a log with gaps only two neighbours that both meet the batch vouch for
+/// the offset.
+fn under_a_checksum(log: &[u8], position: u64, has_gaps: bool) -> u64 {
+    let batches: Vec<_> = BatchHeaders::new(log).map_while(Result::ok).collect();
+    let Some(at) = batches.iter().rposition(|(start, _)| *start as u64 <= position) else { return position };
+    let start = batches[at].0 as u64;
+    let meets_next =
+        |at: usize| batches.get(at + 1).is_some_and(|next| next.1.base_offset == batches[at].1.next_offset());
+    let is_vouched_for = !has_gaps || at > 0 && meets_next(at - 1) && meets_next(at);
+    match position - start {
+        within if LEADER_EPOCH.contains(&within) => position + PAST_THE_CHECKSUM,
+        within if BASE_OFFSET.contains(&within) && !is_vouched_for => position + LEADER_EPOCH.start + PAST_THE_CHECKSUM,
         _ => position,
     }
+}
+
+/// Whether the log of this file is compacted, or its broker cannot tell now.
+fn may_have_gaps(kernel: &SimKernel, node: NodeId, file: &str) -> bool {
+    let Some(Node::Broker(broker)) = kernel.machine(node) else { return true };
+    let folder = file.split_once('/').map(|(folder, _)| folder);
+    let mut logs = broker.replicas().into_iter().flat_map(|replicas| replicas.iter()).map(|partition| &partition.log);
+    logs.find(|log| Some(log.dir()) == folder).is_none_or(|log| log.config().gaps)
 }
 
 /// The log files of all partitions, with their lengths.

@@ -63,8 +63,8 @@ impl Faults {
             self.schedule(kernel, kernel.now() + STOP_POLL, Task::Forget(node));
             return;
         }
-        for (partition, replicas) in moves {
-            // A reassignment that the atlas does not allow now is tried again at the next look.
+        // A reassignment that the atlas does not allow now, or for which too few brokers run, is tried again at the next look.
+        for (partition, replicas) in moves.into_iter().flatten() {
             self.ask_for_move(kernel, &partition, Some(replicas));
         }
         self.schedule(kernel, kernel.now() + look, Task::Drain { node, look });
@@ -119,14 +119,14 @@ impl Faults {
     }
 
     /// The reassignments that empty `node`: each of its partitions moves to the broker with the fewest replicas.
-    /// Repeated calls during a reassignment give the same result.
-    fn moves(&self, plan: &Plan, kernel: &SimKernel, node: NodeId) -> Vec<(Partition, Vec<i32>)> {
+    /// Repeated calls during a reassignment give the same result. `None` for a partition that would lose a replica.
+    fn moves(&self, plan: &Plan, kernel: &SimKernel, node: NodeId) -> Vec<Option<(Partition, Vec<i32>)>> {
         let leaving = node.0 as i32;
         let states = &kernel.judge().partitions;
         let mut load: BTreeMap<i32, usize> = BTreeMap::new();
+        let stays = |broker: &NodeId| *broker != node && !self.absent.contains(broker) && !self.buried.contains(broker);
         for broker in &self.brokers {
-            let stays = *broker != node && !self.absent.contains(broker) && !self.buried.contains(broker);
-            if stays && kernel.mode(*broker) == Mode::Running {
+            if stays(broker) && kernel.mode(*broker) == Mode::Running {
                 let id = broker.0 as i32;
                 load.insert(id, states.values().filter(|state| state.replicas.contains(&id)).count());
             }
@@ -137,7 +137,11 @@ impl Faults {
             let topic = plan.topics.iter().find(|topic| topic.name == name.as_str());
             let wanted = topic.map_or(state.replicas.len(), |topic| topic.replication as usize);
             let replicas = replacement(state, leaving, wanted, &mut load);
-            moves.push((Partition { topic: name.to_string(), index: id.partition as u32 }, replicas));
+            let partition = Partition { topic: name.to_string(), index: id.partition as u32 };
+            // A broker that is paused or down for a while may take the replica later.
+            let may_come = |broker: &NodeId| stays(broker) && !replicas.contains(&(broker.0 as i32));
+            let is_short = replicas.len() < wanted && self.brokers.iter().any(may_come);
+            moves.push((!is_short).then_some((partition, replicas)));
         }
         moves
     }

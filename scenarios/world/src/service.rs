@@ -106,7 +106,8 @@ fn limits(plan: &Plan) -> Limits {
         lag: replica_lag + messages,
         resign: fetch_timeout.times(2) + messages,
         retention: plan.cluster.retention_check.times(2) + plan.cluster.clock_skew.times(2) + messages.times(2),
-        settle: session_timeout + request_timeout.times(2) + messages,
+        // Heartbeats are answered after a commit, which may wait for a voter whose fetch was lost.
+        settle: fetch_timeout + session_timeout + request_timeout.times(2) + messages,
         settle_quorum: fetch_timeout.times(2) + election_timeout.times(4) + request_timeout + messages,
         settle_replica: in_sync + replica_lag.times(2),
         // The session of the broker's former incarnation may have to end first.

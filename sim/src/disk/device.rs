@@ -35,6 +35,9 @@ impl NodeDisk {
             }
             let at = begins.saturating_add(self.faults.slowed(latency));
             let at = file.as_mut().map_or(at, |file| file.sync_time(at));
+            if self.faults.sync_percent > 100 {
+                self.faults.slow_until = at.max(self.faults.slow_until);
+            }
             schedule(at, index, op);
         }
         self.asked.clear();
@@ -216,5 +219,10 @@ impl NodeDisk {
 
     pub(crate) fn set_sync_percent(&mut self, percent: u32) {
         self.faults.sync_percent = percent;
+    }
+
+    /// The time at which the last sync that began on a slow disk completes, in nanoseconds. That may be long after the fault.
+    pub(crate) fn slow_until(&self) -> u64 {
+        self.faults.slow_until
     }
 }

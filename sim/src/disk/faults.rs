@@ -14,6 +14,8 @@ pub(super) struct Faults {
     injected: Vec<(DiskOp, DiskError, Repeat)>,
     /// Sync latency in percent of the configured one.
     pub(super) sync_percent: u32,
+    /// The time at which the last sync that began on a slow disk completes, in nanoseconds.
+    pub(super) slow_until: u64,
     /// Whether syncs do not complete.
     pub(super) stalled: bool,
     /// The completions held back, each as incarnation, power cycle and sync.
@@ -29,6 +31,7 @@ impl Default for Faults {
         Faults {
             injected: Vec::new(),
             sync_percent: 100,
+            slow_until: 0,
             stalled: false,
             held: Vec::new(),
             misdirected: None,

@@ -13,6 +13,10 @@ use crate::judge::{Digest, Judge, Wire};
 struct Trouble {
     faults: u8,
     since: u64,
+    /// The greatest latency of a slow link, in nanoseconds.
+    latency: u64,
+    /// The time by which what was sent on a link while it was slow has arrived.
+    slow_until: u64,
 }
 
 /// The bits of a node.
@@ -109,6 +113,11 @@ impl Troubles {
             Fault::Reset { a, b, .. } => return self.link((a, b), true, 0, false, now),
             Fault::HalfOpen { node, peer } => return self.link((node, peer), true, 0, false, now),
             Fault::LinkLatency { from, to, both, latency } => {
+                for direction in [Some((from, to)), both.then_some((to, from))].into_iter().flatten() {
+                    let link = self.links.entry(direction).or_default();
+                    link.slow_until = link.slow_until.max(now.saturating_add(link.latency));
+                    link.latency = latency.map_or(0, |latency| latency.max.0);
+                }
                 return self.link((from, to), both, link::SLOW, latency.is_some(), now);
             }
             Fault::LinkBandwidth { from, to, both, bytes_per_second } => {
@@ -131,25 +140,27 @@ impl Troubles {
 
 impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     /// The time since which nothing has disturbed these nodes and the links between them: every process runs, and no
-    /// fault is in effect. `None` if something disturbs them now. Clocks do not count, because no decision is by clocks.
+    /// fault is in effect or delays a sync or a message. `None` if something disturbs them now. Clocks do not count, because no decision is by clocks.
     pub fn calm_since(&self, nodes: &[NodeId]) -> Option<Time> {
         let mut since = 0;
         for (n, &node) in nodes.iter().enumerate() {
             let trouble = self.troubles.nodes.get(node.index())?;
+            let slow_until = self.disk(node).slow_until();
             if trouble.faults != 0
+                || Time(slow_until) > self.now()
                 || self.mode(node) != Mode::Running
                 || self.is_harmed(node) && self.disk(node).is_rotten()
             {
                 return None;
             }
-            since = trouble.since.max(since);
+            since = trouble.since.max(slow_until).max(since);
             for &other in &nodes[n + 1..] {
                 for direction in [(node, other), (other, node)] {
                     let Some(link) = self.troubles.links.get(&direction) else { continue };
-                    if link.faults != 0 {
+                    if link.faults != 0 || Time(link.slow_until) > self.now() {
                         return None;
                     }
-                    since = link.since.max(since);
+                    since = link.since.max(link.slow_until).max(since);
                 }
             }
         }
@@ -161,8 +172,12 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     pub fn silent_since(&self, from: NodeId, to: NodeId) -> Option<Time> {
         let trouble = self.troubles.nodes.get(from.index())?;
         let stands = trouble.faults & node::PAUSED != 0 || matches!(self.mode(from), Mode::Down | Mode::Off);
-        let cut = self.troubles.links.get(&(from, to)).filter(|link| link.faults & link::CUT != 0);
-        let times = [stands.then_some(trouble.since), cut.map(|link| link.since)];
+        let link = self.troubles.links.get(&(from, to));
+        let cut = link.filter(|link| link.faults & link::CUT != 0);
+        // What a cut has held back arrives when it heals.
+        let last_arrival = link.map_or(trouble.since, |link| link.since.max(trouble.since));
+        let times =
+            [stands.then_some(if cut.is_some() { trouble.since } else { last_arrival }), cut.map(|link| link.since)];
         times.into_iter().flatten().min().map(Time)
     }
 

@@ -19,7 +19,11 @@ pub(in crate::invariants) fn check_bound(
 ) -> Verdict {
     let partition = &truth.partitions[p];
     let void = partition.awaits_unclean_leader || partition.removed;
-    if to <= partition.committed.end() || void || partition.committed.is_void(to - 1) {
+    // A leader that an unclean election has replaced commits on its own until it learns of that, and keeps its high
+    // watermark until it truncates.
+    let is_its_own =
+        partition.may_have_lost() && partition.replica(node).is_some_and(|replica| to <= replica.high_watermark);
+    if to <= partition.committed.end() || void || is_its_own || partition.committed.is_void(to - 1) {
         return Ok(());
     }
     let detail = format!(
