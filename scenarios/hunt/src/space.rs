@@ -7,6 +7,7 @@
 
 mod actions;
 mod clients;
+mod commit_steps;
 mod compaction;
 pub(crate) mod dice;
 mod expect;
@@ -285,6 +286,8 @@ fn storm_of_cuts(fault: &ScenarioFault) -> Option<(Span, Span)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tribunal_common::ObsKind;
+    use tribunal_language::Condition;
     use tribunal_language::plan::Plan;
 
     proptest! {
@@ -319,6 +322,24 @@ mod tests {
         let old: Vec<Scenario> = drawn.filter(|scenario| scenario.cluster.transaction_version == 0).collect();
         assert!((5..50).contains(&old.len()), "{} of 500", old.len());
         for scenario in old {
+            written(&scenario, "drawn.toml").unwrap_or_else(|wrong| panic!("{wrong}\n{}", scenario.to_toml()));
+        }
+    }
+
+    #[test]
+    fn drawn_faults_strike_at_steps_of_commits() {
+        let waits_for_a_decision = |fault: &ScenarioFault| {
+            let ScenarioFault::Once(Fault { trigger: Trigger::When(condition), .. }) = fault else { return false };
+            matches!(condition, Condition::Observed { event: ObsKind::TransactionDecided, .. })
+        };
+        let drawn = (0..500).map(|seed| draw(seed, "drawn"));
+        let with: Vec<Scenario> = drawn.filter(|scenario| scenario.faults.iter().any(waits_for_a_decision)).collect();
+        assert!((30..110).contains(&with.len()), "{} of 500", with.len());
+    }
+
+    #[test]
+    fn whatever_is_drawn_together_is_a_valid_file() {
+        for scenario in (0..3_000).map(|seed| draw(seed, "drawn")) {
             written(&scenario, "drawn.toml").unwrap_or_else(|wrong| panic!("{wrong}\n{}", scenario.to_toml()));
         }
     }

@@ -4,16 +4,18 @@
 use tribunal_common::CleanupPolicy;
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, ClientKind, Fault, Isolation, Pause, Scenario, ScenarioFault, Target, Trigger, Workload,
+    Action, ClientKind, Fault, Isolation, Pause, Rate, RecordKeys, Scenario, ScenarioFault, Target, Trigger, Workload,
 };
 use tribunal_model::Property;
 
 use super::dice::Dice;
 
 /// The percentage of scenarios with transactions.
-const SHARE: u64 = 20;
+const SHARE: u64 = 30;
 /// The percentage of those with a compacted topic, whose cleaner must keep the outcomes of transactions.
-const SHARE_OF_COMPACTED: u64 = 50;
+const SHARE_OF_COMPACTED: u64 = 70;
+/// The percentage of those whose cleaner removes markers during the run.
+const HASTY_CLEANER: u64 = 60;
 
 /// The percentage of transactional producers that are paused for about their timeout.
 const PAUSED: u64 = 25;
@@ -63,6 +65,9 @@ pub(super) fn draw(seed: u64, scenario: &mut Scenario) {
         }
     }
     let Some(id) = ids.first() else { return };
+    if is_compacted && chance("cleaner") < HASTY_CLEANER {
+        hasten_cleaner(scenario);
+    }
     scenario.cluster.offsets_partitions = 1 + chance("partitions") as u32 % 3;
     for (n, fault) in scenario.faults.iter_mut().enumerate() {
         let ScenarioFault::Once(fault) = fault else { continue };
@@ -74,7 +79,21 @@ pub(super) fn draw(seed: u64, scenario: &mut Scenario) {
     }
 }
 
-/// Completes a scenario whose workloads are all drawn: its protocol, and a pause of its transactional producer. No cycle is
+/// Lets the cleaner of the first topic meet many markers twice, which it takes to remove one, while most records stay. Drawn one by
+/// one, these settings rarely come together.
+fn hasten_cleaner(scenario: &mut Scenario) {
+    scenario.cluster.cleaner_backoff = Span::from_millis(100);
+    let topic = &mut scenario.topics[0];
+    (topic.segment_bytes, topic.min_dirty_percent, topic.delete_retention_ms) = (Some(2_048), Some(1), Some(200));
+    if let Some(Workload::Producer(producer)) = scenario.workloads.first_mut()
+        && producer.transactional_id.is_some()
+    {
+        producer.rate = Some(Rate { count: 30, per: Span::from_secs(1) });
+        (producer.record_keys, producer.transaction_records) = (RecordKeys::Distinct(1_000), 3);
+    }
+}
+
+/// Completes a scenario whose workloads are all drawn: its protocol, and faults of its transactions. No cycle is
 /// forbidden: the prober is a second writer, and Kafka does not isolate writers from each other.
 pub(super) fn complete(seed: u64, scenario: &mut Scenario) {
     let dice = &mut Dice::new(seed, "protocol of transactions");
@@ -95,6 +114,9 @@ pub(super) fn complete(seed: u64, scenario: &mut Scenario) {
             Workload::Group(group) => has_transactions |= group.to.is_some(),
             Workload::Consumer(_) | Workload::Registry(_) => {}
         }
+    }
+    if has_transactions {
+        super::commit_steps::add(seed, scenario);
     }
     if has_transactions && dice.percent(OLD_PROTOCOL) {
         scenario.cluster.transaction_version = 0;

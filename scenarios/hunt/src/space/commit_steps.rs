@@ -1,0 +1,79 @@
+//! Faults that are timed by transactions: they strike at a step of a commit, or while a transaction is abandoned. A step takes
+//! milliseconds, so faults on the clock rarely meet it.
+
+use tribunal_common::ObsKind;
+use tribunal_contract::Span;
+use tribunal_language::{
+    Action, After, ClientKind, Condition, Crash, Cut, Direction, Fault, Pause, Power, Scenario, ScenarioFault,
+    Shutdown, Target, Trigger, Workload,
+};
+
+use super::dice::Dice;
+
+/// The steps of a transaction, as coordinators and leaders report them. Most can go wrong between the decision and its markers.
+const STEPS: [ObsKind; 7] = [
+    ObsKind::TransactionOpened,
+    ObsKind::TransactionWritten,
+    ObsKind::TransactionDecided,
+    ObsKind::TransactionDecided,
+    ObsKind::TransactionDecided,
+    ObsKind::TransactionMarked,
+    ObsKind::TransactionCompleted,
+];
+
+/// The percentage of transactional producers that fall silent while their coordinator changes.
+const ABANDONING: u64 = 30;
+/// How long such a producer is silent: longer than a cluster may take to settle and to abort its transaction.
+const SILENCE: Span = Span::from_secs(25);
+
+/// Adds such faults to a scenario with transactions.
+pub(super) fn add(seed: u64, scenario: &mut Scenario) {
+    let dice = &mut Dice::new(seed, "steps of commits");
+    // By now a silent broker has lost its partitions to others.
+    let replaced = scenario.cluster.session_timeout + scenario.cluster.fetch_timeout + Span::from_secs(1);
+    for _ in 0..=dice.below(2) {
+        let trigger = step(dice.pick(&STEPS), dice);
+        let lasts = dice.pick(&[Span::from_millis(50), replaced, replaced]);
+        let action = depose(Target::Subject, lasts, dice);
+        scenario.faults.push(ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0 }));
+    }
+    // The clients of the first workload are the first ones.
+    if let Some(Workload::Producer(producer)) = scenario.workloads.first()
+        && let Some(id) = producer.transactional_ids().into_iter().next()
+        && dice.percent(ABANDONING)
+    {
+        let trigger = step(ObsKind::TransactionWritten, dice);
+        let silent = Action::Pause { what: Pause { broker: Target::Client(ClientKind::Producer, 0) }, lasts: SILENCE };
+        let moved = stop(Target::Coordinator(id), Span::from_millis(700), dice);
+        for (after, action) in [(Span::ZERO, silent), (Span::from_millis(dice.pick(&[5, 100])), moved)] {
+            scenario.faults.push(ScenarioFault::Once(Fault { trigger: trigger.clone(), after, action, line: 0 }));
+        }
+        scenario.duration = scenario.duration.max(SILENCE);
+    }
+}
+
+/// One of the first times that a step is taken.
+fn step(event: ObsKind, dice: &mut Dice) -> Trigger {
+    Trigger::When(Condition::Observed { event, of: None, count: 1 + dice.below(6) as u32 })
+}
+
+/// Takes a broker away. One that is only cut off or paused goes on with its step afterwards, as a zombie.
+fn depose(broker: Target, lasts: Span, dice: &mut Dice) -> Action {
+    match dice.below(4) {
+        0 => stop(broker, lasts, dice),
+        1 => Action::Pause { what: Pause { broker }, lasts },
+        _ => {
+            let direction = dice.pick(&[Direction::Both, Direction::Out]);
+            let what = Cut { isolate: Some(broker), direction, ..Cut::default() };
+            Action::Partition { what, heal: After::Span(lasts) }
+        }
+    }
+}
+
+fn stop(broker: Target, lasts: Span, dice: &mut Dice) -> Action {
+    let restart = After::Span(lasts);
+    match dice.pick(&[None, Some(Power::Kept), Some(Power::Lost)]) {
+        Some(power) => Action::Crash { what: Crash { broker, power, ..Crash::default() }, restart },
+        None => Action::Shutdown { what: Shutdown { broker }, restart },
+    }
+}
