@@ -158,7 +158,7 @@ impl Client {
     /// a lower one than its predecessor had, and until then refuses to list the latest offset (KIP-207).
     fn await_high_watermark(&mut self, topic: &str) {
         let latest = ListOffsetsPartition { timestamp: -1, ..Default::default() };
-        let topic = ListOffsetsTopic { name: Str::from(topic), partitions: vec![latest], ..Default::default() };
+        let topic = ListOffsetsTopic { name: Str::from(topic), partitions: vec![latest] };
         let request = ListOffsetsRequest { replica_id: -1, topics: vec![topic], ..Default::default() };
         let deadline = Instant::now() + PATIENCE;
         loop {
@@ -167,7 +167,7 @@ impl Client {
                 ErrorCode::None => return,
                 error => assert!(Instant::now() < deadline, "{error:?}"),
             }
-            std::thread::sleep(Duration::from_millis(1));
+            std::thread::yield_now();
         }
     }
 
