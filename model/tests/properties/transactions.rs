@@ -11,7 +11,7 @@ use tribunal_protocol::{Str, Uuid};
 
 const READER: u32 = 9;
 /// The log of the coordinators.
-const STATE: TopicIdPartition = TopicIdPartition { topic: Uuid(77), partition: 0 };
+const STATE: TopicIdPartition = TopicIdPartition { topic: Uuid(79), partition: 0 };
 
 /// A run of one leader, judged as by a world.
 struct Run {
