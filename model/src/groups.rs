@@ -52,6 +52,9 @@ struct Group {
     answered: BTreeMap<TopicPartition, (i32, i64, Time)>,
     /// How often each record was processed, by offset and leader epoch.
     processed: BTreeMap<TopicIdPartition, BTreeMap<(i64, i32), u32>>,
+    /// The topics whose offsets have expired while no member read them. The group begins them again. It is not known when
+    /// that takes effect, because the removal may be lost with its coordinator.
+    expired: BTreeSet<Str>,
 }
 
 /// A member that holds a partition.
@@ -122,6 +125,16 @@ impl Groups {
                     _ => Ok(()),
                 }
             }
+            Obs::OffsetsExpired { group, topic, members } => {
+                let reads = |promise: &GroupPromise| promise.group == *group && promise.topics.contains(topic);
+                if *members > 0 && self.promises.iter().any(reads) {
+                    let detail =
+                        format!("{group}: the offsets of {topic} expire, although the group has members that read it");
+                    return seen(Property::CommittedOffsetsKept, detail);
+                }
+                self.groups.entry(group.clone()).or_default().expired.insert(topic.clone());
+                Ok(())
+            }
             Obs::Client(client) => match self.of_client(at, node, client, auditor, names) {
                 Some((property, detail)) => seen(property, detail),
                 None => Ok(()),
@@ -167,7 +180,8 @@ impl Groups {
             }
             ClientObs::OffsetFetched { group, generation, topic, partition, offset } => {
                 let key = (topic.clone(), *partition);
-                let (before, committed, answered) = *self.groups.get(group)?.answered.get(&key)?;
+                let known = self.groups.get(group).filter(|known| !known.expired.contains(topic))?;
+                let (before, committed, answered) = *known.answered.get(&key)?;
                 if before < *generation && *offset < committed {
                     let (who, when) = (names.of_node(node), names.seconds(answered));
                     let given = if *offset < 0 { "no offset".to_owned() } else { format!("offset {offset}") };
@@ -290,6 +304,10 @@ impl Groups {
             }
             if promise.at_most_once {
                 for (partition, processed) in &group.processed {
+                    if names.of_topic(*partition).is_some_and(|topic| group.expired.iter().any(|name| *name == *topic))
+                    {
+                        continue;
+                    }
                     let again: Vec<_> = processed.iter().filter(|(_, times)| **times > 1).collect();
                     if let Some(((first, _), times)) = again.first() {
                         let called = names.of_partition(*partition);

@@ -23,7 +23,7 @@ tribunal_common::named! {
     /// When it is judged.
     in kind: PropertyKind {
         Invariant {
-            CommittedOffsetsKept = "committed-offsets-kept", "The new owner of a partition never gets an offset older than one whose commit was acknowledged in an earlier generation.";
+            CommittedOffsetsKept = "committed-offsets-kept", "The new owner of a partition never gets an offset older than one whose commit was acknowledged in an earlier generation. Offsets expire only while no member reads their topic (KIP-211).";
             CompactionBelowHighWatermark = "compaction-below-high-watermark", "Compaction touches no record at or above the high watermark.";
             CompactionKeepsMarkers = "compaction-keeps-markers", "Compaction removes the marker of a transaction only after every batch of the transaction (KAFKA-8351).";
             CompactionKeepsOffsets = "compaction-keeps-offsets", "Records that compaction keeps have their old offsets, leader epochs and order.";
@@ -64,6 +64,7 @@ tribunal_common::named! {
             SchemasCompatible = "schemas-compatible", "A schema registry registers no schema that the subject's compatibility level refuses.";
             SchemasKept = "schemas-kept", "An id that a schema registry has answered is known to that registry, to every one that starts later, and to the topic at the end.";
             SequencesContiguous = "sequences-contiguous", "In every log, the sequence numbers of an idempotent producer are consecutive, and each further epoch begins with 0.";
+            StaticMemberKept = "static-member-kept", "A new coordinator knows a static member by the member id under which it was last assigned partitions, or by a newer one (KIP-345).";
             StrongIsr = "strong-isr", "Every in-sync replica holds everything below any presumed leader's high watermark.";
             TransactionAtomicity = "transaction-atomicity", "Every partition of a transaction gets the marker that the coordinator has decided on and its producer was told, and no marker ends another transaction (KIP-890).";
             TransactionEpochs = "transaction-epochs", "In a partition, the epochs of a producer and of its transaction coordinator never go back.";

@@ -287,6 +287,8 @@ pub enum Obs {
         epoch: i32,
         /// The number of groups of the partition.
         groups: u32,
+        /// The static members of its groups of the classic protocol, as group id and member id.
+        static_members: Vec<(Str, Str)>,
     },
     /// A broker no longer coordinates the groups of a partition of `__consumer_offsets`.
     CoordinatorUnloaded {
@@ -397,6 +399,15 @@ pub enum Obs {
         /// What is wrong with it, and what the coordinator does.
         why: Str,
     },
+    /// A coordinator removes committed offsets because their time is over (KIP-211). The removal is not committed yet.
+    OffsetsExpired {
+        /// The group id.
+        group: Str,
+        /// The name of the offsets' topic.
+        topic: Str,
+        /// The number of members that the group has.
+        members: u32,
+    },
 }
 
 impl Obs {
@@ -410,6 +421,7 @@ impl Obs {
             Obs::FolderSetAside { .. } => ObsKind::FolderSetAside,
             Obs::RecordsDeleted { .. } => ObsKind::RecordsDeleted,
             Obs::RecordsLost { .. } => ObsKind::RecordsLost,
+            Obs::OffsetsExpired { .. } => ObsKind::OffsetsExpired,
             Obs::RecordsUnread { .. } => ObsKind::RecordsUnread,
             Obs::LogDeleted { .. } => ObsKind::LogDeleted,
             Obs::BatchCleaned { .. } => ObsKind::BatchCleaned,

@@ -37,6 +37,7 @@ crate::named! {
         NotEnoughReplicas = "not-enough-replicas", "a write was refused for lack of in-sync replicas";
         OffsetCommitted = "offset-committed", "a group has committed an offset";
         OffsetReset = "offset-reset", "a consumer has lost its position and starts over";
+        OffsetsExpired = "offsets-expired", "a coordinator removes committed offsets of a group because their time is over";
         PartitionCommitted = "partition-committed", "the controller has changed the state of a partition";
         PartitionsAssigned = "partitions-assigned", "a group's member has an assignment";
         PartitionsLost = "partitions-lost", "a group's member has learned that its partitions may have other owners";

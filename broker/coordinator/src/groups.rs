@@ -142,7 +142,8 @@ impl Tenant for Groups {
     }
 
     fn loaded_obs(&self, partition: TopicIdPartition, epoch: i32) -> Option<Obs> {
-        Some(Obs::CoordinatorLoaded { partition, epoch, groups: self.iter().count() as u32 })
+        let (groups, static_members) = (self.iter().count() as u32, self.static_members());
+        Some(Obs::CoordinatorLoaded { partition, epoch, groups, static_members })
     }
 
     fn unloaded_obs(partition: TopicIdPartition, epoch: i32) -> Option<Obs> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_common::planted;
+use tribunal_common::{Obs, planted};
 use tribunal_protocol::messages::group_metadata_key::GroupMetadataKey;
 use tribunal_protocol::{GroupRecord, Str, Uuid};
 
@@ -41,6 +41,10 @@ impl Groups {
             whole &= consumers.is_none_or(|group| group.members.is_empty());
             if offsets.is_empty() && !whole {
                 continue;
+            }
+            let members = (group.members.len() + consumers.map_or(0, |group| group.members.len())) as u32;
+            for of_topic in offsets.chunk_by(|a, b| a.0 == b.0) {
+                out.observed.push(Obs::OffsetsExpired { group: id.clone(), topic: of_topic[0].0.clone(), members });
             }
             let of_group = whole.then(|| {
                 let classic = (group.generation > 0).then(|| GroupMetadataKey { group: id.clone() });

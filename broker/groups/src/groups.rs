@@ -105,6 +105,15 @@ impl Groups {
         self.groups.iter()
     }
 
+    /// The group id and the member id of every static member of a group of the classic protocol.
+    pub fn static_members(&self) -> Vec<(Str, Str)> {
+        let members = self.iter().flat_map(|(id, group)| group.members.values().map(move |member| (id, member)));
+        members
+            .filter(|(_, member)| member.instance.is_some())
+            .map(|(id, member)| (id.clone(), member.id.clone()))
+            .collect()
+    }
+
     /// As in Kafka it begins with the instance id or the client id. Assignors sort members by it.
     pub(crate) fn next_member_id(&mut self, instance: Option<&Str>, caller: Caller<'_>) -> Str {
         /// A client id may fill a string of the protocol by itself.

@@ -180,6 +180,22 @@ fn an_answered_commit_is_where_the_next_owner_begins() {
 }
 
 #[test]
+fn offsets_expire_only_while_no_member_reads_their_topic() {
+    let expire = |topic, members| Obs::OffsetsExpired { group: g(), topic: Str::from_static(topic), members };
+    let mut told = Told::new(true);
+    told.answered(1, 10);
+    told.processes(3, 1);
+    told.processes(3, 1);
+    assert_eq!(told.add(BROKER, expire("orders", 1)), Some(Property::CommittedOffsetsKept));
+    assert_eq!(told.add(BROKER, expire("others", 1)), None);
+    assert_eq!(told.fetched(2, -1), Some(Property::CommittedOffsetsKept), "only the other topic is excused");
+    assert_eq!(told.end().len(), 1);
+    assert_eq!(told.add(BROKER, expire("orders", 0)), None);
+    assert_eq!(told.fetched(2, -1), None);
+    assert_eq!(told.end(), [], "the group has begun again");
+}
+
+#[test]
 fn what_is_acknowledged_and_there_is_processed() {
     let mut told = Told::new(false);
     for offset in 0..3 {

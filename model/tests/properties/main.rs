@@ -11,5 +11,6 @@ mod random;
 mod refinement;
 mod replication;
 mod service;
+mod static_members;
 mod transaction_histories;
 mod transactions;

@@ -87,6 +87,7 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     listeners::add(seed, &mut scenario);
     pipelines::add(seed, &mut scenario);
     transactions::complete(seed, &mut scenario);
+    groups::shorten_retention(seed, &mut scenario);
     keep_topics(&mut scenario);
     scenario
 }
@@ -203,7 +204,8 @@ fn lay_out(scenario: &mut Scenario, genes: Vec<Gene>, storm: Option<RandomFaults
 }
 
 /// Lets no topic be recreated under a group, whose commits would be those of the old one, or under transactions, which are
-/// judged only on topics that stay. Schemas are not deleted under their registries.
+/// judged only on topics that stay. Schemas are not deleted under their registries. Topics that pipelines, listeners and
+/// registries write get no limit for records, because those writers cannot go on without a record that is refused.
 fn keep_topics(scenario: &mut Scenario) {
     let needs_topics = |workload: &Workload| match workload {
         Workload::Consumer(_) => false,
@@ -214,6 +216,9 @@ fn keep_topics(scenario: &mut Scenario) {
         let takes_topic = |fault: &ScenarioFault| match fault {
             ScenarioFault::Once(Fault { action: Action::RecreateTopic(_), .. }) => true,
             ScenarioFault::Once(Fault { action: Action::DeleteRecords(what), .. }) => what.partition.topic == SCHEMAS,
+            ScenarioFault::Once(Fault { action: Action::AlterTopic(what), .. }) => {
+                what.max_message_bytes.is_some() && !TOPICS.contains(&what.topic.as_str())
+            }
             _ => false,
         };
         scenario.faults.retain(|fault| !takes_topic(fault));

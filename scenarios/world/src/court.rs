@@ -9,7 +9,7 @@ use tribunal_language::plan::Plan;
 use tribunal_language::{Action, Commit, Expect, Fault, From, Group, Recovery, Topic, Workload};
 use tribunal_model::{
     GroupPromise, Groups, History, Invariants, ListenerPromise, Listeners, ModelConfig, Progress, Property, Reached,
-    Refinement, Service, Transactions, Violation,
+    Refinement, Service, StaticMembers, Transactions, Violation,
 };
 use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Judge, Lifecycle, Machines};
@@ -34,6 +34,7 @@ pub(super) struct Court {
     pub(super) service: Option<Service>,
     /// Consumer groups.
     pub(super) groups: Groups,
+    static_members: StaticMembers,
     /// The clients of applications.
     pub(super) clients: AppClients,
     /// The applications that have ended by themselves.
@@ -100,6 +101,7 @@ impl Court {
             history: History::new(),
             service: Some(super::service::judge(plan)),
             groups: Groups::new(promises(plan)),
+            static_members: StaticMembers::default(),
             clients: AppClients::default(),
             returned: BTreeSet::new(),
             listeners: Listeners::new(listeners(plan)),
@@ -310,6 +312,9 @@ impl Judge<Node> for Court {
         if let Some(model) = &mut self.refinement
             && let Err(violation) = model.observe(at, node, obs, self.invariants.truth().names())
         {
+            self.broken(*violation);
+        }
+        if let Err(violation) = self.static_members.observe(at, speaker, obs, self.invariants.truth().names()) {
             self.broken(*violation);
         }
         let names = self.invariants.truth().names();

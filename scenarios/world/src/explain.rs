@@ -138,7 +138,7 @@ fn told(obs: &Obs, names: &Names) -> Option<Told> {
         Obs::BatchCleaned { .. } => None,
         Obs::LogCleaned { log, from, to } => of(log, None, None, format!("compacts offsets {from} to {}", to - 1)),
         Obs::SegmentRolled { log } => of(log, None, None, "begins a segment".into()),
-        Obs::CoordinatorLoaded { partition, epoch, groups } => {
+        Obs::CoordinatorLoaded { partition, epoch, groups, .. } => {
             of(partition, Some(epoch), None, format!("coordinates {groups} groups in epoch {epoch}"))
         }
         Obs::CoordinatorUnloaded { partition, epoch } => {
@@ -153,6 +153,9 @@ fn told(obs: &Obs, names: &Names) -> Option<Told> {
         Obs::TransactionalOffset { ref group, ref topic, partition, offset, producer_id } => plain(format!(
             "commits offset {offset} of {topic}-{partition} for group {group} in the transaction of producer {producer_id}"
         )),
+        Obs::OffsetsExpired { ref group, ref topic, members } => {
+            plain(format!("lets the offsets of {topic} expire for group {group}, which has {members} members"))
+        }
         Obs::RecordsUnread { log, from, ref why } => {
             of(log, None, Some(from), format!("cannot load all from offset {from} on ({why})"))
         }

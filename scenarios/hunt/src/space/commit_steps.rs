@@ -25,6 +25,9 @@ const STEPS: [ObsKind; 7] = [
 const ABANDONING: u64 = 30;
 /// How long such a producer is silent: longer than a cluster may take to settle and to abort its transaction.
 const SILENCE: Span = Span::from_secs(25);
+/// The percentage of the others that fall silent when a transaction is decided, while their coordinator is deposed. A
+/// producer that goes on makes whatever comes late harmless.
+const SILENT_AT_THE_END: u64 = 35;
 
 /// Adds such faults to a scenario with transactions.
 pub(super) fn add(seed: u64, scenario: &mut Scenario) {
@@ -40,15 +43,22 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     // The clients of the first workload are the first ones.
     if let Some(Workload::Producer(producer)) = scenario.workloads.first()
         && let Some(id) = producer.transactional_ids().into_iter().next()
-        && dice.percent(ABANDONING)
     {
-        let trigger = step(ObsKind::TransactionWritten, dice);
-        let silent = Action::Pause { what: Pause { broker: Target::Client(ClientKind::Producer, 0) }, lasts: SILENCE };
-        let moved = stop(Target::Coordinator(id), Span::from_millis(700), dice);
-        for (after, action) in [(Span::ZERO, silent), (Span::from_millis(dice.pick(&[5, 100])), moved)] {
+        let (trigger, lasts, after, moved) = if dice.percent(ABANDONING) {
+            let trigger = step(ObsKind::TransactionWritten, dice);
+            let moved = stop(Target::Coordinator(id), Span::from_millis(700), dice);
+            (trigger, SILENCE, Span::from_millis(dice.pick(&[5, 100])), moved)
+        } else if dice.percent(SILENT_AT_THE_END) {
+            let trigger = step(ObsKind::TransactionDecided, dice);
+            (trigger, replaced + Span::from_secs(2), Span::ZERO, depose(Target::Subject, replaced, dice))
+        } else {
+            return;
+        };
+        let silent = Action::Pause { what: Pause { broker: Target::Client(ClientKind::Producer, 0) }, lasts };
+        for (after, action) in [(Span::ZERO, silent), (after, moved)] {
             scenario.faults.push(ScenarioFault::Once(Fault { trigger: trigger.clone(), after, action, line: 0 }));
         }
-        scenario.duration = scenario.duration.max(SILENCE);
+        scenario.duration = scenario.duration.max(lasts);
     }
 }
 
@@ -70,7 +80,8 @@ fn depose(broker: Target, lasts: Span, dice: &mut Dice) -> Action {
     }
 }
 
-fn stop(broker: Target, lasts: Span, dice: &mut Dice) -> Action {
+/// Ends a process in one of three ways, and starts it again.
+pub(super) fn stop(broker: Target, lasts: Span, dice: &mut Dice) -> Action {
     let restart = After::Span(lasts);
     match dice.pick(&[None, Some(Power::Kept), Some(Power::Lost)]) {
         Some(power) => Action::Crash { what: Crash { broker, power, ..Crash::default() }, restart },

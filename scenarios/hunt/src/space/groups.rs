@@ -10,13 +10,20 @@ use tribunal_language::{
 };
 use tribunal_model::Property;
 
+use super::commit_steps::stop;
 use super::dice::Dice;
 
 /// The percentage of scenarios with a group.
-const GROUPS: u64 = 25;
+const GROUPS: u64 = 30;
 
 /// The percentage of scenarios with groups that have a second one, with the same topics.
 const TWO: u64 = 15;
+
+/// The percentage of groups with static members in which one returns within its session, before the coordinator changes.
+const RETURNING: u64 = 70;
+
+/// The percentage of scenarios with groups whose offsets expire within the run, if they are left alone.
+const SHORT_RETENTION: u64 = 50;
 
 /// The names of the groups.
 const NAMES: [&str; 2] = ["billing", "audit"];
@@ -41,8 +48,10 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     }
     let count = if dice.percent(TWO) { 2 } else { 1 };
     let protocols = &mut Dice::new(seed, "protocol");
+    let returns = &mut Dice::new(seed, "return of a static member");
     for name in &NAMES[..count] {
         let group = with_protocol(group(name, scenario, dice), protocols);
+        scenario.faults.extend(return_and_failover(&group, returns).into_iter().flatten().map(ScenarioFault::Once));
         scenario.workloads.push(Workload::Group(group));
     }
     let may_stick = |group: &Group| group.fixed && group.protocol != Protocol::Consumer;
@@ -83,6 +92,37 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         }));
     }
     super::make_right(scenario);
+}
+
+/// Shortens `offsets.retention.minutes` in some scenarios whose workloads are all drawn. Only plain groups have a right answer
+/// then: pipelines and listeners rely on their offsets.
+pub(super) fn shorten_retention(seed: u64, scenario: &mut Scenario) {
+    let dice = &mut Dice::new(seed, "retention of offsets");
+    let names: Vec<&str> = groups_of(scenario).map(|group| group.group.as_str()).collect();
+    if !names.is_empty() && names.iter().all(|name| NAMES.contains(name)) && dice.percent(SHORT_RETENTION) {
+        scenario.cluster.offsets_retention = Span::from_millis(dice.pick(&[400, 400, 1_500]));
+    }
+}
+
+fn groups_of(scenario: &Scenario) -> impl Iterator<Item = &Group> {
+    scenario.workloads.iter().filter_map(|workload| match workload {
+        Workload::Group(group) => Some(group),
+        _ => None,
+    })
+}
+
+/// A static member that returns causes no rebalance, so only its own record tells the next coordinator of it.
+fn return_and_failover(group: &Group, dice: &mut Dice) -> Option<[Fault; 2]> {
+    if !group.fixed || !dice.percent(RETURNING) {
+        return None;
+    }
+    let member = Target::Member(group.group.clone(), dice.below(u64::from(group.members)) as u32);
+    let back = stop(member, Span::from_millis(50), dice);
+    let moved = stop(Target::Coordinator(group.group.clone()), Span::from_millis(700), dice);
+    let at = 1_000 + dice.below(1_500);
+    let fault =
+        |(at, action)| Fault { trigger: Trigger::At(Span::from_millis(at)), after: Span::ZERO, action, line: 0 };
+    Some([(at, back), (at + dice.pick(&[60, 300, 600]), moved)].map(fault))
 }
 
 fn group(name: &str, scenario: &Scenario, dice: &mut Dice) -> Group {
@@ -129,14 +169,7 @@ fn with_protocol(group: Group, dice: &mut Dice) -> Group {
 /// A fault of a member or of a coordinator, at this time or some time after an event of a group. `None` if the scenario
 /// has no group.
 pub(crate) fn fault(scenario: &Scenario, at: Span, dice: &mut Dice) -> Option<Fault> {
-    let groups: Vec<&Group> = scenario
-        .workloads
-        .iter()
-        .filter_map(|workload| match workload {
-            Workload::Group(group) => Some(group),
-            _ => None,
-        })
-        .collect();
+    let groups: Vec<&Group> = groups_of(scenario).collect();
     let group = *groups.get(dice.below(groups.len().max(1) as u64) as usize)?;
     let waits = dice.percent(45);
     let (trigger, after) = match waits {

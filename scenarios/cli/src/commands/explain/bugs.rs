@@ -30,7 +30,7 @@ pub(super) fn known(bug: Bug) -> (&'static [Property], &'static str) {
         Bug::Kafka17306 => (&[P::GroupStuck], "compacted-members-survive-failovers"),
         Bug::Kip848 => (&[P::OneOwnerPerGeneration], "partition-changes-hands-after-revocation"),
         Bug::Kafka9801 => (&[P::GroupStuck], "static-member-returns-amid-rebalance"),
-        Bug::Kafka10284 => (&[P::GroupStuck], "static-members-survive-coordinator-failover"),
+        Bug::Kafka10284 => (&[P::StaticMemberKept], "static-members-survive-coordinator-failover"),
         Bug::Kafka13636 => (&[P::CommittedOffsetsKept], "offsets-outlive-a-long-rebalance"),
         Bug::Kip497 => (&[P::StrongIsr, P::ValidHighWatermark], "fast-failovers-lose-nothing-by-lookup-truncation"),
         Bug::Kip841 => (&[P::IsrJoinedByActive], "fenced-broker-stays-out-of-isr"),

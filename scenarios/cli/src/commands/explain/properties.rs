@@ -64,7 +64,7 @@ fn reading(property: Property) -> &'static str {
             "\"Availability\" shows which partition did not serve after healing, \"Partitions\" whether it has a leader\n\
              and whether its ISR grows again, \"Faults\" what was still broken."
         }
-        P::OneOwnerPerGeneration | P::LateCommitsRefused | P::CommittedOffsetsKept => {
+        P::OneOwnerPerGeneration | P::LateCommitsRefused | P::CommittedOffsetsKept | P::StaticMemberKept => {
             "observations.jsonl has every generation with its members, and what each member took, gave up, lost and\n\
              committed. Follow the group from the last generation before the violation; \"Space-time\" shows the requests."
         }
