@@ -1,4 +1,11 @@
-# Hunts.
+# The catalog, and hunts.
+
+# The catalog holds, and each of its faults strikes in some run. So does the sweep over the steps of a commit.
+catalog_holds() {
+    "$release" run --profile ci --check-refinement --out "$work/catalog" | tee "$work/catalog.txt" || return 1
+    ! grep -q '^warning' "$work/catalog.txt" || return 1
+    "$release" sweep commit-survives-a-crash-at-each-step --out "$work/steps"
+}
 
 # A hunt finds a planted bug that it is not told about, shrinks the find and replays it.
 demonstration() {

@@ -57,6 +57,15 @@ struct Group {
     expired: BTreeSet<Str>,
 }
 
+impl Group {
+    /// Whether this member may belong to a new group of the same id, whose generations count from 1 again. An empty group ends
+    /// when it expires or changes its protocol. Nobody reports the next one if its record is committed by a later coordinator.
+    fn may_have_begun_again(&self, member: &Str) -> bool {
+        let is_known = self.replaced.contains(member) || self.members.values().any(|ids| ids.contains(member));
+        !is_known || !self.expired.is_empty()
+    }
+}
+
 /// A member that holds a partition.
 #[derive(Clone, Debug, Hash)]
 struct Hold {
@@ -112,10 +121,11 @@ impl Groups {
                     None => Ok(()),
                 }
             }
-            Obs::OffsetCommitted { group, topic, partition, offset, generation, end, .. } if *generation >= 0 => {
-                let begun = self.groups.get(group).and_then(|group| group.generations.range(..*end).next_back());
+            Obs::OffsetCommitted { group, topic, partition, offset, generation, member, end } if *generation >= 0 => {
+                let Some(known) = self.groups.get(group) else { return Ok(()) };
+                let begun = known.generations.range(..*end).next_back();
                 match begun {
-                    Some((_, newest)) if newest > generation => seen(
+                    Some((_, newest)) if newest > generation && !known.may_have_begun_again(member) => seen(
                         Property::LateCommitsRefused,
                         format!(
                             "{group}: offset {offset} of {topic}/{partition} is committed in generation {generation}, \

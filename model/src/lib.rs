@@ -14,6 +14,7 @@
 //! | transactions: markers, epochs, isolation | `transactions.rs`, `transactions/ledger.rs` |
 //! | service during faults, within bounds | `service` |
 //! | the cluster serves again after it was healed | `progress.rs` |
+//! | the member ids of static members across coordinators | `static_members.rs` |
 //! | counts of observations, for `sometimes` | `reached.rs` |
 //! | conformance to the abstract model of KIP-320 | `refinement.rs` |
 //!

@@ -121,6 +121,7 @@ tribunal_common::named! {
             AtMost = "at-most", "Nothing happens more often than the scenario says (`at_most`).";
             HangingTransaction = "hanging-transaction", "After the cluster is healed, a transaction stays open that no coordinator knows, so the last stable offset no longer advances.";
             GroupStuck = "group-stuck", "After the cluster is healed, a group does not read its partitions to their ends within the bound (`group_within`).";
+            StaticMemberFenced = "static-member-fenced", "A static member is told that it is replaced (FENCED_INSTANCE_ID) and ends, although no other process has its instance id.";
             RegistryStuck = "registry-stuck", "After the cluster is healed, a schema registry does not read its topic to the end within the bound (`group_within`).";
             NoProgress = "no-progress", "After the cluster is healed, a partition does not serve, or a replica is not in sync, within the bound.";
         }

@@ -408,6 +408,14 @@ pub enum Obs {
         /// The number of members that the group has.
         members: u32,
     },
+    /// The coordinator of a group of the classic protocol waits for its members to join again. With KIP-848 there is no such
+    /// phase: a new generation begins at once.
+    RebalanceStarted {
+        /// The group id.
+        group: Str,
+        /// The generation that ends.
+        generation: i32,
+    },
 }
 
 impl Obs {
@@ -422,6 +430,7 @@ impl Obs {
             Obs::RecordsDeleted { .. } => ObsKind::RecordsDeleted,
             Obs::RecordsLost { .. } => ObsKind::RecordsLost,
             Obs::OffsetsExpired { .. } => ObsKind::OffsetsExpired,
+            Obs::RebalanceStarted { .. } => ObsKind::RebalanceStarted,
             Obs::RecordsUnread { .. } => ObsKind::RecordsUnread,
             Obs::LogDeleted { .. } => ObsKind::LogDeleted,
             Obs::BatchCleaned { .. } => ObsKind::BatchCleaned,

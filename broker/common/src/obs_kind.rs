@@ -52,6 +52,7 @@ crate::named! {
         ReassignmentCancelled = "reassignment-cancelled", "a reassignment was cancelled, and the partition keeps its replicas";
         ReassignmentCompleted = "reassignment-completed", "a reassignment is complete, and the other replicas are removed";
         ReassignmentStarted = "reassignment-started", "a reassignment of a partition has begun";
+        RebalanceStarted = "rebalance-started", "a coordinator waits for the members of a classic group to join again";
         RecordAcknowledged = "record-acknowledged", "a record was acknowledged to its producer";
         RecordFailed = "record-failed", "a producer has given up on a record";
         RecordGivenUp = "record-given-up", "a listener has failed at a record, and a retry topic or that of dead letters has it";

@@ -1,5 +1,6 @@
 //! The phases of a rebalance.
 
+use tribunal_common::Obs;
 use tribunal_protocol::messages::group_metadata_key::GroupMetadataKey;
 use tribunal_protocol::messages::{JoinGroupResponse, SyncGroupResponse};
 use tribunal_protocol::{ErrorCode, GroupRecord, Str};
@@ -60,6 +61,7 @@ impl Groups {
         group.unsynced.clear();
         out.cancel(Alarm::Sync { group: id.clone() });
         group.enter(State::PreparingRebalance, cx.now_ms);
+        out.observed.push(Obs::RebalanceStarted { group: id.clone(), generation: group.generation });
         if group.initial {
             // A new group waits some time for other members, so that they do not each cause a rebalance (KIP-134).
             let delay = cx.cfg.initial_rebalance_delay_ms;

@@ -166,6 +166,19 @@ fn commits_of_older_generations_are_refused() {
 }
 
 #[test]
+fn a_group_that_was_empty_may_count_its_generations_again() {
+    let mut told = Told::new(false);
+    told.begins(1, 1, &[("b", &[0])]);
+    told.begins(2, 2, &[]);
+    assert_eq!(told.writes(1, 5, 4), None, "a is new");
+
+    let mut told = Told::new(false);
+    told.begins(1, 1, &[("a", &[0])]);
+    told.begins(2, 2, &[]);
+    assert_eq!(told.writes(1, 5, 4), Some(Property::LateCommitsRefused));
+}
+
+#[test]
 fn an_answered_commit_is_where_the_next_owner_begins() {
     let mut told = Told::new(false);
     told.answered(1, 10);

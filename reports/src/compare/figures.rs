@@ -52,7 +52,8 @@ impl Group {
         let _ = self.sends.add(&sends);
         let [p50_ms, _, p99_ms, max_ms] = series.latency.send.quantiles_ms;
         let availability = &series.availability;
-        let unavailable: f64 = availability.windows.iter().map(Window::length_s).sum();
+        // An empty `sum` is a negative zero.
+        let unavailable = availability.windows.iter().map(Window::length_s).fold(0.0, |sum, length| sum + length);
         let failovers = series.recovery.rows.iter().filter_map(|row| row.acknowledged_s);
         let verdict = &data.verdict;
         let broken = verdict.violations.iter().chain(&verdict.expected).chain(&verdict.allowed);

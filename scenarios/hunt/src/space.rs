@@ -78,6 +78,8 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     if tribunal_sim::stable_hash(&(seed, "fetch sessions")) % 100 < FETCH_SESSIONS {
         (cluster.fetch_sessions_from, cluster.consumer_sessions_from) = (0, 0);
     }
+    // With 1, the fault atlas leaves out nearly every loss of power once a client has needed a coordinator.
+    cluster.offsets_min_insync = dice::Dice::new(seed, "internal topics").pick(&[1, 2]).min(cluster.first_brokers());
     let mut scenario = Scenario { name: name.to_owned(), cluster, ..scenario };
     compaction::add(seed, &mut scenario);
     groups::add(seed, &mut scenario);

@@ -156,6 +156,9 @@ fn told(obs: &Obs, names: &Names) -> Option<Told> {
         Obs::OffsetsExpired { ref group, ref topic, members } => {
             plain(format!("lets the offsets of {topic} expire for group {group}, which has {members} members"))
         }
+        Obs::RebalanceStarted { ref group, generation } => {
+            plain(format!("ends generation {generation} of group {group} and waits for its members"))
+        }
         Obs::RecordsUnread { log, from, ref why } => {
             of(log, None, Some(from), format!("cannot load all from offset {from} on ({why})"))
         }

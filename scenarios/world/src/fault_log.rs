@@ -66,6 +66,7 @@ impl FaultLog {
             fault: happened.fault,
             at: happened.began.since(zero),
             meant: happened.meant.clone(),
+            is_left_out: happened.is_left_out(),
         };
         self.happened.iter().map(struck).collect()
     }

@@ -60,6 +60,8 @@ struct ScenarioRecord<'s> {
     never_shown: Vec<&'static str>,
     hints: &'s [String],
     never_reached: Vec<&'static str>,
+    /// The lines of the faults that struck in no run.
+    idle_faults: Vec<u32>,
     expected: Vec<Shown>,
     simulated_s: f64,
     wall_s: f64,
@@ -108,6 +110,7 @@ impl<W: Write> Reporter for JsonReporter<W> {
             never_shown: scenario.never_shown.iter().map(|property| property.name()).collect(),
             hints: &scenario.hints,
             never_reached: scenario.never_reached.iter().map(|kind| kind.name()).collect(),
+            idle_faults: scenario.idle.iter().map(|(line, _)| *line).collect(),
             expected: scenario
                 .expected
                 .iter()

@@ -6,7 +6,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tribunal_contract::Span;
 use tribunal_reports::causal::chain_line;
 use tribunal_reports::thousands;
-use tribunal_world::run::{Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict, Violation};
+use tribunal_world::run::{Fate, Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict, Violation};
 
 use super::print;
 
@@ -68,6 +68,9 @@ impl Reporter for TerminalReporter {
         }
         if !scenario.is_whole() {
             self.say(&lacking(scenario, &self.paint("FAIL")));
+        }
+        for &(line, fate) in &scenario.idle {
+            self.say(&idle(&scenario.path, line, fate));
         }
     }
 
@@ -175,6 +178,18 @@ fn lacking(scenario: &ScenarioOutcome, word: &str) -> String {
         text += &format!("  never reached: {}\n", kind.name());
     }
     text + &format!("  at {}\n", scenario.path)
+}
+
+/// The warning about a fault that struck in no run.
+fn idle(path: &str, line: u32, fate: Fate) -> String {
+    let why = match fate {
+        Fate::LeftOut => {
+            "The fault atlas left it out, because records could have been lost. `min_insync = 2` for every topic, and \
+             `offsets_min_insync = 2` in [cluster] for groups and transactions, allow more. `fault_atlas = false` allows all."
+        }
+        Fate::NotDue | Fate::Struck => "Its trigger did not come true before the cluster was healed.",
+    };
+    format!("warning: the fault at {path}:{line} struck in no run\n  {why}\n")
 }
 
 fn summary_text(summary: &Summary) -> String {

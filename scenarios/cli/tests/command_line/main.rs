@@ -5,6 +5,7 @@ mod checks;
 mod cycles;
 mod dock;
 mod hunts;
+mod idle_faults;
 mod newcomer;
 mod processes;
 mod recordings;

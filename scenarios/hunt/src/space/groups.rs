@@ -29,7 +29,8 @@ const SHORT_RETENTION: u64 = 50;
 const NAMES: [&str; 2] = ["billing", "audit"];
 
 /// The observations of rebalances, generations, commits and coordinators for which faults wait.
-const EVENTS: [ObsKind; 8] = [
+const EVENTS: [ObsKind; 9] = [
+    ObsKind::RebalanceStarted,
     ObsKind::GenerationStarted,
     ObsKind::GenerationStarted,
     ObsKind::PartitionsAssigned,
@@ -54,12 +55,11 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         scenario.faults.extend(return_and_failover(&group, returns).into_iter().flatten().map(ScenarioFault::Once));
         scenario.workloads.push(Workload::Group(group));
     }
-    let may_stick = |group: &Group| group.fixed && group.protocol != Protocol::Consumer;
-    if scenario.workloads.iter().any(|workload| matches!(workload, Workload::Group(group) if may_stick(group))) {
-        // As in Kafka, with the classic protocol a coordinator that fails over amid a rebalance fences a static member that
-        // has just returned, and a static leader that returns does not learn of partitions that were added while it was
-        // away (KIP-814).
-        scenario.expect.allow.push(Property::GroupStuck);
+    let is_classic_and_static = groups_of(scenario).any(|group| group.fixed && group.protocol != Protocol::Consumer);
+    if is_classic_and_static {
+        // As in Kafka, a coordinator that fails over amid a rebalance fences a static member that has just returned, and so
+        // does a late JoinGroup of the member's own.
+        scenario.expect.allow.push(Property::StaticMemberFenced);
     }
     if scenario.topics.iter().any(|topic| topic.unclean_election) {
         // After unclean elections a member goes back to where two logs part, and may get the same records again.
@@ -67,7 +67,6 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     }
     let cluster = &mut scenario.cluster;
     cluster.offsets_partitions = 1 + dice.below(3) as u32;
-    cluster.offsets_min_insync = dice.pick(&[1, 2]).min(cluster.first_brokers());
     cluster.rebalance_delay = Span::from_millis(protocols.pick(&[0, 0, 100, 1_000]));
     if dice.percent(40) {
         // The internal topic is compacted during the run.
@@ -80,6 +79,10 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         scenario.faults.extend(fault.map(ScenarioFault::Once));
     }
     if dice.percent(10) {
+        if is_classic_and_static {
+            // A static leader that returns does not learn of partitions that were added while it was away (KIP-814).
+            scenario.expect.allow.push(Property::GroupStuck);
+        }
         let at = Span::from_millis(800 + dice.below(last - 800 + 1));
         let topic = &scenario.topics[0];
         let partitions = Some(topic.partitions + 1 + dice.below(2) as u32);

@@ -135,10 +135,8 @@ impl Run<'_> {
                     audited.iter().map(|&id| self.end_of(id, now >= committed_by)).collect::<Option<Vec<_>>>()
                 && is_news(&targets)
                 && {
-                    lagging = self
-                        .lagging(&partitions, &targets)
-                        .map(|why| (Property::GroupStuck, why))
-                        .or_else(|| self.lagging_registry(&partitions, &targets));
+                    lagging =
+                        self.lagging(&partitions, &targets).or_else(|| self.lagging_registry(&partitions, &targets));
                     lagging.is_none() || now >= caught_up_by
                 }
             {
@@ -279,7 +277,7 @@ impl Run<'_> {
     }
 
     /// A group that has not read a partition of its to this end, and why.
-    fn lagging(&self, partitions: &[TopicIdPartition], targets: &[i64]) -> Option<String> {
+    fn lagging(&self, partitions: &[TopicIdPartition], targets: &[i64]) -> Option<(Property, String)> {
         let groups = self.plan.workloads.iter().filter_map(|workload| match workload {
             Workload::Group(group) => Some(group),
             _ => None,
@@ -302,7 +300,9 @@ impl Run<'_> {
             let replaced = |error: &ErrorCode| group.instances.is_some() && *error == ErrorCode::FencedInstanceId;
             let failed = members.iter().filter_map(|member| member.failed()).find(|error| !replaced(error));
             if let Some(error) = failed {
-                return Some(format!("a member of {name} cannot go on: {}", error.name()));
+                let is_fenced = error == ErrorCode::FencedInstanceId;
+                let property = if is_fenced { Property::StaticMemberFenced } else { Property::GroupStuck };
+                return Some((property, format!("a member of {name} cannot go on: {}", error.name())));
             }
             for (id, target) in partitions.iter().zip(targets) {
                 let Some(topic) =
@@ -317,7 +317,7 @@ impl Run<'_> {
                         Some(position) => format!("has read {topic}/{} to {position} of {target}", id.partition),
                         None => format!("does not read {topic}/{}", id.partition),
                     };
-                    return Some(format!("{name} {at}"));
+                    return Some((Property::GroupStuck, format!("{name} {at}")));
                 }
             }
         }

@@ -15,7 +15,7 @@ use tribunal_reports::{ReportError, ReportOptions, RunFolder, write_report};
 use super::hints::hints;
 use super::outcome::{RunOutcome, Summary, Trial, Verdict, Violation};
 use super::panics::caught;
-use super::tally::{Tally, judge};
+use super::tally::{Tally, fates, judge};
 use super::{How, Reporter, RunOptions, RunRequest, Subject};
 
 /// Something that can run a plan.
@@ -267,6 +267,7 @@ impl<'r> Runner<'r> {
             faults: trial.faults,
             trace_hash: trial.trace_hash,
             other_hash: other_hash.or(recorded),
+            fates: fates(plan, &trial.struck),
             reached: trial.reached,
             limit: trial.limit,
             notes: trial.notes,

@@ -23,7 +23,9 @@ use tribunal_reports::RunFolder;
 
 pub use execute::{Refined, RunError, World, execute, run_caught};
 pub use marks::{Mark, MarkClass, Marks};
-pub use outcome::{AckLatency, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Trial, Verdict, Violation};
+pub use outcome::{
+    AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Trial, Verdict, Violation,
+};
 pub use tally::{Tally, counts, judge};
 
 /// A request to run a plan.

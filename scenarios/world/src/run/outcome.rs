@@ -1,6 +1,6 @@
 //! The results of runs.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -97,6 +97,19 @@ pub struct Struck {
     pub at: Span,
     /// The nodes that each of [`Action::targets`](tribunal_language::Action::targets) resolved to.
     pub meant: Vec<Vec<NodeId>>,
+    /// Whether the fault atlas left out all of it.
+    pub is_left_out: bool,
+}
+
+/// What became of the faults of one line of a scenario. Of several, the greatest counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Fate {
+    /// Its trigger did not come true.
+    NotDue,
+    /// The fault atlas left it out.
+    LeftOut,
+    /// It happened.
+    Struck,
 }
 
 /// The time from a record's send to its acknowledgement.
@@ -154,6 +167,8 @@ pub struct RunOutcome {
     pub trace_hash: u64,
     /// The other trace hash, for [`Verdict::NotDeterministic`] and [`Verdict::NotReproduced`].
     pub other_hash: Option<u64>,
+    /// What became of the plan's faults, by their line in the scenario.
+    pub fates: BTreeMap<u32, Fate>,
     /// The kinds of observations that occurred.
     pub reached: BTreeSet<ObsKind>,
     /// The limit that ended the run, for [`Verdict::Inconclusive`].
@@ -272,6 +287,8 @@ pub struct ScenarioOutcome {
     pub hints: Vec<String>,
     /// Observations of `sometimes` that no run reached.
     pub never_reached: Vec<ObsKind>,
+    /// The lines of the faults that struck in no run. They fail nothing, but the runs do not show what the file says.
+    pub idle: Vec<(u32, Fate)>,
     /// Expected violations, with the number of runs that showed each.
     pub expected: Vec<(Property, u64)>,
     /// The simulated time of all runs together.

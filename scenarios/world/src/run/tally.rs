@@ -6,9 +6,10 @@ use std::time::Duration;
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
 use tribunal_language::Expect;
+use tribunal_language::plan::Plan;
 use tribunal_model::Property;
 
-use super::outcome::{RunOutcome, ScenarioOutcome, Verdict, Violation};
+use super::outcome::{Fate, RunOutcome, ScenarioOutcome, Struck, Verdict, Violation};
 
 /// Sorts violations by what the scenario says: those that fail the run, those it expects, and those it allows.
 ///
@@ -34,6 +35,16 @@ pub fn counts(expect: &Expect, property: Property, topic: Option<&str>) -> bool 
     !excused && (property.always_on() || expect.never.contains(&property))
 }
 
+/// What became of a plan's faults, by their line in the scenario.
+pub(super) fn fates(plan: &Plan, struck: &[Struck]) -> BTreeMap<u32, Fate> {
+    let mut fates: BTreeMap<u32, Fate> = plan.faults.iter().map(|fault| (fault.line, Fate::NotDue)).collect();
+    for struck in struck {
+        let fate = if struck.is_left_out { Fate::LeftOut } else { Fate::Struck };
+        fates.entry(plan.faults[struck.fault].line).and_modify(|known| *known = fate.max(*known));
+    }
+    fates
+}
+
 /// Collects the runs of one scenario.
 #[derive(Clone, Debug)]
 pub struct Tally {
@@ -45,6 +56,7 @@ pub struct Tally {
     violated: u64,
     shown: BTreeMap<Property, u64>,
     reached: BTreeSet<ObsKind>,
+    fates: BTreeMap<u32, Fate>,
     simulated: u64,
     wall: Duration,
     operations: u64,
@@ -63,6 +75,7 @@ impl Tally {
             violated: 0,
             shown: BTreeMap::new(),
             reached: BTreeSet::new(),
+            fates: BTreeMap::new(),
             simulated: 0,
             wall: Duration::ZERO,
             operations: 0,
@@ -79,6 +92,10 @@ impl Tally {
             *self.shown.entry(property).or_default() += 1;
         }
         self.reached.extend(&run.reached);
+        for (&line, &fate) in &run.fates {
+            let known = self.fates.entry(line).or_insert(fate);
+            *known = fate.max(*known);
+        }
         self.simulated = self.simulated.saturating_add(run.simulated.0);
         self.wall += run.wall;
         self.operations += run.operations;
@@ -91,7 +108,10 @@ impl Tally {
         let required = self.required;
         let never_shown = self.expect.must.iter().filter(|name| required && !self.shown.contains_key(name));
         let never_reached = self.expect.sometimes.iter().filter(|name| required && !self.reached.contains(name));
+        // A violation may end a run before its faults are due.
+        let is_idle = |(_, fate): &(u32, Fate)| required && self.violated == 0 && *fate != Fate::Struck;
         ScenarioOutcome {
+            idle: self.fates.iter().map(|(line, fate)| (*line, *fate)).filter(is_idle).collect(),
             runs: self.hashes.len() as u64,
             violated: self.violated,
             hints: Vec::new(),

@@ -76,7 +76,7 @@ fn reading(property: Property) -> &'static str {
             "look up the offset in observations.jsonl: the commit that passed it, the generation in which it was\n\
              written, and the offset that the next owner was given."
         }
-        P::GroupStuck => {
+        P::GroupStuck | P::StaticMemberFenced => {
             "observations.jsonl ends with what the members of the group did last: whether a generation began after\n\
              healing, and which member did not join it. \"Faults\" shows what was still broken."
         }

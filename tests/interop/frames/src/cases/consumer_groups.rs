@@ -15,30 +15,42 @@ use super::story::Story;
 /// The first version in which every member chooses its id, and may subscribe by regular expression.
 const MEMBER_ID_SINCE: i16 = 1;
 const ANNA: &str = "anna";
+const BERT: &str = "bert";
 
 pub(super) fn stories() -> Vec<Case> {
-    [0, 1, 8].into_iter().flat_map(|step| one_member(step).cases()).collect()
+    let others = [0, 1].into_iter().flat_map(|step| [two_members(step), static_members(step)]);
+    [0, 1, 8].into_iter().map(one_member).chain(others).flat_map(Story::cases).collect()
+}
+
+fn heartbeat(group: &Str, member: &'static str, member_epoch: i32) -> ConsumerGroupHeartbeatRequest {
+    ConsumerGroupHeartbeatRequest {
+        group_id: group.clone(),
+        member_id: text(member),
+        member_epoch,
+        ..Default::default()
+    }
+}
+
+/// The heartbeat with which a member joins.
+fn entry(group: &Str, member: &'static str) -> ConsumerGroupHeartbeatRequest {
+    ConsumerGroupHeartbeatRequest {
+        rebalance_timeout_ms: 30_000,
+        subscribed_topic_names: Some(vec![text("plain")]),
+        topic_partitions: Some(Vec::new()),
+        ..heartbeat(group, member, 0)
+    }
+}
+
+fn owned(partitions: &[i32]) -> Option<Vec<ConsumerGroupHeartbeatRequestTopicPartitions>> {
+    let topic_id = id_of("plain");
+    Some(vec![ConsumerGroupHeartbeatRequestTopicPartitions { topic_id, partitions: partitions.to_vec() }])
 }
 
 fn one_member(step: i16) -> Story {
     let mut story = Story::new(step);
     let group = &Str::from(format!("consumers-{step}"));
-    let beats = |member: &'static str, member_epoch| ConsumerGroupHeartbeatRequest {
-        group_id: group.clone(),
-        member_id: text(member),
-        member_epoch,
-        ..Default::default()
-    };
-    let enters = |member| ConsumerGroupHeartbeatRequest {
-        rebalance_timeout_ms: 30_000,
-        subscribed_topic_names: Some(vec![text("plain")]),
-        topic_partitions: Some(Vec::new()),
-        ..beats(member, 0)
-    };
-    let owned = |partitions: &[i32]| {
-        let topic_id = id_of("plain");
-        Some(vec![ConsumerGroupHeartbeatRequestTopicPartitions { topic_id, partitions: partitions.to_vec() }])
-    };
+    let beats = |member, epoch| heartbeat(group, member, epoch);
+    let enters = |member| entry(group, member);
     let describes = ConsumerGroupDescribeRequest { group_ids: vec![group.clone()], ..Default::default() };
     story.ask("a group that is not there", describes.clone());
     story.ask(
@@ -48,6 +60,11 @@ fn one_member(step: i16) -> Story {
     story.ask("heartbeat without a group", ConsumerGroupHeartbeatRequest { group_id: Str::new(), ..enters(ANNA) });
     if story.version(ApiKey::ConsumerGroupHeartbeat) >= MEMBER_ID_SINCE {
         story.ask("joins without an id", enters(""));
+        let subscribed_topic_regex = Some(text("("));
+        story.ask(
+            "joins with a wrong pattern",
+            ConsumerGroupHeartbeatRequest { subscribed_topic_regex, ..enters(ANNA) },
+        );
     }
     story.ask("joins without a timeout", ConsumerGroupHeartbeatRequest { rebalance_timeout_ms: -1, ..enters(ANNA) });
     story.ask("joins without topics", ConsumerGroupHeartbeatRequest { subscribed_topic_names: None, ..enters(ANNA) });
@@ -91,5 +108,61 @@ fn one_member(step: i16) -> Story {
     story.ask("leaves again", beats(ANNA, -1));
     story.ask("empty", describes);
     story.ask("is deleted", DeleteGroupsRequest { groups_names: vec![group.clone()] });
+    story
+}
+
+/// A partition changes hands only after its owner has revoked it.
+fn two_members(step: i16) -> Story {
+    let mut story = Story::new(step);
+    let group = &Str::from(format!("two-consumers-{step}"));
+    let enters =
+        |member| ConsumerGroupHeartbeatRequest { server_assignor: Some(text("range")), ..entry(group, member) };
+    let owns = |member, epoch, partitions: &[i32]| ConsumerGroupHeartbeatRequest {
+        topic_partitions: owned(partitions),
+        ..heartbeat(group, member, epoch)
+    };
+    let describes = ConsumerGroupDescribeRequest { group_ids: vec![group.clone()], ..Default::default() };
+    story.ask("the first of two joins", enters(ANNA));
+    story.ask("the first owns all", owns(ANNA, 1, &[0, 1, 2]));
+    story.ask("the second joins", enters(BERT));
+    story.ask("the first is told to revoke", heartbeat(group, ANNA, 1));
+    story.ask("the second waits", heartbeat(group, BERT, 2));
+    story.ask("the first has not revoked", owns(ANNA, 1, &[0, 1, 2]));
+    story.ask("reconciling", describes.clone());
+    let commit = commits(&story, group, 1, ANNA, &[("plain", 2, 3, None)]);
+    story.ask("the first commits before it revokes", commit.clone());
+    story.ask("the first has revoked", owns(ANNA, 1, &[0, 1]));
+    story.ask("the first has missed its new epoch", owns(ANNA, 1, &[0, 1]));
+    story.ask("the first commits in its former epoch", commit);
+    story.ask("the first claims too much in its former epoch", owns(ANNA, 1, &[0, 1, 2]));
+    story.ask("the second gets its partition", heartbeat(group, BERT, 2));
+    story.ask("both are stable", describes);
+    story.ask("the first of two leaves", heartbeat(group, ANNA, -1));
+    story.ask("the second gets all", owns(BERT, 2, &[2]));
+    story.ask("the second leaves", heartbeat(group, BERT, -1));
+    story.ask("the group of two is deleted", DeleteGroupsRequest { groups_names: vec![group.clone()] });
+    story
+}
+
+/// An instance id passes to another member only after the first one has left for a while (epoch -2).
+fn static_members(step: i16) -> Story {
+    let mut story = Story::new(step);
+    let group = &Str::from(format!("static-consumers-{step}"));
+    let on = |instance, request| ConsumerGroupHeartbeatRequest { instance_id: Some(text(instance)), ..request };
+    let describes = ConsumerGroupDescribeRequest { group_ids: vec![group.clone()], ..Default::default() };
+    story.ask("joins with an empty instance id", on("", entry(group, ANNA)));
+    story.ask("a static member joins", on("desk", entry(group, ANNA)));
+    story.ask("another joins with its instance id", on("desk", entry(group, BERT)));
+    story.ask("another's heartbeat with its instance id", on("desk", heartbeat(group, BERT, 1)));
+    story.ask("heartbeat with an unknown instance id", on("odd", heartbeat(group, ANNA, 1)));
+    story.ask("leaves for a while without an instance id", heartbeat(group, ANNA, -2));
+    story.ask("another leaves for it", on("desk", heartbeat(group, BERT, -2)));
+    story.ask("leaves for a while", on("desk", heartbeat(group, ANNA, -2)));
+    story.ask("the static member is away", describes.clone());
+    story.ask("its successor joins", on("desk", entry(group, BERT)));
+    story.ask("the predecessor's heartbeat", on("desk", heartbeat(group, ANNA, 1)));
+    story.ask("the successor has its partitions", describes);
+    story.ask("the successor leaves for good", on("desk", heartbeat(group, BERT, -1)));
+    story.ask("the static group is deleted", DeleteGroupsRequest { groups_names: vec![group.clone()] });
     story
 }
