@@ -55,6 +55,8 @@ struct Group {
     /// The topics whose offsets have expired while no member read them. The group begins them again. It is not known when
     /// that takes effect, because the removal may be lost with its coordinator.
     expired: BTreeSet<Str>,
+    /// Whether a coordinator has removed the whole group.
+    has_expired: bool,
 }
 
 impl Group {
@@ -62,7 +64,7 @@ impl Group {
     /// when it expires or changes its protocol. Nobody reports the next one if its record is committed by a later coordinator.
     fn may_have_begun_again(&self, member: &Str) -> bool {
         let is_known = self.replaced.contains(member) || self.members.values().any(|ids| ids.contains(member));
-        !is_known || !self.expired.is_empty()
+        !is_known || self.has_expired
     }
 }
 
@@ -134,6 +136,10 @@ impl Groups {
                     ),
                     _ => Ok(()),
                 }
+            }
+            Obs::GroupExpired { group } => {
+                self.groups.entry(group.clone()).or_default().has_expired = true;
+                Ok(())
             }
             Obs::OffsetsExpired { group, topic, members } => {
                 let reads = |promise: &GroupPromise| promise.group == *group && promise.topics.contains(topic);

@@ -408,6 +408,11 @@ pub enum Obs {
         /// The number of members that the group has.
         members: u32,
     },
+    /// A coordinator removes a group that has neither members nor offsets. The removal is not committed yet.
+    GroupExpired {
+        /// The group id.
+        group: Str,
+    },
     /// The coordinator of a group of the classic protocol waits for its members to join again. With KIP-848 there is no such
     /// phase: a new generation begins at once.
     RebalanceStarted {
@@ -429,6 +434,7 @@ impl Obs {
             Obs::FolderSetAside { .. } => ObsKind::FolderSetAside,
             Obs::RecordsDeleted { .. } => ObsKind::RecordsDeleted,
             Obs::RecordsLost { .. } => ObsKind::RecordsLost,
+            Obs::GroupExpired { .. } => ObsKind::GroupExpired,
             Obs::OffsetsExpired { .. } => ObsKind::OffsetsExpired,
             Obs::RebalanceStarted { .. } => ObsKind::RebalanceStarted,
             Obs::RecordsUnread { .. } => ObsKind::RecordsUnread,

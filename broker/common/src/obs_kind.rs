@@ -24,6 +24,7 @@ crate::named! {
         FollowerStarted = "follower-started", "a broker follows the leader of a partition, or none";
         FollowerTruncated = "follower-truncated", "a follower has truncated its log to agree with the leader's";
         GenerationStarted = "generation-started", "a group has a new generation with its assignment";
+        GroupExpired = "group-expired", "a coordinator removes a group that has neither members nor offsets";
         HighWatermarkAdvanced = "high-watermark-advanced", "a replica's high watermark has advanced";
         IsrExpanded = "isr-expanded", "a leader asks for a replica to join the in-sync replicas";
         IsrShrunk = "isr-shrunk", "a replica leaves the in-sync replicas: a leader asks for it, or the controller decides it";

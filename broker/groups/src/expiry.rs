@@ -46,6 +46,7 @@ impl Groups {
             for of_topic in offsets.chunk_by(|a, b| a.0 == b.0) {
                 out.observed.push(Obs::OffsetsExpired { group: id.clone(), topic: of_topic[0].0.clone(), members });
             }
+            out.observed.extend(whole.then(|| Obs::GroupExpired { group: id.clone() }));
             let of_group = whole.then(|| {
                 let classic = (group.generation > 0).then(|| GroupMetadataKey { group: id.clone() });
                 let classic = classic.map(|key| GroupRecord::Group(key, None));

@@ -124,6 +124,11 @@ impl Producers {
         self.ended.clear();
     }
 
+    /// Forgets the producers that have a batch at or above this offset.
+    pub(crate) fn forget_from(&mut self, offset: i64) {
+        self.entries.retain(|_, entry| entry.last_offset().is_none_or(|last| last < offset));
+    }
+
     /// Removes producers whose last batch is older than `max_age_ms` at `now_ms`, unless they have an open transaction.
     pub(crate) fn expire(&mut self, now_ms: i64, max_age_ms: i64) {
         self.entries.retain(|_, entry| {

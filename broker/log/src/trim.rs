@@ -96,7 +96,10 @@ impl Log {
     ///
     /// Raising the log start offset would not be enough: the records would stay on disk, and a crash may bring them
     /// back, because the log start offset is written only about once a minute and in an orderly shutdown.
-    pub fn forget_all<D: Disk>(&mut self, disk: &mut D) -> Result<bool, LogError> {
+    ///
+    /// The log is known to agree with the leader's below `agreed`. Producers with a later batch are forgotten: the leader may
+    /// have another record there, and a batch that is sent again would be acknowledged without being in any log.
+    pub fn forget_all<D: Disk>(&mut self, agreed: i64, disk: &mut D) -> Result<bool, LogError> {
         self.check()?;
         let end = self.end_offset;
         if self.segments.first().is_none_or(|segment| segment.base_offset >= end) {
@@ -107,6 +110,7 @@ impl Log {
         // The leader cannot tell any more whether this log has diverged, and it may have a marker where this log has records.
         // A transaction that is really open begins again with its next batch.
         producers.forget_transactions();
+        producers.forget_from(agreed);
         self.truncate_fully_and_start_at(end, disk)?;
         self.keep_producers(producers, disk)?;
         if let Some(epoch) = latest {

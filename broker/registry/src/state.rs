@@ -25,8 +25,10 @@ pub struct State {
     modes: BTreeMap<Option<String>, Mode>,
     /// The versions that refer to a version.
     referrers: BTreeMap<(String, i32), BTreeSet<(String, i32)>>,
-    /// The offset of each subject's newest registration.
-    registered: BTreeMap<String, i64>,
+    /// The offset and the version of each subject's newest registration.
+    registered: BTreeMap<String, (i64, i32)>,
+    /// The offset at which each subject has last lost a version for good.
+    removed: BTreeMap<String, i64>,
     /// The versions of which a record was ever left out. Such races are rare.
     races: BTreeMap<(String, i32), Race>,
     /// The version up to which each subject's newest deletion goes.
@@ -147,7 +149,7 @@ impl State {
             Change::Schema(value) => return self.put(*value, place),
             Change::SchemaGone(subject, version) => {
                 self.check_repair(&subject, version, None, place)?;
-                self.remove(&subject, version);
+                self.remove(&subject, version, place);
                 self.settle(subject, version, place);
                 if matches!(place.basis, Basis::Repair(_)) {
                     self.reconsider();
@@ -172,7 +174,7 @@ impl State {
             }
             Change::ClearSubject(subject) => {
                 let gone: Vec<_> = self.entries(subject.as_deref(), Which::Deleted).cloned().collect();
-                gone.iter().for_each(|entry| self.remove(&entry.value.subject, entry.value.version));
+                gone.iter().for_each(|entry| self.remove(&entry.value.subject, entry.value.version, place));
             }
             Change::Context(context, true) => {
                 self.contexts.insert(context);
@@ -222,11 +224,10 @@ impl State {
         let differs = |old: &Arc<Entry>| old.value.id != id || old.guid != guid;
         let replaces = is_repair && self.entry(&name, version).is_some_and(differs);
         if replaces {
-            self.remove(&name, version);
+            self.remove(&name, version, place);
         }
-        let newest = self.registered.get(&name).copied();
         let is_late = match place.basis {
-            Basis::Read(end) => is_registration && newest.is_some_and(|newest| newest >= end),
+            Basis::Read(end) => is_registration && self.has_missed(&name, version, end),
             Basis::Unknown | Basis::Repair(_) => false,
         };
         let has_other_schema =
@@ -249,7 +250,7 @@ impl State {
         ids.last = ids.last.max(id);
         if is_registration {
             let newest = self.registered.entry(name.clone()).or_default();
-            *newest = place.offset.max(*newest);
+            *newest = (place.offset, version).max(*newest);
         }
         let as_of = if let Basis::Repair(end) = place.basis { end.saturating_sub(1) } else { place.offset };
         let entry = Entry { value, guid, timestamp: place.timestamp, as_of };
@@ -258,6 +259,15 @@ impl State {
             self.reconsider();
         }
         Ok(())
+    }
+
+    /// Whether the writer of this version, which had read up to `end`, has missed a registration of its subject.
+    ///
+    /// Unless a version was removed meanwhile, the writer knew the one before its own. A record of that version which it has
+    /// not read was left out, and only seems to count because compaction has removed the one that did.
+    fn has_missed(&self, name: &str, version: i32, end: i64) -> bool {
+        let is_renumbered = self.removed.get(name).is_some_and(|removed| *removed >= end);
+        self.registered.get(name).is_some_and(|&(offset, newest)| offset >= end && (newest >= version || is_renumbered))
     }
 
     /// Takes over the records that were left out only because of a record that has now been repaired.
@@ -296,9 +306,10 @@ impl State {
         }
     }
 
-    fn remove(&mut self, name: &str, version: i32) {
+    fn remove(&mut self, name: &str, version: i32, place: Place) {
         let Some(versions) = self.subjects.get_mut(name) else { return };
         let Some(entry) = versions.remove(&version) else { return };
+        self.removed.insert(name.to_owned(), place.offset);
         if versions.is_empty() {
             self.subjects.remove(name);
             self.registered.remove(name);

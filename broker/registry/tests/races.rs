@@ -127,3 +127,27 @@ fn a_permanently_deleted_subject_stays_away_after_compaction() {
     ]);
     assert_eq!(state.subjects().count(), 0);
 }
+
+#[test]
+fn a_loser_that_compaction_has_left_alone_makes_no_later_version_late() {
+    // The second record had won version 2. The writer of version 3 had read it, and not the third one.
+    let mut state = read(vec![
+        (0, Basis::Read(0), schema("events", 1, 1, "a")),
+        (2, Basis::Read(1), schema("events", 2, 2, "c")),
+        (3, Basis::Read(2), schema("events", 3, 3, "d")),
+    ]);
+    let _ = state.apply(schema("events", 2, 2, "b"), Place { offset: 4, timestamp: 4, basis: Basis::Repair(4) });
+    assert_eq!(versions(&state).iter().map(|version| version.1).collect::<Vec<_>>(), [1, 2, 3]);
+    assert!(!state.needs_repairs());
+}
+
+#[test]
+fn a_version_is_late_if_the_one_before_it_was_exchanged_meanwhile() {
+    let state = read(vec![
+        (0, Basis::Read(0), schema("events", 1, 1, "a")),
+        (1, Basis::Read(1), Change::SchemaGone("events".into(), 1)),
+        (2, Basis::Read(2), schema("events", 1, 2, "b")),
+        (3, Basis::Read(1), schema("events", 2, 3, "c")),
+    ]);
+    assert_eq!(versions(&state).len(), 1);
+}

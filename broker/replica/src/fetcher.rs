@@ -393,7 +393,10 @@ pub(crate) fn arm_backoff<D: Disk, F: Fx>(leader: i32, io: &mut Io<'_, D, F>) {
 /// offset, so nobody can tell whether these records agree with the leader's. A crash must not bring back records that
 /// differ. Returns whether anything was discarded.
 fn forget_all<D: Disk, F: Fx>(partition: &mut Partition, io: &mut Io<'_, D, F>) -> Result<bool, LogError> {
-    let forgotten = partition.log.forget_all(io.disk)?;
+    // A log whose last records are from the present leader agrees with it to the end.
+    let is_current = partition.log.latest_epoch() == Some(partition.leader_epoch);
+    let agreed = if is_current { partition.log.end_offset() } else { partition.high_watermark };
+    let forgotten = partition.log.forget_all(agreed, io.disk)?;
     if forgotten {
         let start = partition.log.start_offset();
         io.fx.observe(Obs::LogStart { log: partition.id, start, emptied: true });

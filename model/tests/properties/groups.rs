@@ -176,6 +176,8 @@ fn a_group_that_was_empty_may_count_its_generations_again() {
     told.begins(1, 1, &[("a", &[0])]);
     told.begins(2, 2, &[]);
     assert_eq!(told.writes(1, 5, 4), Some(Property::LateCommitsRefused));
+    told.add(BROKER, Obs::GroupExpired { group: g() });
+    assert_eq!(told.writes(1, 5, 7), None, "with KIP-848 a member keeps its id when it joins again");
 }
 
 #[test]

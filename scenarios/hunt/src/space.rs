@@ -269,6 +269,9 @@ pub(super) fn make_right(scenario: &mut Scenario) {
             _ => true,
         }
     });
+    if left {
+        keep_partitions(scenario);
+    }
     let ends = scenario.faults.iter().map(|fault| match fault {
         ScenarioFault::Once(Fault { trigger: Trigger::At(at), after, .. }) => *at + *after,
         ScenarioFault::Once(_) => Span::ZERO,
@@ -281,6 +284,20 @@ pub(super) fn make_right(scenario: &mut Scenario) {
             producer.lasts = Some(scenario.duration - producer.start);
         }
     }
+}
+
+/// Adds no partitions to a topic whose first partition is moved, in a cluster that loses a broker. The move may never end, and as
+/// in Kafka new partitions would need as many brokers as that partition has replicas meanwhile.
+fn keep_partitions(scenario: &mut Scenario) {
+    let moved = scenario.faults.iter().filter_map(|fault| match fault {
+        ScenarioFault::Once(Fault { action: Action::Reassign(what), .. }) => Some(&what.partition),
+        _ => None,
+    });
+    let moved: Vec<String> = moved.filter(|of| of.index == 0).map(|of| of.topic.clone()).collect();
+    scenario.faults.retain(|fault| {
+        let ScenarioFault::Once(Fault { action: Action::AlterTopic(what), .. }) = fault else { return true };
+        what.partitions.is_none() || !moved.contains(&what.topic)
+    });
 }
 
 /// The period in which random faults may cut the network; none for other faults.

@@ -153,6 +153,7 @@ fn told(obs: &Obs, names: &Names) -> Option<Told> {
         Obs::TransactionalOffset { ref group, ref topic, partition, offset, producer_id } => plain(format!(
             "commits offset {offset} of {topic}-{partition} for group {group} in the transaction of producer {producer_id}"
         )),
+        Obs::GroupExpired { ref group } => plain(format!("removes the empty group {group}")),
         Obs::OffsetsExpired { ref group, ref topic, members } => {
             plain(format!("lets the offsets of {topic} expire for group {group}, which has {members} members"))
         }

@@ -61,9 +61,12 @@ impl Draft<'_> {
         named.flat_map(|(name, of)| of.iter().map(|partition| (name.clone(), *partition))).collect()
     }
 
-    /// The generation that the records begin, if they begin one: a target assignment, or a group without members.
+    /// The generation that the records begin, if they begin one: a target assignment, or a group without members. A static
+    /// member that takes over the target of another begins the same generation again.
     fn observed(&self) -> Option<Obs> {
-        let begins = self.records.iter().any(|record| matches!(record, GroupRecord::TargetEpoch(_, Some(_))));
+        let begins = self.records.iter().any(|record| {
+            matches!(record, GroupRecord::TargetEpoch(_, Some(_)) | GroupRecord::TargetAssignment(_, Some(_)))
+        });
         let (generation, members) = match self.next.members.is_empty() {
             true if self.next.epoch > 0 => (self.next.epoch, Vec::new()),
             false if begins => {

@@ -80,10 +80,23 @@ impl Draft<'_> {
             self.write(records::target(&self.id, &member.id, &member_now.assigned));
             self.write(member_now.place(&self.id, &member.id));
         }
-        let hash = self.next.hash_topics(self.topics);
+        // Amid a rebalance, or after partitions were added, some have no owner. A static member that returns begins no epoch
+        // by itself, but a hash that no topics have does.
+        let hash =
+            if group.state == State::Stable && self.is_all_assigned() { self.next.hash_topics(self.topics) } else { 0 };
         self.write(records::epoch(&self.id, group.generation, hash));
         self.write(records::target_epoch(&self.id, group.generation));
         Ok(())
+    }
+
+    /// Whether every partition of the subscribed topics has an owner.
+    fn is_all_assigned(&self) -> bool {
+        let (mut counts, mut owned) = (BTreeMap::new(), 0);
+        for member in self.next.members.values() {
+            self.next.topics_of(member, self.topics, &mut counts);
+            owned += member.assigned.values().map(BTreeSet::len).sum::<usize>();
+        }
+        owned >= counts.values().map(|count| *count as usize).sum()
     }
 
     /// The partitions that the members own. In the middle of a rebalance the coordinator has no assignment, but

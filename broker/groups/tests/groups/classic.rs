@@ -151,7 +151,7 @@ fn offsets_of_an_empty_group_expire() {
     run.expire();
     assert_eq!(run.fetch(), -1);
     assert!(run.replayed().iter().next().is_none());
-    assert!(matches!(run.observed.last(), Some(Obs::OffsetsExpired { members: 0, .. })));
+    assert!(matches!(run.observed[..], [.., Obs::OffsetsExpired { members: 0, .. }, Obs::GroupExpired { .. }]));
 }
 
 #[test]

@@ -194,6 +194,16 @@ fn a_group_is_upgraded_member_by_member_and_back() {
 }
 
 #[test]
+fn a_static_member_that_upgrades_its_group_gets_the_partitions_that_nobody_owned() {
+    let mut run = run(&[("t", 2)]);
+    settle(&mut run, &mut [Old { instance: Some("i".into()), ..Old::new(1) }], &mut [], &["t"]);
+    run.cluster.set("t", 4);
+    let mut new = Consumer { instance: Some("i".into()), ..Consumer::new(2) };
+    settle(&mut run, &mut [], std::slice::from_mut(&mut new), &["t"]);
+    assert_eq!(new.owned.len(), 4);
+}
+
+#[test]
 fn the_migration_policy_keeps_a_group_where_it_is() {
     let mut run = run(&[("t", 2)]);
     run.cfg.consumer.migration = MigrationPolicy::Disabled;

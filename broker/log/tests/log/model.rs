@@ -129,7 +129,7 @@ impl Run {
             }
             Op::ForgetAll => {
                 let first = log.segment_base_offsets().next().unwrap();
-                assert_eq!(log.forget_all(disk).unwrap(), first < model.end);
+                assert_eq!(log.forget_all(model.end, disk).unwrap(), first < model.end);
                 if first < model.end {
                     model.batches.clear();
                     (model.start, model.recovery_point) = (model.end, model.end);

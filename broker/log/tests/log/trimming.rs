@@ -28,10 +28,10 @@ fn discarded_records_do_not_return_with_a_crash() {
     fill(&mut log, 2, 5, disk);
     sync(&mut log, disk);
     assert!(log.delete_records_before(14));
-    assert_eq!(log.forget_all(disk), Ok(true));
+    assert_eq!(log.forget_all(20, disk), Ok(true));
     assert_eq!((log.start_offset(), log.end_offset()), (20, 20));
     assert_eq!(log.end_offset_for_epoch(2), Some((2, 20)), "the epoch that its leader compares");
-    assert_eq!(log.forget_all(disk), Ok(false), "there is nothing left");
+    assert_eq!(log.forget_all(20, disk), Ok(false), "there is nothing left");
     sync(&mut log, disk);
     disk.crash();
     let (log, _) = Log::open(DIR, small(), Checkpoints::default(), disk, |_| {}).unwrap();

@@ -361,7 +361,8 @@ impl AdminApp {
             _ => return,
         };
         let Some(name) = name else { return };
-        if let Some(id) = found.filter(|id| self.ids.get(&name) != Some(id)) {
+        // A broker that lags may still name the topic before the last one.
+        if let Some(id) = found.filter(|id| self.ids.get(&name) != Some(id) && !self.former.contains_key(id)) {
             if let Some(former) = self.ids.insert(name.clone(), id) {
                 self.former.insert(former, name);
             }

@@ -297,7 +297,9 @@ impl Run<'_> {
                 continue;
             }
             // Where two members have one instance id, the earlier one has been replaced.
-            let replaced = |error: &ErrorCode| group.instances.is_some() && *error == ErrorCode::FencedInstanceId;
+            let twins = group.instances.map_or(0, |instances| group.members.saturating_sub(instances)) as usize;
+            let fenced = members.iter().filter(|member| member.failed() == Some(ErrorCode::FencedInstanceId)).count();
+            let replaced = |error: &ErrorCode| fenced <= twins && *error == ErrorCode::FencedInstanceId;
             let failed = members.iter().filter_map(|member| member.failed()).find(|error| !replaced(error));
             if let Some(error) = failed {
                 let is_fenced = error == ErrorCode::FencedInstanceId;

@@ -143,6 +143,7 @@ pub fn assignment(owned: &[(Str, i32)]) -> Vec<u8> {
 #[derive(Clone, Debug, Default)]
 pub struct Old {
     pub number: u32,
+    pub instance: Option<Str>,
     pub id: Str,
     pub generation: i32,
     pub owned: Vec<(Str, i32)>,
@@ -176,6 +177,7 @@ impl Old {
                 session_timeout_ms: 10_000,
                 rebalance_timeout_ms: 60_000,
                 member_id: self.id.clone(),
+                group_instance_id: self.instance.clone(),
                 protocol_type: "consumer".into(),
                 protocols: vec![JoinGroupRequestProtocol { name: "mine".into(), metadata }],
                 ..Default::default()
