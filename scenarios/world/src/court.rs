@@ -35,6 +35,8 @@ pub(super) struct Court {
     /// Consumer groups.
     pub(super) groups: Groups,
     static_members: StaticMembers,
+    /// The generation that each group has reported last.
+    generations: BTreeMap<Str, i32>,
     /// The clients of applications.
     pub(super) clients: AppClients,
     /// The applications that have ended by themselves.
@@ -102,6 +104,7 @@ impl Court {
             service: Some(super::service::judge(plan)),
             groups: Groups::new(promises(plan)),
             static_members: StaticMembers::default(),
+            generations: BTreeMap::new(),
             clients: AppClients::default(),
             returned: BTreeSet::new(),
             listeners: Listeners::new(listeners(plan)),
@@ -371,8 +374,17 @@ impl Judge<Node> for Court {
             }
             _ => None,
         };
+        // A generation is reported again when a static member gets another id. For `at_most` it has begun only once.
+        let is_again = match obs {
+            Obs::GenerationStarted { group, generation, .. } => {
+                self.generations.insert(group.clone(), *generation) == Some(*generation)
+            }
+            _ => false,
+        };
         if self.open {
-            self.reached.note(obs);
+            if !is_again {
+                self.reached.note(obs);
+            }
             self.note_shrink(obs, before.as_ref());
             if let Some(coverage) = &mut self.coverage {
                 let known =
