@@ -223,7 +223,8 @@ impl Story {
         for obs in &self.run.observed[self.seen..] {
             match obs {
                 Obs::GenerationStarted { generation, .. } => self.generation = self.generation.max(*generation),
-                Obs::OffsetCommitted { .. } => {}
+                Obs::OffsetsExpired { members, .. } => assert_eq!(*members, 0, "offsets in use have expired"),
+                Obs::GroupExpired { .. } | Obs::OffsetCommitted { .. } | Obs::RebalanceStarted { .. } => {}
                 other => panic!("{other:?}"),
             }
         }
