@@ -1,11 +1,14 @@
 //! Consumer groups: ownership, commits, and what was processed, judged on what coordinators and members report.
 
+mod retention;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{ClientObs, GroupMember, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Str;
 
+use self::retention::Retention;
 use crate::{Names, Property, Truth, Violation};
 
 /// A topic name and a partition number.
@@ -31,6 +34,8 @@ pub struct Groups {
     promises: Vec<GroupPromise>,
     /// Whether groups without a promise are judged too.
     judges_all: bool,
+    /// `None` if it is not known how long offsets are kept.
+    retention: Option<Retention>,
     /// Offsets acknowledged to producers.
     acknowledged: BTreeMap<TopicIdPartition, BTreeSet<i64>>,
     /// Offsets that the auditor has read at the end.
@@ -84,6 +89,11 @@ impl Groups {
     /// The judge of groups that nobody has described, such as those of real clients.
     pub fn of_strangers() -> Groups {
         Groups { judges_all: true, ..Groups::default() }
+    }
+
+    /// Also judges that no offset expires sooner than this after its commit, by the world's clock.
+    pub fn with_retention(self, least: Span) -> Groups {
+        Groups { retention: Some(Retention::new(least)), ..self }
     }
 
     /// Judges a group too that only an application knows. Nothing is said about when it commits.
@@ -148,6 +158,17 @@ impl Groups {
                         format!("{group}: the offsets of {topic} expire, although the group has members that read it");
                     return seen(Property::CommittedOffsetsKept, detail);
                 }
+                if let Some(retention) = &self.retention
+                    && let Some(oldest) = retention.too_early(at, group, topic)
+                    && self.promises.iter().any(reads)
+                {
+                    let (since, kept) = (names.seconds(oldest), retention.least.as_secs_f64());
+                    let detail = format!(
+                        "{group}: offsets of {topic} expire, although all were committed after {since} s and must be kept \
+                         for {kept:.3} s"
+                    );
+                    return seen(Property::CommittedOffsetsKept, detail);
+                }
                 self.groups.entry(group.clone()).or_default().expired.insert(topic.clone());
                 Ok(())
             }
@@ -167,6 +188,9 @@ impl Groups {
         auditor: Option<NodeId>,
         names: &Names,
     ) -> Option<(Property, String)> {
+        if let Some(retention) = &mut self.retention {
+            retention.observe(at, node, client);
+        }
         match client {
             ClientObs::Acknowledged { partition, offset, .. } if *offset >= 0 => {
                 self.acknowledged.entry(*partition).or_default().insert(*offset);

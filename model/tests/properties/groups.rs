@@ -1,7 +1,7 @@
 //! Properties of consumer groups: for each, a run that keeps it, and a similar one that does not.
 
 use tribunal_common::{ClientObs, GroupMember, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::{GroupPromise, Groups, Names, Property};
 use tribunal_protocol::{Str, Uuid};
 
@@ -208,6 +208,26 @@ fn offsets_expire_only_while_no_member_reads_their_topic() {
     assert_eq!(told.add(BROKER, expire("orders", 0)), None);
     assert_eq!(told.fetched(2, -1), None);
     assert_eq!(told.end(), [], "the group has begun again");
+}
+
+#[test]
+fn offsets_expire_only_after_their_retention() {
+    let mut told = Told::new(false);
+    told.groups = told.groups.with_retention(Span::from_secs(5));
+    let expire = || Obs::OffsetsExpired { group: g(), topic: orders(0).0, members: 0 };
+    let own = |told: &mut Told, generation| {
+        told.takes(A, "a", generation, 0);
+        told.answered(generation, 10);
+    };
+    own(&mut told, 1);
+    told.now += 4_000_000_000;
+    assert_eq!(told.add(BROKER, expire()), Some(Property::CommittedOffsetsKept));
+    own(&mut told, 2);
+    told.now += 4_000_000_000;
+    assert_eq!(told.add(BROKER, expire()), Some(Property::CommittedOffsetsKept), "the newer commit counts");
+    assert_eq!(told.fetched(3, -1), Some(Property::CommittedOffsetsKept), "an early expiry excuses nothing");
+    told.now += 1_000_000_000;
+    assert_eq!(told.add(BROKER, expire()), None);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{ClientKind, ClientObs, Obs, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_core::partition_of;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Action, Commit, Expect, Fault, From, Group, Recovery, Topic, Workload};
@@ -102,7 +102,7 @@ impl Court {
             refinement: how.refinement.then(Refinement::new),
             history: History::new(),
             service: Some(super::service::judge(plan)),
-            groups: Groups::new(promises(plan)),
+            groups: Groups::new(promises(plan)).with_retention(least_retention(plan)),
             static_members: StaticMembers::default(),
             generations: BTreeMap::new(),
             clients: AppClients::default(),
@@ -275,6 +275,21 @@ fn promises(plan: &Plan) -> Vec<GroupPromise> {
         _ => None,
     };
     plan.workloads.iter().filter_map(promise).collect()
+}
+
+/// The least time for which offsets are kept. One broker's clock stamps a commit, and another one's may let it expire.
+fn least_retention(plan: &Plan) -> Span {
+    // Stamps are whole milliseconds.
+    let mut off = (plan.cluster.clock_skew.times(2) + Span::from_millis(1)).as_nanos();
+    for fault in &plan.faults {
+        if let Action::Clock(clock) = &fault.action {
+            // A drift may last through the end of the run, which takes less than an hour.
+            let drifted =
+                (plan.duration + Span::from_secs(3_600)).as_millis() * u64::from(clock.drift_ppm.unsigned_abs());
+            off = off.saturating_add(clock.offset.0.unsigned_abs()).saturating_add(drifted);
+        }
+    }
+    Span::from_nanos(plan.cluster.offsets_retention.as_nanos().saturating_sub(off))
 }
 
 /// The promises of the plan's listeners. Where records may be lost or replaced, their offsets mean nothing at the end.
