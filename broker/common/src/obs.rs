@@ -26,6 +26,13 @@ pub enum Obs {
         /// The offset at which the scan began.
         kept: i64,
     },
+    /// After an unclean shutdown, a log was read only from its recovery point on.
+    RecoveredFromPoint {
+        /// The log.
+        log: TopicIdPartition,
+        /// The recovery point.
+        offset: i64,
+    },
     /// A batch was appended to a log. It is in the page cache, and not necessarily durable.
     Appended {
         /// The log.
@@ -441,6 +448,7 @@ impl Obs {
             Obs::LogDeleted { .. } => ObsKind::LogDeleted,
             Obs::BatchCleaned { .. } => ObsKind::BatchCleaned,
             Obs::LogCleaned { .. } => ObsKind::LogCleaned,
+            Obs::RecoveredFromPoint { .. } => ObsKind::RecoveredFromPoint,
             Obs::SegmentRolled { .. } => ObsKind::SegmentRolled,
             Obs::StartRefused { .. } => ObsKind::StartRefused,
             Obs::LogDirOffline { .. } => ObsKind::LogDirOffline,

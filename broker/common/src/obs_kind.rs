@@ -63,6 +63,7 @@ crate::named! {
         RecordsDeleted = "records-deleted", "a leader has deleted records because an administrator asked for it";
         RecordsLost = "records-lost", "a log has lost records: a recovery has cut them off, or a truncation went below the high watermark";
         RecordsUnread = "records-unread", "a coordinator could not load records of its internal topic";
+        RecoveredFromPoint = "recovered-from-point", "after an unclean shutdown, a log was read only from its recovery point on";
         SchemaChangePassedOn = "schema-change-passed-on", "a schema registry has passed a change on to its leader, and has the answer";
         SchemaDeleted = "schema-deleted", "a schema registry has answered that versions of a subject are deleted";
         SchemaRead = "schema-read", "a schema registry has answered a question for a schema";

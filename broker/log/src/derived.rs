@@ -6,7 +6,7 @@ use core::ops::{Deref, DerefMut};
 /// A value that follows from the rest of the state, or from the files. It is left out of equality and hashing, because
 /// two states that differ only in it are the same.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Derived<T>(pub(crate) T);
+pub struct Derived<T>(pub T);
 
 impl<T> PartialEq for Derived<T> {
     fn eq(&self, _: &Derived<T>) -> bool {

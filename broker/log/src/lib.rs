@@ -15,12 +15,11 @@
 //! | durability | `sync.rs` |
 //! | open and aborted transactions | `transactions.rs` |
 //! | the state of producers, and its snapshots | `producers.rs`, `producers/` |
-//! | start after a clean and an unclean shutdown | `open.rs`, `recover.rs`, `restore.rs` |
+//! | start after a clean and an unclean shutdown | `open.rs`, `recover.rs`, `recovery_point.rs`, `restore.rs` |
 //! | the small files beside the logs | `checkpoint.rs`, `meta.rs`, `clean_shutdown.rs`, `partition_metadata.rs` |
 //!
-//! The caller owns the small files ([`OffsetCheckpoint`], [`MetaProperties`], the clean-shutdown marker). It must write
-//! the recovery-point checkpoint before it relies on it, and again whenever a truncation has lowered `flushed_offset`,
-//! as Kafka does. After any failed write or sync the log has failed for good ([`Log::is_failed`]) and refuses changes,
+//! The caller owns the small files ([`OffsetCheckpoint`], [`MetaProperties`], the clean-shutdown marker).
+//! After any failed write or sync the log has failed for good ([`Log::is_failed`]) and refuses changes,
 //! because the contents of the file are unknown (KAFKA-10778). The caller takes the directory offline.
 //!
 //! It does not know leaders, followers or high watermarks.
@@ -45,6 +44,7 @@ mod partition_metadata;
 mod producers;
 mod read;
 mod recover;
+mod recovery_point;
 mod replace;
 mod restore;
 mod scan;
@@ -62,6 +62,7 @@ pub use checkpoint::{
 pub use clean::{CleanBy, Cleaned, Dirt};
 pub use clean_shutdown::{CLEAN_SHUTDOWN_FILE, CleanShutdown};
 pub use config::LogConfig;
+pub use derived::Derived;
 pub use epochs::{EpochCache, EpochEntry};
 pub use error::{LogError, Refusal};
 pub use folder::{DELETED_FOLDER, STRAY_FOLDER, folder_out_of_use, parse_partition_folder, partition_folder};
@@ -69,6 +70,7 @@ pub use log::Log;
 pub use lookup::TimestampOffset;
 pub use loss::{Loss, Unsound};
 pub use meta::{META_PROPERTIES, MetaProperties};
+pub use names::RECOVERY_POINT;
 pub use open::{Checkpoints, RecoveryReport};
 pub use partition_metadata::{PARTITION_METADATA, PartitionMetadata};
 pub use producers::{

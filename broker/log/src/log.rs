@@ -8,6 +8,7 @@ use crate::clean::Cleaner;
 use crate::derived::Derived;
 use crate::index::Indexes;
 use crate::producers::{Producers, Snapshots};
+use crate::recovery_point::PointState;
 use crate::segment::{Files, Segment};
 use crate::sync::SyncState;
 use crate::transactions::Aborted;
@@ -31,6 +32,7 @@ pub struct Log {
     pub(crate) sync: SyncState,
     pub(crate) failed: bool,
     pub(crate) cleaner: Cleaner,
+    pub(crate) point: PointState,
     /// The indexes of the active segment.
     pub(crate) indexes: Derived<Indexes>,
     /// The last batches of the active segment, so that reads near the end need no search and no header.
@@ -70,6 +72,7 @@ impl Log {
             sync: SyncState::new(start_offset),
             failed: false,
             cleaner: Cleaner::default(),
+            point: PointState::default(),
             indexes: Derived::default(),
             tail: Derived::default(),
         })

@@ -10,6 +10,10 @@ pub(crate) const TXN_INDEX: &str = "txnindex";
 pub(crate) const EPOCHS: &str = "leader-epoch-checkpoint";
 /// An empty file that says that compaction has left no hole between the segments, see `clean/holes.rs`.
 pub(crate) const CONTIGUOUS: &str = "segments-are-contiguous";
+/// The name of the file in a log's folder with the offset at which recovery begins.
+pub const RECOVERY_POINT: &str = "recovery-point";
+/// An empty file that says that a sync of this log has failed.
+pub(crate) const SYNC_FAILED: &str = "sync-has-failed";
 /// The suffix of segments that retention has removed, until their new names are durable.
 pub(crate) const DELETED: &str = "deleted";
 /// The suffix of segments that a truncation has removed, until their new names are durable.

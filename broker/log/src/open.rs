@@ -13,19 +13,16 @@ use crate::error::Refusal;
 use crate::loss::Loss;
 use crate::names::{self, Entry};
 use crate::producers::{Producers, Snapshots};
-use crate::recover::Recovery;
+use crate::recover::{Recovery, Start};
+use crate::recovery_point::PointState;
 use crate::replace::read_file;
 use crate::segment::{Files, Segment};
 use crate::sync::SyncState;
-use crate::transactions::Aborted;
 use crate::{Log, LogConfig, LogError};
 
 /// The entries of the broker's checkpoint files for one log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct Checkpoints {
-    /// The recovery point: everything below it was durable. 0 if unknown. Recovery scans from the segment that contains
-    /// it.
-    pub recovery_point: i64,
     /// The log start offset. 0 if unknown, in which case the log begins with its first segment.
     pub log_start_offset: i64,
     /// The cleaner checkpoint: compaction has been up to there; 0 if unknown.
@@ -39,6 +36,8 @@ pub struct Checkpoints {
 pub struct RecoveryReport {
     /// The offset from which every batch was read and checked. The log end offset if none was.
     pub scanned_from: i64,
+    /// Whether the scan began at the recovery point, after an unclean shutdown.
+    pub from_point: bool,
     /// The number of bytes that were truncated because they were torn or out of order.
     pub truncated_bytes: u64,
     /// The records that were cut off. `None` if there were none.
@@ -50,7 +49,7 @@ pub struct RecoveryReport {
 impl Log {
     /// Opens the log in `dir`, or creates an empty one if there is none.
     ///
-    /// After an unclean shutdown this scans the segment with the recovery point and all later segments. It truncates
+    /// After an unclean shutdown this scans the segments from the recovery point on, or all of them. It truncates
     /// the log at the first batch that is torn, corrupt or out of order, removes everything after a hole, and rebuilds
     /// the indexes and leader epochs of the scanned segments. `on_batch` is called for every scanned batch that stays.
     /// Segments below the log start offset are removed.
@@ -85,7 +84,8 @@ impl Log {
             epochs_lost,
             report: RecoveryReport::default(),
         };
-        let first = recovery.first_to_scan(checkpoints, &whole, disk).map_err(LogError::disk("read a segment"))?;
+        let start = recovery.start(checkpoints.clean, &names, &whole, disk);
+        let Start { first, point, aborted } = start.map_err(LogError::disk("read a segment"))?;
         let (end_offset, indexes) =
             recovery.scan_from(first, disk, &mut on_batch).map_err(LogError::disk("recover a log"))?;
         let Recovery { segments, epochs, report, has_holes, .. } = recovery;
@@ -104,14 +104,15 @@ impl Log {
             cleaner: Cleaner::at(checkpoints.cleaned.min(end_offset), holes),
             epochs,
             producers: Producers::default(),
-            aborted: Aborted::default(),
+            aborted,
+            point: PointState::default(),
             snapshots: Snapshots::of(&names, checkpoints.cleaned),
             indexes: Derived(indexes),
             tail: Derived::default(),
         };
         if scanned {
             // The records that were read may exist only in the page cache (KAFKA-10101).
-            log.sync = SyncState::new(if checkpoints.clean { end_offset } else { checkpoints.recovery_point });
+            log.sync = SyncState::new(if checkpoints.clean { end_offset } else { point.unwrap_or(0) });
             log.sync.cut_to(end_offset);
             // An earlier incarnation may have truncated these segments without a sync.
             log.segments.iter_mut().for_each(|segment| segment.was_cut = true);
@@ -120,6 +121,7 @@ impl Log {
                 (s.log_dirty, s.index_dirty) = (true, true);
             });
         }
+        log.adopt_point(point, &names, disk)?;
         if log.segments.is_empty() || log.end_offset < checkpoints.log_start_offset {
             log.truncate_fully_and_start_at(checkpoints.log_start_offset.max(0), disk)?;
         }

@@ -1,4 +1,5 @@
-//! Recovery after an unclean shutdown: every batch is read, a torn tail is truncated, indexes and epochs are rebuilt.
+//! Recovery after an unclean shutdown: every batch from the recovery point on is read, a torn tail is truncated, indexes
+//! and epochs are rebuilt.
 
 use tribunal_contract::{Disk, DiskError};
 use tribunal_records::{BatchHeader, validate};
@@ -6,9 +7,11 @@ use tribunal_records::{BatchHeader, validate};
 use crate::index::Indexes;
 use crate::loss::{Loss, Unsound, claimed_end};
 use crate::names::{LOG, segment_file};
+use crate::recovery_point::Point;
 use crate::scan::{Scan, Step};
 use crate::segment::{Files, Segment};
-use crate::{Checkpoints, EpochCache, LogConfig, RecoveryReport};
+use crate::transactions::Aborted;
+use crate::{EpochCache, LogConfig, RecoveryReport};
 
 /// A log during its recovery.
 pub(crate) struct Recovery<'a> {
@@ -25,25 +28,95 @@ pub(crate) struct Recovery<'a> {
     pub(crate) report: RecoveryReport,
 }
 
+/// Where the scan begins.
+#[derive(Default)]
+pub(crate) struct Start {
+    /// The index of the first segment to scan. The number of segments if none must be scanned.
+    pub(crate) first: usize,
+    /// The recovery point, if the folder is as it says.
+    pub(crate) point: Option<i64>,
+    /// The transactions that were aborted below that point.
+    pub(crate) aborted: Aborted,
+}
+
 impl Recovery<'_> {
-    /// The index of the first segment that must be scanned, because it may contain records that were not durable or
-    /// because its files are not usable without a scan. The number of segments if none must be scanned.
-    pub(crate) fn first_to_scan<D: Disk>(
+    /// Decides where the scan begins. `names` are the files of the folder, and `whole` says which segments had indexes.
+    pub(crate) fn start<D: Disk>(
         &mut self,
-        checkpoints: Checkpoints,
+        clean: bool,
+        names: &[String],
         whole: &[bool],
         disk: &mut D,
-    ) -> Result<usize, DiskError> {
-        let mut first = self.segments.len();
-        if !checkpoints.clean {
-            // The last segment is always scanned: its end may be torn even below the recovery point, if the log was
-            // truncated and written again since.
-            let holds = self.segments.partition_point(|s| s.base_offset <= checkpoints.recovery_point);
-            first = holds.min(self.segments.len()).saturating_sub(1);
-        }
+    ) -> Result<Start, DiskError> {
         if self.epochs_lost && self.segments.iter().any(|segment| segment.size > 0) {
-            first = 0;
+            return Ok(Start::default());
         }
+        let point = Point::read(self.dir, names, disk)?;
+        let at = point.and_then(|point| self.segments.iter().position(|segment| segment.base_offset == point.offset));
+        let at = at.unwrap_or(0);
+        let first = self.first_unusable(if clean { self.segments.len() } else { at }, whole, disk)?;
+        let confirmed = match point {
+            Some(point) if 0 < at && at <= first => self.confirm(point, at, names, disk)?.zip(Some(point.offset)),
+            _ => None,
+        };
+        match confirmed {
+            Some((aborted, point)) if clean || self.complete_epochs(at, disk)? => {
+                self.report.from_point = !clean;
+                Ok(Start { first, point: Some(point), aborted })
+            }
+            _ if clean => Ok(Start { first, ..Start::default() }),
+            _ => Ok(Start::default()),
+        }
+    }
+
+    /// The aborted transactions of the first `count` segments, if these are as the point says.
+    fn confirm<D: Disk>(
+        &self,
+        point: Point,
+        count: usize,
+        names: &[String],
+        disk: &mut D,
+    ) -> Result<Option<Aborted>, DiskError> {
+        let segments = &self.segments[..count];
+        let Some(aborted) = Aborted::read(self.dir, names, segments, disk)? else { return Ok(None) };
+        let found = Point::of(self.dir, point.offset, segments, aborted.below(point.offset), disk)?;
+        Ok((found == point).then_some(aborted))
+    }
+
+    /// Adds the epochs of the batches before the checkpoint's first one: the checkpoint begins at the log start offset,
+    /// which a crash may have taken back. Returns whether the epochs then fit the first `count` segments.
+    fn complete_epochs<D: Disk>(&mut self, count: usize, disk: &mut D) -> Result<bool, DiskError> {
+        let known = self.epochs.entries().first().map_or(i32::MAX, |entry| entry.epoch);
+        let mut epochs = EpochCache::default();
+        for segment in &self.segments[..count] {
+            let mut scan = Scan::new(segment.files.log, 0, segment.size);
+            let mut expected = segment.base_offset;
+            while epochs.latest().is_none_or(|latest| latest.epoch < known) {
+                match scan.next(disk)? {
+                    Step::Batch { header, bytes, .. }
+                        if self.config.follows(expected, header.base_offset) && validate(&bytes).is_ok() =>
+                    {
+                        epochs.assign(header.partition_leader_epoch, header.base_offset);
+                        expected = header.next_offset();
+                    }
+                    Step::End => break,
+                    Step::Batch { .. } | Step::Broken(_) => return Ok(false),
+                }
+            }
+        }
+        for entry in self.epochs.entries() {
+            epochs.assign(entry.epoch, entry.start_offset);
+        }
+        let last = self.segments[count - 1].last_batch.epoch;
+        let fits = epochs.epoch_for_offset(self.segments[count].base_offset - 1) == Some(last);
+        if fits {
+            self.epochs = epochs;
+        }
+        Ok(fits)
+    }
+
+    /// The index of the first segment before `first` whose files are not usable without a scan, or else `first`.
+    fn first_unusable<D: Disk>(&mut self, first: usize, whole: &[bool], disk: &mut D) -> Result<usize, DiskError> {
         let nexts: Vec<_> = self.segments.iter().skip(1).map(|s| Some(s.base_offset)).chain([None]).collect();
         for (i, segment) in self.segments.iter_mut().enumerate().take(first) {
             let indexes = if whole[i] { segment.read_indexes(disk)? } else { None };

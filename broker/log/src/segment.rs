@@ -21,12 +21,21 @@ pub(crate) struct Segment {
     pub(crate) max_timestamp: i64,
     /// The last offset of the first batch with that timestamp.
     pub(crate) max_timestamp_offset: i64,
+    /// The last batch. All zero if there is none.
+    pub(crate) last_batch: LastBatch,
     /// Whether records were written since the last sync was requested.
     pub(crate) log_dirty: bool,
     /// Whether index entries that recovery will trust were written since then.
     pub(crate) index_dirty: bool,
     /// Whether the records' file was truncated. Until the truncation is durable, a power loss may undo it.
     pub(crate) was_cut: bool,
+}
+
+/// What tells the last batch of a segment from another one at its place.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct LastBatch {
+    pub(crate) epoch: i32,
+    pub(crate) crc: u32,
 }
 
 /// The open files of a segment.
@@ -70,6 +79,7 @@ impl Segment {
             first_timestamp: NO_TIMESTAMP,
             max_timestamp: NO_TIMESTAMP,
             max_timestamp_offset: -1,
+            last_batch: LastBatch::default(),
             log_dirty: false,
             index_dirty: false,
             was_cut: false,
@@ -86,11 +96,16 @@ impl Segment {
         if self.size == 0 {
             self.first_timestamp = header.max_timestamp;
         }
+        self.note_last(header);
+        self.size += header.total_size() as u64;
+    }
+
+    fn note_last(&mut self, header: &BatchHeader) {
         if header.max_timestamp > self.max_timestamp {
             self.max_timestamp = header.max_timestamp;
             self.max_timestamp_offset = header.last_offset();
         }
-        self.size += header.total_size() as u64;
+        self.last_batch = LastBatch { epoch: header.partition_leader_epoch, crc: header.crc };
     }
 
     pub(crate) fn newest(&self) -> TimeEntry {
@@ -153,6 +168,7 @@ impl Segment {
     /// batch.
     pub(crate) fn read_end<D: Disk>(&mut self, indexes: &Indexes, disk: &mut D) -> Result<Option<i64>, DiskError> {
         (self.first_timestamp, self.max_timestamp, self.max_timestamp_offset) = (NO_TIMESTAMP, NO_TIMESTAMP, -1);
+        self.last_batch = LastBatch::default();
         if let Step::Batch { header, .. } = Scan::new(self.files.log, 0, self.size).next(disk)? {
             self.first_timestamp = header.max_timestamp;
         }
@@ -172,10 +188,7 @@ impl Segment {
                     }
                     first = false;
                     end = header.next_offset();
-                    if header.max_timestamp > self.max_timestamp {
-                        self.max_timestamp = header.max_timestamp;
-                        self.max_timestamp_offset = header.last_offset();
-                    }
+                    self.note_last(&header);
                 }
                 Step::End => return Ok(Some(end)),
                 Step::Broken(_) => return Ok(None),

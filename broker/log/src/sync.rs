@@ -127,7 +127,7 @@ impl SyncState {
 }
 
 impl Log {
-    /// The recovery point: every record below it survives a power loss.
+    /// The offset below which every record survives a power loss.
     pub fn flushed_offset(&self) -> i64 {
         self.sync.flushed
     }
@@ -238,6 +238,9 @@ impl Log {
         result: Result<(), DiskError>,
         disk: &mut D,
     ) -> Result<Option<i64>, LogError> {
+        if result.is_err() {
+            self.mark_failed_sync(disk);
+        }
         let Some(mut round) = self.sync.round.take_if(|r| r.op == op && !self.failed) else {
             return Ok(None);
         };

@@ -10,6 +10,7 @@ use tribunal_contract::{Disk, DiskError, FileId, SyncOp};
 
 use crate::names::{self, TXN_INDEX, segment_file};
 use crate::replace::read_file;
+use crate::segment::Segment;
 use crate::{Log, LogError};
 
 /// The size of an entry in bytes: version (2), producer id (8), first offset (8), last offset (8), last stable offset
@@ -50,6 +51,26 @@ pub(crate) struct Aborted {
 }
 
 impl Aborted {
+    /// Reads the indexes of these segments. `None` if one of them is damaged.
+    pub(crate) fn read<D: Disk>(
+        dir: &str,
+        names: &[String],
+        segments: &[Segment],
+        disk: &mut D,
+    ) -> Result<Option<Aborted>, DiskError> {
+        let mut entries = Vec::new();
+        for base in names.iter().filter_map(|name| names::txn_index(name)).filter(|&base| has_segment(segments, base)) {
+            let bytes = read_file(&segment_file(dir, base, TXN_INDEX), disk)?.unwrap_or_default();
+            entries.extend(bytes.chunks(ENTRY_LEN).map(AbortedTransaction::decode));
+        }
+        Ok(entries.into_iter().collect::<Option<_>>().map(|entries| Aborted { entries, unsynced: Vec::new() }))
+    }
+
+    /// The transactions whose markers are below `offset`.
+    pub(crate) fn below(&self, offset: i64) -> &[AbortedTransaction] {
+        &self.entries[..self.entries.partition_point(|entry| entry.last_offset < offset)]
+    }
+
     /// Requests the sync of the written files. Returns them, and the caller closes them once they are durable.
     pub(crate) fn start_sync<D: Disk>(&mut self, op: SyncOp, disk: &mut D) -> Vec<FileId> {
         self.unsynced.drain(..).map(|(_, file)| file).inspect(|&file| disk.sync(file, op)).collect()
@@ -68,7 +89,7 @@ impl Aborted {
 }
 
 impl AbortedTransaction {
-    fn encode(&self, out: &mut BytesMut) {
+    pub(crate) fn encode(&self, out: &mut impl BufMut) {
         out.put_i16(VERSION);
         out.put_i64(self.producer_id);
         out.put_i64(self.first_offset);
@@ -130,19 +151,15 @@ impl Log {
     /// Reads the aborted transactions after a clean shutdown.
     pub(crate) fn read_aborted<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
         let names = disk.list(&self.dir).map_err(LogError::disk("list the log folder"))?;
-        let bases: Vec<i64> = names.iter().filter_map(|name| names::txn_index(name)).collect();
-        for base in bases {
-            let path = segment_file(&self.dir, base, TXN_INDEX);
-            let bytes = read_file(&path, disk).map_err(LogError::disk("read the index of aborted transactions"))?;
-            let read = bytes.unwrap_or_default();
-            let entries: Vec<_> = read.chunks(ENTRY_LEN).map(AbortedTransaction::decode).collect();
-            if !self.segments.iter().any(|segment| segment.base_offset == base) {
-                disk.remove(&path).map_err(LogError::disk("remove a leftover"))?;
-            } else if entries.iter().all(Option::is_some) {
-                self.aborted.entries.extend(entries.into_iter().flatten());
-            } else {
-                // The index has rotted. The batches contain the same information.
-                return self.rebuild_aborted(disk);
+        let read = Aborted::read(&self.dir, &names, &self.segments, disk);
+        let Some(read) = read.map_err(LogError::disk("read the index of aborted transactions"))? else {
+            // The index has rotted. The batches contain the same information.
+            return self.rebuild_aborted(disk);
+        };
+        self.aborted.entries = read.entries;
+        for base in names.iter().filter_map(|name| names::txn_index(name)) {
+            if !has_segment(&self.segments, base) {
+                disk.remove(&segment_file(&self.dir, base, TXN_INDEX)).map_err(LogError::disk("remove a leftover"))?;
             }
         }
         Ok(())
@@ -151,21 +168,30 @@ impl Log {
     /// Finds the aborted transactions in the batches, and writes their index anew.
     pub(crate) fn rebuild_aborted<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
         let ended = self.read_ended(disk)?;
-        self.replace_aborted(&ended, disk)
+        self.replace_aborted(0, &ended, disk)
     }
 
-    /// Writes the index of aborted transactions anew.
-    pub(crate) fn replace_aborted<D: Disk>(&mut self, ended: &[Ended], disk: &mut D) -> Result<(), LogError> {
+    /// Writes the indexes of aborted transactions anew, for the segments from offset `from` on.
+    pub(crate) fn replace_aborted<D: Disk>(
+        &mut self,
+        from: i64,
+        ended: &[Ended],
+        disk: &mut D,
+    ) -> Result<(), LogError> {
         let names = disk.list(&self.dir).map_err(LogError::disk("list the log folder"))?;
         for base in names.iter().filter_map(|name| names::txn_index(name)) {
+            if base < from && has_segment(&self.segments, base) {
+                continue;
+            }
             self.aborted.forget(base, disk);
             let removed = disk.remove(&segment_file(&self.dir, base, TXN_INDEX));
             self.wrote("remove an index of aborted transactions", removed)?;
             self.sync.names_dirty = true;
         }
-        self.aborted.entries =
-            ended.iter().filter(|ended| ended.aborted).map(|&ended| self.aborted_entry(ended)).collect();
-        for i in 0..self.segments.len() {
+        let found = ended.iter().filter(|ended| ended.aborted && ended.last_offset >= from);
+        let found = found.map(|&ended| self.aborted_entry(ended));
+        self.aborted.entries = self.aborted.below(from).iter().copied().chain(found).collect();
+        for i in self.segment_of(from)..self.segments.len() {
             let (base, end) = (self.segments[i].base_offset, self.segment_end(i));
             self.write_aborted(base, end, disk)?;
         }
@@ -238,6 +264,10 @@ impl Log {
         }
         self.write_aborted(last, end, disk)
     }
+}
+
+fn has_segment(segments: &[Segment], base: i64) -> bool {
+    segments.binary_search_by_key(&base, |segment| segment.base_offset).is_ok()
 }
 
 fn open_or_create<D: Disk>(path: &str, disk: &mut D) -> Result<FileId, DiskError> {

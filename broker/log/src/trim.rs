@@ -31,6 +31,7 @@ impl Log {
                 return Err(LogError::NotContiguous { expected: offset, got: header.base_offset });
             }
         }
+        self.changes_from(offset, disk)?;
         let reopened = keep + 1 < self.segments.len();
         while self.segments.len() > keep + 1 {
             if let Some(segment) = self.segments.pop() {
@@ -74,6 +75,7 @@ impl Log {
         self.check()?;
         self.give_up_cleaning(disk)?;
         self.cleaner.cut_to(offset);
+        self.changes_from(0, disk)?;
         self.disown_deleted(disk)?;
         while let Some(segment) = self.segments.pop() {
             self.doom(&segment, true, disk)?;
@@ -145,6 +147,7 @@ impl Log {
             return Ok(0);
         }
         self.give_up_cleaning(disk)?;
+        self.changes_from(0, disk)?;
         if count == self.segments.len() {
             self.roll(disk)?;
         }

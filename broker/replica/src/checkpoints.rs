@@ -125,9 +125,6 @@ impl Checkpoints {
         let config = LogConfig { gaps: config.gaps || cleaned > 0, ..config };
         let (mut log, new) = match look_into(&dir, id.topic, io.disk)? {
             Found::Log => {
-                // After an unclean shutdown the whole log is scanned. This is slower than a scan from the recovery
-                // point, but also correct if the log was truncated below that point and written again before the power
-                // loss.
                 let clean = self.marker.is_some();
                 let start = self.starts.get(topic, id.partition);
                 let log_start_offset = start.filter(|_| clean).unwrap_or(0);
@@ -136,10 +133,13 @@ impl Checkpoints {
                     Some(_) => Log::first_epoch_on_disk(&dir, io.disk)?,
                     None => None,
                 };
-                let checkpoints = tribunal_log::Checkpoints { clean, log_start_offset, cleaned, recovery_point: 0 };
+                let checkpoints = tribunal_log::Checkpoints { clean, log_start_offset, cleaned };
                 let mut scanned = Vec::new();
                 let (mut log, report) = Log::open(&dir, config, checkpoints, io.disk, |header| scanned.push(*header))?;
                 io.fx.observe(Obs::LogOpened { log: id, start: log.start_offset(), kept: report.scanned_from });
+                if report.from_point {
+                    io.fx.observe(Obs::RecoveredFromPoint { log: id, offset: report.scanned_from });
+                }
                 for header in scanned {
                     io.fx.observe(crate::appended(id, &header));
                 }
@@ -247,7 +247,7 @@ impl Replicas {
         self.checkpoints.previous_broker_epoch()
     }
 
-    /// Handles `CHECKPOINT`: writes the high watermarks if they have changed.
+    /// Handles `CHECKPOINT`: writes the high watermarks and the recovery points if they have changed.
     pub(crate) fn write_checkpoints<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
         arm(io);
         if self.offline || self.checkpoints.replacing.contains_key(&HIGH_WATERMARKS) {
@@ -266,6 +266,9 @@ impl Replicas {
                 changed = true;
             }
             cleaned |= self.checkpoints.note_cleaned(partition);
+            if let Err(error) = partition.log.move_recovery_point(durable, io.disk) {
+                return self.fail(&error, io);
+            }
             if cut.is_some()
                 && let Err(error) = start_sync(partition, at, io)
             {

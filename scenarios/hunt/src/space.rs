@@ -16,6 +16,7 @@ pub(crate) mod groups;
 mod listeners;
 mod lookups;
 mod pipelines;
+mod recovery_points;
 mod registries;
 mod settings;
 mod shape;
@@ -90,6 +91,7 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     pipelines::add(seed, &mut scenario);
     transactions::complete(seed, &mut scenario);
     groups::shorten_retention(seed, &mut scenario);
+    recovery_points::rot(seed, &mut scenario);
     keep_topics(&mut scenario);
     scenario
 }

@@ -13,6 +13,8 @@ use super::units::{quote, read_str, word_value};
 pub enum Corruption {
     /// A write lands in another file of the broker, over its contents.
     Misdirected,
+    /// A bit flips in the recovery point of each of the broker's logs.
+    RecoveryPoint,
     /// A bit flips.
     #[default]
     Rot,
@@ -127,7 +129,8 @@ tables! {
         v.required("broker", "The broker whose logs it is.", &mut this.broker);
         v.key(
             "how",
-            "\"rot\": a bit flips; \"misdirected\": the next write lands in another file. The seed decides which.",
+            "\"rot\": a bit flips; \"misdirected\": the next write lands in another file. The seed decides which. \
+             \"recovery-point\": a bit flips in the recovery point of each log.",
             &mut this.how,
         );
     };
@@ -155,8 +158,8 @@ tables! {
 }
 
 word_value! {
-    Corruption, "\"misdirected\" or \"rot\"", {
-        "misdirected" => Corruption::Misdirected, "rot" => Corruption::Rot,
+    Corruption, "\"misdirected\", \"recovery-point\" or \"rot\"", {
+        "misdirected" => Corruption::Misdirected, "recovery-point" => Corruption::RecoveryPoint, "rot" => Corruption::Rot,
     };
     DiskErrorKind, "\"io\" or \"no-space\"", { "io" => DiskErrorKind::Io, "no-space" => DiskErrorKind::NoSpace };
     DiskLoss, "\"kept\", \"old\" or \"wiped\"", {

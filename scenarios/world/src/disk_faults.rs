@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use tribunal_contract::{DiskError, NodeId};
 use tribunal_language::{Corruption, Crash, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, Power};
-use tribunal_log::parse_partition_folder;
+use tribunal_log::{RECOVERY_POINT, parse_partition_folder};
 use tribunal_records::BatchHeaders;
 use tribunal_sim::{DiskOp, Fault as KernelFault, NodeDisk, Repeat, Seed, stable_hash};
 
@@ -82,6 +82,9 @@ impl Faults {
     /// Corrupts bytes of a partition's log, now or at the next write.
     pub(super) fn corrupt(&mut self, kernel: &mut SimKernel, node: NodeId, how: Corruption, chance: u64) {
         let draws = Seed(chance).fork("corrupt");
+        if how == Corruption::RecoveryPoint {
+            return rot_points(kernel, node, draws);
+        }
         let logs = record_files(kernel.disk(node));
         if logs.is_empty() || !self.may_damage(kernel, node, Damage::Corruption) {
             return;
@@ -89,19 +92,28 @@ impl Faults {
         let (name, len) = &logs[draws.below(0, logs.len() as u64) as usize];
         let position = draws.below(1, (*len).max(1));
         let path = stable_hash(name);
-        match how {
-            Corruption::Rot => {
-                let log = kernel.disk(node).contents(name).unwrap_or_default();
-                let position = under_a_checksum(&log, position, may_have_gaps(kernel, node, name));
-                let bits = 1 << draws.below(2, 8);
-                kernel.apply(KernelFault::DiskCorrupt { node, path, position, bits });
-            }
-            Corruption::Misdirected => {
-                let (from, _) = &logs[draws.below(3, logs.len() as u64) as usize];
-                let from = stable_hash(from);
-                kernel.apply(KernelFault::DiskMisdirect { node, from, to: path, position });
-            }
+        if how == Corruption::Misdirected {
+            let (from, _) = &logs[draws.below(3, logs.len() as u64) as usize];
+            let from = stable_hash(from);
+            kernel.apply(KernelFault::DiskMisdirect { node, from, to: path, position });
+        } else {
+            let log = kernel.disk(node).contents(name).unwrap_or_default();
+            let position = under_a_checksum(&log, position, may_have_gaps(kernel, node, name));
+            let bits = 1 << draws.below(2, 8);
+            kernel.apply(KernelFault::DiskCorrupt { node, path, position, bits });
         }
+    }
+}
+
+/// Flips a bit in each recovery point of a broker. That costs no record, so the atlas is not asked. It is one of the low
+/// bits, so that a digit mostly stays a digit.
+fn rot_points(kernel: &mut SimKernel, node: NodeId, draws: Seed) {
+    let disk = kernel.disk(node);
+    let points = disk.paths().filter(|path| path.ends_with(RECOVERY_POINT));
+    let points: Vec<_> = points.filter_map(|path| Some((stable_hash(&path), disk.lengths(path)?.0))).collect();
+    for (path, len) in points {
+        let (position, bits) = (draws.below(path, len.max(1)), 1 << draws.below(!path, 3));
+        kernel.apply(KernelFault::DiskCorrupt { node, path, position, bits });
     }
 }
 

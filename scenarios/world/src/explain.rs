@@ -137,6 +137,7 @@ fn told(obs: &Obs, names: &Names) -> Option<Told> {
         Obs::LogDeleted { log } => of(log, None, None, "deletes its log".into()),
         Obs::BatchCleaned { .. } => None,
         Obs::LogCleaned { log, from, to } => of(log, None, None, format!("compacts offsets {from} to {}", to - 1)),
+        Obs::RecoveredFromPoint { log, offset } => of(log, None, None, format!("recovers its log from {offset} on")),
         Obs::SegmentRolled { log } => of(log, None, None, "begins a segment".into()),
         Obs::CoordinatorLoaded { partition, epoch, groups, .. } => {
             of(partition, Some(epoch), None, format!("coordinates {groups} groups in epoch {epoch}"))

@@ -326,6 +326,8 @@ impl Log {
             work.stage = Stage::Next { from: to };
             return Ok(Cleaned::More);
         }
+        // The first sync of the swap covers this. A marker may go, which a snapshot at the recovery point waits for.
+        self.changes_from(0, disk)?;
         writing.indexes.add_time(writing.out.newest());
         let vanished = std::mem::take(&mut writing.vanished);
         let swap = Swap::new(writing.from, writing.to, writing.out.clone(), writing.indexes.clone(), vanished);

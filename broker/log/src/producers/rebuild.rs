@@ -39,6 +39,11 @@ impl Snapshots {
         Snapshots { offsets, unsynced: Vec::new(), stale_below: cleaned_to, markers_below: 0 }
     }
 
+    /// Whether a snapshot at this offset may know an open transaction whose marker has gone.
+    pub(crate) fn is_stale(&self, offset: i64) -> bool {
+        offset < self.stale_below
+    }
+
     fn remove<D: Disk>(&mut self, dir: &str, offset: i64, disk: &mut D) -> Result<(), DiskError> {
         if let Some(at) = self.unsynced.iter().position(|&(other, _)| other == offset) {
             disk.close(self.unsynced.swap_remove(at).1);
@@ -161,12 +166,12 @@ impl Log {
         rotten.map_or(Ok(()), |error| Err(error.into()))
     }
 
-    /// Restores the producers when the log is opened. After an unclean shutdown only the snapshot at the first segment
-    /// counts: the others may include records that a truncation has replaced, and the batches contain their
-    /// information.
+    /// Restores the producers when the log is opened. After an unclean shutdown only the snapshots up to the recovery
+    /// point count, or else the one at the first segment: the others may include records that a truncation has replaced,
+    /// and the batches contain their information.
     pub(crate) fn recover_producers<D: Disk>(&mut self, clean: bool, disk: &mut D) -> Result<(), LogError> {
         let (first, end) = (self.segments[0].base_offset, self.end_offset);
-        let limit = if clean { end } else { first };
+        let limit = if clean { end } else { self.recovery_point().unwrap_or(first) };
         // A power loss may bring back a snapshot that retention has removed. The batches after it are gone, and with them
         // the markers of its open transactions.
         let removed = self.snapshots.remove_if(|offset| offset < first || offset > limit, &self.dir, disk);
@@ -175,8 +180,8 @@ impl Log {
             self.load_producers(end, disk)?;
             return self.read_aborted(disk);
         }
-        let Found { ended, .. } = self.load_producers(first, disk)?;
-        self.replace_aborted(&ended, disk)?;
+        let Found { ended, .. } = self.load_producers(limit, disk)?;
+        self.replace_aborted(limit, &ended, disk)?;
         self.take_snapshot(disk)
     }
 
@@ -193,7 +198,7 @@ impl Log {
             let path = segment_file(&self.dir, offset, SNAPSHOT);
             let bytes = read_file(&path, disk).map_err(LogError::disk("read a snapshot of the producers"))?;
             let is_first = offset == self.segments[0].base_offset;
-            let bytes = bytes.filter(|_| is_first || offset >= self.snapshots.stale_below);
+            let bytes = bytes.filter(|_| is_first || !self.snapshots.is_stale(offset));
             if let Some(producers) = bytes.and_then(|bytes| decode_snapshot(&bytes).ok()) {
                 if producers.iter().any(|(_, entry)| entry.coordinator_epoch >= 0) {
                     self.snapshots.markers_below = offset;

@@ -349,6 +349,7 @@ proptest! {
                     if let Some((op, result)) = disk.complete() {
                         log.synced(op, result, &mut disk).unwrap();
                     }
+                    log.move_recovery_point(log.flushed_offset(), &mut disk).unwrap();
                 }
                 Do::Expire => {
                     log.expire_producers(Time(0), i64::MIN);

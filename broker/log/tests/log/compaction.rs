@@ -468,6 +468,7 @@ proptest! {
                     if let Some((op, result)) = disk.complete() {
                         log.synced(op, result, &mut disk).unwrap();
                     }
+                    log.move_recovery_point(log.flushed_offset(), &mut disk).unwrap();
                 }
                 Do::Crash | Do::PowerLoss(_) => {
                     let (end, cleaned) = (log.end_offset(), log.cleaned_offset());

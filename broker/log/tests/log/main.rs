@@ -8,6 +8,7 @@ mod format;
 mod model;
 mod producers;
 mod recovery;
+mod recovery_point;
 mod syncing;
 mod transactions;
 mod trimming;

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::common::{ALL, DIR, OP, TestDisk, batch, contents, small, stored, sync};
+use crate::recovery_point::raised;
 use bytes::Bytes;
 use proptest::prelude::*;
 use tribunal_contract::Time;
@@ -26,9 +27,23 @@ enum Op {
     StartSync,
     Complete { syncs: u8 },
     Read { back: u8, max_bytes: usize, up_to_back: u8, min_one: bool },
-    Crash { forget: bool },
-    PowerLoss { seed: u64, forget: bool },
+    MovePoint { high_watermark_back: u8 },
+    Crash { rot: Option<Rot> },
+    PowerLoss { seed: u64, rot: Option<Rot> },
     CleanRestart { power_loss: Option<u64> },
+}
+
+/// What has become of the recovery point when the log is opened.
+#[derive(Clone, Copy, Debug)]
+enum Rot {
+    /// A bit has flipped.
+    Bit(usize),
+    /// It names the last segment.
+    Raised,
+}
+
+fn rot() -> impl Strategy<Value = Option<Rot>> {
+    prop::option::weighted(0.4, prop_oneof![any::<usize>().prop_map(Rot::Bit), Just(Rot::Raised)])
 }
 
 fn op() -> impl Strategy<Value = Op> {
@@ -47,8 +62,9 @@ fn op() -> impl Strategy<Value = Op> {
         4 => (1u8..6).prop_map(|syncs| Op::Complete { syncs }),
         4 => (0u8..60, 0usize..2500, 0u8..9, any::<bool>())
             .prop_map(|(back, max_bytes, up_to_back, min_one)| Op::Read { back, max_bytes, up_to_back, min_one }),
-        1 => any::<bool>().prop_map(|forget| Op::Crash { forget }),
-        2 => (any::<u64>(), any::<bool>()).prop_map(|(seed, forget)| Op::PowerLoss { seed, forget }),
+        4 => (0u8..9).prop_map(|high_watermark_back| Op::MovePoint { high_watermark_back }),
+        1 => rot().prop_map(|rot| Op::Crash { rot }),
+        2 => (any::<u64>(), rot()).prop_map(|(seed, rot)| Op::PowerLoss { seed, rot }),
         1 => proptest::option::of(any::<u64>()).prop_map(|power_loss| Op::CleanRestart { power_loss }),
     ]
 }
@@ -59,8 +75,6 @@ struct Model {
     start: i64,
     end: i64,
     epoch: i32,
-    /// The recovery point in the broker's checkpoint.
-    recovery_point: i64,
     /// Every batch that was ever written.
     history: BTreeSet<Bytes>,
 }
@@ -75,7 +89,7 @@ impl Run {
     fn new() -> Run {
         let mut disk = TestDisk::default();
         let log = Log::create(DIR, small(), 0, &mut disk).unwrap();
-        let model = Model { batches: vec![], start: 0, end: 0, epoch: 0, recovery_point: 0, history: BTreeSet::new() };
+        let model = Model { batches: vec![], start: 0, end: 0, epoch: 0, history: BTreeSet::new() };
         Run { log, disk, model }
     }
 
@@ -118,21 +132,19 @@ impl Run {
                 // Offsets that no batch of the model covers lie below the first segment, or were empty.
                 assert_eq!(end, model.end);
                 model.start = model.start.min(end);
-                // Kafka's log manager does the same.
-                model.recovery_point = model.recovery_point.min(end);
             }
             Op::Restart { ahead } => {
                 let at = model.end + i64::from(ahead);
                 log.truncate_fully_and_start_at(at, disk).unwrap();
                 model.batches.clear();
-                (model.start, model.end, model.recovery_point) = (at, at, at);
+                (model.start, model.end) = (at, at);
             }
             Op::ForgetAll => {
                 let first = log.segment_base_offsets().next().unwrap();
                 assert_eq!(log.forget_all(model.end, disk).unwrap(), first < model.end);
                 if first < model.end {
                     model.batches.clear();
-                    (model.start, model.recovery_point) = (model.end, model.end);
+                    model.start = model.end;
                 }
             }
             Op::Retain { high_watermark_back, bytes } => {
@@ -166,7 +178,6 @@ impl Run {
                     let Some((op, result)) = disk.complete() else { break };
                     if let Some(flushed) = log.synced(op, result, disk).unwrap() {
                         assert_eq!(flushed, log.flushed_offset());
-                        model.recovery_point = flushed;
                     }
                 }
             }
@@ -181,18 +192,21 @@ impl Run {
                     assert_eq!(read.unwrap(), model.read(log, from, max_bytes, up_to, min_one));
                 }
             }
-            Op::Crash { forget } => {
+            Op::MovePoint { high_watermark_back } => {
+                log.move_recovery_point(model.end - i64::from(high_watermark_back), disk).unwrap();
+            }
+            Op::Crash { rot } => {
                 disk.crash();
-                self.reopen(forget, false);
+                self.reopen(rot, false);
                 assert_eq!(self.log.end_offset(), self.model.end, "the page cache outlives the process");
                 assert_eq!(self.log.start_offset(), self.model.start);
                 self.log.distrust(self.log.flushed_offset());
             }
-            Op::PowerLoss { seed, forget } => {
+            Op::PowerLoss { seed, rot } => {
                 let flushed = log.flushed_offset().min(model.end);
                 let cut = log.unsynced_cut().unwrap_or(i64::MAX);
                 disk.power_loss(seed);
-                self.reopen(forget, false);
+                self.reopen(rot, false);
                 self.take_over_survivors(flushed, cut);
             }
             Op::CleanRestart { power_loss } => {
@@ -202,14 +216,13 @@ impl Run {
                 log.prepare_close(disk).unwrap();
                 let flushed = sync(log, disk);
                 assert_eq!(flushed, model.end);
-                model.recovery_point = flushed;
                 let old = log.clone();
                 old.close(disk);
                 match power_loss {
                     Some(seed) => disk.power_loss(seed),
                     None => disk.crash(),
                 }
-                let report = self.reopen(false, true);
+                let report = self.reopen(None, true);
                 assert_eq!(report, RecoveryReport { scanned_from: self.model.end, ..RecoveryReport::default() });
                 assert_eq!(self.log.end_offset(), self.model.end);
                 assert_eq!(self.log.flushed_offset(), self.model.end);
@@ -218,16 +231,21 @@ impl Run {
         }
     }
 
-    fn reopen(&mut self, forget: bool, clean: bool) -> RecoveryReport {
-        if forget {
-            // The checkpoint is lost, and does not return when the next incarnation starts.
-            self.model.recovery_point = 0;
+    fn reopen(&mut self, rot: Option<Rot>, clean: bool) -> RecoveryReport {
+        let point = format!("{DIR}/{RECOVERY_POINT}");
+        if let Some(rot) = rot.filter(|_| self.disk.contents(&point).is_some_and(|file| !file.is_empty())) {
+            let last = self.log.segment_base_offsets().last().unwrap();
+            self.disk.edit(&point, |file| match rot {
+                Rot::Bit(bit) => {
+                    let at = bit / 8 % file.len();
+                    file[at] ^= 1 << (bit % 8);
+                }
+                Rot::Raised => *file = raised(file, last),
+            });
         }
-        let recovery_point = self.model.recovery_point;
-        let checkpoints = Checkpoints { recovery_point, log_start_offset: self.model.start, clean, cleaned: 0 };
+        let checkpoints = Checkpoints { log_start_offset: self.model.start, clean, cleaned: 0 };
         let (log, report) = Log::open(DIR, small(), checkpoints, &mut self.disk, |_| {}).unwrap();
         assert!(log.flushed_offset() <= log.end_offset());
-        self.model.recovery_point = self.model.recovery_point.min(log.end_offset());
         // Opening a log removes the segments below the log start offset.
         let first = log.segment_base_offsets().next().unwrap();
         self.model.batches.retain(|(h, _)| h.base_offset >= first);
@@ -323,7 +341,24 @@ impl Model {
 }
 
 proptest! {
-
+    #[test]
+    fn no_recovery_point_hides_a_torn_batch(
+        rounds in prop::collection::vec((prop::collection::vec(op(), 0..12), any::<u64>(), rot()), 1..5)
+    ) {
+        let mut run = Run::new();
+        let fill = [const { Op::Append { records: 3, value: 100, new_epoch: false } }; 9];
+        let settle = [Op::Complete { syncs: 255 }, Op::StartSync, Op::Complete { syncs: 255 }];
+        for (ops, seed, rot) in rounds {
+            fill.iter().chain(&settle).chain(&[Op::MovePoint { high_watermark_back: 0 }]).for_each(|op| run.step(op));
+            prop_assert!(run.log.recovery_point().is_some());
+            // A new leader writes whole segments that no sync covers.
+            let new_leader = Op::Append { records: 3, value: 100, new_epoch: true };
+            for op in ops.iter().chain([&new_leader]).chain(&fill).chain(&[Op::PowerLoss { seed, rot }]) {
+                run.step(op);
+            }
+            run.check();
+        }
+    }
 
     #[test]
     fn a_log_behaves_as_a_list_of_batches(ops in prop::collection::vec(op(), 1..80)) {
@@ -374,7 +409,7 @@ proptest! {
         log.prepare_close(disk).unwrap();
         let mut copy = disk.clone();
         copy.crash();
-        let checkpoints = Checkpoints { clean: true, log_start_offset: log.start_offset(), recovery_point: 0, cleaned: 0 };
+        let checkpoints = Checkpoints { clean: true, log_start_offset: log.start_offset(), cleaned: 0 };
         let (cold, _) = Log::open(DIR, small(), checkpoints, &mut copy, |_| {}).unwrap();
         for from in log.start_offset()..=log.end_offset() {
             for min_one in [false, true] {

@@ -4,12 +4,12 @@ use crate::common::{ALL, DIR, TestDisk, batch, contents, fill, small, sync};
 use tribunal_contract::{Disk, Time};
 use tribunal_log::*;
 
-fn path(base: i64, kind: &str) -> String {
+pub(crate) fn path(base: i64, kind: &str) -> String {
     format!("{DIR}/{base:020}.{kind}")
 }
 
 /// A synced log of several segments, with their base offsets.
-fn synced_log(disk: &mut TestDisk) -> (Log, Vec<i64>) {
+pub(crate) fn synced_log(disk: &mut TestDisk) -> (Log, Vec<i64>) {
     disk.sync_dir_of_root();
     let mut log = Log::create(DIR, small(), 0, disk).unwrap();
     fill(&mut log, 1, 20, disk);
@@ -20,10 +20,9 @@ fn synced_log(disk: &mut TestDisk) -> (Log, Vec<i64>) {
     (log, bases)
 }
 
-fn open(disk: &mut TestDisk, recovery_point: i64) -> (Log, RecoveryReport) {
+pub(crate) fn open(disk: &mut TestDisk) -> (Log, RecoveryReport) {
     disk.crash();
-    let checkpoints = Checkpoints { recovery_point, ..Checkpoints::default() };
-    Log::open(DIR, small(), checkpoints, disk, |_| {}).unwrap()
+    Log::open(DIR, small(), Checkpoints::default(), disk, |_| {}).unwrap()
 }
 
 #[test]
@@ -37,15 +36,14 @@ fn a_torn_tail_is_truncated_after_the_last_valid_batch() {
     for lost in 1..=size {
         let disk = &mut disk.clone();
         disk.edit(&last, |f| f.truncate(whole - lost));
-        let (log, report) = open(disk, 80);
+        let (log, report) = open(disk);
         assert_eq!(log.end_offset(), 78);
         assert_eq!(report.truncated_bytes, (size - lost) as u64);
         assert_eq!(contents(&log, disk), all[..39]);
-        assert_eq!(log.flushed_offset(), 78);
     }
     // The checksum reveals a flipped bit in the tail.
     disk.edit(&last, |f| *f.last_mut().unwrap() ^= 1);
-    let (mut log, report) = open(disk, 80);
+    let (mut log, report) = open(disk);
     assert_eq!((log.end_offset(), report.truncated_bytes), (78, size as u64));
     fill(&mut log, 3, 1, disk);
     assert_eq!(log.end_offset(), 80);
@@ -56,7 +54,7 @@ fn a_torn_closed_segment_ends_the_log() {
     let disk = &mut TestDisk::default();
     let (_, bases) = synced_log(disk);
     disk.edit(&path(bases[1], "log"), |f| f.truncate(f.len() - 1));
-    let (log, report) = open(disk, 0);
+    let (log, report) = open(disk);
     assert_eq!(log.end_offset(), bases[2] - 2);
     assert!(report.truncated_bytes > 2000);
     assert_eq!(log.segment_base_offsets().collect::<Vec<_>>(), bases[..2]);
@@ -68,7 +66,7 @@ fn segments_after_a_hole_are_removed() {
     let disk = &mut TestDisk::default();
     let (_, bases) = synced_log(disk);
     disk.remove(&path(bases[2], "log")).unwrap();
-    let (log, _) = open(disk, 0);
+    let (log, _) = open(disk);
     assert_eq!(log.end_offset(), bases[2]);
     assert_eq!(log.latest_epoch(), log.epoch_for_offset(log.end_offset() - 1));
 }
@@ -80,7 +78,7 @@ fn a_stale_epoch_checkpoint_is_corrected_from_the_records() {
         let (log, _) = synced_log(disk);
         let epochs = log.epochs().clone();
         disk.edit(&format!("{DIR}/leader-epoch-checkpoint"), |f| *f = stale.into());
-        let (mut log, _) = open(disk, 0);
+        let (mut log, _) = open(disk);
         assert_eq!(log.epochs(), &epochs, "{stale:?}");
         sync(&mut log, disk);
         assert_eq!(disk.contents(&format!("{DIR}/leader-epoch-checkpoint")).unwrap(), b"0\n2\n1 0\n3 40\n");
@@ -100,7 +98,7 @@ fn a_lost_epoch_checkpoint_is_rebuilt_after_a_clean_shutdown() {
             Some(bytes) => disk.edit(&file, |f| *f = bytes.to_vec()),
         }
         disk.crash();
-        let clean = Checkpoints { clean: true, recovery_point: end, ..Checkpoints::default() };
+        let clean = Checkpoints { clean: true, ..Checkpoints::default() };
         let (log, report) = Log::open(DIR, small(), clean, disk, |_| {}).unwrap();
         assert_eq!((log.epochs(), log.end_offset()), (&epochs, end), "{damaged:?}");
         assert_eq!((report.scanned_from, report.truncated_bytes), (bases[0], 0), "{damaged:?}");
@@ -111,11 +109,12 @@ fn a_lost_epoch_checkpoint_is_rebuilt_after_a_clean_shutdown() {
 fn epochs_above_the_recovery_point_come_from_the_records() {
     let disk = &mut TestDisk::default();
     let (mut log, bases) = synced_log(disk);
+    log.move_recovery_point(80, disk).unwrap();
     fill(&mut log, 4, 1, disk);
     let epochs = log.epochs().clone();
-    let (log, report) = open(disk, 80);
+    let (log, report) = open(disk);
     assert_eq!(log.epochs(), &epochs);
-    assert!(report.scanned_from == *bases.last().unwrap() || report.scanned_from == 80);
+    assert_eq!(report.scanned_from, *bases.last().unwrap());
 }
 
 #[test]
@@ -235,7 +234,7 @@ fn a_torn_first_batch_is_not_mistaken_for_a_later_format() {
         for noise in [3, 104, 255] {
             let disk = &mut disk.clone();
             disk.edit(&path(0, "log"), |f| f[kept..].fill(noise));
-            let (log, report) = open(disk, 0);
+            let (log, report) = open(disk);
             assert_eq!((log.end_offset(), report.truncated_bytes), (0, whole.len() as u64), "{kept} bytes kept");
         }
     }
@@ -248,7 +247,7 @@ fn a_rotten_format_number_is_not_mistaken_for_a_later_one() {
     for magic in (0..=u8::MAX).filter(|magic| *magic != 2) {
         let disk = &mut disk.clone();
         disk.edit(&path(0, "log"), |f| f[16] = magic);
-        let (log, report) = open(disk, 0);
+        let (log, report) = open(disk);
         assert_eq!((log.end_offset(), report.truncated_bytes), (0, whole.len() as u64), "{magic}");
     }
 }
@@ -260,7 +259,7 @@ fn foreign_files_in_the_folder_stay() {
     for other in ["quorum-state", "40.snapshot", "partition.metadata", "00000000000000000010-1.checkpoint"] {
         disk.edit(&format!("{DIR}/{other}"), |f| *f = b"mine".to_vec());
     }
-    let (log, _) = open(disk, 0);
+    let (log, _) = open(disk);
     assert_eq!(log.end_offset(), 80);
     assert_eq!(disk.paths().iter().filter(|p| disk.contents(p).unwrap() == b"mine").count(), 4);
 }
@@ -269,26 +268,19 @@ fn foreign_files_in_the_folder_stay() {
 fn the_recovery_point_does_not_pass_unsynced_records() {
     // KAFKA-10101: after a crash of the process the tail is read from the page cache, and a power loss would lose it.
     let disk = &mut TestDisk::default();
-    let (mut log, _) = synced_log(disk);
+    let (mut log, bases) = synced_log(disk);
     fill(&mut log, 3, 10, disk);
-    let (mut log, _) = open(disk, 80);
-    assert_eq!((log.end_offset(), log.flushed_offset()), (100, 80));
+    log.move_recovery_point(100, disk).unwrap();
+    let (mut log, _) = open(disk);
+    assert_eq!((log.end_offset(), log.flushed_offset()), (100, *bases.last().unwrap()));
     assert!(log.unsynced());
     let mut lost = disk.clone();
     lost.power_loss(4);
-    let (after, _) = open(&mut lost, 80);
+    let (after, _) = open(&mut lost);
     assert!(after.end_offset() >= 80);
     assert_eq!(sync(&mut log, disk), 100);
     disk.power_loss(4);
-    assert_eq!(open(disk, 100).0.end_offset(), 100);
-}
-
-#[test]
-fn a_recovery_point_beyond_the_end_is_lowered() {
-    let disk = &mut TestDisk::default();
-    synced_log(disk);
-    let (log, _) = open(disk, 5000);
-    assert_eq!((log.end_offset(), log.flushed_offset()), (80, 80));
+    assert_eq!(open(disk).0.end_offset(), 100);
 }
 
 #[test]
@@ -307,11 +299,11 @@ fn a_log_start_beyond_the_end_empties_the_log() {
 #[test]
 fn scanned_batches_are_reported_in_order() {
     let disk = &mut TestDisk::default();
-    let (_, bases) = synced_log(disk);
+    let (mut log, bases) = synced_log(disk);
+    log.move_recovery_point(bases[2] + 1, disk).unwrap();
     disk.crash();
     let mut seen = Vec::new();
-    let checkpoints = Checkpoints { recovery_point: bases[2] + 1, ..Checkpoints::default() };
-    Log::open(DIR, small(), checkpoints, disk, |h| seen.push(h.base_offset)).unwrap();
+    Log::open(DIR, small(), Checkpoints::default(), disk, |h| seen.push(h.base_offset)).unwrap();
     assert_eq!(seen, (bases[2]..80).step_by(2).collect::<Vec<_>>());
 }
 

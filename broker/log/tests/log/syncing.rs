@@ -91,9 +91,9 @@ fn an_epoch_is_durable_before_the_flushed_offset_passes_it() {
                 }
             }
             let flushed = log.flushed_offset();
+            log.move_recovery_point(flushed, disk).unwrap();
             disk.power_loss(seed);
-            let checkpoints = Checkpoints { recovery_point: flushed, ..Checkpoints::default() };
-            let (again, _) = Log::open(DIR, small(), checkpoints, disk, |_| {}).unwrap();
+            let (again, _) = Log::open(DIR, small(), Checkpoints::default(), disk, |_| {}).unwrap();
             assert!(again.end_offset() >= flushed);
             for offset in 0..flushed {
                 assert_eq!(again.epoch_for_offset(offset), expected.epoch_for_offset(offset));

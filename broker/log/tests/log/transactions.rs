@@ -14,6 +14,7 @@ enum Op {
     Write { producer: i64, value: usize },
     End { producer: i64, abort: bool },
     Roll,
+    MovePoint,
     Truncate { back: u8 },
     Retain { back: u8 },
     Crash,
@@ -27,6 +28,7 @@ fn op() -> impl Strategy<Value = Op> {
         6 => (0..PRODUCERS, 0usize..200).prop_map(|(producer, value)| Op::Write { producer, value }),
         4 => (0..PRODUCERS, any::<bool>()).prop_map(|(producer, abort)| Op::End { producer, abort }),
         1 => Just(Op::Roll),
+        2 => Just(Op::MovePoint),
         2 => (0u8..12).prop_map(|back| Op::Truncate { back }),
         1 => (0u8..12).prop_map(|back| Op::Retain { back }),
         1 => Just(Op::Crash),
@@ -125,7 +127,7 @@ proptest! {
         let mut log = Log::create(DIR, small(), 0, disk).unwrap();
         let (mut sequence, mut folded) = (0, true);
         let reopen = |clean: bool, start: i64, disk: &mut TestDisk| {
-            let checkpoints = Checkpoints { clean, log_start_offset: start, recovery_point: 0, cleaned: 0 };
+            let checkpoints = Checkpoints { clean, log_start_offset: start, cleaned: 0 };
             Log::open(DIR, small(), checkpoints, disk, |_| {}).unwrap().0
         };
         for op in ops {
@@ -139,6 +141,10 @@ proptest! {
                     log.append_as_leader(marker(producer, kind), 1, Time(0), disk).map(drop).unwrap();
                 }
                 Op::Roll => log.roll(disk).unwrap(),
+                Op::MovePoint => {
+                    let flushed = sync(&mut log, disk);
+                    log.move_recovery_point(flushed, disk).unwrap();
+                }
                 Op::Truncate { back } => {
                     log.truncate_to((log.end_offset() - i64::from(back)).max(log.start_offset()), disk).map(drop).unwrap();
                 }
@@ -173,7 +179,9 @@ proptest! {
                 }
             }
             folded &= !matches!(op, Op::CleanRestart | Op::Rot | Op::Truncate { .. });
-            folded |= matches!(op, Op::Crash | Op::PowerLoss { .. });
+            if matches!(op, Op::Crash | Op::PowerLoss { .. }) {
+                folded = log.recovery_point().is_none();
+            }
             check(&log, folded, disk);
         }
     }

@@ -138,7 +138,7 @@ fn offsets_are_found_by_timestamp() {
     disk.crash();
     for clean in [true, false] {
         disk.crash();
-        let checkpoints = Checkpoints { clean, log_start_offset: 10, recovery_point: 0, cleaned: 0 };
+        let checkpoints = Checkpoints { clean, log_start_offset: 10, cleaned: 0 };
         let (log, _) = Log::open(DIR, small(), checkpoints, disk, |_| {}).unwrap();
         check(&log, disk);
     }
