@@ -60,8 +60,10 @@ impl<'s> Setup<'s> {
     }
 }
 
-/// The maximum number of partitions of a topic. As in Kafka, CreateTopics may write 10,000 records, settings included.
-const MAX_PARTITIONS: u32 = 9_900;
+/// The maximum number of partitions of a topic.
+const MAX_PARTITIONS: u32 = 10_000;
+/// The same of an internal topic, which one request creates. As in Kafka, that may write 10,000 records, settings included.
+const MAX_INTERNAL_PARTITIONS: u32 = 9_900;
 /// The maximum number of clients of a workload.
 const MAX_CLIENTS: u32 = 1_000;
 
@@ -141,7 +143,7 @@ fn cluster(cx: &mut Context, cluster: &Cluster) {
         let label = "an even quorum survives no more losses than the odd one below it";
         cx.error_at("cluster.controllers", format!("the controller quorum must be odd, not {controllers}"), label);
     }
-    bounds(cx, "cluster.offsets_partitions", cluster.offsets_partitions, 1..=MAX_PARTITIONS);
+    bounds(cx, "cluster.offsets_partitions", cluster.offsets_partitions, 1..=MAX_INTERNAL_PARTITIONS);
     // The topic has a replica on three brokers, or on each of fewer.
     bounds(cx, "cluster.offsets_min_insync", cluster.offsets_min_insync, 1..=first.clamp(1, 3));
     segment(cx, "cluster.offsets_segment_bytes", cluster.offsets_segment_bytes);

@@ -145,7 +145,7 @@ fn impossible_clusters_are_refused() {
             "brokers = 3\nheartbeat_interval = \"2s\"",
             "4:22 every broker would be fenced between two heartbeats | not below the session timeout, 2s",
         ),
-        ("partitions = 2", "partitions = 0", "6:14 `partitions` cannot be 0 | must be from 1 to 9900"),
+        ("partitions = 2", "partitions = 0", "6:14 `partitions` cannot be 0 | must be from 1 to 10000"),
     ] {
         let found = said(old, new);
         assert_eq!(brief(&found)[0], expected, "{found}");

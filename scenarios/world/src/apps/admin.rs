@@ -1,6 +1,8 @@
 //! Creates the topics before a workload begins, then sends elections, reassignments and other admin requests, one at a
 //! time. A topic that is recreated is deleted, created, and looked up until it has another id.
 
+mod creation;
+
 use std::collections::{BTreeMap, VecDeque};
 
 use tribunal_common::{Obs, lanes, timers};
@@ -10,7 +12,7 @@ use tribunal_protocol::messages::alter_partition_reassignments_request::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
 use tribunal_protocol::messages::create_partitions_request::{CreatePartitionsRequest, CreatePartitionsTopic};
-use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
+use tribunal_protocol::messages::create_topics_request::CreatableTopic;
 use tribunal_protocol::messages::delete_records_request::{
     DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic,
 };
@@ -214,7 +216,8 @@ pub struct AdminApp {
     conn: Option<ConnId>,
     awaiting: bool,
     ticks: u32,
-    created: bool,
+    /// The requests that create the topics, as far as they are not performed yet.
+    creating: VecDeque<(i16, RequestBody)>,
     ready: bool,
     ids: BTreeMap<Str, Uuid>,
     /// The names of topics that others have taken the place of.
@@ -229,12 +232,12 @@ impl AdminApp {
     /// A new application, not yet started.
     pub fn new(config: AdminAppConfig) -> AdminApp {
         AdminApp {
+            creating: creation::requests(&config.topics),
             config,
             turn: 0,
             conn: None,
             awaiting: false,
             ticks: 0,
-            created: false,
             ready: false,
             ids: BTreeMap::new(),
             former: BTreeMap::new(),
@@ -288,10 +291,8 @@ impl AdminApp {
     }
 
     fn next_request(&mut self) -> Option<(i16, RequestBody)> {
-        if !self.created {
-            let request =
-                CreateTopicsRequest { topics: self.config.topics.clone(), timeout_ms: 10_000, ..Default::default() };
-            return Some((CREATE_TOPICS_VERSION, request.into()));
+        if let Some(request) = self.creating.front() {
+            return Some(request.clone());
         }
         if !self.ready {
             let request = ask_about(self.config.topics.iter().map(|topic| topic.name.clone()));
@@ -321,9 +322,8 @@ impl AdminApp {
 
     fn answered(&mut self, body: ResponseBody) {
         match body {
-            ResponseBody::CreateTopics(response) if !self.created => {
-                let fine = |code: i16| code == 0 || code == ErrorCode::TopicAlreadyExists.code();
-                self.created = response.topics.iter().all(|topic| fine(topic.error_code));
+            body if !self.creating.is_empty() => {
+                self.creating.pop_front_if(|_| creation::is_done(&body));
             }
             ResponseBody::Metadata(response) if !self.ready => self.described(&response),
             // The request is repeated at the next tick.
@@ -368,9 +368,8 @@ impl AdminApp {
             }
             return;
         }
-        let topics = self.config.topics.iter().filter(|topic| topic.name == name).cloned().collect();
-        let request = CreateTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() };
-        self.commands.push_front((CREATE_TOPICS_VERSION, request.into()));
+        let topics: Vec<_> = self.config.topics.iter().filter(|topic| topic.name == name).cloned().collect();
+        creation::requests(&topics).into_iter().rev().for_each(|request| self.commands.push_front(request));
     }
 
     fn described(&mut self, response: &MetadataResponse) {
