@@ -296,7 +296,7 @@ pub struct BrokerConfig {
     pub retry_backoff: Span,
     /// `controller.quorum.request.timeout.ms`. It also applies to calls to the controller.
     pub request_timeout: Span,
-    /// The number of metadata records between two snapshots. 0 takes no snapshots.
+    /// The number of metadata records between two snapshots, or half the number of partitions if that is more. 0 takes no snapshots.
     pub snapshot_every: u32,
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval: Span,

@@ -179,7 +179,10 @@ impl Parts {
     fn take_snapshot<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
         let every = i64::from(io.cfg.snapshot_every);
         let since = self.applied - self.snapshot_at;
-        if every > 0 && (since >= every || since > 0 && rare!(io, ForcedSnapshot)) {
+        // A snapshot costs as much as the image is large, so a large one waits for more changes.
+        let partitions = || self.image.topics().map(|topic| topic.partitions.len() as i64).sum::<i64>();
+        let is_due = || since >= every && since >= partitions() / 2;
+        if every > 0 && (is_due() || since > 0 && rare!(io, ForcedSnapshot)) {
             self.snapshot_at = self.applied;
             let records: Vec<Bytes> = self.image.to_records().iter().map(encode).collect();
             self.quorum.take_snapshot(self.applied, self.image.epoch(), &records, io);

@@ -2,7 +2,7 @@
 
 use tribunal_common::{BrokerConfig, Bugs, FlushPolicy, Fx, Io, Obs, TopicIdPartition, guard, lanes, rare, timers};
 use tribunal_contract::{Disk, NodeId, TimerId};
-use tribunal_log::LogError;
+use tribunal_log::{Derived, LogError};
 use tribunal_protocol::messages::fetch_request::{FetchRequest, FetchTopic, ReplicaState};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
 use tribunal_protocol::{Bytes, ErrorCode, RequestBody};
@@ -27,6 +27,8 @@ pub(crate) struct Fetcher {
     fetching: Option<Vec<Asked>>,
     /// The partitions of the lookup in flight.
     pub(crate) looking_up: Option<Vec<Asked>>,
+    /// Whether it is known that no partition needs a lookup. Otherwise each of thousands of changes would look at them all.
+    pub(crate) no_lookups: Derived<bool>,
     /// What the leader was told, if there are so many partitions that a fetch session pays.
     pub(crate) told: Told,
     /// Whether the leader failed to answer. Nothing is sent until the backoff is over.
@@ -64,13 +66,17 @@ impl Replicas {
             fetcher.partitions.insert(place, at);
         }
         fetcher.told.note(at);
+        *fetcher.no_lookups &= !self.partitions[at as usize].as_ref().is_some_and(|one| one.is_in(Phase::Lookup));
         self.fetcher_run(leader, io);
     }
 
     /// Stops following a partition at `leader`. An answer in flight is then ignored.
     pub(crate) fn fetcher_remove(&mut self, leader: i32, at: u32) {
+        let id_of = |at: &u32| self.partitions[*at as usize].as_ref().map(|partition| partition.id);
         if let Some(fetcher) = self.fetchers.get_mut(&leader) {
-            fetcher.partitions.retain(|&other| other != at);
+            if let Ok(place) = fetcher.partitions.binary_search_by_key(&id_of(&at), id_of) {
+                fetcher.partitions.remove(place);
+            }
             fetcher.told.note(at);
         }
     }
@@ -123,7 +129,7 @@ impl Replicas {
 
     fn send_fetch<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
         let Some(fetcher) = self.fetchers.get(&leader) else { return };
-        let mut topics: Vec<FetchTopic> = Vec::new();
+        let mut topics: Vec<FetchTopic> = Vec::with_capacity(1);
         let mut asked = Vec::with_capacity(fetcher.partitions.len());
         for &at in &fetcher.partitions {
             let Some(partition) = self.partitions[at as usize].as_ref() else { continue };
@@ -228,6 +234,7 @@ impl Replicas {
             ErrorCode::None => {}
             ErrorCode::OffsetOutOfRange => {
                 set_phase(partition, Phase::FindStart);
+                self.expect_lookups();
                 return Ok(());
             }
             _ => {
@@ -351,7 +358,7 @@ impl Replicas {
     /// Handles `FETCHER_BACKOFF`: sends again.
     pub(crate) fn fetcher_backoff_over<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
-        fetcher.backoff = false;
+        (fetcher.backoff, *fetcher.no_lookups) = (false, false);
         fetcher.told.note_all();
         for &at in &fetcher.partitions {
             let Some(partition) = self.partitions[at as usize].as_mut() else { continue };

@@ -25,12 +25,12 @@ const LIST_OFFSETS_VERSION: i16 = 9;
 impl Replicas {
     /// Asks the leader for points of divergence, or for its log start offset.
     pub(crate) fn send_lookup<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
-        if !self.may_need_lookup(leader) {
+        if self.fetchers.get(&leader).is_none_or(|fetcher| *fetcher.no_lookups) {
             return;
         }
         let (lookups, starts) = (self.asked_in(leader, Phase::Lookup), self.asked_in(leader, Phase::FindStart));
         if let Some(fetcher) = self.fetchers.get_mut(&leader) {
-            fetcher.told.looked(!lookups.is_empty() || !starts.is_empty());
+            *fetcher.no_lookups = lookups.is_empty() && starts.is_empty();
         }
         let (version, asked, body) = if lookups.is_empty() {
             if starts.is_empty() {
@@ -48,6 +48,11 @@ impl Replicas {
             let timeout = io.cfg.request_timeout;
             io.fx.set_timer(lookup_timer(leader), timeout, timeout);
         }
+    }
+
+    /// Notes that a partition has come to need a lookup.
+    pub(crate) fn expect_lookups(&mut self) {
+        self.fetchers.values_mut().for_each(|fetcher| *fetcher.no_lookups = false);
     }
 
     /// The partitions followed at `leader` that are in this phase.
@@ -184,6 +189,7 @@ impl Replicas {
                 } else {
                     // This log now ends within the leader's range, or beyond its end, so the epochs can be compared.
                     set_phase(partition, first_phase(partition, io.cfg.truncation));
+                    self.expect_lookups();
                     delayed = true;
                 }
             }
@@ -194,9 +200,11 @@ impl Replicas {
         self.fetcher_run(leader, io);
     }
 
+    /// Ends the lookup in flight. Returns its partitions, ordered by dense index.
     fn lookup_answered<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) -> Option<Vec<Asked>> {
         let fetcher = self.fetchers.get_mut(&leader)?;
-        let asked = fetcher.looking_up.take()?;
+        let mut asked = fetcher.looking_up.take()?;
+        asked.sort_unstable_by_key(|asked| asked.at);
         fetcher.told.note_all();
         io.fx.cancel_timer(lookup_timer(leader));
         (!self.is_stopped()).then_some(asked)
@@ -204,7 +212,7 @@ impl Replicas {
 
     fn answers(&self, leader: i32, id: TopicIdPartition, asked: &[Asked], bugs: Bugs) -> Option<u32> {
         let at = *self.index.get(&id)?;
-        let asked = asked.iter().find(|asked| asked.at == at)?;
+        let asked = &asked[asked.binary_search_by_key(&at, |asked| asked.at).ok()?];
         self.still_asked(leader, asked, bugs).then_some(at)
     }
 

@@ -207,8 +207,9 @@ impl Replicas {
     fn delete<D: Disk, F: Fx>(&mut self, id: TopicIdPartition, io: &mut Io<'_, D, F>) {
         let Some(at) = self.index.remove(&id) else { return };
         self.notice(at);
+        let Some(leader) = self.partitions[at as usize].as_ref().map(|partition| partition.leader) else { return };
+        self.fetcher_remove(leader, at);
         let Some(mut partition) = self.partitions[at as usize].take() else { return };
-        self.fetcher_remove(partition.leader, at);
         self.alter.forget(at);
         self.checkpoints.forget(&partition.topic, id.partition);
         let watchers: BTreeSet<ConnId> =
@@ -216,7 +217,7 @@ impl Replicas {
         partition.log.close(io.disk);
         let deleted = self.folders.delete(&partition.topic, id.partition, io);
         io.fx.observe(Obs::LogDeleted { log: id });
-        self.fetcher_run(partition.leader, io);
+        self.fetcher_run(leader, io);
         for conn in watchers {
             self.recheck(conn, io);
         }

@@ -1,7 +1,7 @@
 //! Parked fetches: a fetch that found too little waits, at the partitions that it names, for records or for the end of
 //! its wait.
 
-use tribunal_common::{Fx, Io, lanes, planted, rare, timers};
+use tribunal_common::{Bugs, Fx, Io, lanes, planted, rare, timers};
 use tribunal_contract::{ConnId, Disk, Span, TimerId};
 use tribunal_protocol::ResponseBody;
 use tribunal_protocol::messages::fetch_request::FetchRequest;
@@ -50,6 +50,23 @@ impl Replicas {
     pub(crate) fn parked_on_lane(&self, conn: ConnId) -> Option<ConnId> {
         let lane = ConnId { attempt: 0, ..conn }..=ConnId { attempt: u32::MAX, ..conn };
         self.parked_fetches.range(lane).next().map(|(&parked, _)| parked)
+    }
+
+    /// Whether `conn` has a parked fetch in a session for which a change of this partition is no news. Such a fetch may name
+    /// thousands of partitions, and a failover changes each of them.
+    pub(crate) fn sleeps_through(&self, conn: ConnId, at: u32, bugs: Bugs) -> bool {
+        let Some(parked) = self.parked_fetches.get(&conn).filter(|parked| parked.session != Session::None) else {
+            return false;
+        };
+        let Some(mut place) = parked.places.iter().position(|place| *place == Some(at)) else { return false };
+        let fetcher = Fetcher::of(&parked.request, parked.version);
+        for topic in &parked.request.topics {
+            match topic.partitions.get(place) {
+                Some(wanted) => return !self.has_news(Some(at), fetcher, wanted, parked.version, bugs),
+                None => place -= topic.partitions.len(),
+            }
+        }
+        false
     }
 
     /// Checks a parked fetch again, and answers it if it is ready. Returns whether `conn` still has a waiting fetch.

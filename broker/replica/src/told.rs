@@ -26,8 +26,6 @@ pub(crate) struct Told {
     changed: BTreeSet<u32>,
     /// Whether every partition may have changed.
     all: bool,
-    /// Whether no partition needed a lookup when all were last looked at.
-    no_lookups: bool,
     /// A partition for whose sync the next request was last found to wait.
     waits_for: Option<u32>,
 }
@@ -60,11 +58,6 @@ impl Told {
         self.all = true;
     }
 
-    /// Notes whether any partition needs a lookup.
-    pub(crate) fn looked(&mut self, found: bool) {
-        self.no_lookups = !found && self.is_open();
-    }
-
     /// Notes an answer to a request. An answer without partitions ends a quiet time, in which retention may have moved
     /// the start of any log.
     pub(crate) fn answered(&mut self, id: i32, is_quiet: bool) {
@@ -84,13 +77,6 @@ impl Told {
 }
 
 impl Replicas {
-    /// Whether a partition at a leader may need a lookup. In a session only one that has changed can have come to need it.
-    pub(crate) fn may_need_lookup(&self, leader: i32) -> bool {
-        let Some(told) = self.fetchers.get(&leader).map(|fetcher| &fetcher.told) else { return false };
-        let mut changed = told.changed.iter().filter_map(|at| self.partitions[*at as usize].as_ref());
-        !told.no_lookups || told.all || changed.any(|one| one.is_in(Phase::Lookup) || one.is_in(Phase::FindStart))
-    }
-
     /// Asks a leader for what is new, and tells it what has changed.
     pub(crate) fn send_changes<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
         let Some(fetcher) = self.fetchers.get(&leader) else { return };
@@ -154,7 +140,7 @@ impl Replicas {
 }
 
 impl Partition {
-    fn is_in(&self, phase: Phase) -> bool {
+    pub(crate) fn is_in(&self, phase: Phase) -> bool {
         matches!(&self.role, Role::Follower(following) if following.phase == phase)
     }
 

@@ -26,7 +26,7 @@ impl Replicas {
     pub(crate) fn recheck_append<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let mut watchers = std::mem::take(&mut partition.append_watchers);
-        watchers.retain(|&conn| self.recheck_fetch(conn, io));
+        watchers.retain(|&conn| self.sleeps_through(conn, at, io.cfg.bugs) || self.recheck_fetch(conn, io));
         self.put_back(at, watchers, |partition| &mut partition.append_watchers);
         self.tell_sessions(at, io);
     }
@@ -37,7 +37,7 @@ impl Replicas {
         self.notice(at);
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let mut watchers = std::mem::take(&mut partition.commit_watchers);
-        watchers.retain(|&conn| self.recheck(conn, io));
+        watchers.retain(|&conn| self.sleeps_through(conn, at, io.cfg.bugs) || self.recheck(conn, io));
         self.put_back(at, watchers, |partition| &mut partition.commit_watchers);
         self.tell_sessions(at, io);
     }

@@ -67,6 +67,9 @@ pub(super) struct Followers {
     outside: BTreeMap<(TopicIdPartition, NodeId), Outside>,
     behind: BTreeMap<(TopicIdPartition, NodeId), Behind>,
     in_sync: BTreeMap<TopicIdPartition, InSync>,
+    /// By index of the partition: its partition epoch and its leader's log end, if at the last look every replica was in
+    /// sync and everything was committed. Nothing can be due until one of them changes.
+    at_rest: Vec<Option<(i32, i64)>>,
     /// Since the last look.
     left: Vec<Left>,
     /// The brokers that were unregistered or shut down, each with the last time.
@@ -148,7 +151,9 @@ impl Followers {
     ) {
         self.needless(look, limits, found);
         let before = std::mem::take(&mut self.behind);
-        for partition in &look.truth.partitions[QUORUM + 1..] {
+        self.at_rest.resize(look.truth.partitions.len(), None);
+        for (index, partition) in look.truth.partitions.iter().enumerate().skip(QUORUM + 1) {
+            let rested = self.at_rest[index].take();
             let led = partition.state.as_ref().and_then(|(_, state)| {
                 let leader = NodeId(u32::try_from(state.leader).ok()?);
                 let judged = !partition.removed && !partition.awaits_unclean_leader;
@@ -156,21 +161,29 @@ impl Followers {
             });
             let Some((leader, state)) = led else {
                 self.due.remove(&partition.id);
-                self.outside.retain(|(id, _), _| *id != partition.id);
+                let followers = (partition.id, NodeId(0))..=(partition.id, NodeId(u32::MAX));
+                self.outside.extract_if(followers, |_, _| true).for_each(drop);
                 continue;
             };
+            let leader_end = partition.log_end(leader);
+            if rested == Some((state.partition_epoch, leader_end)) {
+                self.at_rest[index] = rested;
+                continue;
+            }
             let served = look.scene.high_watermark(leader, partition.id);
             let Some(served) = served else { continue };
             let min_insync = look.min_insync(topics, leader, partition.id);
             let enough = state.isr.len() >= min_insync.min(state.replicas.len());
             let end = if enough { held_by_all(partition, leader, state) } else { -1 };
+            if served == leader_end && end == leader_end && state.isr.len() == state.replicas.len() {
+                self.at_rest[index] = Some((state.partition_epoch, leader_end));
+            }
             found.extend(self.high_watermark(look, limits, partition, (leader, state), (served, end)));
             for &id in state.replicas.iter().filter(|id| **id != state.leader) {
                 let follower = NodeId(id as u32);
                 if state.isr.contains(&id) {
                     self.outside.remove(&(partition.id, follower));
-                    let (key, end, leader_end) =
-                        ((partition.id, follower), partition.log_end(follower), partition.log_end(leader));
+                    let (key, end) = ((partition.id, follower), partition.log_end(follower));
                     if end < leader_end {
                         let chases =
                             before.get(&key).filter(|before| before.end < end).map_or(0, |before| before.chases + 1);

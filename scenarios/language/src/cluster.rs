@@ -191,7 +191,11 @@ impl Keys for Cluster {
             &mut self.flush,
         );
         v.key("segment_bytes", "log.segment.bytes", &mut self.segment_bytes);
-        v.key("snapshot_every", "Metadata records between two snapshots; 0 takes none.", &mut self.snapshot_every);
+        v.key(
+            "snapshot_every",
+            "Metadata records between two snapshots, at least half the number of partitions; 0 takes none.",
+            &mut self.snapshot_every,
+        );
         v.key("session_timeout", "broker.session.timeout.ms; Kafka's is 9s", &mut self.session_timeout);
         v.key("heartbeat_interval", "broker.heartbeat.interval.ms; Kafka's is 2s", &mut self.heartbeat_interval);
         v.key("replica_lag", "replica.lag.time.max.ms; Kafka's is 30s", &mut self.replica_lag);

@@ -274,7 +274,11 @@ impl Consumer {
             let leader = &answer.current_leader;
             let same_topic = self.metadata.id_partition(query.slot).topic == query.topic;
             if same_topic && self.metadata.hint(query.slot, leader.leader_id, leader.leader_epoch) {
-                self.leaders_changed();
+                // An answer to a consumer of many partitions may name thousands of new leaders. Each concerns only its
+                // own partition, which is known unless the query is outdated.
+                if !(is_current && self.opens_session(self.partitions.len())) {
+                    self.leaders_changed();
+                }
                 if is_current {
                     self.enlist(query.source);
                 }

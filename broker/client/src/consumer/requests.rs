@@ -186,7 +186,7 @@ impl Consumer {
     }
 
     pub(super) fn fetch_request(&self, queries: &[Query]) -> FetchRequest {
-        let mut topics: Vec<FetchTopic> = Vec::new();
+        let mut topics: Vec<FetchTopic> = Vec::with_capacity(1);
         for query in queries {
             let partition = FetchPartition {
                 partition: self.metadata.slot(query.slot).partition,
