@@ -1,5 +1,6 @@
 //! The thread that syncs files, so that a core never waits for a device.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -11,6 +12,9 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tribunal_contract::{DiskError, SyncOp};
 
 use crate::host::{DiskOperation, Host};
+
+/// So many waiting syncs take longer one by one than a sync of their whole file system usually does.
+const MANY: usize = 256;
 
 /// A completed sync.
 pub type Synced = (SyncOp, Result<(), DiskError>);
@@ -58,18 +62,18 @@ fn serve(asked: &mpsc::Receiver<Job>, done: &UnboundedSender<Synced>, host: &Hos
     while let Ok(first) = asked.recv() {
         let mut jobs = vec![first];
         jobs.extend(asked.try_iter());
-        let mut results: Vec<(*const File, Result<(), DiskError>)> = Vec::new();
+        if jobs.len() >= MANY {
+            write_back(&jobs);
+        }
+        let mut results: BTreeMap<*const File, Result<(), DiskError>> = BTreeMap::new();
         for job in &jobs {
             let (op, result) = match job {
                 Job::Failed(error, op) => (*op, Err(*error)),
                 Job::File { file, op, synced } => {
-                    let key = Arc::as_ptr(file);
-                    let known = results.iter().find(|(file, _)| *file == key).map(|(_, result)| *result);
-                    let result = known.unwrap_or_else(|| {
+                    let result = *results.entry(Arc::as_ptr(file)).or_insert_with(|| {
                         let begun = Instant::now();
                         let result = host.check(DiskOperation::Sync, 0).and_then(|()| sync_data(file));
                         host.after_sync(begun.elapsed());
-                        results.push((key, result));
                         result
                     });
                     if let (Some((place, len)), Ok(())) = (synced, result) {
@@ -84,6 +88,18 @@ fn serve(asked: &mpsc::Receiver<Job>, done: &UnboundedSender<Synced>, host: &Hos
         }
     }
 }
+
+/// Writes the files back together. Each still gets its own sync, which then finds nothing to write: only that one tells the
+/// errors of a file.
+#[cfg(target_os = "linux")]
+fn write_back(jobs: &[Job]) {
+    if let Some(Job::File { file, .. }) = jobs.first() {
+        let _ = rustix::fs::syncfs(&**file);
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+fn write_back(_: &[Job]) {}
 
 fn sync_data(file: &File) -> Result<(), DiskError> {
     file.sync_data().map_err(|error| failed(&error))
