@@ -24,6 +24,7 @@ mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use tribunal_common::{ClientObs, TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Uuid;
@@ -120,6 +121,8 @@ pub struct History {
     places: BTreeMap<TopicIdPartition, PartitionRef>,
     recent: Option<(TopicIdPartition, PartitionRef)>,
     values: Values,
+    /// By partition: the offset of its first poll, and the keys and values that were polled from there on, up to the first gap.
+    polled: Vec<(i64, Vec<(ValueRef, ValueRef)>)>,
 }
 
 impl History {
@@ -150,13 +153,11 @@ impl History {
             ClientObs::Reset { partition, offset, truncated } => {
                 OpKind::Reset { partition: self.place(*partition), offset: *offset, truncated: *truncated }
             }
-            ClientObs::Polled { partition, offset, timestamp, key, value } => OpKind::Polled {
-                partition: self.place(*partition),
-                offset: *offset,
-                timestamp: *timestamp,
-                key: self.values.add(key.as_ref()),
-                value: self.values.add(value.as_ref()),
-            },
+            ClientObs::Polled { partition, offset, timestamp, key, value } => {
+                let partition = self.place(*partition);
+                let (key, value) = self.polled(partition, *offset, key.as_ref(), value.as_ref());
+                OpKind::Polled { partition, offset: *offset, timestamp: *timestamp, key, value }
+            }
             ClientObs::TransactionBegun { number } => OpKind::TransactionBegun { number: *number },
             ClientObs::TransactionEnded { number, outcome } => {
                 OpKind::TransactionEnded { number: *number, outcome: *outcome }
@@ -176,12 +177,36 @@ impl History {
         self.ops.push(Op { at, node, kind });
     }
 
+    /// The key and value of a poll. Most records are polled several times, and are then compared and not hashed again.
+    fn polled(
+        &mut self,
+        partition: PartitionRef,
+        offset: i64,
+        key: Option<&Bytes>,
+        value: Option<&Bytes>,
+    ) -> (ValueRef, ValueRef) {
+        let (first, seen) = &mut self.polled[partition.0 as usize];
+        if seen.is_empty() {
+            *first = offset;
+        }
+        let at = usize::try_from(offset.wrapping_sub(*first)).unwrap_or(usize::MAX);
+        match seen.get(at) {
+            Some(&known) if self.values.get(known.1) == value && self.values.get(known.0) == key => known,
+            _ => {
+                let added = (self.values.add(key), self.values.add(value));
+                seen.extend((at == seen.len()).then_some(added));
+                added
+            }
+        }
+    }
+
     fn place(&mut self, id: TopicIdPartition) -> PartitionRef {
         match self.recent {
             Some((recent, place)) if recent == id => place,
             _ => {
                 let place = *self.places.entry(id).or_insert_with(|| {
                     self.partitions.push(id);
+                    self.polled.push((0, Vec::new()));
                     PartitionRef(self.partitions.len() as u32 - 1)
                 });
                 self.recent = Some((id, place));

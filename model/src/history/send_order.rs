@@ -20,8 +20,15 @@ use crate::{Property, Violation};
 /// A producer and its incarnation.
 type Source = (NodeId, u32);
 
-/// The sender of a value, and the number of each of its sends. None if there is more than one sender.
-type Sent = BTreeMap<ValueRef, Option<(Source, Vec<u64>)>>;
+/// Who has sent a value.
+#[derive(Clone)]
+enum Sent {
+    Never,
+    /// The sender, and the number of its send. Most values are sent once, and need no list.
+    Once(Source, u64),
+    Again(Source, Vec<u64>),
+    BySeveral,
+}
 
 pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let Some(auditor) = promises.auditor else { return };
@@ -41,7 +48,11 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
     let mut seen: BTreeSet<(PartitionRef, ValueRef)> = BTreeSet::new();
     let mut keys: BTreeMap<(Uuid, ValueRef, Source), (PartitionRef, i64)> = BTreeMap::new();
     for (partition, offset, value, key) in polled {
-        let Some(Some((source, ids))) = sent.get(&value) else { continue };
+        let (source, ids) = match &sent[analysis.history.values().place(value)] {
+            Sent::Once(source, id) => (source, std::slice::from_ref(id)),
+            Sent::Again(source, ids) => (source, &ids[..]),
+            Sent::Never | Sent::BySeveral => continue,
+        };
         let producer = source.0;
         if promises.keyed.contains(&producer) && key != ValueRef::NULL {
             let topic = analysis.history.partition(partition).topic;
@@ -89,8 +100,10 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
     cases.into(violations);
 }
 
-fn sent(analysis: &Analysis) -> Sent {
-    let mut sent = Sent::new();
+/// The senders by the place of each value. The null value has none.
+fn sent(analysis: &Analysis) -> Vec<Sent> {
+    let values = analysis.history.values();
+    let mut sent = vec![Sent::Never; values.len() + 1];
     let mut lives: BTreeMap<NodeId, (u64, u32)> = BTreeMap::new();
     for op in analysis.history.ops() {
         let OpKind::Send { id, value, .. } = op.kind else { continue };
@@ -98,12 +111,14 @@ fn sent(analysis: &Analysis) -> Sent {
         *incarnation += u32::from(id < *last);
         *last = id;
         let source = (op.node, *incarnation);
-        let known = sent.entry(value).or_insert_with(|| Some((source, Vec::new())));
+        let known = &mut sent[values.place(value)];
         match known {
-            Some((sender, ids)) if *sender == source => ids.push(id),
-            _ => *known = None,
+            Sent::Never => *known = Sent::Once(source, id),
+            Sent::Once(sender, first) if *sender == source => *known = Sent::Again(source, vec![*first, id]),
+            Sent::Again(sender, ids) if *sender == source => ids.push(id),
+            _ => *known = Sent::BySeveral,
         }
     }
-    sent.remove(&ValueRef::NULL);
+    sent[values.place(ValueRef::NULL)] = Sent::Never;
     sent
 }
