@@ -6,13 +6,13 @@
 //! | for | open |
 //! |---|---|
 //! | the kernel in comparison with turmoil and madsim | `kernel.rs`, `references.rs` |
-//! | the standard scenario, and idle brokers | `runs.rs`, `standard.toml`, `idle.toml` |
+//! | the standard scenario, and idle brokers | `runs.rs`, `instructions.rs`, `standard.toml`, `idle.toml` |
 //! | the cost of an event in large clusters | `scale.rs` |
 //! | consumer groups: rebalances, memory, the start of a coordinator | `groups.rs`, `rebalance.toml` |
 //! | the judge of histories with transactions | `history.rs` |
 //! | the checker | `check.rs` |
 //! | which comparisons of epochs the checker exercises | `guards.rs` |
-//! | real brokers in comparison with Apache Kafka's, and with a recording | `serve.rs` |
+//! | real brokers in comparison with Apache Kafka's, with a recording, and their starts | `serve.rs` |
 //! | the schema registry in comparison with Apicurio's | `registry.rs` |
 //! | the time in which hunts find each planted bug | `zoo.rs` |
 //!
@@ -23,6 +23,7 @@ mod figure;
 mod groups;
 mod guards;
 mod history;
+mod instructions;
 mod kernel;
 mod references;
 mod registry;
@@ -64,6 +65,8 @@ pub enum Bench {
     Idle,
     /// Brokers behind real sockets, in comparison with Apache Kafka's.
     Serve,
+    /// Starts and shutdowns of real brokers.
+    Start,
     /// The schema registry, in comparison with Apicurio's.
     Registry,
 }
@@ -118,7 +121,7 @@ pub fn measure(
     let rounds = options.rounds.get();
     match bench {
         Bench::Check => check::measure(rounds, options.bugs, tell),
-        Bench::Dock => serve::dock(rounds, tell),
+        Bench::Dock => serve::ours(serve::DOCK_DRIVER, rounds, tell),
         Bench::Groups => groups::measure(rounds, world, tell),
         Bench::Guards => guards::measure(tell),
         Bench::History => history::measure(rounds, tell),
@@ -130,6 +133,7 @@ pub fn measure(
             runs::idle(rounds, world, tell)
         }
         Bench::Serve => serve::side_by_side(tell),
+        Bench::Start => serve::ours(serve::START_DRIVER, rounds, tell),
         Bench::Registry => registry::measure(rounds, options.references, tell),
     }
 }

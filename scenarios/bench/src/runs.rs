@@ -10,13 +10,13 @@ use tribunal_reports::RunFolder;
 use tribunal_sim::trace::{Trace, TraceKind};
 use tribunal_world::run::{How, Trial, World, judge};
 
-use super::{BenchError, Figure, Goal};
+use super::{BenchError, Figure, Goal, instructions};
 
 pub(super) const STANDARD: (&str, &str) = ("scenarios/bench/standard.toml", include_str!("../standard.toml"));
 const IDLE: (&str, &str) = ("scenarios/bench/idle.toml", include_str!("../idle.toml"));
 
 /// The folder of the recorded run.
-const OUT: &str = "target/tribunal/bench";
+pub(super) const OUT: &str = "target/tribunal/bench";
 
 pub(super) fn parse((path, text): (&str, &str)) -> Scenario {
     Scenario::parse(Source::new(path, text)).unwrap_or_else(|wrong| panic!("a scenario of the bench:\n{wrong}"))
@@ -66,6 +66,12 @@ pub(super) fn standard(rounds: usize, world: &dyn World, tell: &mut dyn FnMut(&F
     tell(&Figure::new("standard scenario, first seed", "events", vec![events], None));
     let each = first.iter().map(|wall: &Duration| wall.as_nanos() as f64 / events).collect();
     tell(&Figure::new("standard scenario, first seed", "ns/event", each, None));
+    match instructions::of_an_event(STANDARD, world)? {
+        Some(count) => {
+            tell(&Figure::new("standard scenario", "instructions/event", vec![count], Some(Goal::AtMost(3_200.0))))
+        }
+        None => eprintln!("note: instructions are counted only where `perf stat` or valgrind works"),
+    }
     Ok(())
 }
 
@@ -113,7 +119,7 @@ pub(super) fn idle(rounds: usize, world: &dyn World, tell: &mut dyn FnMut(&Figur
         rates.push(trial.simulated.as_secs_f64() / start.elapsed().as_secs_f64());
     }
     let name = format!("idle, {} brokers", plan.cluster.brokers);
-    tell(&Figure::new(name, "simulated s/wall s", rates, Some(Goal::AtLeast(5_000.0))));
+    tell(&Figure::new(name, "simulated s/wall s", rates, Some(Goal::AtLeast(10_000.0))));
     Ok(())
 }
 

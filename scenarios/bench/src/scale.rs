@@ -1,24 +1,29 @@
 //! Measures how the cost of an event grows with brokers, partitions and groups.
 
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Instant;
 
 use tribunal_language::plan::Plan;
+use tribunal_reports::charts::{self, Axis, Draw, Layer, Panel, Scene};
 use tribunal_world::run::World;
 
-use super::runs::{STANDARD, parse, peak_mebibytes, run};
+use super::runs::{OUT, STANDARD, parse, peak_mebibytes, run};
 use super::{BenchError, Figure, Goal};
 
 /// Brokers, partitions, groups, and the most that an event may cost in relation to the first row.
-const SIZES: [(u32, u32, u32, Option<f64>); 9] = [
+const SIZES: [(u32, u32, u32, Option<f64>); 11] = [
     (3, 3, 0, None),
     (3, 30, 0, None),
     (3, 300, 0, None),
     (3, 1_000, 0, Some(2.0)),
-    (3, 9_900, 0, Some(3.0)),
+    (3, 10_000, 0, Some(3.0)),
     (3, 30, 10, None),
     (3, 30, 100, None),
+    (3, 300, 10, None),
+    (100, 30, 0, None),
     (100, 300, 0, None),
-    (100, 9_900, 0, None),
+    (100, 10_000, 0, None),
 ];
 
 /// The standard scenario at another size. Each group has two members, and reads everything.
@@ -32,7 +37,7 @@ fn plan(brokers: u32, partitions: u32, groups: u32) -> Plan {
 }
 
 pub(super) fn measure(rounds: usize, world: &dyn World, tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
-    let mut first = None;
+    let (mut first, mut lines) = (None, Lines::new());
     for (brokers, partitions, groups, most) in SIZES {
         let (plan, mut costs) = (plan(brokers, partitions, groups), Vec::new());
         for _ in 0..rounds {
@@ -44,12 +49,38 @@ pub(super) fn measure(rounds: usize, world: &dyn World, tell: &mut dyn FnMut(&Fi
         let mut figure = Figure::new(name, "ns/event", costs, None);
         let first = *first.get_or_insert(figure.median());
         figure.goal = most.map(|times| Goal::AtMost((times * first).round()));
+        lines.entry((brokers, groups)).or_default().push((f64::from(partitions), figure.median()));
         tell(&figure);
     }
     if let Some(peak) = peak_mebibytes() {
         tell(&Figure::new("the largest size, peak memory", "MiB", vec![peak], Some(Goal::AtMost(2_048.0))));
     }
+    let path = Path::new(OUT).join("scale.png");
+    let drawn = std::fs::create_dir_all(OUT).map_err(|error| error.to_string());
+    let drawn = drawn.and_then(|()| charts::png(&plot(&lines), &Scene::default(), &path));
+    drawn.map_err(|why| BenchError::Failed(format!("{}: {why}", path.display())))?;
+    eprintln!("plot: {}", path.display());
     Ok(())
+}
+
+/// By brokers and groups: partitions, and the cost of an event in nanoseconds.
+type Lines = BTreeMap<(u32, u32), Vec<(f64, f64)>>;
+
+fn plot(lines: &Lines) -> Panel {
+    let axis = |label: &str, from, to, log| Axis { label: label.to_owned(), from, to, log, names: Vec::new() };
+    let most = lines.values().flatten().map(|point| point.1).fold(0.0, f64::max);
+    let layers = lines.iter().zip(0..).map(|(((brokers, groups), points), colour)| Layer {
+        name: format!("{brokers} brokers, {groups} groups"),
+        colour,
+        draw: match (points.len(), groups) {
+            (1, _) => Draw::Triangles,
+            (_, 0) => Draw::Line,
+            _ => Draw::Dashes,
+        },
+        points: points.clone(),
+    });
+    let (x, y) = (axis("partitions", 2.0, 12_000.0, true), axis("ns an event", 0.0, most * 1.1, false));
+    Panel::of_layers("scale", "Cost of an event in the standard scenario", x, y, layers.collect())
 }
 
 #[cfg(test)]

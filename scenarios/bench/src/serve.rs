@@ -12,7 +12,9 @@ use super::{BenchError, Figure, Goal};
 /// The path of the driver, relative to the root of the checkout.
 const DRIVER: &str = "tests/interop/runner/bench.py";
 /// The driver that measures scenarios and recordings.
-const DOCK_DRIVER: &str = "tests/interop/runner/bench_dock.py";
+pub(super) const DOCK_DRIVER: &str = "tests/interop/runner/bench_dock.py";
+/// The driver that measures starts and shutdowns.
+pub(super) const START_DRIVER: &str = "tests/interop/runner/bench_start.py";
 /// The Python of the installer, which has the client libraries.
 pub(super) const PYTHON: &str = "target/interop/python/bin/python";
 /// The stamp of Apache Kafka, which the installer installs last.
@@ -39,7 +41,7 @@ pub(super) fn side_by_side(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchErr
     Ok(())
 }
 
-/// A line of the dock's driver.
+/// A line of a driver that measures only our brokers.
 #[derive(Deserialize)]
 struct Rounds {
     name: String,
@@ -48,9 +50,9 @@ struct Rounds {
     goal: Option<Goal>,
 }
 
-/// Measures what a scenario and a recording cost real brokers, and the speed of a replay.
-pub(super) fn dock(rounds: usize, tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
-    for line in drive::<Rounds>(DOCK_DRIVER, &[rounds.to_string()], &[PYTHON])? {
+/// Runs a driver that measures only our brokers.
+pub(super) fn ours(driver: &str, rounds: usize, tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
+    for line in drive::<Rounds>(driver, &[rounds.to_string()], &[PYTHON])? {
         tell(&Figure::new(line.name, unit(&line.unit), line.rounds, line.goal));
     }
     Ok(())

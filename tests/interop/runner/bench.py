@@ -27,6 +27,8 @@ RATE, SECONDS = 2_000, 15
 # The time from the first acknowledgement to the kill of the leader, and the duration of the load, in seconds.
 KILL_AFTER, FAILOVER = 5, 30
 PATIENCE = 300
+# The partitions of a wide topic.
+WIDE = 1_000
 # The numbers of partitions to which each transaction writes, of the producers whose rates are added up, and of seconds.
 WIDTHS, PRODUCERS, EACH = (1, 10, 1_000), 8, 5
 # The groups that a new coordinator loads, and the offsets of each.
@@ -108,6 +110,22 @@ def together(cluster, figures):
         figures[f"acks=all at {RATE:,}/s, p50"] = (paced["p50_ms"], "ms")
         figures[f"acks=all at {RATE:,}/s, p99"] = (paced["p99_ms"], "ms")
         del admin
+
+
+def wide(cluster, figures):
+    """The throughput with many partitions, and in relation to that of the same brokers with three."""
+    with cluster:
+        rates = {}
+        for partitions in (3, WIDE):
+            one, three = f"one-{partitions}", f"three-{partitions}"
+            create(cluster.bootstrap, one, 1, partitions)
+            create(cluster.bootstrap, three, 3, partitions, **{"min.insync.replicas": "2"})
+            produced = [produce(cluster.bootstrap, one, 1), produce(cluster.bootstrap, three, "all")]
+            read = result(client("read", cluster.bootstrap, three, ",".join(map(str, range(partitions))), count=2 * RECORDS))
+            rates[partitions] = [*produced, read["records"] / read["seconds"]]
+        for name, few, many in zip(("produce, acks=1", "produce, acks=all", "consume"), rates[3], rates[WIDE], strict=True):
+            figures[f"{WIDE:,} partitions, {name}"] = (many, "records/s")
+            figures[f"{WIDE:,} partitions / 3, {name}"] = (many / few, "x")
 
 
 def failover(cluster, figures, at_controller=False):
@@ -204,6 +222,7 @@ def brokers(which, folder):
 
 MEASURES = {
     "together": together,
+    "wide": wide,
     "failover": failover,
     "controller-failover": functools.partial(failover, at_controller=True),
     "transactions": transactions,
@@ -212,10 +231,21 @@ MEASURES = {
 }
 # Those that kill a broker.
 KILLS = ("failover", "controller-failover", "reload")
+# The goals for our figures in relation to Kafka's.
+RATIOS = {
+    "produce, acks=1, 1 replica": {"at_least": 2},
+    "produce, acks=all, 3 replicas": {"at_least": 3},
+    "consume": {"at_least": 1.5},
+    f"acks=all at {RATE:,}/s, p99": {"at_most": 0.1},
+}
 
 
 def goals(figure, unit):
     """The goals of a figure, as far as it has any."""
+    if figure in RATIOS:
+        return {"ratio_goal": RATIOS[figure]}
+    if unit == "x":
+        return {"ours_goal": {"at_least": 0.7}}
     if unit == "transactions/s":
         return {"ratio_goal": {"at_least": 2}}
     if figure.startswith("transactions"):

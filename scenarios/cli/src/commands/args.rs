@@ -359,7 +359,7 @@ pub(crate) enum Benched {
     Guards,
     /// What `serve --scenario` and `--record` cost, and the speed of a replay; in `all` left out
     Dock,
-    /// The cost of an event with up to 100 brokers, 9,900 partitions and 100 groups; in `all` left out
+    /// The cost of an event with up to 100 brokers, 10,000 partitions and 100 groups, with a plot; in `all` left out
     Scale,
     /// The judge of histories: a million operations in transactions, every anomaly
     History,
@@ -371,6 +371,8 @@ pub(crate) enum Benched {
     Idle,
     /// Brokers behind real sockets, compared with Apache Kafka 4.1.1, once; needs tests/interop/install.sh
     Serve,
+    /// Starts and shutdowns of real brokers with 1,000 partitions, and with a log of 10 GiB; in `all` left out
+    Start,
     /// The schema registry: registrations and lookups a second; in `all` left out
     #[cfg(feature = "registry")]
     Registry,

@@ -54,6 +54,7 @@ pub(super) fn bench(args: &BenchArgs, world: Option<&dyn World>) -> Exit {
         Benched::Scenario => &[Bench::Scenario],
         Benched::Idle => &[Bench::Idle],
         Benched::Serve => &[Bench::Serve],
+        Benched::Start => &[Bench::Start],
         #[cfg(feature = "registry")]
         Benched::Registry => &[Bench::Registry],
         Benched::Zoo => return zoo_of(args, &bugs, world),
