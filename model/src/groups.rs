@@ -119,6 +119,9 @@ impl Groups {
         let seen = |property: Property, detail: String| {
             Err(Box::new(Violation { property, partition: None, at, node: Some(node), detail, cause: Vec::new() }))
         };
+        if let Some(retention) = &mut self.retention {
+            retention.observe(at, node, obs);
+        }
         match obs {
             Obs::GenerationStarted { group, generation, members, end } => {
                 let known = self.groups.entry(group.clone()).or_default();
@@ -148,7 +151,10 @@ impl Groups {
                 }
             }
             Obs::GroupExpired { group } => {
-                self.groups.entry(group.clone()).or_default().has_expired = true;
+                let known = self.groups.entry(group.clone()).or_default();
+                known.has_expired = true;
+                // The generations of the next group have the same numbers, and other members.
+                known.members.clear();
                 Ok(())
             }
             Obs::OffsetsExpired { group, topic, members } => {
@@ -159,7 +165,7 @@ impl Groups {
                     return seen(Property::CommittedOffsetsKept, detail);
                 }
                 if let Some(retention) = &self.retention
-                    && let Some(oldest) = retention.too_early(at, group, topic)
+                    && let Some(oldest) = retention.too_early(at, node, group, topic)
                     && self.promises.iter().any(reads)
                 {
                     let (since, kept) = (names.seconds(oldest), retention.least.as_secs_f64());
@@ -188,9 +194,6 @@ impl Groups {
         auditor: Option<NodeId>,
         names: &Names,
     ) -> Option<(Property, String)> {
-        if let Some(retention) = &mut self.retention {
-            retention.observe(at, node, client);
-        }
         match client {
             ClientObs::Acknowledged { partition, offset, .. } if *offset >= 0 => {
                 self.acknowledged.entry(*partition).or_default().insert(*offset);
@@ -263,13 +266,17 @@ impl Groups {
         for partition in partitions {
             let holders = holders.entry(partition.clone()).or_default();
             holders.insert(node, Hold { member: member.clone(), generation });
-            // A member that was put out of the group may not know it yet; one that is in this generation does. And this
-            // member may be late, where the other one has taken the partition in a newer generation, or has replaced it.
+            // A member that was put out of the group may not know it yet, even if it is back: as in Kafka, a group of the
+            // consumer protocol lets a classic member join with its former id. And this member may be late, where the other
+            // one has taken the partition in a newer generation, or has replaced it.
             let other = holders.iter().find(|(holder, hold)| {
                 **holder != node
                     && !replaced.contains(member)
                     && hold.generation <= generation
-                    && members.get(&generation).is_some_and(|members| members.contains(&hold.member))
+                    && members.contains_key(&generation)
+                    && members
+                        .range((hold.generation + 1).min(generation)..=generation)
+                        .all(|(_, members)| members.contains(&hold.member))
             });
             if let Some((holder, hold)) = other {
                 let (topic, index) = partition;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::ClientObs;
+use tribunal_common::{ClientObs, Obs};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Str;
 
@@ -13,40 +13,52 @@ use super::TopicPartition;
 pub(super) struct Retention {
     /// The least time for which a coordinator keeps an offset.
     pub(super) least: Span,
-    /// By group and partition: a time before which its newest commit cannot have been sent.
-    committed_after: BTreeMap<(Str, TopicPartition), Time>,
+    /// By group and partition: the times before which its first and its newest commit cannot have been sent.
+    committed_after: BTreeMap<(Str, TopicPartition), (Time, Time)>,
+    /// By group: the coordinator that wrote its last commit, and when.
+    written: BTreeMap<Str, (NodeId, Time)>,
+    /// When each broker last became the coordinator of any groups.
+    loaded: BTreeMap<NodeId, Time>,
     /// By member and partition: the generation and time of its last assignment.
     assigned: BTreeMap<(NodeId, TopicPartition), (i32, Time)>,
 }
 
 impl Retention {
     pub(super) fn new(least: Span) -> Retention {
-        Retention { least, committed_after: BTreeMap::new(), assigned: BTreeMap::new() }
+        let (committed_after, written, loaded, assigned) = Default::default();
+        Retention { least, committed_after, written, loaded, assigned }
     }
 
-    pub(super) fn observe(&mut self, at: Time, node: NodeId, obs: &ClientObs) {
+    pub(super) fn observe(&mut self, at: Time, node: NodeId, obs: &Obs) {
         match obs {
-            ClientObs::PartitionsAssigned { group, generation, partitions, .. } => {
+            Obs::CoordinatorLoaded { .. } => drop(self.loaded.insert(node, at)),
+            Obs::OffsetCommitted { group, .. } => drop(self.written.insert(group.clone(), (node, at))),
+            Obs::Client(ClientObs::PartitionsAssigned { group, generation, partitions, .. }) => {
                 for partition in partitions {
-                    self.committed_after.entry((group.clone(), partition.clone())).or_insert(at);
+                    self.committed_after.entry((group.clone(), partition.clone())).or_insert((at, at));
                     self.assigned.insert((node, partition.clone()), (*generation, at));
                 }
             }
-            ClientObs::OffsetCommitted { group, generation, topic, partition, .. } => {
+            Obs::Client(ClientObs::OffsetCommitted { group, generation, topic, partition, .. }) => {
                 let key = (node, (topic.clone(), *partition));
                 if let Some(&(_, assigned)) = self.assigned.get(&key).filter(|(since, _)| since <= generation) {
                     self.committed_after
                         .entry((group.clone(), key.1))
-                        .and_modify(|after| *after = assigned.max(*after));
+                        .and_modify(|(_, newest)| *newest = assigned.max(*newest));
                 }
             }
             _ => {}
         }
     }
 
-    /// The time after which all offsets of the topic were committed, if it is too recent for any of them to expire `at`.
-    pub(super) fn too_early(&self, at: Time, group: &Str, topic: &Str) -> Option<Time> {
+    /// The time after which all offsets of the topic were committed, if it is too recent for `node` to let any of them
+    /// expire `at`.
+    pub(super) fn too_early(&self, at: Time, node: NodeId, group: &Str, topic: &Str) -> Option<Time> {
         let of_topic = self.committed_after.iter().filter(|((of, (name, _)), _)| of == group && name == topic);
-        of_topic.map(|(_, after)| *after).min().filter(|oldest| at.since(*oldest) < self.least)
+        // A coordinator that was replaced without knowing it has only older commits.
+        let is_outdated = |&(other, when): &(NodeId, Time)| other != node && self.loaded.get(&node) < Some(&when);
+        let is_replaced = self.written.get(group).is_some_and(is_outdated);
+        let known = of_topic.map(|(_, &(first, newest))| if is_replaced { first } else { newest });
+        known.min().filter(|oldest| at.since(*oldest) < self.least)
     }
 }

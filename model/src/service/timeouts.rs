@@ -36,7 +36,12 @@ impl Timeouts {
             let can_write_since = || {
                 let (_, state) = log.state.as_ref().filter(|(_, state)| state.leader == node.0 as i32)?;
                 let least = (look.scene.min_insync(*node, log.id)? as usize).min(state.replicas.len());
-                let calm = look.calm_with_controller(state.isr.iter().map(|&id| NodeId(id as u32)))?;
+                let members = || state.isr.iter().map(|&id| NodeId(id as u32));
+                // A follower that restarts stays in the ISR, and fetches once the session of its former incarnation has ended.
+                if members().any(|member| log.replica(member).is_none_or(|replica| replica.settling)) {
+                    return None;
+                }
+                let calm = look.calm_with_controller(members())?;
                 (state.isr.len() >= least).then_some(calm.max(log.reigns.last()?.at))
             };
             *since = can_write_since().map_or(look.now, |able| able.max(*since));

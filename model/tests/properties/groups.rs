@@ -181,6 +181,24 @@ fn a_group_that_was_empty_may_count_its_generations_again() {
 }
 
 #[test]
+fn a_member_that_was_out_of_the_group_may_not_know_that_it_has_lost_its_partitions() {
+    let owner_after = |between: &[(&'static str, &[i32])], expires: bool| {
+        let mut told = Told::new(false);
+        told.begins(1, 1, &[("a", &[0])]);
+        told.takes(A, "a", 1, 0);
+        told.begins(2, 2, between);
+        told.begins(3, 3, &[("a", &[]), ("b", &[0])]);
+        if expires {
+            told.add(BROKER, Obs::GroupExpired { group: g() });
+        }
+        told.takes(B, "b", 3, 0)
+    };
+    assert_eq!(owner_after(&[("a", &[]), ("b", &[0])], false), Some(Property::OneOwnerPerGeneration));
+    assert_eq!(owner_after(&[("b", &[0])], false), None);
+    assert_eq!(owner_after(&[("a", &[]), ("b", &[0])], true), None, "generation 3 is that of a new group");
+}
+
+#[test]
 fn an_answered_commit_is_where_the_next_owner_begins() {
     let mut told = Told::new(false);
     told.answered(1, 10);
@@ -226,6 +244,9 @@ fn offsets_expire_only_after_their_retention() {
     told.now += 4_000_000_000;
     assert_eq!(told.add(BROKER, expire()), Some(Property::CommittedOffsetsKept), "the newer commit counts");
     assert_eq!(told.fetched(3, -1), Some(Property::CommittedOffsetsKept), "an early expiry excuses nothing");
+    told.writes(2, 10, 4);
+    assert_eq!(told.add(BROKER + 1, expire()), None, "a replaced coordinator knows only the first commit");
+    assert_eq!(told.add(BROKER, expire()), Some(Property::CommittedOffsetsKept));
     told.now += 1_000_000_000;
     assert_eq!(told.add(BROKER, expire()), None);
 }

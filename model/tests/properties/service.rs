@@ -420,6 +420,10 @@ fn a_coordinator_ends_a_transaction_after_its_timeout() {
     let mut ended = open(2);
     ended.tells(1, moved(TransactionState::Aborting));
     ended.keeps();
+    let mut held_up = open(2);
+    held_up.trial.invariants.on_crash(Time(0), NodeId(3), false);
+    held_up.trial.invariants.on_start(NodeId(3));
+    assert!(held_up.looks(20).iter().all(|violation| violation.property != Property::TransactionTimesOut));
     let mut excused = open(2);
     excused.silences(3);
     excused.keeps();
