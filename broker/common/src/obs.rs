@@ -26,13 +26,6 @@ pub enum Obs {
         /// The offset at which the scan began.
         kept: i64,
     },
-    /// After an unclean shutdown, a log was read only from its recovery point on.
-    RecoveredFromPoint {
-        /// The log.
-        log: TopicIdPartition,
-        /// The recovery point.
-        offset: i64,
-    },
     /// A batch was appended to a log. It is in the page cache, and not necessarily durable.
     Appended {
         /// The log.
@@ -427,6 +420,13 @@ pub enum Obs {
         group: Str,
         /// The generation that ends.
         generation: i32,
+    },
+    /// After an unclean shutdown, a log was read only from its recovery point on.
+    RecoveredFromPoint {
+        /// The log.
+        log: TopicIdPartition,
+        /// The recovery point.
+        offset: i64,
     },
 }
 

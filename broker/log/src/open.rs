@@ -84,7 +84,7 @@ impl Log {
             epochs_lost,
             report: RecoveryReport::default(),
         };
-        let start = recovery.start(checkpoints.clean, &names, &whole, disk);
+        let start = recovery.start(checkpoints, &names, &whole, disk);
         let Start { first, point, aborted } = start.map_err(LogError::disk("read a segment"))?;
         let (end_offset, indexes) =
             recovery.scan_from(first, disk, &mut on_batch).map_err(LogError::disk("recover a log"))?;

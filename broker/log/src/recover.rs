@@ -11,7 +11,7 @@ use crate::recovery_point::Point;
 use crate::scan::{Scan, Step};
 use crate::segment::{Files, Segment};
 use crate::transactions::Aborted;
-use crate::{EpochCache, LogConfig, RecoveryReport};
+use crate::{Checkpoints, EpochCache, LogConfig, RecoveryReport};
 
 /// A log during its recovery.
 pub(crate) struct Recovery<'a> {
@@ -43,7 +43,7 @@ impl Recovery<'_> {
     /// Decides where the scan begins. `names` are the files of the folder, and `whole` says which segments had indexes.
     pub(crate) fn start<D: Disk>(
         &mut self,
-        clean: bool,
+        Checkpoints { clean, cleaned, .. }: Checkpoints,
         names: &[String],
         whole: &[bool],
         disk: &mut D,
@@ -51,7 +51,8 @@ impl Recovery<'_> {
         if self.epochs_lost && self.segments.iter().any(|segment| segment.size > 0) {
             return Ok(Start::default());
         }
-        let point = Point::read(self.dir, names, disk)?;
+        // The snapshot of the producers at a point below the cleaner checkpoint is stale.
+        let point = Point::read(self.dir, names, disk)?.filter(|point| point.offset >= cleaned);
         let at = point.and_then(|point| self.segments.iter().position(|segment| segment.base_offset == point.offset));
         let at = at.unwrap_or(0);
         let first = self.first_unusable(if clean { self.segments.len() } else { at }, whole, disk)?;

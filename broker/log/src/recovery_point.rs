@@ -10,7 +10,7 @@
 //!    this sync before it fetches the same batches again, and a leader writes batches of another epoch.
 //! 2. A broker that meets a rotten batch removes the file, so that the next start finds the batch.
 //! 3. After a failed sync, pages that count as clean are not on the medium. A mark in the folder keeps later
-//!    incarnations from vouching for them.
+//!    incarnations from vouching for them. Linux reports a failure that no process has seen to the next sync.
 
 use bytes::{BufMut, Bytes};
 use tribunal_contract::{Disk, DiskError};
@@ -69,6 +69,7 @@ impl Point {
         for segment in segments {
             facts.put_i64(segment.base_offset);
             facts.put_u64(segment.size);
+            facts.put_i64(segment.max_timestamp);
             facts.put_i32(segment.last_batch.epoch);
             facts.put_u32(segment.last_batch.crc);
         }

@@ -82,7 +82,15 @@ impl Replicas {
     ) -> Result<Bytes, ErrorCode> {
         let partition = self.get(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
         let why = match partition.log.read(from, max_bytes, to, true, io.disk) {
-            read if partition.replicas.len() == 1 => return read.map_err(|_| ErrorCode::KafkaStorageError),
+            read if partition.replicas.len() == 1 => {
+                let is_sound = |batches| crate::fetch::is_sound(batches, from, &partition.log);
+                if !read.as_ref().is_ok_and(is_sound)
+                    && let Some(partition) = self.index.get(&id).and_then(|&at| self.partitions[at as usize].as_mut())
+                {
+                    partition.unreadable(io);
+                }
+                return read.map_err(|_| ErrorCode::KafkaStorageError);
+            }
             Ok(batches) if crate::fetch::is_sound(&batches, from, &partition.log) => return Ok(batches),
             Ok(_) => "the records are not as they were written".to_owned(),
             Err(error) => error.to_string(),

@@ -183,6 +183,20 @@ fn find_offset<D: Disk, F: Fx>(
     reader: Reader,
     io: &mut Io<'_, D, F>,
 ) -> Result<Found, ErrorCode> {
+    let found = look_up(partition, timestamp, version, reader, io);
+    if matches!(found, Err(ErrorCode::KafkaStorageError)) {
+        partition.unreadable(io);
+    }
+    found
+}
+
+fn look_up<D: Disk, F: Fx>(
+    partition: &Partition,
+    timestamp: i64,
+    version: i16,
+    reader: Reader,
+    io: &mut Io<'_, D, F>,
+) -> Result<Found, ErrorCode> {
     let log = &partition.log;
     let follower = reader == Reader::Follower;
     let end = match reader {

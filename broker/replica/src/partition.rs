@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{CleanupPolicy, FlushPolicy, TopicIdPartition};
-use tribunal_contract::ConnId;
+use tribunal_common::{CleanupPolicy, FlushPolicy, Fx, Io, TopicIdPartition};
+use tribunal_contract::{ConnId, Disk};
 use tribunal_log::Log;
 use tribunal_protocol::Str;
 
@@ -127,6 +127,12 @@ impl Partition {
     /// The last stable offset. Consumers with `isolation.level=read_committed` read below it (KIP-98).
     pub fn last_stable_offset(&self) -> i64 {
         self.log.last_stable_offset(self.high_watermark)
+    }
+
+    /// Notes that records could not be read. The cause may be rot, so the next recovery reads the whole log.
+    pub(crate) fn unreadable<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+        // If the point stays because the disk fails, the next process meets the rot again.
+        let _ = self.log.drop_recovery_point(io.disk);
     }
 
     /// The state as leader, if this broker leads.

@@ -180,10 +180,7 @@ impl Replicas {
         if !self.offline && !planted!(io.cfg.bugs, Kafka10778) {
             self.offline = true;
             self.notices.partitions.extend(self.partitions.iter().flatten().filter(|p| p.internal).map(|p| p.id));
-            for partition in self.partitions.iter_mut().flatten() {
-                // The cause may be rot. If the point stays because the disk fails, the next process meets the rot again.
-                let _ = partition.log.drop_recovery_point(io.disk);
-            }
+            self.partitions.iter_mut().flatten().for_each(|partition| partition.unreadable(io));
             io.fx.observe(Obs::LogDirOffline { why: Str::from(why.to_string()) });
             let waiting: BTreeSet<ConnId> =
                 self.parked_fetches.keys().chain(self.parked_produces.keys()).copied().collect();

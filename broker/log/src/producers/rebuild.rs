@@ -180,7 +180,12 @@ impl Log {
             self.load_producers(end, disk)?;
             return self.read_aborted(disk);
         }
-        let Found { ended, .. } = self.load_producers(limit, disk)?;
+        let Found { ended, rotten } = self.load_producers(limit, disk)?;
+        if let Some(error) = rotten.filter(|_| self.recovery_point().is_some()) {
+            // A snapshot is missing, so batches below the point were read. The next recovery cuts the rot off.
+            self.changes_from(0, disk)?;
+            return Err(error.into());
+        }
         self.replace_aborted(limit, &ended, disk)?;
         self.take_snapshot(disk)
     }
