@@ -1,6 +1,6 @@
 //! Changes of the ISR, which a leader requests from the controller with AlterPartition (KIP-497).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{Bugs, Fx, Io, Obs, TopicIdPartition, guard, lanes, planted, timers};
 use tribunal_contract::{Disk, NodeId, TimerId};
@@ -8,7 +8,7 @@ use tribunal_protocol::messages::alter_partition_request::{
     AlterPartitionRequest, BrokerState, PartitionData, TopicData,
 };
 use tribunal_protocol::messages::alter_partition_response::{self, AlterPartitionResponse};
-use tribunal_protocol::{ErrorCode, RequestBody, Uuid};
+use tribunal_protocol::{ErrorCode, RequestBody};
 
 use crate::leader::{ANY_EPOCH, PendingIsr};
 use crate::partition::Role;
@@ -150,10 +150,10 @@ impl Replicas {
             // proposal stays pending, because the change may have been made.
             return self.alter_retry(sent, io);
         }
-        let mut retry = Vec::new();
+        let (answers, mut retry) = (by_partition(&response), Vec::new());
         for at in sent {
             let Some(id) = self.partitions[at as usize].as_ref().map(|partition| partition.id) else { continue };
-            match find(&response, id) {
+            match answers.get(&id) {
                 Some(data) => self.altered(at, data, &mut retry, io),
                 None => retry.push(at),
             }
@@ -230,13 +230,9 @@ fn alter_later<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
     io.fx.set_timer(TIMER, backoff, backoff.times(2));
 }
 
-fn find(response: &AlterPartitionResponse, id: TopicIdPartition) -> Option<&alter_partition_response::PartitionData> {
-    let topic: Uuid = id.topic;
-    response
-        .topics
-        .iter()
-        .find(|data| data.topic_id == topic)?
-        .partitions
-        .iter()
-        .find(|data| data.partition_index == id.partition)
+fn by_partition(
+    response: &AlterPartitionResponse,
+) -> BTreeMap<TopicIdPartition, &alter_partition_response::PartitionData> {
+    let all = response.topics.iter().flat_map(|topic| topic.partitions.iter().map(|data| (topic.topic_id, data)));
+    all.map(|(topic, data)| (TopicIdPartition { topic, partition: data.partition_index }, data)).collect()
 }

@@ -25,6 +25,9 @@ use crate::validate::{Refusal, check_batch, check_request, one_batch};
 /// The first version that names topics by id (KIP-516).
 pub(crate) const TOPIC_IDS_SINCE: i16 = 13;
 
+/// A produce with more batches than this is not checked as a whole when one of its partitions changes.
+const MANY_WAITS: usize = 16;
+
 /// A produce that has appended its records and waits.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct ParkedProduce {
@@ -341,6 +344,25 @@ impl Replicas {
             return Outcome::Done;
         }
         if partition.own_end() < wait.required { Outcome::Waits } else { Outcome::Done }
+    }
+
+    /// Settles the batch of one partition in a parked produce that waits for many. Returns false if `conn` has no such
+    /// produce, and it is to be checked as a whole.
+    pub(crate) fn settle_one<D: Disk, F: Fx>(&mut self, conn: ConnId, at: u32, io: &mut Io<'_, D, F>) -> bool {
+        let Some(parked) = self.parked_produces.get(&conn).filter(|parked| parked.waits.len() > MANY_WAITS) else {
+            return false;
+        };
+        let Some(place) = parked.waits.iter().position(|wait| wait.at == at) else { return true };
+        let outcome = self.outcome(&parked.waits[place], parked.acks, io);
+        if let Some(parked) = self.parked_produces.get_mut(&conn).filter(|_| !matches!(outcome, Outcome::Waits)) {
+            let wait = parked.waits.swap_remove(place);
+            if let Outcome::Failed(error) = outcome {
+                parked.response.fail(&wait, error);
+            }
+            // A request may have several batches for one partition.
+            return parked.waits.iter().all(|wait| wait.at != at);
+        }
+        true
     }
 
     /// Checks a parked produce again, and answers it if it is complete. Returns whether `conn` still has a waiting

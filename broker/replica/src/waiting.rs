@@ -37,7 +37,9 @@ impl Replicas {
         self.notice(at);
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let mut watchers = std::mem::take(&mut partition.commit_watchers);
-        watchers.retain(|&conn| self.sleeps_through(conn, at, io.cfg.bugs) || self.recheck(conn, io));
+        watchers.retain(|&conn| {
+            self.sleeps_through(conn, at, io.cfg.bugs) || self.settle_one(conn, at, io) || self.recheck(conn, io)
+        });
         self.put_back(at, watchers, |partition| &mut partition.commit_watchers);
         self.tell_sessions(at, io);
     }

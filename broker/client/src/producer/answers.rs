@@ -108,7 +108,8 @@ impl Producer {
         }
     }
 
-    fn on_produce<F: Fx>(&mut self, mut flying: Vec<Flying>, response: &ProduceResponse, io: &mut ClientIo<'_, F>) {
+    fn on_produce<F: Fx>(&mut self, flying: Vec<Flying>, response: &ProduceResponse, io: &mut ClientIo<'_, F>) {
+        let mut flying = VecDeque::from(flying);
         for topic in &response.responses {
             for partition in &topic.partition_responses {
                 // Brokers answer in the order of the request, so the first batch usually matches.
@@ -119,8 +120,8 @@ impl Producer {
                 };
                 let at =
                     flying.iter().position(|flying| flying.sent_to.partition == partition.index && is_topic(flying));
-                if let Some(at) = at {
-                    self.on_partition(flying.remove(at), partition, io);
+                if let Some(answered) = at.and_then(|at| flying.remove(at)) {
+                    self.on_partition(answered, partition, io);
                 }
             }
         }

@@ -14,6 +14,9 @@ use crate::{Acks, ClientIo, ProducerConfig, versions};
 /// The number of batches of a partition that a leader recognizes when they are sent again.
 const MAX_IN_FLIGHT: u16 = 5;
 
+/// In a longer list, partitions behind a broker that takes no request are not looked at.
+const MANY_READY: usize = 64;
+
 impl Producer {
     /// Sends all batches that may be sent to brokers that are connected and have room.
     pub(super) fn send_batches<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
@@ -24,8 +27,12 @@ impl Producer {
 
     /// A broker to which a batch can be sent now. Opens connections that are missing, and asks for missing leaders.
     fn next_destination<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Option<NodeId> {
-        let mut index = 0;
+        let (mut index, mut busy) = (0, None);
         while let Some(&slot) = self.ready.get(index) {
+            if busy.is_some() && busy == self.metadata.slot(slot).leader {
+                index += 1;
+                continue;
+            }
             let queue = &mut self.queues[slot as usize];
             if !may_send(slot, queue, &self.config, (&self.identity, self.transactor.as_deref())) {
                 queue.listed = false;
@@ -39,6 +46,8 @@ impl Producer {
                     if self.links.ready(io.fx, node, usize::from(self.config.max_in_flight.max(1))) {
                         return Some(node);
                     }
+                    // Thousands of partitions may wait for one broker that is gone, and each event comes here.
+                    busy = Some(node).filter(|_| self.ready.len() > MANY_READY);
                 }
             }
         }
