@@ -216,6 +216,8 @@ impl Run {
                 log.prepare_close(disk).unwrap();
                 let flushed = sync(log, disk);
                 assert_eq!(flushed, model.end);
+                // No sync covers the recovery point. A torn one is removed.
+                let may_be_torn = power_loss.is_some() && log.recovery_point().is_some();
                 let old = log.clone();
                 old.close(disk);
                 match power_loss {
@@ -226,7 +228,8 @@ impl Run {
                 assert_eq!(report, RecoveryReport { scanned_from: self.model.end, ..RecoveryReport::default() });
                 assert_eq!(self.log.end_offset(), self.model.end);
                 assert_eq!(self.log.flushed_offset(), self.model.end);
-                assert!(!self.log.unsynced() || self.log.epochs().entries().is_empty() || self.model.start > 0);
+                let may_write = may_be_torn || self.log.epochs().entries().is_empty() || self.model.start > 0;
+                assert!(!self.log.unsynced() || may_write);
             }
         }
     }
