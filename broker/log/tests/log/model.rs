@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::common::{ALL, DIR, OP, TestDisk, batch, contents, small, stored, sync};
+use crate::recovery::path;
 use crate::recovery_point::raised;
 use bytes::Bytes;
 use proptest::prelude::*;
@@ -234,6 +235,19 @@ impl Run {
         }
     }
 
+    /// Lets all unsynced segments reach the disk, except some bytes within the first one. Only a checksum shows that.
+    fn tear_inside(&mut self) {
+        let unsynced = self.log.segment_base_offsets().filter(|base| *base >= self.log.flushed_offset());
+        for (nth, base) in unsynced.enumerate() {
+            for kind in ["log", "index", "timeindex"] {
+                let is_torn = nth == 0 && kind == "log";
+                self.disk.edit(&path(base, kind), |file| {
+                    file.iter_mut().skip(61).take(4 * usize::from(is_torn)).for_each(|byte| *byte ^= 0xff)
+                });
+            }
+        }
+    }
+
     fn reopen(&mut self, rot: Option<Rot>, clean: bool) -> RecoveryReport {
         let point = format!("{DIR}/{RECOVERY_POINT}");
         if let Some(rot) = rot.filter(|_| self.disk.contents(&point).is_some_and(|file| !file.is_empty())) {
@@ -354,11 +368,15 @@ proptest! {
         for (ops, seed, rot) in rounds {
             fill.iter().chain(&settle).chain(&[Op::MovePoint { high_watermark_back: 0 }]).for_each(|op| run.step(op));
             prop_assert!(run.log.recovery_point().is_some());
+            // The system writes the point back by itself.
+            run.disk.edit(&format!("{DIR}/{RECOVERY_POINT}"), |_| {});
             // A new leader writes whole segments that no sync covers.
             let new_leader = Op::Append { records: 3, value: 100, new_epoch: true };
-            for op in ops.iter().chain([&new_leader]).chain(&fill).chain(&[Op::PowerLoss { seed, rot }]) {
-                run.step(op);
+            ops.iter().chain([&new_leader]).chain(&fill).for_each(|op| run.step(op));
+            if seed % 2 == 0 {
+                run.tear_inside();
             }
+            run.step(&Op::PowerLoss { seed, rot });
             run.check();
         }
     }
