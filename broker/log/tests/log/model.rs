@@ -370,9 +370,10 @@ proptest! {
             prop_assert!(run.log.recovery_point().is_some());
             // The system writes the point back by itself.
             run.disk.edit(&format!("{DIR}/{RECOVERY_POINT}"), |_| {});
-            // A new leader writes whole segments that no sync covers.
-            let new_leader = Op::Append { records: 3, value: 100, new_epoch: true };
-            ops.iter().chain([&new_leader]).chain(&fill).for_each(|op| run.step(op));
+            // A leader writes whole segments that no sync covers. After a truncation it is a new one.
+            let new_epoch = ops.iter().any(|op| matches!(op, Op::Truncate { .. }));
+            let first = Op::Append { records: 3, value: 100, new_epoch };
+            ops.iter().chain([&first]).chain(&fill).for_each(|op| run.step(op));
             if seed % 2 == 0 {
                 run.tear_inside();
             }
