@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::thread;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tribunal_contract::{DiskError, SyncOp};
@@ -15,6 +15,10 @@ use crate::host::{DiskOperation, Host};
 
 /// So many waiting syncs take longer one by one than a sync of their whole file system usually does.
 const MANY: usize = 256;
+/// So many waiting syncs begin a burst, such as that of a shutdown. It lasts until no request comes for [`PAUSE`].
+const BURST: usize = 16;
+const PAUSE: Duration = Duration::from_millis(3);
+const LONGEST_BURST: Duration = Duration::from_millis(250);
 
 /// A completed sync.
 pub type Synced = (SyncOp, Result<(), DiskError>);
@@ -60,33 +64,49 @@ impl Syncer {
 /// Performs the requests in order. Waiting requests for one file are one sync, which begins after the last of them.
 fn serve(asked: &mpsc::Receiver<Job>, done: &UnboundedSender<Synced>, host: &Host) {
     while let Ok(first) = asked.recv() {
-        let mut jobs = vec![first];
-        jobs.extend(asked.try_iter());
-        if jobs.len() >= MANY {
-            write_back(&jobs);
-        }
+        let jobs = gather(first, asked);
         let mut results: BTreeMap<*const File, Result<(), DiskError>> = BTreeMap::new();
-        for job in &jobs {
-            let (op, result) = match job {
-                Job::Failed(error, op) => (*op, Err(*error)),
-                Job::File { file, op, synced } => {
-                    let result = *results.entry(Arc::as_ptr(file)).or_insert_with(|| {
-                        let begun = Instant::now();
-                        let result = host.check(DiskOperation::Sync, 0).and_then(|()| sync_data(file));
-                        host.after_sync(begun.elapsed());
-                        result
-                    });
-                    if let (Some((place, len)), Ok(())) = (synced, result) {
-                        place.fetch_max(*len, Ordering::Relaxed);
-                    }
-                    (*op, result)
+        let mut completions = jobs.iter().map(|job| match job {
+            Job::Failed(error, op) => (*op, Err(*error)),
+            Job::File { file, op, synced } => {
+                let result = *results.entry(Arc::as_ptr(file)).or_insert_with(|| {
+                    let begun = Instant::now();
+                    let result = host.check(DiskOperation::Sync, 0).and_then(|()| sync_data(file));
+                    host.after_sync(begun.elapsed());
+                    result
+                });
+                if let (Some((place, len)), Ok(())) = (synced, result) {
+                    place.fetch_max(*len, Ordering::Relaxed);
                 }
-            };
-            if done.send((op, result)).is_err() {
-                return;
+                (*op, result)
             }
+        });
+        let told = if jobs.len() >= MANY {
+            write_back(&jobs);
+            // What the machine does at a completion would dirty blocks that the other files share.
+            completions.collect::<Vec<_>>().into_iter().try_for_each(|completion| done.send(completion))
+        } else {
+            completions.try_for_each(|completion| done.send(completion))
+        };
+        if told.is_err() {
+            return;
         }
     }
+}
+
+/// The requests that wait. If they are the beginning of a burst, the rest of it too.
+fn gather(first: Job, asked: &mpsc::Receiver<Job>) -> Vec<Job> {
+    let mut jobs = vec![first];
+    jobs.extend(asked.try_iter());
+    if jobs.len() >= BURST {
+        let until = Instant::now() + LONGEST_BURST;
+        while Instant::now() < until
+            && let Ok(job) = asked.recv_timeout(PAUSE)
+        {
+            jobs.push(job);
+        }
+    }
+    jobs
 }
 
 /// Writes the files back together. Each still gets its own sync, which then finds nothing to write: only that one tells the

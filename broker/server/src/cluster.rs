@@ -375,12 +375,14 @@ impl Cluster {
         seat.start_again(&network, witness.as_ref())
     }
 
-    /// Asks every broker to move its leaders away and to end, one after the other, so that the quorum can decide for as
-    /// long as it has a majority. Brokers without a majority only close their logs. So does a broker that could not move
-    /// its leaders within [`PATIENCE`]. If its logs are not closed after the same time again, it is killed. Returns the ids
-    /// of the brokers that were killed.
+    /// Ends the brokers in an orderly way. Returns the ids of those that were killed, because their logs were not closed within
+    /// [`PATIENCE`].
+    ///
+    /// If the whole cluster is here, nobody is left to lead, and all close their logs at once. Otherwise they move their leaders
+    /// away first, one after the other, so that the quorum can decide for as long as it has a majority. A broker without a
+    /// majority only closes its logs, and so does one that could not move its leaders within [`PATIENCE`].
     pub async fn shut_down(self) -> Vec<i32> {
-        let alive = self.brokers;
+        let alive = if self.seats.len() == self.brokers { 0 } else { self.brokers };
         self.stop(alive).await
     }
 
@@ -408,6 +410,9 @@ impl Cluster {
         let down = self.seats.iter().filter(|seat| !seat.is_up()).count();
         alive = alive.saturating_sub(down);
         let mut running: Vec<Running> = self.seats.iter_mut().filter_map(|seat| seat.running.take()).collect();
+        if alive == 0 {
+            running.iter().for_each(|broker| broker.tell(BrokerInput::Close));
+        }
         let mut killed = Vec::new();
         while !running.is_empty() {
             // The active controller ends last, because each additional election would take time.

@@ -211,7 +211,7 @@ impl Served {
 async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exit) -> Exit {
     let keeps_data = args.data.is_some();
     if keeps_data {
-        eprintln!("stopping: leaders move, logs are closed; Ctrl-C again ends at once");
+        eprintln!("stopping: logs are closed; Ctrl-C again ends at once");
     }
     let stopped = async {
         match served {
