@@ -259,6 +259,24 @@ impl Group {
         self.subscribed().map_or(self.of_consumers(), |topics| topics.contains(topic))
     }
 
+    /// Whether this generation took a partition from the member and gave it to nobody. Only the member's next JoinGroup
+    /// begins the rebalance that assigns it (KIP-429).
+    pub(crate) fn awaits_join_of(&self, member: &Member) -> bool {
+        let protocol = self.protocol.as_ref().filter(|_| self.of_consumers());
+        let subscription = protocol.and_then(|protocol| consumer_protocol::subscription(&member.metadata(protocol)));
+        let mut revoked: BTreeSet<_> = subscription.into_iter().flat_map(|subscription| subscription.owned).collect();
+        // The member itself comes first: it has mostly kept everything.
+        for owner in std::iter::once(member).chain(self.members.values().map(|other| &**other)) {
+            if revoked.is_empty() {
+                break;
+            }
+            for partition in consumer_protocol::partitions(&owner.assignment).unwrap_or_default() {
+                revoked.remove(&partition);
+            }
+        }
+        !revoked.is_empty()
+    }
+
     /// The members with the partitions that they own. One that missed the rebalance knows nothing of this generation, and
     /// may still read what it had. It is left out unless it has asked for its assignment.
     pub(crate) fn owners(&self) -> Vec<GroupMember> {

@@ -178,7 +178,8 @@ impl Groups {
             heard_of(&id, member, out);
         }
         match group.state {
-            State::Stable if group.select_protocol() == group.protocol => {
+            // Kafka does not ask whether the old member still owed a JoinGroup, and its partition then stays without an owner.
+            State::Stable if group.select_protocol() == group.protocol && !group.awaits_join_of(&old) => {
                 let assignment = group.members.values().map(|m| (m.id.clone(), m.assignment.clone())).collect();
                 let record = group.to_record(&assignment);
                 let record = GroupRecord::Group(GroupMetadataKey { group: id.clone() }, Some(record));
