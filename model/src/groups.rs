@@ -11,6 +11,9 @@ use tribunal_protocol::Str;
 use self::retention::Retention;
 use crate::{Names, Property, Truth, Violation};
 
+/// A member has at most one commit in flight, and one that waits.
+const COMMITS_UNDER_WAY: u8 = 2;
+
 /// A topic name and a partition number.
 type TopicPartition = (Str, i32);
 
@@ -36,6 +39,8 @@ pub struct Groups {
     judges_all: bool,
     /// `None` if it is not known how long offsets are kept.
     retention: Option<Retention>,
+    /// For members that were reset: the number of their next commits that may be from before.
+    before_reset: BTreeMap<(NodeId, TopicPartition), u8>,
     /// Offsets acknowledged to producers.
     acknowledged: BTreeMap<TopicIdPartition, BTreeSet<i64>>,
     /// Offsets that the auditor has read at the end.
@@ -213,10 +218,16 @@ impl Groups {
                 for group in self.groups.values_mut() {
                     group.answered.retain(|(name, index), _| *name != *topic || *index != partition.partition);
                 }
+                self.before_reset.insert((node, (Str::from(topic), partition.partition)), COMMITS_UNDER_WAY);
             }
             ClientObs::OffsetCommitted { group, generation, topic, partition, offset } => {
+                let key = (node, (topic.clone(), *partition));
+                if let Some(left @ 1..) = self.before_reset.get_mut(&key) {
+                    *left -= 1;
+                    return None;
+                }
                 let answered = &mut self.groups.entry(group.clone()).or_default().answered;
-                let last = answered.entry((topic.clone(), *partition)).or_insert((-1, -1, at));
+                let last = answered.entry(key.1).or_insert((-1, -1, at));
                 if last.0 <= *generation {
                     *last = (*generation, *offset, at);
                 }

@@ -210,6 +210,11 @@ fn an_answered_commit_is_where_the_next_owner_begins() {
     // The group goes back where its log does.
     told.client(A, ClientObs::Reset { partition: P, offset: 4, truncated: true });
     assert_eq!(told.fetched(3, 4), None);
+    told.answered(2, 11);
+    told.answered(2, 12);
+    assert_eq!(told.fetched(3, 4), None, "both commits may be from before the reset");
+    told.answered(2, 6);
+    assert_eq!(told.fetched(3, 4), Some(Property::CommittedOffsetsKept));
 }
 
 #[test]
