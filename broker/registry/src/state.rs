@@ -45,6 +45,9 @@ struct Race {
     is_shadowed: bool,
     /// The offset of the last record that has changed the version since. A repair whose writer did not know it is left out.
     changed: Option<i64>,
+    /// The offset of the last record that was left out and is no repair. After a compaction it may seem to count, and then
+    /// only a repair whose writer has read it replaces it.
+    lost_at: Option<i64>,
     /// The newest record, if it was left out for its id alone. A record that compaction should have removed may have that id,
     /// until its repair comes. Then this one counts after all.
     left_out: Option<Box<(SchemaValue, Place)>>,
@@ -236,6 +239,7 @@ impl State {
         if is_late || has_other_schema || is_taken {
             let race = self.races.entry((name, version)).or_default();
             race.is_shadowed = true;
+            race.lost_at = race.lost_at.max((!is_repair).then_some(place.offset));
             race.left_out = (!is_late && !is_taken).then(|| Box::new((value, place)));
             return Err(Clash);
         }
@@ -298,7 +302,7 @@ impl State {
     /// The newest record of a version is one that counts.
     fn settle(&mut self, name: String, version: i32, place: Place) {
         if let Some(race) = self.races.get_mut(&(name, version)) {
-            race.is_shadowed = false;
+            race.is_shadowed = matches!(place.basis, Basis::Repair(end) if race.lost_at >= Some(end));
             race.left_out = None;
             if !matches!(place.basis, Basis::Repair(_)) {
                 race.changed = Some(place.offset);

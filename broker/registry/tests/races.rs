@@ -89,6 +89,23 @@ fn a_registry_that_reads_the_compacted_topic_has_what_the_others_have() {
 }
 
 #[test]
+fn a_repair_that_has_missed_a_loser_is_written_again() {
+    let mut records = vec![
+        (0, Basis::Read(0), schema("events", 1, 1, "a")),
+        (1, Basis::Read(0), schema("events", 1, 1, "b")),
+        (2, Basis::Read(0), schema("events", 1, 1, "c")),
+        (3, Basis::Repair(2), schema("events", 1, 1, "a")),
+    ];
+    let all = read(records.clone());
+    assert_eq!(all.repairs(), [schema("events", 1, 1, "a")]);
+    records.push((4, Basis::Repair(4), schema("events", 1, 1, "a")));
+    for compacted in 0..records.len() {
+        let state = read(records[compacted..].to_vec());
+        assert_eq!((versions(&state), state.needs_repairs()), (versions(&all), false), "from {compacted} on");
+    }
+}
+
+#[test]
 fn a_late_repair_removes_no_version_that_was_registered_since() {
     // Compaction has removed the race that the repair is about.
     let state = read(vec![
