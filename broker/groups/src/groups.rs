@@ -1,6 +1,6 @@
 //! The state machine of groups.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tribunal_common::{Bugs, GroupDefaults, Obs, planted};
@@ -64,6 +64,8 @@ pub struct Groups {
     given: u32,
     /// The number of writes that are appended and not committed yet.
     pub(crate) uncommitted: u32,
+    /// The groups whose return to the classic protocol is not committed yet. Their rebalance begins once it is.
+    pub(crate) downgrading: BTreeSet<Str>,
     /// The offsets of open transactions.
     pub(crate) open: Open,
     /// How many offsets were ever pending.
@@ -80,6 +82,7 @@ impl Groups {
             prefix,
             given: 0,
             uncommitted: 0,
+            downgrading: BTreeSet::new(),
             open: Open::new(),
             pending_count: 0,
         }

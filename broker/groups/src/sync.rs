@@ -41,6 +41,8 @@ impl Groups {
         match group.state {
             State::Empty => Err(ErrorCode::UnknownMemberId),
             State::PreparingRebalance => Err(ErrorCode::RebalanceInProgress),
+            // Its assignment is the target of the consumer protocol, parts of which others may still own.
+            State::Stable if self.downgrading.contains(&id) => Err(ErrorCode::RebalanceInProgress),
             State::Stable => {
                 group.unsynced.remove(&request.member_id);
                 if let Some(member) = group.members.get(&request.member_id) {

@@ -122,6 +122,7 @@ impl Groups {
 
     /// Begins a rebalance of a group that has come from the consumer protocol: its members are to assign anew.
     pub(crate) fn begin_classic(&mut self, id: &Str, cx: Context<'_>, out: &mut Out) {
+        self.downgrading.remove(id);
         if self.groups.get(id).is_some_and(|group| group.state == State::Stable) {
             self.prepare(id, cx, out);
         }
@@ -165,7 +166,10 @@ impl Groups {
         match classic {
             Classic::Stays => {}
             Classic::Ends => drop(self.replay(GroupRecord::Group(key, None))),
-            Classic::Begins(value) => drop(self.replay(GroupRecord::Group(key, Some((**value).clone())))),
+            Classic::Begins(value) => {
+                self.replay(GroupRecord::Group(key, Some((**value).clone())));
+                self.downgrading.insert(id.clone());
+            }
         }
     }
 }
