@@ -219,9 +219,11 @@ pub(crate) fn fetch(cfg: &BrokerConfig, from: &FetchFrom) -> FetchRequest {
 /// The time that the leader may keep a fetch. A voter's fetches also show the leader that it has a majority. An
 /// observer's fetches show nothing, so it fetches only as often as its own fetch timeout needs.
 fn fetch_wait(cfg: &BrokerConfig) -> Span {
+    let half = Span::from_nanos(cfg.quorum_fetch_timeout.as_nanos() / 2);
     match cfg.is_voter() {
-        true => cfg.quorum_fetch_wait,
-        false => cfg.quorum_fetch_wait.max(Span::from_nanos(cfg.quorum_fetch_timeout.as_nanos() / 2)),
+        // The timeout also covers the syncs before the fetch, and its way.
+        true => cfg.quorum_fetch_wait.min(half),
+        false => half,
     }
 }
 
