@@ -381,6 +381,10 @@ impl Judge<Node> for Court {
         }
         let before = match obs {
             Obs::PartitionCommitted { state, .. } => self.committed(state),
+            Obs::BrokerRegistered { broker, epoch, .. } => {
+                self.eligible.registered(*broker, *epoch);
+                None
+            }
             Obs::TopicRemoved { topic, .. } => {
                 if self.gone.insert(*topic) {
                     self.partitions.retain(|id, _| id.topic != *topic);

@@ -16,13 +16,17 @@ pub(super) struct Eligible {
     outside: BTreeMap<TopicIdPartition, BTreeMap<i32, usize>>,
     /// Those that have stopped, and have not joined the ISR since.
     stopped: BTreeSet<(TopicIdPartition, i32)>,
+    /// The brokers that have stopped, and have not registered since. A request from before may still add them to an ISR.
+    unregistered: BTreeSet<i32>,
+    /// The newest broker epoch of each broker.
+    epochs: BTreeMap<i32, i64>,
 }
 
 impl Eligible {
     /// Notes that a partition's committed state has changed.
     pub(super) fn committed(&mut self, before: &PartitionState, now: &PartitionState) {
         let (id, size) = (now.partition, now.isr.len());
-        for member in now.isr.iter().filter(|member| !before.isr.contains(member)) {
+        for member in now.isr.iter().filter(|id| !before.isr.contains(id) && !self.unregistered.contains(id)) {
             self.stopped.remove(&(id, *member));
         }
         let outside = self.outside.entry(id).or_default();
@@ -37,9 +41,18 @@ impl Eligible {
         outside.values_mut().for_each(|largest| *largest = size.max(*largest));
     }
 
+    /// Notes a registration, which brokers that lag behind report again.
+    pub(super) fn registered(&mut self, broker: i32, epoch: i64) {
+        if self.epochs.get(&broker) < Some(&epoch) {
+            self.epochs.insert(broker, epoch);
+            self.unregistered.remove(&broker);
+        }
+    }
+
     /// Notes that a process has ended.
     pub(super) fn stopped(&mut self, node: NodeId, partitions: &BTreeMap<TopicIdPartition, PartitionState>) {
         let broker = node.0 as i32;
+        self.unregistered.insert(broker);
         for id in partitions.values().filter(|state| state.replicas.contains(&broker)).map(|state| state.partition) {
             self.stopped.insert((id, broker));
             self.outside.entry(id).or_default().remove(&broker);
@@ -63,6 +76,11 @@ mod tests {
 
     /// A cluster whose partition has these ISRs, one after the other. The last one is the present one.
     fn after(isrs: &[&[i32]], stops: Option<i32>) -> Vec<u32> {
+        with(isrs, stops, true)
+    }
+
+    /// The same, where the broker that stops may not register again.
+    fn with(isrs: &[&[i32]], stops: Option<i32>, registers: bool) -> Vec<u32> {
         let state = |(epoch, isr): (usize, &&[i32])| PartitionState {
             partition: ID,
             replicas: vec![1, 2, 3],
@@ -79,6 +97,9 @@ mod tests {
             eligible.committed(&pair[0], &pair[1]);
             if let Some(broker) = stops.filter(|_| n == 0) {
                 eligible.stopped(NodeId(broker as u32), &BTreeMap::from([(ID, pair[1].clone())]));
+                if registers {
+                    eligible.registered(broker, 7);
+                }
             }
         }
         eligible.of(ID, 2).map(|node| node.0).collect()
@@ -97,5 +118,6 @@ mod tests {
         assert_eq!(after(&[&[1, 2], &[1]], Some(2)), [0_u32; 0]);
         assert_eq!(after(&[&[1, 2, 3], &[1, 2], &[1]], Some(2)), [0_u32; 0]);
         assert_eq!(after(&[&[1, 2], &[1], &[1, 2], &[1]], Some(2)), [2]);
+        assert_eq!(with(&[&[1, 2], &[1], &[1, 2], &[1]], Some(2), false), [0_u32; 0], "its old process was added");
     }
 }
