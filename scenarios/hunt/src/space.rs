@@ -233,6 +233,7 @@ fn keep_topics(scenario: &mut Scenario) {
 /// duration.
 pub(super) fn make_right(scenario: &mut Scenario) {
     keep_topics(scenario);
+    listeners::allow_time(scenario);
     // Two cuts at a time would heal each other. Random faults make cuts of their own.
     let mut cuts: Vec<(Span, Span)> = scenario.faults.iter().filter_map(storm_of_cuts).collect();
     let (first, brokers, voters) =

@@ -4,6 +4,9 @@ use tribunal_contract::Span;
 use tribunal_language::{Acks, AllowOn, Eventually, Expect, Milestone, Topic, Workload};
 use tribunal_model::Property;
 
+/// The time in which a group must read everything, unless its application is slow.
+pub(super) const GROUP_WITHIN: Span = Span::from_secs(60);
+
 /// The expectations that are right for these topics and workloads.
 pub(super) fn expect(topics: &[Topic], workloads: &[Workload]) -> Expect {
     let weak = |topic: &Topic| {
@@ -16,7 +19,7 @@ pub(super) fn expect(topics: &[Topic], workloads: &[Workload]) -> Expect {
         eventually: Eventually {
             produce_within: Span::from_secs(20),
             consume_within: Span::from_secs(20),
-            group_within: Span::from_secs(60),
+            group_within: GROUP_WITHIN,
             in_sync_within: Some(Span::from_secs(60)),
             after: Milestone::Heal,
         },

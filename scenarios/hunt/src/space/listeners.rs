@@ -8,6 +8,7 @@ use tribunal_language::{
 };
 
 use super::dice::Dice;
+use super::expect::GROUP_WITHIN;
 
 /// The percentage of scenarios with a listener.
 const LISTENERS: u64 = 10;
@@ -24,10 +25,6 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         return;
     }
     let listener = listener(may_keep_order(scenario), dice);
-    // Failed records are written one after the other, and each waits for up to four syncs. A run has some 2,500 records.
-    let writing = scenario.cluster.sync_latency.max.times(100 * u64::from(listener.fail_percent));
-    let within = &mut scenario.expect.eventually.group_within;
-    *within = *within + writing;
     let main = &scenario.topics[0];
     let mut topics = vec![main.name.clone()];
     let next = listener.next_topics(&main.name);
@@ -58,6 +55,18 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         scenario.faults.extend(fault.map(ScenarioFault::Once));
     }
     super::make_right(scenario);
+}
+
+/// Gives listeners the time that they need in this cluster, which a variation may have replaced.
+pub(super) fn allow_time(scenario: &mut Scenario) {
+    for workload in &scenario.workloads {
+        let Workload::Group(Group { listener: Some(listener), .. }) = workload else { continue };
+        // Failed records are written one after the other, and each waits for up to four syncs and eight messages. A run has
+        // some 2,500 records.
+        let step = scenario.cluster.sync_latency.max + scenario.cluster.latency.max.times(2);
+        let within = &mut scenario.expect.eventually.group_within;
+        *within = (GROUP_WITHIN + step.times(100 * u64::from(listener.fail_percent))).max(*within);
+    }
 }
 
 fn listener(may_keep_order: bool, dice: &mut Dice) -> Listener {
