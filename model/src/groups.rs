@@ -212,7 +212,10 @@ impl Groups {
                 let processed = &mut self.groups.entry(group.clone()).or_default().processed;
                 *processed.entry(*partition).or_default().entry((*offset, *leader_epoch)).or_default() += 1;
             }
-            ClientObs::Reset { partition, .. } => {
+            ClientObs::Reset { partition, offset, .. } => {
+                if let Some(audited) = self.audited.get_mut(partition).filter(|_| auditor == Some(node)) {
+                    audited.split_off(offset);
+                }
                 // The log has changed under the group: its offsets mean something else.
                 let topic = names.of_topic(*partition)?;
                 for group in self.groups.values_mut() {

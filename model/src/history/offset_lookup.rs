@@ -29,14 +29,14 @@ pub enum Begin {
     Time(i64),
 }
 
-/// A polled record: its partition, offset and timestamp.
-type Polled = (PartitionRef, i64, i64);
+/// A polled record: its partition, offset and timestamp, and whether compaction may remove it as an aborted one.
+type Polled = (PartitionRef, i64, i64, bool);
 
 pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     if promises.begins.is_empty() {
         return;
     }
-    let records = polled(analysis);
+    let records = polled(analysis, promises);
     let mut cases = Cases::new();
     let mut begun = BTreeSet::new();
     for Op { at, node, kind } in analysis.history.ops().iter().copied() {
@@ -61,7 +61,8 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         let there = |from: i64, to: i64| {
             let place = |offset| records.partition_point(|record| (record.0, record.1) < (partition, offset));
             let found = &records[place(from)..place(to.max(from))];
-            found.iter().filter(move |record| !analysis.is_compacted(partition, record.1, at))
+            let kept = found.iter().filter(move |record| !record.3 && !analysis.is_compacted(partition, record.1, at));
+            kept.map(|&(partition, offset, timestamp, _)| (partition, offset, timestamp))
         };
         let first = there(offset, offset + 1).next().filter(|_| offset < known);
         let wrong = match begin {
@@ -70,7 +71,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             Begin::Latest if offset < known => Some(format!("{known} was committed before it asked")),
             Begin::Latest => None,
             Begin::MaxTimestamp => {
-                let newest = there(start, known).max_by_key(|(_, offset, timestamp)| (*timestamp, -offset));
+                let newest = there(start, known).max_by_key(|&(_, offset, timestamp)| (timestamp, -offset));
                 newest.zip(first).filter(|(newest, first)| first.2 < newest.2).map(|(newest, first)| {
                     format!(
                         "the record there is of time {}, and that at offset {} of time {}",
@@ -104,9 +105,15 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
 }
 
 /// What clients have polled, in order.
-fn polled(analysis: &Analysis) -> Vec<Polled> {
+fn polled(analysis: &Analysis, promises: &Promises) -> Vec<Polled> {
+    let is_compacted = |partition| promises.compacted.contains_key(&analysis.history.partition(partition).topic);
     let polled = analysis.history.ops().iter().filter_map(|op| match op.kind {
-        OpKind::Polled { partition, offset, timestamp, .. } => Some((partition, offset, timestamp)),
+        OpKind::Polled { partition, offset, timestamp, value, .. } => Some((
+            partition,
+            offset,
+            timestamp,
+            is_compacted(partition) && analysis.may_be_left_out(partition, offset, value),
+        )),
         _ => None,
     });
     let mut records: Vec<Polled> = polled.collect();

@@ -271,6 +271,8 @@ fn what_is_acknowledged_and_there_is_processed() {
     told.audited(3);
     let missed = "orders/0: group g has not processed 1 record, the first one is offset 3".to_owned();
     assert_eq!(told.end(), [(Property::GroupMissed, missed)]);
+    told.client(AUDITOR, ClientObs::Reset { partition: P, offset: 3, truncated: true });
+    assert_eq!(told.end(), [], "the auditor had it from a deposed leader");
 }
 
 #[test]
