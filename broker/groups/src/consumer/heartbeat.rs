@@ -101,6 +101,11 @@ impl Groups {
         let timing = cx.timing(&draft.id);
         out.set(Alarm::Session { group: draft.id.clone(), member: id.clone() }, timing.session_timeout_ms);
         let member = draft.next.members.get(&id).cloned().unwrap_or_default();
+        // A member that joins goes on to ask for its offsets. An answer waits only for what was written, so a coordinator
+        // that was deposed and does not know it could take the member in and give it old offsets. Kafka writes nothing.
+        if joins && draft.records.is_empty() {
+            draft.write(member.place(&draft.id, &id));
+        }
         let is_full = request.rebalance_timeout_ms != -1
             && (request.subscribed_topic_names.is_some() || request.subscribed_topic_regex.is_some())
             && owned.is_some();
