@@ -44,6 +44,8 @@ pub(crate) struct Sequences {
     next: i32,
     /// The sequence number of the last acknowledged record. -1 if there is none.
     acknowledged: i32,
+    /// The first record of the newest acknowledged batch.
+    newest: Option<RecordId>,
     hole: Hole,
     /// Whether the numbers restart once nothing is in flight.
     restarting: bool,
@@ -68,7 +70,8 @@ pub(crate) enum OutOfOrder {
     Renumber,
     /// Look for a newer leader, and send it again with the same number: a newer leader may have appended it.
     Doubt,
-    /// Fail it: an earlier batch may still arrive, and then this one after it, if it was sent before.
+    /// Fail it: an earlier batch may still arrive, and then this one after it, if it was sent before. Or a later batch is
+    /// acknowledged, so that this one would come twice or out of order.
     Fail,
 }
 
@@ -83,6 +86,7 @@ impl Default for Sequences {
             producer: None,
             next: 0,
             acknowledged: NO_SEQUENCE,
+            newest: None,
             hole: Hole::None,
             restarting: false,
             is_new_log: false,
@@ -140,6 +144,7 @@ impl Sequences {
     pub(crate) fn acknowledged(&mut self, sequence: Sequence, first: Option<RecordId>, count: usize) {
         if self.producer == Some(sequence.producer) {
             self.acknowledged = after(sequence.first, count - 1);
+            self.newest = self.newest.max(first);
             self.is_new_log = false;
         }
         self.settled(first);
@@ -185,6 +190,10 @@ impl Sequences {
         // No leader appends a batch behind one that is in no log. Without such a hole before it, it may be in a log.
         if doubted.is_some_and(|sequence| self.hole == Hole::None || sequence.first == self.expected()) {
             return OutOfOrder::Doubt;
+        }
+        // A leader that has deleted the batch, and appended later ones of the producer since, no longer recognizes it.
+        if self.newest > first {
+            return OutOfOrder::Fail;
         }
         self.restarting = true;
         OutOfOrder::Renumber
@@ -313,6 +322,15 @@ mod tests {
         // The second batch fails and is in no log. So the third one cannot be in a log either.
         sequences.gave_up(Some(RecordId(1)), false);
         assert_eq!(sequences.out_of_order(Some(RecordId(2)), true, Some(third)), OutOfOrder::Renumber);
+    }
+
+    #[test]
+    fn a_batch_gets_no_new_number_once_a_later_one_is_acknowledged() {
+        let mut sequences = Sequences::default();
+        number(&mut sequences, 0, 1);
+        let second = number(&mut sequences, 1, 1);
+        sequences.acknowledged(second, Some(RecordId(1)), 1);
+        assert_eq!(sequences.out_of_order(Some(RecordId(0)), true, None), OutOfOrder::Fail);
     }
 
     #[test]
