@@ -15,7 +15,8 @@ use crate::host::{DiskOperation, Host};
 
 /// So many waiting syncs take longer one by one than a sync of their whole file system usually does.
 const MANY: usize = 256;
-/// So many waiting syncs begin a burst, such as that of a shutdown. It lasts until no request comes for [`PAUSE`].
+/// So many waiting syncs begin a burst, such as that of a shutdown. It lasts while half as many come in each [`PAUSE`], which
+/// is more than a device syncs one by one. A load that the device keeps up with therefore waits for one pause at most.
 const BURST: usize = 16;
 const PAUSE: Duration = Duration::from_millis(3);
 const LONGEST_BURST: Duration = Duration::from_millis(250);
@@ -95,15 +96,19 @@ fn serve(asked: &mpsc::Receiver<Job>, done: &UnboundedSender<Synced>, host: &Hos
 }
 
 /// The requests that wait. If they are the beginning of a burst, the rest of it too.
+#[expect(clippy::disallowed_methods, reason = "the sync thread runs no machine")]
 fn gather(first: Job, asked: &mpsc::Receiver<Job>) -> Vec<Job> {
     let mut jobs = vec![first];
     jobs.extend(asked.try_iter());
     if jobs.len() >= BURST {
         let until = Instant::now() + LONGEST_BURST;
-        while Instant::now() < until
-            && let Ok(job) = asked.recv_timeout(PAUSE)
-        {
-            jobs.push(job);
+        loop {
+            thread::sleep(PAUSE);
+            let before = jobs.len();
+            jobs.extend(asked.try_iter());
+            if jobs.len() - before < BURST / 2 || Instant::now() >= until {
+                break;
+            }
         }
     }
     jobs
