@@ -39,8 +39,8 @@ pub struct Groups {
     judges_all: bool,
     /// `None` if it is not known how long offsets are kept.
     retention: Option<Retention>,
-    /// For members that were reset: the number of their next commits that may be from before.
-    before_reset: BTreeMap<(NodeId, TopicPartition), u8>,
+    /// For members that were reset: the number of their next commits that may be from before, and the offset of the reset.
+    before_reset: BTreeMap<(NodeId, TopicPartition), (u8, i64)>,
     /// Offsets acknowledged to producers.
     acknowledged: BTreeMap<TopicIdPartition, BTreeSet<i64>>,
     /// Offsets that the auditor has read at the end.
@@ -221,18 +221,23 @@ impl Groups {
                 for group in self.groups.values_mut() {
                     group.answered.retain(|(name, index), _| *name != *topic || *index != partition.partition);
                 }
-                self.before_reset.insert((node, (Str::from(topic), partition.partition)), COMMITS_UNDER_WAY);
+                self.before_reset.insert((node, (Str::from(topic), partition.partition)), (COMMITS_UNDER_WAY, *offset));
             }
             ClientObs::OffsetCommitted { group, generation, topic, partition, offset } => {
                 let key = (node, (topic.clone(), *partition));
-                if let Some(left @ 1..) = self.before_reset.get_mut(&key) {
-                    *left -= 1;
-                    return None;
-                }
+                // A commit from before the reset may be followed by a smaller one that takes effect without an answer. That one
+                // is not below the reset.
+                let offset = match self.before_reset.get_mut(&key) {
+                    Some((left @ 1.., reset)) => {
+                        *left -= 1;
+                        *offset.min(reset)
+                    }
+                    _ => *offset,
+                };
                 let answered = &mut self.groups.entry(group.clone()).or_default().answered;
                 let last = answered.entry(key.1).or_insert((-1, -1, at));
                 if last.0 <= *generation {
-                    *last = (*generation, *offset, at);
+                    *last = (*generation, offset, at);
                 }
             }
             ClientObs::OffsetFetched { group, generation, topic, partition, offset } => {

@@ -89,7 +89,7 @@ tribunal_common::named! {
             GSingle = "g-single", "Transactions depend on each other in a cycle in which one misses a write of the next (G-single).";
             GroupMissed = "group-missed", "A group that commits after processing skips an acknowledged record.";
             GroupRepeated = "group-repeated", "A group that commits before processing processes a record more than once.";
-            InconsistentOffsets = "inconsistent-offsets", "One offset of a partition holds two values.";
+            InconsistentOffsets = "inconsistent-offsets", "One offset of a partition holds two values, or a record of a compacted topic changes its timestamp.";
             IntNonmonotonicPoll = "int-nonmonotonic-poll", "Within one poll, offsets of a partition go back or repeat.";
             IntNonmonotonicSend = "int-nonmonotonic-send", "Within one transaction, offsets of a partition's sends go back or repeat.";
             IntPollSkip = "int-poll-skip", "Within one poll, a record known to exist is skipped.";

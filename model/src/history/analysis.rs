@@ -99,14 +99,17 @@ impl<'a> Analysis<'a> {
         let mut sent: BTreeMap<(NodeId, u64), (ValueRef, Option<usize>, Time)> = BTreeMap::new();
         // The outcome of each transaction, and the open one of each producer.
         let (mut outcomes, mut open): (Vec<Option<TransactionOutcome>>, BTreeMap<NodeId, usize>) = Default::default();
-        let mut in_transaction = Vec::new();
+        // A producer that starts again uses its ids again, so `sent` does not keep every send.
+        let (mut sent_in_transaction, mut in_transaction) = (Vec::new(), Vec::new());
         let mut lives: BTreeMap<NodeId, (u64, u32)> = BTreeMap::new();
         let mut sends: Vec<Option<Sends>> = vec![None; history.values().len() + 1];
         let (mut acks, mut reads) = (Runs::default(), Runs::default());
         for Op { at, node, kind } in history.ops().iter().copied() {
             match kind {
                 OpKind::Send { id, value, .. } => {
-                    sent.insert((node, id), (value, open.get(&node).copied(), at));
+                    let transaction = open.get(&node).copied();
+                    sent.insert((node, id), (value, transaction, at));
+                    sent_in_transaction.extend(transaction.map(|transaction| (value, transaction)));
                     let (last, incarnation) = lives.entry(node).or_insert((id, 0));
                     *incarnation += u32::from(id < *last);
                     *last = id;
@@ -144,10 +147,10 @@ impl<'a> Analysis<'a> {
             }
         }
         let is_committed = |transaction: usize| outcomes[transaction] == Some(TransactionOutcome::Committed);
-        for (value, transaction, _) in sent.values() {
-            if let Some(sends) = &mut sends[history.values().place(*value)] {
-                sends.uncommitted |= transaction.is_some_and(|of| !is_committed(of));
-                sends.aborted |= transaction.is_some_and(|of| outcomes[of] == Some(TransactionOutcome::Aborted));
+        for (value, transaction) in sent_in_transaction {
+            if let Some(sends) = &mut sends[history.values().place(value)] {
+                sends.uncommitted |= !is_committed(transaction);
+                sends.aborted |= outcomes[transaction] == Some(TransactionOutcome::Aborted);
             }
         }
         let mut uncommitted = Vec::new();

@@ -1,13 +1,16 @@
-//! inconsistent-offsets: one offset of a partition holds two values.
+//! inconsistent-offsets: one offset of a partition holds two values, or a record of a compacted topic changes its timestamp.
 //!
 //! The evidence is the acknowledgements and polls of all clients together.
+
+use std::collections::BTreeMap;
 
 use tribunal_contract::Time;
 
 use super::analysis::{Analysis, Cases};
+use super::{OpKind, Promises};
 use crate::{Property, Violation};
 
-pub(super) fn check(analysis: &Analysis, violations: &mut Vec<Violation>) {
+pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let mut cases = Cases::new();
     for pair in analysis.known.windows(2) {
         let ((partition, offset, first), (other, next, second)) = (pair[0], pair[1]);
@@ -21,7 +24,29 @@ pub(super) fn check(analysis: &Analysis, violations: &mut Vec<Violation>) {
             analysis.violation(Property::InconsistentOffsets, partition, at, detail)
         });
     }
+    if !promises.compacted.is_empty() {
+        timestamps(analysis, promises, &mut cases);
+    }
     cases.into(violations);
+}
+
+/// Only the cleaner writes a record anew. After a loss the same value may be appended at the same offset again, at a later time.
+fn timestamps(analysis: &Analysis, promises: &Promises, cases: &mut Cases) {
+    let mut first = BTreeMap::new();
+    for op in analysis.history.ops() {
+        let OpKind::Polled { partition, offset, timestamp, value, .. } = op.kind else { continue };
+        if !promises.compacted.contains_key(&analysis.history.partition(partition).topic) {
+            continue;
+        }
+        let before = *first.entry((partition, offset, value)).or_insert(timestamp);
+        if before != timestamp && !analysis.has_lost(partition) {
+            cases.add(analysis, Property::InconsistentOffsets, partition, || {
+                let called = analysis.called(partition);
+                let detail = format!("{called} offset {offset} has the timestamp {before} and later {timestamp}");
+                analysis.violation(Property::InconsistentOffsets, partition, op.at, detail)
+            });
+        }
+    }
 }
 
 /// Time of the last acknowledgement or first poll that told of this offset.

@@ -236,7 +236,7 @@ impl History {
         let analysis = Analysis::new(self, names, truth, &promises.compacted);
         let mut judgement = Judgement::default();
         let violations = &mut judgement.violations;
-        inconsistent_offsets::check(&analysis, violations);
+        inconsistent_offsets::check(&analysis, promises, violations);
         judgement.duplicates = duplicate::check(&analysis, promises, violations);
         send_order::check(&analysis, promises, violations);
         nonmonotonic_send::check(&analysis, promises, violations);

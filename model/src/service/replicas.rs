@@ -68,7 +68,8 @@ pub(super) struct Followers {
     behind: BTreeMap<(TopicIdPartition, NodeId), Behind>,
     in_sync: BTreeMap<TopicIdPartition, InSync>,
     /// By index of the partition: its partition epoch and its leader's log end, if at the last look every replica was in
-    /// sync and everything was committed. Nothing can be due until one of them changes.
+    /// sync and everything was committed. Nothing can be due until one of them changes, or a follower's log ends
+    /// elsewhere.
     at_rest: Vec<Option<(i32, i64)>>,
     /// Since the last look.
     left: Vec<Left>,
@@ -166,7 +167,8 @@ impl Followers {
                 continue;
             };
             let leader_end = partition.log_end(leader);
-            if rested == Some((state.partition_epoch, leader_end)) {
+            let is_level = || state.isr.iter().all(|&id| partition.log_end(NodeId(id as u32)) == leader_end);
+            if rested == Some((state.partition_epoch, leader_end)) && is_level() {
                 self.at_rest[index] = rested;
                 continue;
             }

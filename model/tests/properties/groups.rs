@@ -213,6 +213,7 @@ fn an_answered_commit_is_where_the_next_owner_begins() {
     told.answered(2, 11);
     told.answered(2, 12);
     assert_eq!(told.fetched(3, 4), None, "both commits may be from before the reset");
+    assert_eq!(told.fetched(3, 3), Some(Property::CommittedOffsetsKept), "no later commit is below the reset");
     told.answered(2, 6);
     assert_eq!(told.fetched(3, 4), Some(Property::CommittedOffsetsKept));
 }

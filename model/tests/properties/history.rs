@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::{History, Judgement, Names, Promises, Property, Violation};
 use tribunal_protocol::Uuid;
 
@@ -107,6 +107,21 @@ fn an_offset_with_two_values_is_inconsistent() {
     told.polls(&[(0, 0), (1, 7)]);
     let violation = told.is(&[Property::InconsistentOffsets, Property::LostWrite, Property::Unseen]);
     assert_eq!(violation.detail, "orders/0 offset 1 holds \"v1\" and \"v7\"");
+}
+
+#[test]
+fn a_record_of_a_compacted_topic_keeps_its_timestamp() {
+    let broken = |later: i64| {
+        let mut told = Told::new();
+        for (node, timestamp) in [(CONSUMER, 5), (CONSUMER + 1, later)] {
+            told.add(node, ClientObs::Polled { partition: P, offset: 0, timestamp, key: None, value: None });
+        }
+        let promises = Promises { compacted: [(P.topic, Span::ZERO)].into(), ..Promises::default() };
+        let violations = told.history.judge(&promises, &Names::default(), None).violations;
+        violations.iter().any(|violation| violation.property == Property::InconsistentOffsets)
+    };
+    assert!(!broken(5));
+    assert!(broken(6));
 }
 
 #[test]
