@@ -16,6 +16,8 @@ pub struct Group {
     pub group: String,
     /// The topics that every member subscribes to.
     pub topics: Vec<String>,
+    /// Whether members subscribe with a regular expression that matches these topics, and not with their names.
+    pub by_pattern: bool,
     /// How many members.
     pub members: u32,
     /// When the first member starts.
@@ -70,6 +72,8 @@ pub enum Protocol {
     Consumer,
     /// The classic protocol until a member restarts, and the consumer protocol from then on: a rolling upgrade.
     Upgrade,
+    /// The consumer protocol until a member restarts, and the classic protocol from then on: a rolling downgrade.
+    Downgrade,
 }
 
 /// How the partitions are dealt out.
@@ -114,6 +118,7 @@ impl Default for Group {
         Group {
             group: String::new(),
             topics: Vec::new(),
+            by_pattern: false,
             members: 3,
             start: Span::ZERO,
             start_apart: Span::ZERO,
@@ -146,12 +151,17 @@ impl Keys for Group {
             &mut self.group,
         );
         v.required("topics", "The topics that every member subscribes to, such as [\"orders\"].", &mut self.topics);
+        v.key(
+            "by_pattern",
+            "Whether members subscribe with a regular expression that matches `topics`. With the consumer protocol the broker does the matching.",
+            &mut self.by_pattern,
+        );
         v.key("members", "Number of members.", &mut self.members);
         v.key("start", "Time at which the first member starts.", &mut self.start);
         v.key("start_apart", "Time from the start of one member to that of the next.", &mut self.start_apart);
         v.key(
             "protocol",
-            "\"classic\", \"consumer\" (KIP-848), or \"upgrade\": classic until a member restarts, and consumer from then on.",
+            "\"classic\", \"consumer\" (KIP-848), or \"upgrade\": classic until a member restarts, and consumer from then on. \"downgrade\" is the reverse.",
             &mut self.protocol,
         );
         v.key(
@@ -212,10 +222,11 @@ word_value! {
         "cooperative-sticky" => Assignor::CooperativeSticky,
         "uniform" => Assignor::Uniform,
     };
-    Protocol, "\"classic\", \"consumer\" or \"upgrade\"", {
+    Protocol, "\"classic\", \"consumer\", \"upgrade\" or \"downgrade\"", {
         "classic" => Protocol::Classic,
         "consumer" => Protocol::Consumer,
         "upgrade" => Protocol::Upgrade,
+        "downgrade" => Protocol::Downgrade,
     };
     Commit, "\"after\", \"before\", \"auto\" or \"transaction\"", {
         "auto" => Commit::Auto,

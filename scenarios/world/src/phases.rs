@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use tribunal_client::Isolation;
-use tribunal_client::group::GroupProtocol;
 use tribunal_common::Bugs;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_core::Broker;
@@ -181,9 +180,7 @@ impl<'p> Run<'p> {
                     let mut config = config.clone();
                     if incarnation > 0 {
                         config.start_after = Span::ZERO;
-                        if config.upgrades {
-                            config.client.protocol = GroupProtocol::Consumer;
-                        }
+                        config.client.protocol = config.restarts_with;
                     }
                     Node::Member(Box::new(MemberApp::new(config)))
                 }

@@ -49,9 +49,10 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     }
     let count = if dice.percent(TWO) { 2 } else { 1 };
     let protocols = &mut Dice::new(seed, "protocol");
+    let variants = &mut Dice::new(seed, "downgrade and pattern");
     let returns = &mut Dice::new(seed, "return of a static member");
     for name in &NAMES[..count] {
-        let group = with_protocol(group(name, scenario, dice), protocols);
+        let group = with_variants(with_protocol(group(name, scenario, dice), protocols), variants);
         scenario.faults.extend(return_and_failover(&group, returns).into_iter().flatten().map(ScenarioFault::Once));
         scenario.workloads.push(Workload::Group(group));
     }
@@ -164,9 +165,16 @@ fn with_protocol(group: Group, dice: &mut Dice) -> Group {
     ]);
     let assignor = match protocol {
         Protocol::Consumer => dice.pick(&[Assignor::Uniform, Assignor::Range]),
-        Protocol::Classic | Protocol::Upgrade => group.assignor,
+        Protocol::Classic | Protocol::Upgrade | Protocol::Downgrade => group.assignor,
     };
     Group { protocol, assignor, ..group }
+}
+
+/// Makes some upgrades downgrades, and lets some groups subscribe by pattern.
+fn with_variants(group: Group, dice: &mut Dice) -> Group {
+    let is_downgrade = dice.percent(35) && group.protocol == Protocol::Upgrade;
+    let protocol = if is_downgrade { Protocol::Downgrade } else { group.protocol };
+    Group { protocol, by_pattern: dice.percent(8), ..group }
 }
 
 /// A fault of a member or of a coordinator, at this time or some time after an event of a group. `None` if the scenario

@@ -19,7 +19,10 @@ pub(super) fn check(cx: &mut Context, setup: &Setup<'_>, index: usize, group: &G
             cx.error_at(&at(key), "a listener commits by itself, once a record is dealt with", "leave it out");
         }
     }
-    if group.protocol == Protocol::Upgrade {
+    if group.by_pattern {
+        cx.error_at(&at("by_pattern"), "a listener subscribes to its retry topics by their names", "leave it out");
+    }
+    if matches!(group.protocol, Protocol::Upgrade | Protocol::Downgrade) {
         cx.error_at(&at("protocol"), "a listener does not change its protocol", "\"classic\" or \"consumer\"");
     }
     bounds(cx, &at("fail_percent"), listener.fail_percent, 0..=100);

@@ -1,7 +1,7 @@
 //! The application of a group's member: it polls, works on the records, and commits.
 
-use tribunal_client::ClientIo;
-use tribunal_client::group::{CommitId, GroupConfig, GroupConsumer, GroupEvent, TopicPartition};
+use tribunal_client::group::{CommitId, GroupConfig, GroupConsumer, GroupEvent, GroupProtocol, TopicPartition};
+use tribunal_client::{ClientIo, TopicPattern};
 use tribunal_common::{ClientObs, Fx, Obs, TopicIdPartition, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_protocol::{Bytes, ErrorCode, Message, Str};
@@ -30,8 +30,10 @@ pub struct MemberAppConfig {
     pub topics: Vec<Str>,
     /// From the process's start to the subscription.
     pub start_after: Span,
-    /// Whether it uses the consumer protocol once it has restarted.
-    pub upgrades: bool,
+    /// The pattern with which it subscribes, instead of the names.
+    pub pattern: Option<TopicPattern>,
+    /// The protocol that it uses once it has restarted.
+    pub restarts_with: GroupProtocol,
     /// When it commits.
     pub commit: CommitMode,
     /// How long it works on each record, from and to.
@@ -265,10 +267,10 @@ impl Machine for MemberApp {
             Some(Event::Start) if self.config.start_after > Span::ZERO => {
                 io.fx.set_timer(BEGIN, self.config.start_after, self.config.start_after);
             }
-            Some(Event::Start | Event::Timer(BEGIN)) => {
-                let topics = std::mem::take(&mut self.config.topics);
-                self.member.subscribe(&topics, io);
-            }
+            Some(Event::Start | Event::Timer(BEGIN)) => match self.config.pattern.take() {
+                Some(pattern) => self.member.subscribe_matching(pattern, io),
+                None => self.member.subscribe(&std::mem::take(&mut self.config.topics), io),
+            },
             Some(Event::Timer(WORKED)) => self.worked(io),
             Some(Event::Input(MemberInput::Close)) => self.close(io),
             _ => {}

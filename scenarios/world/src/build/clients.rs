@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tribunal_client::group::{Assignor, GroupConfig, GroupProtocol};
 use tribunal_client::{
-    Acks, ConsumerConfig, Isolation, OffsetReset, Partitioner, ProducerConfig, ProducerRecord, SeekTo,
+    Acks, ConsumerConfig, Isolation, OffsetReset, Partitioner, ProducerConfig, ProducerRecord, SeekTo, TopicPattern,
 };
 use tribunal_common::{Bugs, ServerAssignor, lanes};
 use tribunal_contract::{NodeId, Span};
@@ -235,7 +235,7 @@ fn member_app(plan: &Plan, group: &Group, number: u32, brokers: &[NodeId]) -> Me
     client.consumer.sessions_from = plan.cluster.consumer_sessions_from;
     let instance = number % group.instances.unwrap_or(group.members).max(1);
     client.instance = group.fixed.then(|| Str::from(format!("{}-{instance}", group.group)));
-    if group.protocol == Protocol::Consumer {
+    if matches!(group.protocol, Protocol::Consumer | Protocol::Downgrade) {
         client.protocol = GroupProtocol::Consumer;
         client.server_assignor = Some(match group.assignor {
             tribunal_language::Assignor::Uniform => ServerAssignor::Uniform,
@@ -263,7 +263,11 @@ fn member_app(plan: &Plan, group: &Group, number: u32, brokers: &[NodeId]) -> Me
         client,
         topics: group.topics.iter().map(|topic| Str::from(topic.as_str())).collect(),
         start_after: group.start + group.start_apart.times(u64::from(number)),
-        upgrades: group.protocol == Protocol::Upgrade,
+        pattern: group.by_pattern.then(|| pattern_of(&group.topics)).flatten(),
+        restarts_with: match group.protocol {
+            Protocol::Classic | Protocol::Downgrade => GroupProtocol::Classic,
+            Protocol::Consumer | Protocol::Upgrade => GroupProtocol::Consumer,
+        },
         commit: match group.commit {
             Commit::Auto => CommitMode::Auto,
             Commit::After => CommitMode::After,
@@ -274,6 +278,11 @@ fn member_app(plan: &Plan, group: &Group, number: u32, brokers: &[NodeId]) -> Me
         processing: (group.processing.min, group.processing.max),
         max_poll_records: group.max_poll_records,
     }
+}
+
+/// A pattern that matches these topics and no other. Of the characters of a topic's name only the dot has a meaning in it.
+fn pattern_of(topics: &[String]) -> Option<TopicPattern> {
+    TopicPattern::new(&topics.join("|").replace('.', r"\.")).ok()
 }
 
 /// The output of a member: a record for each one that it reads.

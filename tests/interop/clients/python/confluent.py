@@ -11,6 +11,7 @@ def produce(args):
     producer = Producer({
         "bootstrap.servers": args.bootstrap, "compression.type": args.compression,
         "message.max.bytes": line.MAX_REQUEST, "message.timeout.ms": line.PATIENCE * 1000, "linger.ms": 20,
+        "enable.idempotence": True,
     })
     reports = []
     sent = 0
