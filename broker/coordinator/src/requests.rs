@@ -76,6 +76,11 @@ impl Coordinator {
         let admitted = self.serving(group, replicas).and_then(|partition| {
             self.admit((partition, group), (version, &body), io.cfg.groups.max_bytes as usize).map(|()| partition)
         });
+        let is_classic_join = matches!(body, RequestBody::JoinGroup(_)) && invalid(&body, io.cfg).is_none();
+        let admitted = admitted.and_then(|partition| match is_classic_join {
+            true => self.make_classic(partition, group, replicas, io).map(|()| partition),
+            false => Ok(partition),
+        });
         let partition = match admitted {
             Ok(partition) => partition,
             Err(error) => {
@@ -84,7 +89,6 @@ impl Coordinator {
             }
         };
         let Some(shard) = self.shards.get_mut(&partition) else { return Answer::Close };
-        let may_join = invalid(&body, io.cfg).is_none();
         let ticket = Ticket { conn, part: 0 };
         let (mut cx, mut out) = (context(io, &self.desk.timings), Out::default());
         cx.caller = io.fx.caller(conn);
@@ -103,12 +107,7 @@ impl Coordinator {
             RequestBody::LeaveGroup(request) if is_shared => {
                 groups.leave_shared(ticket, version, request, topics, cx, &mut out);
             }
-            RequestBody::JoinGroup(request) => {
-                if may_join {
-                    groups.end_empty_consumer_group(&request.group_id, topics, cx, &mut out);
-                }
-                groups.join(ticket, version, *request, cx, &mut out);
-            }
+            RequestBody::JoinGroup(request) => groups.join(ticket, version, *request, cx, &mut out),
             RequestBody::SyncGroup(request) => groups.sync(ticket, *request, &mut out),
             RequestBody::Heartbeat(request) => groups.heartbeat(ticket, &request, &mut out),
             RequestBody::LeaveGroup(request) => groups.leave(ticket, version, request, cx, &mut out),
@@ -127,6 +126,28 @@ impl Coordinator {
         }
         self.perform(partition, steps(out, io.now.as_millis()), replicas, io);
         Answer::Later
+    }
+
+    /// Ends an empty group of the consumer protocol before a member of the classic protocol joins. If the log refuses the
+    /// tombstones, the member must not join: both groups would exist under one id.
+    fn make_classic<D: Disk, F: Fx>(
+        &mut self,
+        partition: i32,
+        group: &Str,
+        replicas: &mut Replicas,
+        io: &mut Io<'_, D, F>,
+    ) -> Result<(), ErrorCode> {
+        let shard = self.shards.get_mut(&partition).ok_or(ErrorCode::NotCoordinator)?;
+        if !shard.state.is_empty_consumer_group(group) {
+            return Ok(());
+        }
+        let mut out = Out::default();
+        shard.state.end_empty_consumer_group(group, &Known(replicas), context(io, &self.desk.timings), &mut out);
+        self.perform(partition, steps(out, io.now.as_millis()), replicas, io);
+        match self.shards.get(&partition) {
+            Some(shard) if !shard.state.is_empty_consumer_group(group) => Ok(()),
+            _ => Err(ErrorCode::CoordinatorNotAvailable),
+        }
     }
 
     fn describe(&self, request: DescribeGroupsRequest, version: i16, replicas: &Replicas) -> DescribeGroupsResponse {

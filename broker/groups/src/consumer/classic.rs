@@ -31,9 +31,15 @@ impl Groups {
         self.consumers.get(group).is_some_and(|group| !group.members.is_empty())
     }
 
-    /// Ends a group of the consumer protocol that has no members, because a member of the classic protocol joins.
+    /// Whether the group uses the consumer protocol and has no members.
+    pub fn is_empty_consumer_group(&self, group: &Str) -> bool {
+        self.consumers.get(group).is_some_and(|group| group.members.is_empty())
+    }
+
+    /// Ends a group of the consumer protocol that has no members, because a member of the classic protocol joins. The member
+    /// may join only once the records are appended.
     pub fn end_empty_consumer_group(&mut self, id: &Str, topics: &dyn Topics, cx: Context<'_>, out: &mut Out) {
-        if self.consumers.get(id).is_some_and(|group| group.members.is_empty())
+        if self.is_empty_consumer_group(id)
             && let Ok(mut draft) = self.draft(id, false, topics, cx)
         {
             let tombstones = draft.next.tombstones(&draft.id);
