@@ -26,6 +26,8 @@ pub(crate) struct Draft<'a> {
     pub(crate) records: Vec<GroupRecord>,
     /// The change of the group of the classic protocol that has the same id.
     pub(crate) classic: Classic,
+    /// Whether a member joins by these records.
+    pub(crate) joins: bool,
     pub(crate) topics: &'a dyn Topics,
     pub(crate) cx: Context<'a>,
 }
@@ -62,14 +64,15 @@ impl Draft<'_> {
     }
 
     /// The generation that the records begin, if they begin one: a target assignment, or a group without members. A static
-    /// member that takes over the target of another begins the same generation again.
+    /// member that takes over the target of another begins the same generation again. So does a member that joins again:
+    /// the coordinator that wrote the generation may have ended before it was committed, and nobody has reported it then.
     fn observed(&self) -> Option<Obs> {
         let begins = self.records.iter().any(|record| {
             matches!(record, GroupRecord::TargetEpoch(_, Some(_)) | GroupRecord::TargetAssignment(_, Some(_)))
         });
         let (generation, members) = match self.next.members.is_empty() {
             true if self.next.epoch > 0 => (self.next.epoch, Vec::new()),
-            false if begins => {
+            false if begins || self.joins => {
                 let members = self.next.members.iter().map(|(id, member)| GroupMember {
                     id: id.clone(),
                     instance: member.instance.clone(),

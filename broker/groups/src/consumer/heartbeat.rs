@@ -132,7 +132,8 @@ impl Groups {
     ) -> Result<Draft<'a>, Refusal> {
         let next = self.consumers.get(id).cloned();
         let is_new = next.is_none();
-        let draft = |next| Draft { id: id.detach(), next, records: Vec::new(), classic: Classic::Stays, topics, cx };
+        let draft =
+            |next| Draft { id: id.detach(), next, records: Vec::new(), classic: Classic::Stays, joins, topics, cx };
         match self.groups.get(id).filter(|_| is_new) {
             _ if is_new && !joins => Err(Refusal::new(ErrorCode::GroupIdNotFound, "There is no such consumer group")),
             Some(group) if group.exists() => {
