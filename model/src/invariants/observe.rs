@@ -276,6 +276,9 @@ impl Invariants {
         let completes = before.is_some_and(|before| {
             partition.reassigned(&before.replicas, state) && before.partition_epoch + 1 == state.partition_epoch
         });
+        if before.is_some_and(|before| before.isr.iter().any(|id| !state.isr.contains(id))) {
+            partition.shrunk_at = at;
+        }
         if state.unclean {
             (partition.void_below, partition.awaits_unclean_leader) = (state.leader_epoch, true);
         }

@@ -135,7 +135,8 @@ impl Clients {
                 }
                 let nodes = state.isr.iter().map(|&id| NodeId(id as u32)).chain([led.node, producer]);
                 let Some(calm) = look.calm_with_controller(nodes) else { continue };
-                let lasts = look.now.since(calm.max(since).max(led.at));
+                // Until then the records may have waited for a replica that was disturbed.
+                let lasts = look.now.since(calm.max(since).max(led.at).max(partition.shrunk_at));
                 if lasts <= bound(&producer) {
                     continue;
                 }

@@ -99,6 +99,8 @@ pub(crate) struct Partition {
     pub(crate) furthest: std::collections::BTreeMap<i64, ((i16, i32), i64)>,
     /// The metadata offset and the state of the partition in the newest committed record, if any.
     pub(crate) state: Option<(i64, PartitionState)>,
+    /// The time at which a replica last left the ISR.
+    pub(crate) shrunk_at: Time,
     pub(crate) committed: Committed,
     pub(crate) compaction: Compaction,
     /// Leaders below this epoch are no longer checked: an unclean election ended their epochs.
@@ -126,6 +128,7 @@ impl Partition {
             taken_again: Vec::new(),
             furthest: Default::default(),
             state: None,
+            shrunk_at: Time(0),
             committed: Committed::default(),
             compaction: Compaction::default(),
             void_below: i32::MIN,
