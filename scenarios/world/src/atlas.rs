@@ -320,7 +320,8 @@ impl Atlas {
     /// had. But a replica that is away for a moment, before anybody has noticed the death, leaves the ISR to the dead
     /// broker. When `node` starts again, it still has all its data.
     ///
-    /// It is also missed if too few replicas of an internal topic live for a write: `__transaction_state` needs two.
+    /// It is also missed if too few replicas of a partition live for a write. That happens to internal topics, which may be
+    /// created after the death, and when a reassignment is cancelled.
     pub(super) fn is_missed(&self, kernel: &SimKernel, node: NodeId) -> bool {
         let lacks = |state: &PartitionState| {
             let mut eligible = state.isr.iter().chain(&state.elr).map(|&member| NodeId(member as u32));
@@ -334,9 +335,8 @@ impl Atlas {
     }
 
     fn is_starved(&self, kernel: &SimKernel, leader: NodeId, state: &PartitionState) -> bool {
-        let is_planned = self.ids.get(&state.partition.topic).is_some_and(|name| self.topics.contains_key(name));
         let living = state.replicas.iter().filter(|&&id| !self.dead.contains(&NodeId(id as u32))).count();
-        !is_planned && World(kernel).min_insync(leader, state.partition).is_some_and(|least| living < least as usize)
+        World(kernel).min_insync(leader, state.partition).is_some_and(|least| living < least as usize)
     }
 
     /// Notes that a dead broker starts again.
