@@ -143,7 +143,7 @@ impl Dock {
                 for (from, to) in between(&a, &b).into_iter().filter(|(from, to)| from < to) {
                     self.cluster.network().reset(from, to);
                 }
-                Ok(format!("{name} between {} and {}", ends(&a), ends(&b)))
+                Ok(format!("{name} between {} and {}", ends(&reset.between[0], &a), ends(&reset.between[1], &b)))
             }
             Action::RestartLoop(restart) => {
                 let brokers = running(self, &restart.broker)?;
@@ -192,7 +192,7 @@ impl Dock {
                 let slowness = Slowness { latency, bandwidth: what.bandwidth };
                 let links = between(&a, &b);
                 links.iter().for_each(|&(from, to)| self.cluster.network().slow(from, to, Some(slowness)));
-                let what = format!("{name} between {} and {}", ends(&a), ends(&b));
+                let what = format!("{name} between {} and {}", ends(&what.between[0], &a), ends(&what.between[1], &b));
                 self.begin(what.clone(), vec![Undo::Hasten(links)], Some(*lasts));
                 Ok(what)
             }
@@ -237,7 +237,7 @@ impl Dock {
         let links = self.judges.look().severed(cut, subject, chance);
         let first = match (links.first(), &cut.isolate) {
             (None, _) => return Err("its ends mean no node at the moment".into()),
-            (Some(_), Some(target)) => ends(&self.judges.look().ends(target, subject, chance)),
+            (Some(_), Some(target)) => ends(target, &self.judges.look().ends(target, subject, chance)),
             (Some(_), None) => format!("{} links", links.len()),
         };
         let what = format!("partition {first}");
@@ -302,8 +302,11 @@ fn named(brokers: &[i32]) -> String {
     format!("{} {}", if brokers.len() == 1 { "broker" } else { "brokers" }, ids.join(", "))
 }
 
-/// Ends of links in a sentence.
-fn ends(ends: &[End]) -> String {
+/// The ends that a target means, in a sentence.
+fn ends(target: &Target, ends: &[End]) -> String {
+    if let Some(id) = target.app() {
+        return format!("client {id}");
+    }
     let brokers: Vec<i32> =
         ends.iter().filter_map(|end| if let End::Broker(id) = end { Some(*id) } else { None }).collect();
     match (brokers.is_empty(), ends.contains(&End::Clients)) {

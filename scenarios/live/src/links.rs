@@ -8,10 +8,11 @@ use tribunal_world::shaped;
 use crate::judge::Judge;
 
 impl Judge {
-    /// The ends that a target means. All clients are one end.
+    /// The ends that a target means. All clients are one end, and so are those with one `client.id`.
     pub(crate) fn ends(&self, target: &Target, subject: Option<i32>, chance: u64) -> Vec<End> {
         match target {
             Target::Clients => vec![End::Clients],
+            Target::App(id) => vec![End::client(id.as_bytes())],
             target => self.resolve(target, subject, chance).into_iter().map(End::Broker).collect(),
         }
     }

@@ -190,14 +190,15 @@ fn condition_mistake(places: &Places, path: &str, condition: &Condition) -> Opti
 
 /// A single client as the target of a fault.
 fn stranger(places: &Places, path: &str) -> Diagnostic {
-    let label = "the clients are programs of their own; \"clients\" means all of them";
-    places.mistake(path, "a live cluster does not know its clients apart", label)
+    let label = "faults of links take \"clients\" for all of them, and \"app:NAME\" for those with that client.id";
+    places.mistake(path, "the clients of a live cluster are programs of their own", label)
 }
 
 fn action_mistake(places: &Places, path: &str, action: &Action) -> Option<Diagnostic> {
     let at = |key: &str| format!("{path}.{}.{key}", action.name());
+    let is_of_links = matches!(action, Action::Partition { .. } | Action::Reset(_) | Action::SlowLink { .. });
     let is_one_client = |target: &Target| match target {
-        Target::App(_) => true,
+        Target::App(_) => !is_of_links,
         target => target.is_client() && *target != Target::Clients,
     };
     if action.targets().into_iter().any(is_one_client) {

@@ -15,8 +15,17 @@ use crate::Traffic;
 pub enum End {
     /// The broker with this id.
     Broker(i32),
-    /// All clients. They are not told apart, because nothing proves who they are.
+    /// All clients.
     Clients,
+    /// The clients that give one `client.id`, by a hash of it. See [`End::client`].
+    Client(u64),
+}
+
+impl End {
+    /// The clients with this `client.id`. A connection is theirs if its first request says so.
+    pub fn client(id: &[u8]) -> End {
+        End::Client(twox_hash::XxHash3_64::oneshot(id))
+    }
 }
 
 /// How slow a direction is.

@@ -24,6 +24,8 @@ pub(crate) struct Wire {
     peer: End,
     /// The port of the peer, while it is not known whether the peer is a broker.
     unknown: Option<(Arc<Network>, u16)>,
+    /// The single client at the other side, once its first request has named it. The faults of all clients apply too.
+    client: Option<End>,
     changes: watch::Receiver<Arc<Links>>,
     links: Arc<Links>,
     /// The number of resets before this connection.
@@ -55,7 +57,7 @@ impl Wire {
         let links = changes.borrow_and_update().clone();
         let me = End::Broker(me);
         let resets = links.resets(me, peer);
-        Wire { me, peer, unknown, changes, links, resets, held: VecDeque::new(), held_bytes: 0 }
+        Wire { me, peer, unknown, client: None, changes, links, resets, held: VecDeque::new(), held_bytes: 0 }
     }
 
     /// Takes note of changes of the network.
@@ -68,7 +70,29 @@ impl Wire {
     /// Takes note of changes of the network. Returns false if the connection was reset.
     pub(crate) fn is_whole(&mut self) -> bool {
         self.refresh();
-        self.unknown.is_some() || self.links.resets(self.me, self.peer) == self.resets
+        self.unknown.is_some() || self.peers().map(|peer| self.links.resets(self.me, peer)).sum::<u64>() == self.resets
+    }
+
+    /// The ends that the other side counts as, the narrower one first.
+    fn peers(&self) -> impl Iterator<Item = End> {
+        self.client.into_iter().chain([self.peer])
+    }
+
+    /// Learns the `client.id` from the bytes of the first request, before that request is served.
+    fn identify(&mut self, received: &[u8]) {
+        /// The length of the frame, the API, its version and the correlation id come first.
+        const CLIENT_ID: usize = 12;
+        let Some((len, rest)) = received.get(CLIENT_ID..).and_then(<[u8]>::split_first_chunk) else { return };
+        // A null id counts as an empty one.
+        let Some(id) = rest.get(..usize::try_from(i16::from_be_bytes(*len)).unwrap_or(0)) else { return };
+        let client = End::client(id);
+        self.resets += self.links.resets(self.me, client);
+        self.client = Some(client);
+    }
+
+    /// Whether the requests of a single client are held back. Its first one is read before it is known whose it is.
+    fn is_client_cut(&self) -> bool {
+        self.client.is_some_and(|client| !self.links.passes(client, self.me))
     }
 
     /// Whether the bytes that are there may be read. Learns who the peer is from the first of them: a broker has said by then
@@ -85,18 +109,21 @@ impl Wire {
 
     /// Whether data may be read. While the peer is unknown, only its arrival is awaited.
     pub(crate) fn receives(&self) -> bool {
-        self.unknown.is_some() || (self.held_bytes < WINDOW && self.links.passes(self.peer, self.me))
+        self.unknown.is_some() || (self.held_bytes < WINDOW && self.peers().all(|peer| self.links.passes(peer, self.me)))
     }
 
     /// Whether data may be written.
     pub(crate) fn sends(&self) -> bool {
-        self.peer != End::Clients || self.links.passes(self.me, self.peer)
+        self.peer != End::Clients || self.peers().all(|peer| self.links.passes(self.me, peer))
     }
 
     /// Takes in the frames that the socket has. While the link is slow, each arrives after its own latency.
     pub(crate) fn take_in(&mut self, frames: &mut Frames) -> Result<(), DecodeError> {
-        let there = self.links.slowness(self.peer, self.me);
-        let back = self.links.slowness(self.me, self.peer).filter(|_| self.peer == End::Clients);
+        if self.client.is_none() && self.peer == End::Clients {
+            self.identify(frames.received());
+        }
+        let there = self.peers().find_map(|peer| self.links.slowness(peer, self.me));
+        let back = self.peers().find_map(|peer| self.links.slowness(self.me, peer)).filter(|_| self.peer == End::Clients);
         if there.or(back).is_none() && self.held.is_empty() {
             return Ok(());
         }
@@ -114,6 +141,9 @@ impl Wire {
 
     /// The next frame that has arrived.
     pub(crate) fn next_frame(&mut self, frames: &mut Frames) -> Result<Option<Bytes>, DecodeError> {
+        if self.is_client_cut() {
+            return Ok(None);
+        }
         if self.held.is_empty() {
             return frames.next_frame();
         }
@@ -135,7 +165,7 @@ impl Wire {
 
     /// Waits until the network changes or, if one is awaited, a message arrives.
     pub(crate) async fn changed(&mut self, awaits: bool) {
-        let due = self.held.front().map(|(due, _)| *due).filter(|_| awaits);
+        let due = self.held.front().map(|(due, _)| *due).filter(|_| awaits && !self.is_client_cut());
         let arrives = async {
             match due {
                 Some(due) => tokio::time::sleep_until(due).await,

@@ -123,6 +123,30 @@ fn what_a_cut_holds_back_arrives_when_it_heals() {
 }
 
 #[test]
+fn a_fault_of_one_client_spares_the_others() {
+    let folder = tempdir().unwrap();
+    let cluster = start(1, folder.path());
+    let network = cluster.network().clone();
+    let (named, broker) = (End::client(b"billing"), End::Broker(1));
+    // The link is cut before the broker can know whose connection it is.
+    network.cut(named, broker);
+    let mut struck = Client::connect(first(&cluster));
+    let versions = [&[0, 0, 0, 17, 0, 18, 0, 0, 0, 0, 0, 1, 0, 7][..], b"billing"].concat();
+    struck.stream.write_all(&versions).unwrap();
+    let mut other = Client::connect(first(&cluster));
+    other.create("t", 1, 1);
+    struck.stream.set_read_timeout(Some(Duration::from_millis(50))).unwrap();
+    assert_eq!(struck.stream.peek(&mut [0]).unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
+    struck.stream.set_read_timeout(Some(PATIENCE)).unwrap();
+    network.uncut(named, broker);
+    assert!(struck.answer(ApiKey::ApiVersions, 0).is_some());
+    network.reset(named, broker);
+    assert!(struck.answer(ApiKey::ApiVersions, 0).is_none());
+    other.leader("t", 0);
+    cluster.drop_all();
+}
+
+#[test]
 fn brokers_that_are_cut_off_replicate_again_after_healing() {
     let folder = tempdir().unwrap();
     let cluster = start(3, folder.path());
