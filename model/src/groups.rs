@@ -130,6 +130,13 @@ impl Groups {
         match obs {
             Obs::GenerationStarted { group, generation, members, end } => {
                 let known = self.groups.entry(group.clone()).or_default();
+                // An expiry is reported when it is written, so generations of the old group may be reported after it.
+                if let Some((_, last)) = known.generations.range(..*end).next_back()
+                    && last > generation
+                    && known.members.get(last).is_some_and(BTreeSet::is_empty)
+                {
+                    known.members.clear();
+                }
                 known.generations.insert(*end, *generation);
                 let ids: BTreeSet<Str> = members.iter().map(|member| member.id.clone()).collect();
                 let before = known.members.insert(*generation, ids.clone()).unwrap_or_default();

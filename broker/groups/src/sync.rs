@@ -86,6 +86,10 @@ impl Groups {
         out: &mut Out,
     ) {
         let Some(group) = self.awaiting(id, generation) else { return };
+        // The group may have expired or been deleted since the write, and begun again with the same generation.
+        if !assignment.is_empty() && !assignment.keys().any(|member| group.members.contains_key(member)) {
+            return;
+        }
         group.assigning = group.assigning.saturating_sub(1);
         if group.assigning > 0 {
             return;
