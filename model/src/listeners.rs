@@ -1,12 +1,15 @@
-//! What listeners do with records that fail: their dead letters, and the order of keys.
+//! What listeners do with records that fail: their attempts, their dead letters, and the order of keys.
+
+mod attempts;
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Str;
 
+use self::attempts::Attempts;
 use crate::{Names, Property, Violation};
 
 /// The promise of the listeners of a group.
@@ -16,6 +19,10 @@ pub struct ListenerPromise {
     pub group: Str,
     /// Whether a record that follows a dead letter with the same key becomes a dead letter too.
     pub in_order: bool,
+    /// The least wait before each attempt after the first. There are no more attempts than these.
+    pub waits: Vec<Span>,
+    /// Whether those attempts are made in retry topics.
+    pub in_topics: bool,
 }
 
 /// The judge of the listeners of a run. Without listeners it costs nothing.
@@ -30,6 +37,7 @@ pub struct Listeners {
     assigned: BTreeMap<NodeId, u64>,
     assignments: u64,
     contents: BTreeMap<Place, Content>,
+    attempts: Attempts,
 }
 
 type Place = (TopicIdPartition, i64);
@@ -55,6 +63,7 @@ impl Listeners {
     /// Takes in an observation. `auditor` is the client that reads everything at the end.
     pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, auditor: Option<NodeId>) {
         let (false, Obs::Client(client)) = (self.promises.is_empty(), obs) else { return };
+        self.attempts.observe(at, node, client);
         match client {
             ClientObs::Polled { partition, offset, key, value, .. } if auditor == Some(node) => {
                 self.contents.insert((*partition, *offset), (key.clone(), value.clone()));
@@ -84,6 +93,7 @@ impl Listeners {
         for promise in &self.promises {
             let steps = self.steps.get(&promise.group).map_or(&[][..], Vec::as_slice);
             violations.extend(steps.iter().find_map(|step| self.damaged(&promise.group, step, names)));
+            violations.extend(self.attempts.finish(promise, names));
             if promise.in_order {
                 violations.extend(self.overtaken(&promise.group, steps, names));
             }

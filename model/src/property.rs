@@ -75,6 +75,7 @@ tribunal_common::named! {
         }
         Validation {
             AbortedRead = "aborted-read", "A poll returns a value of a send that definitely failed (G1a).";
+            AttemptsBounded = "attempts-bounded", "While a listener keeps a partition, and through retry topics, it tries a record at most once more than its `retries`.";
             DeadLetterIntact = "dead-letter-intact", "A record that a listener writes to a retry topic or to that of dead letters keeps its key and value.";
             Duplicate = "duplicate", "One value is at two offsets of a partition, though its producer is idempotent.";
             ExactlyOnce = "exactly-once", "The output of an exactly-once pipeline has exactly one record for each record of its input.";
@@ -102,6 +103,7 @@ tribunal_common::named! {
             PollSkip = "poll-skip", "From one poll of a consumer to the next, a record known to exist is skipped.";
             PrecommittedRead = "precommitted-read", "A transaction polls a record that it has sent itself.";
             QuorumConsistentCommittedData = "quorum-consistent-committed-data", "At the end, all metadata logs are equal below their high watermarks.";
+            RetryDelayed = "retry-delayed", "A listener tries a record again no earlier than its back-off says, in its partition or in a retry topic.";
             SendOrder = "send-order", "Records that a producer sends to a partition, or with one key, are in its log in the order of sending, if the producer is idempotent or has one request in flight.";
             Unseen = "unseen", "An acknowledged value is not polled by the end, after final polls.";
         }
@@ -141,6 +143,7 @@ impl Property {
     /// most other validations too, and all of service.
     pub fn always_on(self) -> bool {
         let always = [
+            Property::AttemptsBounded,
             Property::DeadLetterIntact,
             Property::Duplicate,
             Property::ExactlyOnce,
@@ -148,6 +151,7 @@ impl Property {
             Property::GroupRepeated,
             Property::KeyOrder,
             Property::QuorumConsistentCommittedData,
+            Property::RetryDelayed,
         ];
         match self.kind() {
             PropertyKind::Invariant | PropertyKind::Liveness => true,

@@ -44,9 +44,13 @@ crate::named! {
         DroppedPoll = "dropped-poll", "a listener that has written a dead letter forgets the other records of the poll";
         EarlyCommit = "early-commit", "a listener commits past a failed record before its dead letter is acknowledged";
         EarlyOffsets = "early-offsets", "the offsets of a transaction count before the transaction is committed";
+        EarlyRetry = "early-retry", "a listener of a retry topic does not wait until a record is due";
+        EndlessRetry = "endless-retry", "a record goes to a retry topic without the number of its attempts";
+        ExtraAttempt = "extra-attempt", "a listener does not count the first attempt at a record";
         ForgottenKeys = "forgotten-keys", "a listener that gets a partition does not know which keys have dead letters";
         KeylessLetter = "keyless-letter", "a dead letter has no key";
         LostProducers = "lost-producers", "a new leader does not know which batches producers have sent to its predecessor";
+        NoBackoff = "no-backoff", "a listener takes the milliseconds of its back-off for microseconds";
         Redpanda6018 = "redpanda-6018", "a transaction coordinator answers before its record is committed";
         LostTimeout = "lost-timeout", "a new transaction coordinator sets no timer for the open transactions that it has loaded";
         Redpanda5090 = "redpanda-5090", "a newly elected coordinator serves before it has read what its predecessor had committed";

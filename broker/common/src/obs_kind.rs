@@ -6,6 +6,7 @@ crate::named! {
     /// The name in scenarios, in lower case with dashes.
     by name {
         Appended = "appended", "a replica has appended a batch to its log";
+        AttemptFailed = "attempt-failed", "the handler of a listener has failed at a record";
         BatchCleaned = "batch-cleaned", "the cleaner has written a batch that stays";
         BrokerFenced = "broker-fenced", "the controller has fenced a broker";
         BrokerRegistered = "broker-registered", "a broker has registered with the controller";

@@ -193,7 +193,11 @@ impl Listener {
         };
         lane.failed += 1;
         let is_fatal = self.config.classifier.is_fatal(&failure);
-        match self.config.back_off.delay(lane.failed) {
+        let retry = if planted!(self.config.bugs, ExtraAttempt) { (lane.failed - 1).max(1) } else { lane.failed };
+        match self.config.back_off.delay(retry) {
+            Some(delay) if !is_fatal && planted!(self.config.bugs, NoBackoff) => {
+                self.wait(partition, Span::from_micros(delay.as_millis()));
+            }
             Some(delay) if !is_fatal => self.wait(partition, delay),
             _ => self.give_up(partition, GivenUp { failure, is_fatal, at: now, level: 0 }),
         }
@@ -323,6 +327,7 @@ impl Listener {
             && matches!(self.config.recovery, Recovery::RetryTopics(_))
             && lane.failed == 0
             && due > now.as_millis()
+            && !planted!(self.config.bugs, EarlyRetry)
         {
             let left = Span::from_millis((due - now.as_millis()) as u64);
             return self.wait(partition, left);
@@ -374,6 +379,9 @@ impl Listener {
         dead_letters::shorten(&mut next, *level);
         if planted!(self.config.bugs, KeylessLetter) {
             next.key = None;
+        }
+        if planted!(self.config.bugs, EndlessRetry) {
+            next.headers.retain(|header| header.key != headers::ATTEMPTS);
         }
         if planted!(self.config.bugs, EarlyCommit) {
             self.actions.push_back(Action::Commit(partition.clone(), record.offset + 1, record.leader_epoch));

@@ -250,12 +250,13 @@ impl<H: Handler> ListenerNode<H> {
         self.is_working = false;
         let Some((record, number)) = self.listener.current() else { return };
         let outcome = self.handler.handle(record, Attempt { number, now: io.now });
-        if outcome.is_ok()
-            && let Some(&partition) = self.ids.get(&record.source())
-        {
+        if let Some(&partition) = self.ids.get(&record.source()) {
             let Received { offset, leader_epoch, .. } = *record;
             let group = self.config.member.group.clone();
-            io.fx.observe(Obs::Client(ClientObs::Processed { group, partition, offset, leader_epoch }));
+            io.fx.observe(Obs::Client(match outcome {
+                Ok(()) => ClientObs::Processed { group, partition, offset, leader_epoch },
+                Err(_) => ClientObs::AttemptFailed { group, partition, offset },
+            }));
         }
         self.listener.handled(outcome, io.now);
     }

@@ -170,6 +170,7 @@ impl History {
             | ClientObs::OffsetFetched { .. }
             | ClientObs::Opened(_)
             | ClientObs::Processed { .. }
+            | ClientObs::AttemptFailed { .. }
             | ClientObs::GivenUp { .. }
             // So are those of applications that use a schema registry.
             | ClientObs::Schema(_) => return,

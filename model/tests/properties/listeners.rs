@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::{ListenerPromise, Listeners, Names, Property};
 use tribunal_protocol::{Str, Uuid};
 
@@ -16,7 +16,18 @@ struct Told(Listeners, u64);
 
 impl Told {
     fn new() -> Told {
-        Told(Listeners::new(vec![ListenerPromise { group: "g".into(), in_order: true }]), 0)
+        Told::with(false)
+    }
+
+    /// A listener that tries a record once more, after 100 ms.
+    fn with(in_topics: bool) -> Told {
+        let waits = vec![Span::from_millis(100)];
+        Told(Listeners::new(vec![ListenerPromise { group: "g".into(), in_order: true, waits, in_topics }]), 0)
+    }
+
+    fn fails(&mut self, after_ms: u64, partition: TopicIdPartition, offset: i64) {
+        self.1 += after_ms * 1_000_000;
+        self.add(A, ClientObs::AttemptFailed { group: "g".into(), partition, offset });
     }
 
     fn add(&mut self, node: NodeId, obs: ClientObs) {
@@ -46,6 +57,35 @@ impl Told {
     fn end(&self) -> Vec<Property> {
         self.0.finish(&Names::default()).iter().map(|violation| violation.property).collect()
     }
+}
+
+#[test]
+fn a_record_is_tried_neither_too_soon_nor_too_often() {
+    for (waits, expected) in
+        [(&[100][..], vec![]), (&[90], vec![Property::RetryDelayed]), (&[100, 100], vec![Property::AttemptsBounded])]
+    {
+        let (mut in_place, mut in_topics) = (Told::with(false), Told::with(true));
+        in_place.fails(0, ORDERS, 0);
+        in_topics.fails(0, ORDERS, 0);
+        let mut from = (ORDERS, 0);
+        for (to_offset, &wait) in (5..).zip(waits) {
+            in_place.fails(wait, ORDERS, 0);
+            let (group, (partition, offset), to) = ("g".into(), from, LETTERS);
+            in_topics.add(A, ClientObs::GivenUp { group, partition, offset, leader_epoch: 0, to, to_offset });
+            in_topics.fails(wait, to, to_offset);
+            from = (to, to_offset);
+        }
+        assert_eq!((in_place.end(), in_topics.end()), (expected.clone(), expected));
+    }
+}
+
+#[test]
+fn the_attempts_at_a_record_begin_anew_with_an_assignment() {
+    let mut told = Told::new();
+    told.fails(0, ORDERS, 0);
+    told.assigned(A);
+    told.fails(0, ORDERS, 0);
+    assert_eq!(told.end(), []);
 }
 
 #[test]

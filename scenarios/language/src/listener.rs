@@ -13,6 +13,10 @@ use super::units::{quote, read_int, read_str, read_word, word_value};
 pub struct Listener {
     /// The share of records at which the handler fails, in percent.
     pub fail_percent: u32,
+    /// It also fails at every so many records of a partition.
+    pub fail_every: Option<u32>,
+    /// It also fails at the records with these keys.
+    pub fail_keys: Vec<String>,
     /// How often it fails at such a record.
     pub failures: Failures,
     /// The share of failures, in percent, that no other attempt can mend.
@@ -54,6 +58,8 @@ impl Default for Listener {
     fn default() -> Listener {
         Listener {
             fail_percent: 10,
+            fail_every: None,
+            fail_keys: Vec::new(),
             failures: Failures::Times(1),
             fatal_percent: 0,
             recovery: Recovery::DeadLetters,
@@ -89,6 +95,12 @@ impl Listener {
 impl Keys for Listener {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
         v.key("fail_percent", "Share of records at which the handler fails, in percent.", &mut self.fail_percent);
+        v.key(
+            "fail_every",
+            "It also fails at every nth offset of a partition: 7 means 6, 13, and so on.",
+            &mut self.fail_every,
+        );
+        v.key("fail_keys", "It also fails at the records with these keys, such as [\"key-3\"].", &mut self.fail_keys);
         v.key("failures", "How often it fails at such a record, or \"always\".", &mut self.failures);
         v.key(
             "fatal_percent",

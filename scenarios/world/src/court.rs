@@ -305,6 +305,8 @@ fn listeners(plan: &Plan) -> Vec<ListenerPromise> {
         Workload::Group(Group { group, listener: Some(listener), .. }) => Some(ListenerPromise {
             group: Str::from(group.as_str()),
             in_order: listener.recovery == Recovery::InOrder && !listener.replay && stays,
+            waits: (1..).map_while(|retry| listener.back_off().delay(retry)).collect(),
+            in_topics: listener.recovery == Recovery::RetryTopics,
         }),
         _ => None,
     };

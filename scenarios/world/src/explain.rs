@@ -252,6 +252,9 @@ fn client_told(client: &ClientObs) -> Option<Told> {
     };
     match *client {
         ClientObs::Send { .. } | ClientObs::Polled { .. } | ClientObs::Processed { .. } | ClientObs::Opened(_) => None,
+        ClientObs::AttemptFailed { partition, offset, .. } => {
+            of(partition, Some(offset), format!("fails at offset {offset}"))
+        }
         ClientObs::GivenUp { partition, offset, .. } => {
             of(partition, Some(offset), format!("gives up offset {offset}"))
         }

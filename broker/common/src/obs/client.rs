@@ -212,6 +212,15 @@ pub enum ClientObs {
     },
     /// A schema registry has answered.
     Schema(SchemaObs),
+    /// The handler of a listener has failed at a record.
+    AttemptFailed {
+        /// The group id.
+        group: Str,
+        /// The partition.
+        partition: TopicIdPartition,
+        /// The offset of the record.
+        offset: i64,
+    },
 }
 
 /// The outcome of a transaction, as its producer knows it.
@@ -238,6 +247,7 @@ impl ClientObs {
             ClientObs::PartitionsLost { .. } => ObsKind::PartitionsLost,
             ClientObs::OffsetCommitted { .. } => ObsKind::CommitAnswered,
             ClientObs::OffsetFetched { .. } => ObsKind::CommitFetched,
+            ClientObs::AttemptFailed { .. } => ObsKind::AttemptFailed,
             ClientObs::GivenUp { .. } => ObsKind::RecordGivenUp,
             ClientObs::Opened(_) => ObsKind::ClientOpened,
             ClientObs::Processed { .. } => ObsKind::RecordProcessed,

@@ -109,7 +109,8 @@ impl Wire {
 
     /// Whether data may be read. While the peer is unknown, only its arrival is awaited.
     pub(crate) fn receives(&self) -> bool {
-        self.unknown.is_some() || (self.held_bytes < WINDOW && self.peers().all(|peer| self.links.passes(peer, self.me)))
+        self.unknown.is_some()
+            || (self.held_bytes < WINDOW && self.peers().all(|peer| self.links.passes(peer, self.me)))
     }
 
     /// Whether data may be written.
@@ -123,7 +124,8 @@ impl Wire {
             self.identify(frames.received());
         }
         let there = self.peers().find_map(|peer| self.links.slowness(peer, self.me));
-        let back = self.peers().find_map(|peer| self.links.slowness(self.me, peer)).filter(|_| self.peer == End::Clients);
+        let back =
+            self.peers().find_map(|peer| self.links.slowness(self.me, peer)).filter(|_| self.peer == End::Clients);
         if there.or(back).is_none() && self.held.is_empty() {
             return Ok(());
         }

@@ -87,6 +87,7 @@ fn listener(may_keep_order: bool, dice: &mut Dice) -> Listener {
         backoff,
         backoff_max: Span::from_millis(if is_stopped { 40 } else { dice.pick(&[500, 1_000]) }),
         replay: recovery == Recovery::InOrder && dice.percent(50),
+        ..Listener::default()
     }
 }
 

@@ -26,6 +26,9 @@ pub(super) fn check(cx: &mut Context, setup: &Setup<'_>, index: usize, group: &G
         cx.error_at(&at("protocol"), "a listener does not change its protocol", "\"classic\" or \"consumer\"");
     }
     bounds(cx, &at("fail_percent"), listener.fail_percent, 0..=100);
+    if let Some(every) = listener.fail_every {
+        bounds(cx, &at("fail_every"), every, 1..=1_000_000);
+    }
     bounds(cx, &at("fatal_percent"), listener.fatal_percent, 0..=100);
     bounds(cx, &at("retries"), listener.retries, 0..=100);
     positive(cx, &at("backoff"), listener.backoff);

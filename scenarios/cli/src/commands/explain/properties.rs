@@ -68,6 +68,10 @@ fn reading(property: Property) -> &'static str {
             "observations.jsonl has every generation with its members, and what each member took, gave up, lost and\n\
              committed. Follow the group from the last generation before the violation; \"Space-time\" shows the requests."
         }
+        P::AttemptsBounded | P::RetryDelayed => {
+            "observations.jsonl has each attempt with its time: `attempt-failed` or `record-processed`. `record-given-up` tells\n\
+             the offset in the next topic, where the attempts go on."
+        }
         P::DeadLetterIntact | P::KeyOrder => {
             "observations.jsonl has what each member did: `Processed` for a record that it has processed, `GivenUp` for one that\n\
              it has written to its next topic, with both offsets. history.jsonl has the keys and values."
