@@ -45,6 +45,8 @@ pub struct Groups {
     acknowledged: BTreeMap<TopicIdPartition, BTreeSet<i64>>,
     /// Offsets that the auditor has read at the end.
     audited: BTreeMap<TopicIdPartition, BTreeSet<i64>>,
+    /// The offsets up to which the run has waited for the groups.
+    awaited: BTreeMap<TopicIdPartition, i64>,
 }
 
 /// The known state of a group.
@@ -107,6 +109,12 @@ impl Groups {
             let (group, topics) = (group.clone(), Vec::new());
             self.promises.push(GroupPromise { group, topics, at_least_once: false, at_most_once: false });
         }
+    }
+
+    /// Notes the log ends that the groups were given time to reach. A listener that processes a record again may write to its
+    /// retry topic later still, and the run does not wait for that record.
+    pub fn awaited(&mut self, ends: impl IntoIterator<Item = (TopicIdPartition, i64)>) {
+        self.awaited = ends.into_iter().collect();
     }
 
     /// Takes in an observation. `auditor` is the client that reads everything at the end.
@@ -357,8 +365,9 @@ impl Groups {
                     let processed = group.processed.get(partition);
                     // A group that is slower than retention begins where the log does now.
                     let start = truth.map_or(0, |truth| truth.deleted_below(*partition));
+                    let end = self.awaited.get(partition).copied().unwrap_or(i64::MAX);
                     let is_missed = |offset: &&i64| {
-                        **offset >= start
+                        (start..end).contains(*offset)
                             && there.is_some_and(|there| there.contains(offset))
                             && processed.is_none_or(|done| {
                                 done.range((**offset, i32::MIN)..=(**offset, i32::MAX)).next().is_none()

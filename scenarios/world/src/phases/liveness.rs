@@ -141,6 +141,7 @@ impl Run<'_> {
                 }
             {
                 asked = Some(targets.clone());
+                self.kernel.judge_mut().groups.awaited(audited.iter().copied().zip(targets.iter().copied()));
                 self.kernel.input(self.auditor, NodeInput::Consumer(ConsumerInput::ReadToEnd { targets }));
             }
             if asked.is_some() && self.has_audited() {
