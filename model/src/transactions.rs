@@ -154,7 +154,14 @@ impl Transactions {
     ) -> Option<Broken> {
         // A replaced leader may be the first that writes a transaction.
         let ledger = self.ledgers.entry(id).or_insert_with(|| Ledger::led_by(truth.newest_leader(id)));
-        if !ledger.add(node, leader_epoch, written) || truth.is_rebased(id) {
+        if !ledger.add(node, leader_epoch, written) {
+            return None;
+        }
+        if truth.is_rebased(id) {
+            // Nothing new is judged after a loss, but a marker still ends what was open when its leader began.
+            if written.kind != Kind::Records {
+                ledger.apply(written);
+            }
             return None;
         }
         let (producer_id, epoch) = written.producer;
