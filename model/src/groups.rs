@@ -295,19 +295,20 @@ impl Groups {
         partitions: &[TopicPartition],
         names: &Names,
     ) -> Option<(Property, String)> {
-        let Group { members, holders, replaced, .. } = self.groups.entry(group.clone()).or_default();
+        let Group { members, holders, replaced, has_expired, .. } = self.groups.entry(group.clone()).or_default();
         let mut broken = None;
         for partition in partitions {
             let holders = holders.entry(partition.clone()).or_default();
             holders.insert(node, Hold { member: member.clone(), generation });
             // A member that was put out of the group may not know it yet, even if it is back: as in Kafka, a group of the
             // consumer protocol lets a classic member join with its former id. And this member may be late, where the other
-            // one has taken the partition in a newer generation, or has replaced it.
+            // one has taken the partition in a newer generation, or has replaced it. Its answer may even be from a
+            // group that has expired since, and whose generations had the same numbers.
             let other = holders.iter().find(|(holder, hold)| {
                 **holder != node
                     && !replaced.contains(member)
                     && hold.generation <= generation
-                    && members.contains_key(&generation)
+                    && members.get(&generation).is_some_and(|ids| !*has_expired || ids.contains(member))
                     && members
                         .range((hold.generation + 1).min(generation)..=generation)
                         .all(|(_, members)| members.contains(&hold.member))

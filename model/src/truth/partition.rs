@@ -363,7 +363,8 @@ impl Partition {
         let removes = before.iter().any(|id| !after.replicas.contains(id));
         let now = sorted(&after.replicas);
         let completes = removes && now != self.settled;
-        if completes {
+        // A reassignment that only adds replicas is complete when all are in sync. The next cancellation returns to them.
+        if completes || now.iter().all(|id| after.isr.contains(id)) {
             self.settled = now;
         }
         for id in before.iter().filter(|id| !after.replicas.contains(id)) {
