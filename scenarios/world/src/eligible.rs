@@ -35,7 +35,9 @@ impl Eligible {
             outside.clear();
             return;
         }
-        let left = before.isr.iter().filter(|member| !self.stopped.contains(&(id, **member)));
+        // A partition may have been created after the stop.
+        let has_run = |member: &&i32| !self.stopped.contains(&(id, **member)) && !self.unregistered.contains(member);
+        let left = before.isr.iter().filter(has_run);
         outside.extend(left.map(|member| (*member, 0)));
         outside.retain(|replica, _| now.replicas.contains(replica) && !now.isr.contains(replica));
         outside.values_mut().for_each(|largest| *largest = size.max(*largest));
