@@ -387,6 +387,10 @@ impl Judge<Node> for Court {
                 self.eligible.registered(*broker, *epoch);
                 None
             }
+            Obs::BrokerUnregistered { broker, offset } => {
+                self.eligible.unregistered(*broker, *offset, &self.partitions);
+                None
+            }
             Obs::TopicRemoved { topic, .. } => {
                 if self.gone.insert(*topic) {
                     self.partitions.retain(|id, _| id.topic != *topic);

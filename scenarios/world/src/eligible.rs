@@ -51,6 +51,19 @@ impl Eligible {
         }
     }
 
+    /// Notes the record at `offset` that unregisters a broker. As in Kafka, that ends its eligibility although it still runs. A
+    /// broker epoch is the offset of a registration, so a report of a broker that lags behind is known by it.
+    pub(super) fn unregistered(
+        &mut self,
+        broker: i32,
+        offset: i64,
+        partitions: &BTreeMap<TopicIdPartition, PartitionState>,
+    ) {
+        if self.epochs.get(&broker) < Some(&offset) {
+            self.stopped(NodeId(broker as u32), partitions);
+        }
+    }
+
     /// Notes that a process has ended.
     pub(super) fn stopped(&mut self, node: NodeId, partitions: &BTreeMap<TopicIdPartition, PartitionState>) {
         let broker = node.0 as i32;
