@@ -36,8 +36,8 @@ fn expected_losses_are_seen_by_clients() {
     let expected: Vec<Scenario> = all().into_iter().filter(|scenario| !scenario.expect.must.is_empty()).collect();
     assert_eq!(
         expected.len(),
-        5,
-        "power loss without flush, acks=1, unclean election, the old protocol of transactions, interleaved writes"
+        6,
+        "power loss without flush, acks=1, unclean election, the old protocol of transactions, interleaved writes, partial reads"
     );
     for scenario in expected {
         assert!(scenario.expect.must.iter().all(|name| !name.always_on()), "{}", scenario.name);
