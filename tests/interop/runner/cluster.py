@@ -250,6 +250,15 @@ class Kafka(Cluster):
             if done.returncode:
                 raise Failed(f"StorageTool: {done.stdout}{done.stderr}")
 
+    def stop(self):
+        """Kills a cluster of several nodes. Its last nodes would wait for minutes for a quorum that has ended, and Kafka's
+        shutdown is not judged."""
+        if len(self.processes) == 1:
+            return super().stop()
+        for node in self.processes:
+            self.kill(node)
+        return None
+
     def data_of(self, node):
         return self.folder / f"data{node}"
 
