@@ -39,8 +39,15 @@ seeds_of() {
 readonly TRANSACTIONAL='^transactional_id|^commit = "transaction"'
 seeds_of_groups() { seeds_of '^kind = "group"|^name = "(compaction|retried)-' "$TRANSACTIONAL"; }
 seeds_of_listeners() { seeds_of '^kind = "listener"'; }
+seeds_of_outboxes() { seeds_of '^outbox = '; }
 seeds_of_registries() { seeds_of '^kind = "registry"'; }
 seeds_of_transactions() { seeds_of "$TRANSACTIONAL"; }
+
+# The applications of the use cases, and those with the patterns, each under 2,000 seeds of its scenario.
+seeds_of_use_cases() {
+    covered="2,000 seeds of each test"
+    TRIBUNAL_SEEDS=0..2000 cargo test --workspace --locked --test use_cases -- --skip poison --skip timetable
+}
 
 # Lists for every comparison of epochs and versions the configuration of the checker that notices its absence. One that none
 # notices needs another configuration, or an argument why it cannot matter.

@@ -12,6 +12,7 @@
 //! | the ground truth: logs, leaders and commits | `truth` |
 //! | consumer groups: owners, commits, what was processed | `groups.rs` |
 //! | transactions: markers, epochs, isolation | `transactions.rs`, `transactions/ledger.rs` |
+//! | applications whose records fail: listeners, and outboxes | `listeners.rs`, `outboxes.rs` |
 //! | service during faults, within bounds | `service` |
 //! | the cluster serves again after it was healed | `progress.rs` |
 //! | the member ids of static members across coordinators | `static_members.rs` |
@@ -28,6 +29,7 @@ mod history;
 mod invariants;
 mod listeners;
 mod names;
+mod outboxes;
 mod progress;
 mod property;
 mod reached;
@@ -46,6 +48,7 @@ pub use history::{
 pub use invariants::{Invariants, ModelConfig};
 pub use listeners::{ListenerPromise, Listeners};
 pub use names::Names;
+pub use outboxes::{OutboxPromise, Outboxes};
 pub use progress::Progress;
 pub use property::{Property, PropertyKind};
 pub use reached::Reached;

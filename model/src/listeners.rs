@@ -1,6 +1,7 @@
 //! What listeners do with records that fail: their attempts, their dead letters, and the order of keys.
 
 mod attempts;
+mod letters;
 
 use std::collections::BTreeMap;
 
@@ -10,6 +11,7 @@ use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Str;
 
 use self::attempts::Attempts;
+use self::letters::Content;
 use crate::{Names, Property, Violation};
 
 /// The promise of the listeners of a group.
@@ -41,7 +43,6 @@ pub struct Listeners {
 }
 
 type Place = (TopicIdPartition, i64);
-type Content = (Option<Bytes>, Option<Bytes>);
 
 #[derive(Clone, Debug)]
 struct Step {
@@ -65,8 +66,14 @@ impl Listeners {
         let (false, Obs::Client(client)) = (self.promises.is_empty(), obs) else { return };
         self.attempts.observe(at, node, client);
         match client {
-            ClientObs::Polled { partition, offset, key, value, .. } if auditor == Some(node) => {
-                self.contents.insert((*partition, *offset), (key.clone(), value.clone()));
+            ClientObs::Polled { partition, offset, timestamp, key, value } if auditor == Some(node) => {
+                let (timestamp, key, value) = (*timestamp, key.clone(), value.clone());
+                self.contents.insert((*partition, *offset), Content { timestamp, key, value, headers: Vec::new() });
+            }
+            ClientObs::Headers { partition, offset, headers } => {
+                if let Some(content) = self.contents.get_mut(&(*partition, *offset)) {
+                    content.headers.clone_from(headers);
+                }
             }
             ClientObs::PartitionsAssigned { .. } => {
                 self.assignments += 1;
@@ -101,18 +108,15 @@ impl Listeners {
         violations
     }
 
-    /// The violation of a record that has another key or value in its next topic.
+    /// The violation of a record that is not the same in its next topic.
     fn damaged(&self, group: &Str, step: &Step, names: &Names) -> Option<Violation> {
         let to = step.to?;
         let (before, after) = (self.contents.get(&step.from)?, self.contents.get(&to)?);
-        let what = match (before.0 == after.0, before.1 == after.1) {
-            (true, true) => return None,
-            (false, _) => "key",
-            (true, false) => "value",
-        };
+        let (partition, offset) = step.from;
+        let what = before.damage_in(after, (names.of_topic(partition)?, partition.partition, offset))?;
         let (from_name, to_name) = (names.of_partition(step.from.0), names.of_partition(to.0));
         let detail = format!(
-            "{group}: the record at offset {} of {from_name} has another {what} at offset {} of {to_name}, where it was \
+            "{group}: the record at offset {} of {from_name} has {what} at offset {} of {to_name}, where it was \
              written after it had failed",
             step.from.1, to.1
         );
@@ -123,7 +127,7 @@ impl Listeners {
     fn overtaken(&self, group: &Str, steps: &[Step], names: &Names) -> Option<Violation> {
         let mut letters: BTreeMap<(TopicIdPartition, &Bytes), &Step> = BTreeMap::new();
         for step in steps {
-            let Some((Some(key), _)) = self.contents.get(&step.from) else { continue };
+            let Some(Content { key: Some(key), .. }) = self.contents.get(&step.from) else { continue };
             let place = (step.from.0, key);
             if step.to.is_some() {
                 letters.entry(place).or_insert(step);

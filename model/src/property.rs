@@ -75,8 +75,8 @@ tribunal_common::named! {
         }
         Validation {
             AbortedRead = "aborted-read", "A poll returns a value of a send that definitely failed (G1a).";
-            AttemptsBounded = "attempts-bounded", "While a listener keeps a partition, and through retry topics, it tries a record at most once more than its `retries`.";
-            DeadLetterIntact = "dead-letter-intact", "A record that a listener writes to a retry topic or to that of dead letters keeps its key and value.";
+            AttemptsBounded = "attempts-bounded", "While a listener keeps a partition, and through retry topics, it tries a record at most once more than its `retries`. So does the only poller of an outbox while its process lives.";
+            DeadLetterIntact = "dead-letter-intact", "A record that a listener writes to a retry topic or to that of dead letters keeps its key, value and headers, and says where it was first: topic, partition, offset and timestamp.";
             Duplicate = "duplicate", "One value is at two offsets of a partition, though its producer is idempotent.";
             ExactlyOnce = "exactly-once", "The output of an exactly-once pipeline has exactly one record for each record of its input.";
             FracturedRead = "fractured-read", "A transaction reads one record of another transaction, and misses a record of the same transaction in another partition.";
@@ -95,15 +95,17 @@ tribunal_common::named! {
             IntNonmonotonicSend = "int-nonmonotonic-send", "Within one transaction, offsets of a partition's sends go back or repeat.";
             IntPollSkip = "int-poll-skip", "Within one poll, a record known to exist is skipped.";
             IntSendSkip = "int-send-skip", "Within one transaction, another transaction writes between two sends. Kafka allows it.";
-            KeyOrder = "key-order", "With recovery \"in-order\", no record is processed after an earlier one with its key has become a dead letter.";
+            KeyOrder = "key-order", "With `in_order`, no record is processed after an earlier one with its key has become a dead letter. A transactional outbox sends no message before the one before it with its key is acknowledged or given up.";
             LostWrite = "lost-write", "An acknowledged value below the highest one read is never polled.";
+            MessageKept = "message-kept", "A message that an application with an outbox has accepted is acknowledged or in its table, where one that has failed for good is reported. A transactional outbox has a message if and only if it has the business row.";
             NonmonotonicPoll = "nonmonotonic-poll", "From one poll of a consumer to the next, offsets go back or repeat.";
             NonmonotonicSend = "nonmonotonic-send", "From one transaction of a producer to the next, or from one record to the next if its order is promised, offsets go back or repeat.";
             OffsetLookup = "offset-lookup", "A consumer begins at the offset that its reset policy names: the log start, the log end, or the first record from a time on (KIP-79, KIP-207).";
+            OneSender = "one-sender", "No poller of an outbox sends a message while another one may still be delivering it.";
             PollSkip = "poll-skip", "From one poll of a consumer to the next, a record known to exist is skipped.";
             PrecommittedRead = "precommitted-read", "A transaction polls a record that it has sent itself.";
             QuorumConsistentCommittedData = "quorum-consistent-committed-data", "At the end, all metadata logs are equal below their high watermarks.";
-            RetryDelayed = "retry-delayed", "A listener tries a record again no earlier than its back-off says, in its partition or in a retry topic.";
+            RetryDelayed = "retry-delayed", "A listener tries a record again no earlier than its back-off says, in its partition or in a retry topic. So does the only poller of an outbox.";
             SendOrder = "send-order", "Records that a producer sends to a partition, or with one key, are in its log in the order of sending, if the producer is idempotent or has one request in flight.";
             Unseen = "unseen", "An acknowledged value is not polled by the end, after final polls.";
         }
@@ -124,6 +126,7 @@ tribunal_common::named! {
             HangingTransaction = "hanging-transaction", "After the cluster is healed, a transaction stays open that no coordinator knows, so the last stable offset no longer advances.";
             GroupStuck = "group-stuck", "After the cluster is healed, a group does not read its partitions to their ends within the bound (`group_within`).";
             StaticMemberFenced = "static-member-fenced", "A static member is told that it is replaced (FENCED_INSTANCE_ID) and ends, although no other process has its instance id.";
+            OutboxStuck = "outbox-stuck", "After the cluster is healed, an outbox does not send or report its messages within the bound (`group_within` and a lease).";
             RegistryStuck = "registry-stuck", "After the cluster is healed, a schema registry does not read its topic to the end within the bound (`group_within`).";
             NoProgress = "no-progress", "After the cluster is healed, a partition does not serve, or a replica is not in sync, within the bound.";
         }
@@ -150,6 +153,8 @@ impl Property {
             Property::GroupMissed,
             Property::GroupRepeated,
             Property::KeyOrder,
+            Property::MessageKept,
+            Property::OneSender,
             Property::QuorumConsistentCommittedData,
             Property::RetryDelayed,
         ];

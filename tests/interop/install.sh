@@ -84,17 +84,17 @@ apache_kafka() {
     done_with kafka "$pom" "${sources[@]}"
 }
 
-# An application with Spring for Apache Kafka.
+# Applications with Spring for Apache Kafka.
 spring_application() {
     local from=$here/clients/spring
-    is_done spring "$from/pom.xml" "$from/Orders.java" && return
+    is_done spring "$from/pom.xml" "$from"/*.java && return
     need mvn "install Maven 3.8 or later"
     need javac "install a JDK, 17 or later"
     rm -rf "$to/spring"
     mkdir -p "$to/spring"
     mvn --quiet --batch-mode -f "$from/pom.xml" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/spring/libs"
-    javac -cp "$to/spring/libs/*" -d "$to/spring/classes" "$from/Orders.java"
-    done_with spring "$from/pom.xml" "$from/Orders.java"
+    javac -cp "$to/spring/libs/*" -d "$to/spring/classes" "$from"/*.java
+    done_with spring "$from/pom.xml" "$from"/*.java
 }
 
 # JUnit 5 with its console launcher, in one jar.

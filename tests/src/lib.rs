@@ -9,6 +9,7 @@
 //! | a test with an application and properties of its own | `tests/own_application.rs` |
 //! | one test body for simulator and real brokers | `src/round_trip.rs`, `tests/round_trip.rs` |
 //! | two schema registries at a time | `tests/registry.rs` |
+//! | somebody else's client in the kernel | `barnabas/README.md` |
 //! | foreign judges | `interop/README.md` |
 //! | names of files in ARCHITECTURE and the crates' front pages | `tests/map.rs` |
 

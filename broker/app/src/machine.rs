@@ -179,7 +179,15 @@ impl Application {
                 self.perform(ask, disk, fx);
             }
             match self.tasks.poll_next() {
-                Some((MAIN, true)) => return true,
+                Some((MAIN, true)) => {
+                    // Nothing that it has begun is done any more, but its last words count.
+                    while let Some(ask) = self.next_ask() {
+                        if matches!(ask, Ask::Observe(_)) {
+                            self.perform(ask, disk, fx);
+                        }
+                    }
+                    return true;
+                }
                 Some(_) => {}
                 None => return false,
             }

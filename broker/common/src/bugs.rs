@@ -40,8 +40,10 @@ crate::named! {
         Kafka13636 = "KAFKA-13636", "committed offsets expire while their group rebalances";
         Kafka15583 = "KAFKA-15583", "the high watermark advances below min.insync.replicas";
         Kafka17306 = "KAFKA-17306", "a coordinator cannot load a log with a tombstone whose record compaction has removed";
+        BareLetter = "bare-letter", "a dead letter lacks the headers that its record had";
         BlockingBackoff = "blocking-backoff", "a listener waits for the next attempt without polling";
         DroppedPoll = "dropped-poll", "a listener that has written a dead letter forgets the other records of the poll";
+        DualWrite = "dual-write", "an application writes a business row and its message in two transactions";
         EarlyCommit = "early-commit", "a listener commits past a failed record before its dead letter is acknowledged";
         EarlyOffsets = "early-offsets", "the offsets of a transaction count before the transaction is committed";
         EarlyRetry = "early-retry", "a listener of a retry topic does not wait until a record is due";
@@ -51,6 +53,7 @@ crate::named! {
         KeylessLetter = "keyless-letter", "a dead letter has no key";
         LostProducers = "lost-producers", "a new leader does not know which batches producers have sent to its predecessor";
         NoBackoff = "no-backoff", "a listener takes the milliseconds of its back-off for microseconds";
+        OvertakingMessage = "overtaking-message", "after a message has failed, the poller of an outbox sends the next one with its key";
         Redpanda6018 = "redpanda-6018", "a transaction coordinator answers before its record is committed";
         LostTimeout = "lost-timeout", "a new transaction coordinator sets no timer for the open transactions that it has loaded";
         Redpanda5090 = "redpanda-5090", "a newly elected coordinator serves before it has read what its predecessor had committed";
@@ -61,7 +64,10 @@ crate::named! {
         RegistryStaleLeader = "registry-stale-leader", "a schema registry that takes itself for the leader writes as if nobody else could have written";
         RegistryStaleStart = "registry-stale-start", "a schema registry answers before it has read its topic to the end";
         RegistryVersionReused = "registry-version-reused", "a schema registry gives the number of a deleted version again";
+        SwallowedDelivery = "swallowed-delivery", "the delivery callback of an outbox's poller ignores the error";
         SwallowedFailure = "swallowed-failure", "a listener goes on when its dead letter could not be written";
+        TwoPollers = "two-pollers", "the poller of an outbox takes no lease, so another one sends the same messages";
+        UpdateBeforeSend = "update-before-send", "the poller of an outbox marks messages as sent before it sends them";
         VotePersistence = "vote-persistence", "a vote is answered before it is on disk";
     }
 }

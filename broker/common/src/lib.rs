@@ -27,6 +27,7 @@ mod named;
 mod net;
 mod obs;
 mod obs_kind;
+mod outbox_obs;
 mod rare;
 mod schema_obs;
 pub mod syncs;
@@ -47,6 +48,7 @@ pub use obs::{
     Sequence, TopicIdPartition, TransactionOutcome, TransactionState,
 };
 pub use obs_kind::ObsKind;
+pub use outbox_obs::OutboxObs;
 pub use rare::RarePath;
 pub use schema_obs::SchemaObs;
 pub use ticket::Ticket;

@@ -26,6 +26,7 @@ crate::named! {
         FollowerTruncated = "follower-truncated", "a follower has truncated its log to agree with the leader's";
         GenerationStarted = "generation-started", "a group has a new generation with its assignment";
         GroupExpired = "group-expired", "a coordinator removes a group that has neither members nor offsets";
+        HeadersRead = "headers-read", "the final reads have met a record with headers";
         HighWatermarkAdvanced = "high-watermark-advanced", "a replica's high watermark has advanced";
         IsrExpanded = "isr-expanded", "a leader asks for a replica to join the in-sync replicas";
         IsrShrunk = "isr-shrunk", "a replica leaves the in-sync replicas: a leader asks for it, or the controller decides it";
@@ -36,10 +37,15 @@ crate::named! {
         LogOpened = "log-opened", "a log was opened at a start";
         LogStartMoved = "log-start-moved", "a log start offset has moved up: old records were deleted, or a snapshot replaced them";
         LogTruncated = "log-truncated", "a log was truncated";
+        MessageAccepted = "message-accepted", "an application with an outbox has told its caller that a message will be sent";
+        MessageFound = "message-found", "at the end, an application with an outbox finds a message or its business row in its database";
+        MessageReported = "message-reported", "an application with an outbox has notified of a message whose last attempt has failed";
         NotEnoughReplicas = "not-enough-replicas", "a write was refused for lack of in-sync replicas";
         OffsetCommitted = "offset-committed", "a group has committed an offset";
         OffsetReset = "offset-reset", "a consumer has lost its position and starts over";
         OffsetsExpired = "offsets-expired", "a coordinator removes committed offsets of a group because their time is over";
+        OutboxDrained = "outbox-drained", "after the faults, an application with an outbox has nothing more to send or report";
+        OutboxOpened = "outbox-opened", "an application with an outbox has opened its database";
         PartitionCommitted = "partition-committed", "the controller has changed the state of a partition";
         PartitionsAssigned = "partitions-assigned", "a group's member has an assignment";
         PartitionsLost = "partitions-lost", "a group's member has learned that its partitions may have other owners";

@@ -58,9 +58,13 @@ impl Groups {
                 member.syncing = Some(ticket);
                 if leads {
                     let given = request.assignments.iter().filter(|given| group.members.contains_key(&given.member_id));
-                    let assignment: BTreeMap<Str, Bytes> = given
+                    let mut assignment: BTreeMap<Str, Bytes> = given
                         .map(|given| (given.member_id.detach(), Bytes::copy_from_slice(&given.assignment)))
                         .collect();
+                    // By its members the assignment is told from that of another group with this id and generation.
+                    for member in group.members.keys() {
+                        assignment.entry(member.clone()).or_default();
+                    }
                     let record = group.to_record(&assignment);
                     let record = GroupRecord::Group(GroupMetadataKey { group: id.clone() }, Some(record));
                     let then = Then::Assigned { group: id, generation: group.generation, assignment };
@@ -87,7 +91,7 @@ impl Groups {
     ) {
         let Some(group) = self.awaiting(id, generation) else { return };
         // The group may have expired or been deleted since the write, and begun again with the same generation.
-        if !assignment.is_empty() && !assignment.keys().any(|member| group.members.contains_key(member)) {
+        if !assignment.keys().any(|member| group.members.contains_key(member)) {
             return;
         }
         group.assigning = group.assigning.saturating_sub(1);

@@ -380,6 +380,9 @@ impl Listener {
         if planted!(self.config.bugs, KeylessLetter) {
             next.key = None;
         }
+        if planted!(self.config.bugs, BareLetter) {
+            next.headers.retain(headers::is_own);
+        }
         if planted!(self.config.bugs, EndlessRetry) {
             next.headers.retain(|header| header.key != headers::ATTEMPTS);
         }

@@ -172,7 +172,9 @@ impl History {
             | ClientObs::Processed { .. }
             | ClientObs::AttemptFailed { .. }
             | ClientObs::GivenUp { .. }
-            // So are those of applications that use a schema registry.
+            | ClientObs::Headers { .. }
+            // So are those of applications that use an outbox or a schema registry.
+            | ClientObs::Outbox(_)
             | ClientObs::Schema(_) => return,
         };
         self.ops.push(Op { at, node, kind });

@@ -12,6 +12,19 @@ const A: NodeId = NodeId(11);
 const B: NodeId = NodeId(12);
 const AUDITOR: NodeId = NodeId(20);
 
+type Headers = Vec<(Bytes, Option<Bytes>)>;
+
+fn header(name: &str, value: &[u8]) -> (Bytes, Option<Bytes>) {
+    (Bytes::copy_from_slice(name.as_bytes()), Some(Bytes::copy_from_slice(value)))
+}
+
+/// The headers of a dead letter of the first record of `ORDERS`.
+fn origin() -> Headers {
+    let fields: [(&str, &[u8]); 4] =
+        [("topic", b"orders"), ("partition", &[0; 4]), ("offset", &[0; 8]), ("timestamp", &[0; 8])];
+    fields.map(|(field, value)| header(&format!("kafka_dlt-original-{field}"), value)).into()
+}
+
 struct Told(Listeners, u64);
 
 impl Told {
@@ -52,10 +65,17 @@ impl Told {
     fn holds(&mut self, partition: TopicIdPartition, offset: i64, key: &'static str, value: &'static str) {
         let (key, value) = (Some(Bytes::from_static(key.as_bytes())), Some(Bytes::from_static(value.as_bytes())));
         self.add(AUDITOR, ClientObs::Polled { partition, offset, timestamp: 0, key, value });
+        self.has_headers(partition, offset, if partition == LETTERS { origin() } else { Vec::new() });
+    }
+
+    fn has_headers(&mut self, partition: TopicIdPartition, offset: i64, headers: Headers) {
+        self.add(AUDITOR, ClientObs::Headers { partition, offset, headers });
     }
 
     fn end(&self) -> Vec<Property> {
-        self.0.finish(&Names::default()).iter().map(|violation| violation.property).collect()
+        let mut names = Names::default();
+        names.topic(ORDERS.topic, "orders");
+        self.0.finish(&names).iter().map(|violation| violation.property).collect()
     }
 }
 
@@ -101,6 +121,27 @@ fn a_dead_letter_has_the_key_and_the_value_of_its_record() {
         told.holds(ORDERS, 0, "k", "v");
         told.holds(LETTERS, 5, key, value);
         assert_eq!(told.end(), expected);
+    }
+}
+
+#[test]
+fn a_dead_letter_has_the_headers_and_the_coordinates_of_its_record() {
+    let whole: Headers = [header("trace", b"1")].into_iter().chain(origin()).collect();
+    let judged = |headers: Headers| {
+        let mut told = Told::new();
+        told.given_up(A, 0, 5);
+        told.holds(ORDERS, 0, "k", "v");
+        told.has_headers(ORDERS, 0, vec![header("trace", b"1")]);
+        told.holds(LETTERS, 5, "k", "v");
+        told.has_headers(LETTERS, 5, headers);
+        told.end()
+    };
+    assert_eq!(judged(whole.clone()), []);
+    for place in 0..whole.len() {
+        let (mut without, mut changed) = (whole.clone(), whole.clone());
+        without.remove(place);
+        changed[place].1 = Some(Bytes::from_static(b"other"));
+        assert_eq!([judged(without), judged(changed)], [[Property::DeadLetterIntact]; 2], "header {place}");
     }
 }
 

@@ -5,6 +5,7 @@ mod compaction;
 mod groups;
 mod history;
 mod listeners;
+mod outboxes;
 mod promises;
 mod quorum;
 mod random;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::common::{ORDERS, append, appended, committed, exposes, leads, names};
+use crate::common::{ORDERS, append, appended, committed, exposes, leads, names, with};
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionOutcome, TransactionState};
 use tribunal_contract::{NodeId, Time};
@@ -112,6 +112,19 @@ fn a_committed_transaction_breaks_nothing() {
     run.moved(1, TransactionState::Complete);
     run.holds(READER, Run::polled(0));
     assert_eq!(run.transactions.hanging(&names()), None);
+}
+
+#[test]
+fn after_an_unclean_election_a_marker_still_ends_its_transaction() {
+    let mut run = Run::new();
+    run.moved(0, TransactionState::Open);
+    run.writes(0);
+    run.moved(1, TransactionState::Committing);
+    run.holds(1, with(committed(2, 2, 2, &[2]), |state| state.unclean = true));
+    run.breaks(READER, Run::polled(0), Property::TransactionIsolation);
+    let marker = run.marker(1, 4, true);
+    run.holds(1, marker);
+    run.holds(READER, Run::polled(0));
 }
 
 #[test]

@@ -14,6 +14,8 @@
 //! | which comparisons of epochs the checker exercises | `guards.rs` |
 //! | real brokers in comparison with Apache Kafka's, with a recording, and their starts | `serve.rs` |
 //! | the schema registry in comparison with Apicurio's | `registry.rs` |
+//! | outboxes, retry topics, and applications as async functions | `patterns.rs`, `patterns/functions.rs` |
+//! | sequential I/O and zero copy | `io.rs` |
 //! | the time in which hunts find each planted bug | `zoo.rs` |
 //!
 //! The crate knows what is measured. It does not know how a figure is shown.
@@ -24,7 +26,11 @@ mod groups;
 mod guards;
 mod history;
 mod instructions;
+#[cfg(target_os = "linux")]
+mod io;
 mod kernel;
+mod patterns;
+mod process;
 mod references;
 mod registry;
 mod runs;
@@ -55,8 +61,12 @@ pub enum Bench {
     Guards,
     /// The judge of histories.
     History,
+    /// Sequential I/O and zero copy on this machine.
+    Io,
     /// The messages of the kernel, in comparison with other simulators.
     Kernel,
+    /// Outboxes, retry topics, and applications as async functions.
+    Patterns,
     /// The cost of an event over brokers, partitions and groups.
     Scale,
     /// The standard scenario.
@@ -125,7 +135,12 @@ pub fn measure(
         Bench::Groups => groups::measure(rounds, world, tell),
         Bench::Guards => guards::measure(tell),
         Bench::History => history::measure(rounds, tell),
+        #[cfg(target_os = "linux")]
+        Bench::Io => io::measure(rounds, tell),
+        #[cfg(not(target_os = "linux"))]
+        Bench::Io => Err(BenchError::Failed("`bench io` needs Linux, for its sendfile".to_owned())),
         Bench::Kernel => kernel::measure(rounds, options.references, tell),
+        Bench::Patterns => patterns::measure(rounds, tell),
         Bench::Scale => scale::measure(rounds, world, tell),
         Bench::Scenario => runs::standard(rounds, world, tell),
         Bench::Idle => {

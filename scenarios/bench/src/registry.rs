@@ -1,14 +1,13 @@
 //! Measures the schema registry, alone in its process, and the one that the judge `registries` compares with.
 
 mod load;
-mod process;
 mod topic;
 
 use std::time::Duration;
 
+use super::process::Process;
 use super::{BenchError, Figure, Goal};
 use load::load;
-use process::Process;
 
 /// The number of schemas that a registry loads at its start.
 const SCHEMAS: i32 = 100_000;

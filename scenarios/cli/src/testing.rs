@@ -178,6 +178,14 @@ impl Trials {
         self
     }
 
+    /// The number of seeds that will be run, after `TRIBUNAL_SEED` and `TRIBUNAL_SEEDS` have had their say.
+    ///
+    /// # Panics
+    /// If one of them is invalid.
+    pub fn runs(&self) -> u64 {
+        chosen(self.seeds, |name| std::env::var(name).ok()).count()
+    }
+
     /// Runs every seed; every run must hold. If the seeds include all of the scenario's own, at least one run must show
     /// each of `sometimes` and `must`.
     ///

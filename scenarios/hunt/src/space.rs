@@ -15,6 +15,7 @@ mod faults;
 pub(crate) mod groups;
 mod listeners;
 mod lookups;
+mod outboxes;
 mod pipelines;
 mod recovery_points;
 mod registries;
@@ -92,6 +93,7 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     transactions::complete(seed, &mut scenario);
     groups::shorten_retention(seed, &mut scenario);
     recovery_points::rot(seed, &mut scenario);
+    outboxes::add(seed, &mut scenario);
     keep_topics(&mut scenario);
     scenario
 }
@@ -234,6 +236,7 @@ fn keep_topics(scenario: &mut Scenario) {
 pub(super) fn make_right(scenario: &mut Scenario) {
     keep_topics(scenario);
     listeners::allow_time(scenario);
+    outboxes::allow_time(scenario);
     // Two cuts at a time would heal each other. Random faults make cuts of their own.
     let mut cuts: Vec<(Span, Span)> = scenario.faults.iter().filter_map(storm_of_cuts).collect();
     let (first, brokers, voters) =

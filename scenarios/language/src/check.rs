@@ -17,6 +17,7 @@ mod clients;
 mod faults;
 mod groups;
 mod listeners;
+mod outboxes;
 mod overlaps;
 mod registry;
 mod requests;
@@ -108,6 +109,9 @@ pub(crate) fn setup(cx: &mut Context, setup: &Setup<'_>) {
             Workload::Consumer(consumer) => clients::check_consumer(cx, setup, &path, consumer),
             Workload::Group(_) | Workload::Registry(_) => {}
             Workload::Producer(producer) => clients::check_producer(cx, setup, &path, producer),
+        }
+        if let Some((producer, outbox)) = workload.outbox() {
+            outboxes::check(cx, setup, index, producer, outbox);
         }
     }
     faults::check(cx, setup);

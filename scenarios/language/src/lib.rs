@@ -9,6 +9,7 @@
 //! | for | open |
 //! |---|---|
 //! | the keys of tables, with meaning, default and unit | `cluster.rs`, `workload/producer.rs`, `workload/consumer.rs`, `group.rs`, `expect.rs`, `units.rs` |
+//! | applications whose records fail | `listener.rs`, `recovery.rs`, `workload/outbox.rs`, `retries.rs` |
 //! | faults: actions, triggers, targets | `action.rs`, `disk_action.rs`, `network_action.rs`, `member_action.rs`, `request_action.rs`, `trigger.rs`, `target.rs` |
 //! | reading and writing keys | `keys.rs` |
 //! | checks, and the form of their messages | `check.rs`, `check/faults.rs`, `diagnostic.rs` |
@@ -37,9 +38,11 @@ mod network_action;
 pub mod plan;
 mod random;
 mod records;
+mod recovery;
 mod reference;
 mod registry;
 mod request_action;
+mod retries;
 mod scenario;
 mod source;
 mod sweep;
@@ -62,15 +65,17 @@ pub use disk_action::{
 pub use expect::{AllowOn, Eventually, Expect, Milestone};
 pub use fault::{ACTIONS, Fault, ScenarioFault};
 pub use group::{Assignor, Commit, Group, Protocol};
-pub use listener::{Failures, Listener, Recovery};
+pub use listener::{Failures, Listener};
 pub use member_action::{Decommission, Join, Reassign, Unregister};
 pub use names::parse_bug;
 pub use network_action::{Cut, Direction, Reset, Shape, SlowLink};
 pub use random::{FaultKind, RandomFaults};
 pub use records::{FileRecord, MAX_RECORDS, checksum, parse_records};
+pub use recovery::{ErrorHandler, Recovery, RetryTopics};
 pub use reference::{faults, reference};
 pub use registry::{Registries, SCHEMAS};
 pub use request_action::RequestFault;
+pub use retries::Retries;
 pub use scenario::{Places, Scenario};
 pub use source::{Position, Source};
 pub use sweep::{Sweep, SweepPoint};
@@ -83,7 +88,7 @@ pub use units::{
     parse_span_range,
 };
 pub use workload::{
-    Acks, Consumer, From, Isolation, Partitioner, Partitions, Producer, RecordKeys, Serializer, Workload,
+    Acks, Consumer, From, Isolation, Outbox, Partitioner, Partitions, Producer, RecordKeys, Serializer, Store, Workload,
 };
 
 pub(crate) use scenario::{parse_file, resolve_producer};

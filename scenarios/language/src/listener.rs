@@ -2,11 +2,19 @@
 
 use toml::Spanned;
 use toml::de::DeValue;
-use tribunal_contract::Span;
-use tribunal_patterns::{BackOff, DeadLetters, RetryTopics};
 
 use super::keys::{Context, Keys, Value, Visitor};
-use super::units::{quote, read_int, read_str, read_word, word_value};
+use super::recovery::{ErrorHandler, Recovery, RetryTopics};
+use super::units::{read_int, read_word};
+
+/// Keys that are often written beside the table that they belong to.
+pub(crate) const OF_TABLES: &[(&str, &str)] = &[
+    ("retries", "`retries` stands inside `error_handler = { … }` or `retry_topics = { … }`"),
+    ("backoff", "`backoff` stands inside `error_handler = { … }` or `retry_topics = { … }`"),
+    ("backoff_max", "`backoff_max` stands inside `error_handler = { … }` or `retry_topics = { … }`"),
+    ("recovery", "say `error_handler = {}`, `error_handler = { in_order = true }` or `retry_topics = {}`"),
+    ("replay", "`replay` stands inside `error_handler = { … }`"),
+];
 
 /// The records at which the application of a group fails, and what becomes of them.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,16 +29,10 @@ pub struct Listener {
     pub failures: Failures,
     /// The share of failures, in percent, that no other attempt can mend.
     pub fatal_percent: u32,
-    /// What happens to a record after the last attempt.
-    pub recovery: Recovery,
-    /// The number of attempts after the first.
-    pub retries: u32,
-    /// The wait before the second attempt. It doubles with each further one.
-    pub backoff: Span,
-    /// The longest wait.
-    pub backoff_max: Span,
-    /// With [`Recovery::InOrder`]: whether a member that gets a partition first processes its dead letters.
-    pub replay: bool,
+    /// The attempts in the partition, and the dead letters. With neither of the two tables, this one has its defaults.
+    pub error_handler: Option<ErrorHandler>,
+    /// The attempts in retry topics, and the dead letters.
+    pub retry_topics: Option<RetryTopics>,
 }
 
 /// How often the handler fails at a record.
@@ -42,18 +44,6 @@ pub enum Failures {
     Times(u32),
 }
 
-/// What happens to a record after the last attempt.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
-pub enum Recovery {
-    /// It becomes a dead letter.
-    #[default]
-    DeadLetters,
-    /// It becomes a dead letter, and later records with its key do too.
-    InOrder,
-    /// Each attempt after the first is made in a retry topic, which delays no other record.
-    RetryTopics,
-}
-
 impl Default for Listener {
     fn default() -> Listener {
         Listener {
@@ -62,32 +52,18 @@ impl Default for Listener {
             fail_keys: Vec::new(),
             failures: Failures::Times(1),
             fatal_percent: 0,
-            recovery: Recovery::DeadLetters,
-            retries: 2,
-            backoff: Span::from_millis(100),
-            backoff_max: Span::from_secs(1),
-            replay: false,
+            error_handler: None,
+            retry_topics: None,
         }
     }
 }
 
 impl Listener {
-    /// The waits between attempts.
-    pub fn back_off(&self) -> BackOff {
-        BackOff::exponential(self.backoff, 200, self.backoff_max, self.retries)
-    }
-
-    /// The chain of retry topics, each with this number of partitions.
-    pub fn retry_topics(&self, partitions: u32) -> RetryTopics {
-        let dead_letters = DeadLetters::new(partitions as i32);
-        RetryTopics { dead_letters, ..RetryTopics::new(self.back_off()) }
-    }
-
-    /// The topics that the records of a topic may go to, with the dead letters last.
-    pub fn next_topics(&self, topic: &str) -> Vec<String> {
-        match self.recovery {
-            Recovery::DeadLetters | Recovery::InOrder => vec![DeadLetters::new(1).topic(topic).into()],
-            Recovery::RetryTopics => self.retry_topics(1).topics(topic).into_iter().map(String::from).collect(),
+    /// What becomes of a record that fails.
+    pub fn recovery(&self) -> Recovery {
+        match &self.retry_topics {
+            Some(topics) => Recovery::RetryTopics(topics.clone()),
+            None => Recovery::ErrorHandler(self.error_handler.clone().unwrap_or_default()),
         }
     }
 }
@@ -108,27 +84,16 @@ impl Keys for Listener {
             &mut self.fatal_percent,
         );
         v.key(
-            "recovery",
-            "After the last attempt: \"dead-letters\" to <topic>-dlt, \"in-order\" (later records with the key follow), or \"retry-topics\" (each attempt in a topic of its own: <topic>-retry-100, and so on).",
-            &mut self.recovery,
+            "error_handler",
+            "A record is tried again while its partition is paused, and then becomes a dead letter. This is the default.",
+            &mut self.error_handler,
         );
-        v.key("retries", "Number of attempts after the first.", &mut self.retries);
-        v.key("backoff", "Wait before the second attempt; it doubles with each further one.", &mut self.backoff);
-        v.key("backoff_max", "Longest wait between attempts.", &mut self.backoff_max);
         v.key(
-            "replay",
-            "With recovery \"in-order\": a member that gets a partition first processes its dead letters.",
-            &mut self.replay,
+            "retry_topics",
+            "Instead, each further attempt is made in a retry topic, so that no other record waits.",
+            &mut self.retry_topics,
         );
     }
-}
-
-word_value! {
-    Recovery, "\"dead-letters\", \"in-order\" or \"retry-topics\"", {
-        "dead-letters" => Recovery::DeadLetters,
-        "in-order" => Recovery::InOrder,
-        "retry-topics" => Recovery::RetryTopics,
-    };
 }
 
 impl Value for Failures {

@@ -8,10 +8,12 @@ use super::keys::{Entry, Keys, Value, Visitor};
 use super::member_action::{Decommission, Join, Reassign, Unregister};
 use super::network_action::{Cut, Reset, SlowLink};
 use super::random::RandomFaults;
+use super::recovery::{ErrorHandler, RetryTopics};
 use super::request_action::RequestFault;
 use super::scenario::ScenarioKeys;
 use super::topic_action::{AlterTopic, DeleteRecords, RecreateTopic};
 use super::trigger::WhenKeys;
+use super::workload::Outbox;
 
 /// The reference of the language: every table with its keys, their defaults and their meaning.
 pub fn reference() -> String {
@@ -19,6 +21,9 @@ pub fn reference() -> String {
     ScenarioKeys::default().keys(&mut lister);
     let Lister { mut out, later, .. } = lister;
     out = later.into_iter().fold(out, |out, section| out + &section);
+    section::<Outbox>(&mut out, "outbox = { … } of a producer");
+    section::<ErrorHandler>(&mut out, "error_handler = { … } of a listener");
+    section::<RetryTopics>(&mut out, "retry_topics = { … } of a listener");
     section::<WhenKeys>(&mut out, "when = { … } of a [[fault]]");
     section::<Crash>(&mut out, "crash = { … }");
     section::<Shutdown>(&mut out, "shutdown = { … }");
@@ -82,6 +87,7 @@ targets
   all                  every broker
   client producer 0    a client, numbered over all workloads of its kind
   clients              every client
+  app:bank             the application of that name: a producer with an outbox, or one that a test adds
 ";
 
 fn section<T: Keys>(out: &mut String, title: &str) {

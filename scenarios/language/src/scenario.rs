@@ -165,13 +165,14 @@ impl Scenario {
         writer.finish()
     }
 
-    /// The applications that faults strike, by name. Only a test has applications.
+    /// The applications that faults strike, by name, except those with an outbox. Only a test has them.
     pub fn apps(&self) -> Vec<&str> {
         let targets = self.faults.iter().flat_map(|fault| match fault {
             ScenarioFault::Once(fault) => fault.action.targets(),
             ScenarioFault::Random(_) => Vec::new(),
         });
-        targets.filter_map(Target::app).collect()
+        let is_own = |name: &str| self.workloads.iter().filter_map(Workload::outbox).any(|(_, own)| own.name == name);
+        targets.filter_map(Target::app).filter(|name| !is_own(name)).collect()
     }
 
     /// Reads a scenario file.
@@ -285,6 +286,7 @@ pub(crate) fn resolve_producer(cx: &mut Context, path: &str, producer: &mut Prod
     for (key, why) in [
         ("keys", "the keys are in the file"),
         ("value_size", "the values are in the file"),
+        ("headers", "the headers are in the file"),
         ("for", "each record of the file is sent once"),
     ] {
         if cx.has(&format!("{path}.{key}")) && !cx.plan {

@@ -25,7 +25,7 @@ pub enum Target {
     All,
     /// A running broker that the seed chooses.
     Any,
-    /// The application of that name, which a test adds. For real brokers, the clients with that `client.id`.
+    /// The application of that name: a producer with an outbox, or one that a test adds. For real brokers, the clients with that `client.id`.
     App(String),
     /// The broker with this id.
     Broker(u32),

@@ -1,16 +1,18 @@
 //! `[[workload]]`: what clients do.
 
 mod consumer;
+mod outbox;
 mod producer;
 
 use toml::Spanned;
 use toml::de::DeValue;
 
 pub use self::consumer::{Consumer, From, Isolation, Partitions};
+pub use self::outbox::{Outbox, Store};
 pub use self::producer::{Acks, Partitioner, Producer, RecordKeys, Serializer};
 use super::group::Group;
 use super::keys::{Context, Entry, Keys, Table, Value, Visitor, Writer, read_keys};
-use super::listener::Listener;
+use super::listener::{Listener, OF_TABLES};
 use super::registry::Registries;
 use super::units::{quote, read_str, word_value};
 
@@ -36,6 +38,12 @@ impl Workload {
             Workload::Producer(producer) => std::slice::from_ref(&producer.topic),
             Workload::Registry(registry) => std::slice::from_ref(&registry.topic),
         }
+    }
+
+    /// The outbox, if these are the messages of one.
+    pub fn outbox(&self) -> Option<(&Producer, &Outbox)> {
+        let Workload::Producer(producer) = self else { return None };
+        Some((producer, producer.outbox.as_ref()?))
     }
 
     /// The number of clients.
@@ -69,6 +77,7 @@ impl Entry for Workload {
             Some(Kind::Consumer) => Some(Workload::Consumer(read_keys(cx, table))),
             Some(Kind::Group) => Some(Workload::Group(read_keys(cx, table))),
             Some(Kind::Listener) => {
+                table.elsewhere = OF_TABLES.to_vec();
                 let group: Group = read_keys(cx, table);
                 Some(Workload::Group(Group { listener: Some(read_keys(cx, table)), ..group }))
             }

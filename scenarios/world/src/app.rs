@@ -11,6 +11,7 @@ use tribunal_contract::{
 };
 use tribunal_protocol::Message;
 
+use crate::StandIn;
 use crate::node::{Inner, Packet, Report};
 
 /// A machine whose type the world does not know.
@@ -164,6 +165,8 @@ pub struct Extras {
     pub watches: Vec<WatchSpec>,
     /// How long applications go on after the faults have ended.
     pub settle: Span,
+    /// Functions that perform workloads of the plan.
+    pub stand_in: Option<Arc<dyn StandIn>>,
 }
 
 struct DynDisk<'a>(&'a mut dyn Disk);

@@ -2,6 +2,7 @@
 
 mod clients;
 mod listeners;
+mod outboxes;
 mod probes;
 
 use tribunal_common::{Bug, Bugs, CleanupPolicy, FlushPolicy};
@@ -17,6 +18,7 @@ use tribunal_sim::{Config, DiskConfig, Latency, NetConfig as SimNet, Range, stab
 use crate::apps::{AdminAppConfig, ConsumerAppConfig, MemberAppConfig, ProducerAppConfig, RegistryAppConfig, Rule};
 
 pub(super) use self::clients::clients;
+pub(super) use self::outboxes::outboxes;
 pub(super) use self::probes::{auditor, probe, prober};
 
 /// The node of the admin, which creates the topics.
@@ -121,8 +123,12 @@ pub fn broker_config(cluster: &Cluster, seed: u64, bugs: &[Bug], id: u32, incarn
     cfg.transactions.verify = cluster.verify_transactions;
     // The abort of a transaction is retried as often as in Kafka, relative to its timeout.
     cfg.transactions.abort_interval = Span::from_secs(1);
-    cfg.bugs = bugs.iter().fold(Bugs::NONE, |bugs, &bug| bugs.with(bug));
+    cfg.bugs = planted(bugs);
     cfg
+}
+
+pub(super) fn planted(bugs: &[Bug]) -> Bugs {
+    bugs.iter().fold(Bugs::NONE, |bugs, &bug| bugs.with(bug))
 }
 
 pub(super) fn broker_nodes(cluster: &Cluster) -> Vec<NodeId> {

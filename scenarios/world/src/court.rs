@@ -6,10 +6,10 @@ use tribunal_common::{ClientKind, ClientObs, Obs, PartitionState, TopicIdPartiti
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_core::partition_of;
 use tribunal_language::plan::Plan;
-use tribunal_language::{Action, Commit, Expect, Fault, From, Group, Recovery, Topic, Workload};
+use tribunal_language::{Action, Commit, Expect, Fault, From, Group, Topic, Workload};
 use tribunal_model::{
-    GroupPromise, Groups, History, Invariants, ListenerPromise, Listeners, ModelConfig, Progress, Property, Reached,
-    Refinement, Service, StaticMembers, Transactions, Violation,
+    GroupPromise, Groups, History, Invariants, ListenerPromise, Listeners, ModelConfig, Outboxes, Progress, Property,
+    Reached, Refinement, Service, StaticMembers, Transactions, Violation,
 };
 use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Judge, Lifecycle, Machines};
@@ -43,6 +43,8 @@ pub(super) struct Court {
     pub(super) returned: BTreeSet<NodeId>,
     /// Listeners, which write records that fail to other topics.
     pub(super) listeners: Listeners,
+    /// Applications with an outbox.
+    pub(super) outboxes: Outboxes,
     /// The client that reads everything at the end.
     pub(super) auditor: Option<NodeId>,
     /// The coordinator of each partition of `__consumer_offsets`, with the leader epoch.
@@ -108,6 +110,7 @@ impl Court {
             clients: AppClients::default(),
             returned: BTreeSet::new(),
             listeners: Listeners::new(listeners(plan)),
+            outboxes: Outboxes::default(),
             auditor: None,
             coordinators: BTreeMap::new(),
             transaction_coordinators: BTreeMap::new(),
@@ -304,9 +307,10 @@ fn listeners(plan: &Plan) -> Vec<ListenerPromise> {
     let promise = |workload: &Workload| match workload {
         Workload::Group(Group { group, listener: Some(listener), .. }) => Some(ListenerPromise {
             group: Str::from(group.as_str()),
-            in_order: listener.recovery == Recovery::InOrder && !listener.replay && stays,
-            waits: (1..).map_while(|retry| listener.back_off().delay(retry)).collect(),
-            in_topics: listener.recovery == Recovery::RetryTopics,
+            in_order: stays
+                && listener.error_handler.as_ref().is_some_and(|handler| handler.in_order && !handler.replay),
+            waits: listener.recovery().retries().waits(),
+            in_topics: listener.retry_topics.is_some(),
         }),
         _ => None,
     };
@@ -376,6 +380,7 @@ impl Judge<Node> for Court {
         }
         if let Obs::Client(client) = obs {
             self.history.record(at, speaker, client);
+            self.outboxes.observe(at, node, speaker, client);
             for progress in &mut self.progress {
                 progress.observe(at, client);
             }

@@ -1,6 +1,6 @@
 //! Finds what led to a violation in a recorded run.
 
-use tribunal_common::{ClientObs, Obs, SchemaObs, TopicIdPartition, TransactionOutcome, TransactionState};
+use tribunal_common::{ClientObs, Obs, OutboxObs, SchemaObs, TopicIdPartition, TransactionOutcome, TransactionState};
 use tribunal_contract::{NodeId, Time};
 use tribunal_model::Names;
 use tribunal_protocol::{ErrorCode, Str};
@@ -252,6 +252,8 @@ fn client_told(client: &ClientObs) -> Option<Told> {
     };
     match *client {
         ClientObs::Send { .. } | ClientObs::Polled { .. } | ClientObs::Processed { .. } | ClientObs::Opened(_) => None,
+        ClientObs::Headers { .. } => None,
+        ClientObs::Outbox(ref outbox) => Some(Told { text: outbox_told(outbox)?.to_owned(), ..Told::default() }),
         ClientObs::AttemptFailed { partition, offset, .. } => {
             of(partition, Some(offset), format!("fails at offset {offset}"))
         }
@@ -286,6 +288,17 @@ fn client_told(client: &ClientObs) -> Option<Told> {
         ClientObs::Schema(ref schema) => Some(Told { text: schema_told(schema), ..Told::default() }),
         ClientObs::Assigned { partition, offset } => of(partition, Some(offset), format!("reads from {offset}")),
         ClientObs::Reset { partition, offset, .. } => of(partition, Some(offset), format!("continues at {offset}")),
+    }
+}
+
+/// The sentence for a step of an application with an outbox. None for what it finds at the end.
+fn outbox_told(outbox: &OutboxObs) -> Option<&'static str> {
+    match outbox {
+        OutboxObs::Opened => Some("opens its database"),
+        OutboxObs::Accepted { .. } => Some("accepts a message"),
+        OutboxObs::Reported(_) => Some("reports a message that has failed"),
+        OutboxObs::Drained => Some("has nothing more to send"),
+        OutboxObs::Booked(_) | OutboxObs::Left { .. } => None,
     }
 }
 

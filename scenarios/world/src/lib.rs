@@ -15,6 +15,7 @@
 //! |---|---|
 //! | the phases of a run | `phases.rs`, `phases/liveness.rs`, `phases/verdict.rs` |
 //! | the machines of a plan | `build.rs`, `build/clients.rs`, `node.rs`, `apps/mod.rs` |
+//! | applications of tests, and somebody else's client as a workload | `app.rs`, `stand_in.rs` |
 //! | the effects of actions, and their targets | `actions.rs`, `disk_faults.rs`, `membership.rs`, `cuts.rs`, `targets.rs` |
 //! | the schedule of faults: triggers, tasks, healing | `faults.rs`, `triggers.rs`, `healing.rs` |
 //! | the damage that Kafka does not promise to survive | `atlas.rs`, `eligible.rs` |
@@ -55,6 +56,7 @@ pub mod run;
 mod schemas;
 mod script;
 mod service;
+mod stand_in;
 mod targets;
 mod topic_actions;
 mod triggers;
@@ -72,6 +74,7 @@ pub use counterexample::Script;
 pub use footage::{Filmed, Footage};
 pub use node::{Node, NodeInput, Packet, Report, digest_of};
 pub use script::{Followed, follow, follow_into};
+pub use stand_in::{Duty, Part, StandIn};
 
 /// Runs plans on the kernel.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,5 +1,7 @@
 //! The machines of the world: brokers, clients and the admin.
 
+use std::rc::Rc;
+
 use tribunal_common::Obs;
 use tribunal_contract::{ConnId, Disk, Effects, Event, Lane, Machine, NodeId, Span, Time, TimerId};
 use tribunal_core::{Broker, BrokerInput};
@@ -8,6 +10,7 @@ use tribunal_protocol::Message;
 use tribunal_sim::{Digest, Wire, stable_hash};
 
 use super::app::{App, DynEffects};
+use crate::Duty;
 use crate::apps::{
     AdminApp, AdminInput, ConsumerApp, ConsumerInput, MemberApp, MemberInput, ProducerApp, ProducerInput, RegistryApp,
     RegistryInput, Rule,
@@ -18,7 +21,7 @@ use crate::apps::{
 pub enum Node {
     /// Creates the topics before the workload begins.
     Admin(AdminApp),
-    /// An application of a user test.
+    /// An application of a user test, or a producer with an outbox.
     App(App),
     /// A broker.
     Broker(Broker),
@@ -32,6 +35,8 @@ pub enum Node {
     Producer(Box<ProducerApp>),
     /// A schema registry with its application, and the number of earlier starts of its process.
     Registry(Box<RegistryApp>, u32),
+    /// A function that stands in for a producer or a member.
+    StandIn(App, Rc<Duty>),
 }
 
 /// An input of a node.
@@ -150,7 +155,12 @@ impl Machine for Node {
         disk: &mut D,
         fx: &mut F,
     ) {
-        if let Node::App(app) = self {
+        if let (Node::StandIn(_, duty), Event::Input(input)) = (&*self, &event)
+            && matches!(input, NodeInput::Producer(ProducerInput::Stop) | NodeInput::Member(MemberInput::Close))
+        {
+            duty.is_stopped.set(true);
+        }
+        if let Node::App(app) | Node::StandIn(app, _) = self {
             if let Some(event) = translate(event, |_| None) {
                 app.step(now, event, disk, fx);
             }
@@ -166,7 +176,7 @@ impl Machine for Node {
                     admin.step(now, event, disk, fx);
                 }
             }
-            Node::App(_) => {}
+            Node::App(_) | Node::StandIn(..) => {}
             Node::Broker(broker) => {
                 if let Some(event) = translate(event, |input| match input {
                     NodeInput::Broker(input) => Some(input),

@@ -1,6 +1,8 @@
 //! The phases of a run.
 
 mod liveness;
+mod machines;
+mod outboxes;
 mod verdict;
 
 use std::cell::RefCell;
@@ -8,25 +10,24 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use tribunal_client::Isolation;
-use tribunal_common::Bugs;
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_core::Broker;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Acks, Action, Condition, DiskLoss, Registries, SCHEMAS, Target, Trigger, Workload};
-use tribunal_model::{ModelConfig, Names, Property, Transactions};
-use tribunal_patterns::{ListenerNode, NodeConfig};
+use tribunal_model::{ModelConfig, Names, Outboxes, Property, Transactions};
 use tribunal_protocol::Str;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::{Fault, Kernel, Ran};
 
+use self::machines::Machines;
 use super::app::{AppSpec, Extras};
 use super::build::{self, ADMIN, ClientConfig};
 use super::court::Court;
 use super::faults::{Faults, SimKernel};
 use super::node::Node;
 use super::service::{self, LOOK, World};
-use crate::apps::{AdminApp, ConsumerApp, MemberApp, ProducerApp, RegistryApp, RegistryAppConfig};
+use crate::apps::outbox::OutboxApp;
 use crate::run::{How, Trial};
+use crate::stand_in::TopicIds;
 
 /// A cluster without faults must be up within this time.
 const WARM_UP_LIMIT: Span = Span::from_secs(60);
@@ -49,6 +50,8 @@ pub(super) struct Run<'p> {
     prober: NodeId,
     auditor: NodeId,
     apps: Vec<AppSpec>,
+    outboxes: Vec<(NodeId, Rc<OutboxApp>)>,
+    topics: TopicIds,
     /// How long applications go on after the faults have ended.
     settle: Span,
     /// The partitions of topics that applications have made. The auditor reads them too.
@@ -85,8 +88,8 @@ impl<'p> Run<'p> {
             .collect();
         let mut idempotent = BTreeSet::new();
         let mut acks = plan.workloads.iter().flat_map(|workload| match workload {
-            Workload::Producer(producer) => vec![producer.acks; producer.clients as usize],
-            Workload::Consumer(_) | Workload::Group(_) | Workload::Registry(_) => Vec::new(),
+            Workload::Producer(producer) if producer.outbox.is_none() => vec![producer.acks; producer.clients as usize],
+            _ => Vec::new(),
         });
         let mut registries = Vec::new();
         for (n, client) in clients.iter().enumerate() {
@@ -120,9 +123,13 @@ impl<'p> Run<'p> {
         names.node(prober, "prober");
         names.node(auditor, "auditor");
         acks_all.push(prober);
-        let apps = extras.apps.clone();
-        for (n, app) in apps.iter().enumerate() {
-            names.node(NodeId(auditor.0 + 1 + n as u32), &app.name);
+        let outboxes = build::outboxes(plan, build::planted(how.bugs)).into_iter();
+        let (outboxes, promises): (Vec<_>, Vec<_>) = outboxes.map(|(app, promise)| (Rc::new(app), promise)).unzip();
+        let outbox_nodes = (auditor.0 + 1 + extras.apps.len() as u32..).map(NodeId);
+        let of_tests = extras.apps.iter().map(|app| app.name.clone());
+        let app_names: Vec<String> = of_tests.chain(outboxes.iter().map(|app| app.outbox.name.clone())).collect();
+        for (node, name) in (auditor.0 + 1..).zip(&app_names) {
+            names.node(NodeId(node), name);
         }
         let voters = plan.cluster.controller_ids().map(|id| id as i32).collect();
         let config = ModelConfig { voters, acks_all, names: names.clone() };
@@ -131,63 +138,24 @@ impl<'p> Run<'p> {
         court.watches = extras.watches.iter().map(|watch| (watch.name.clone(), (watch.make)())).collect();
         court.transactions = Transactions::new(read_committed(plan, &clients, first_client, auditor));
         let record = court.record.is_some();
-        let (cluster, seed, bugs) = (plan.cluster.clone(), plan.seed, how.bugs.to_vec());
-        let (admin, probe, audit) = (build::admin_config(plan), build::prober(plan), build::auditor(plan));
+        court.outboxes = Outboxes::new(outbox_nodes.clone().zip(promises));
         let read_committed = read_committed(plan, &clients, first_client, auditor);
         let mut faults = Faults::new(plan, brokers, producers.clone(), consumers.clone(), groups.clone());
-        faults.apps = apps.iter().map(|app| app.name.clone()).zip((auditor.0 + 1..).map(NodeId)).collect();
-        let upgrades = faults.upgrades.clone();
-        let sessions = build::consumer_sessions(plan);
-        let made: Rc<RefCell<Vec<(Str, i32)>>> = Rc::default();
-        let also_audited = made.clone();
-        // Without transactions the feature stays at level 0, which needs no metadata record. Applications may have some.
-        let transaction_version =
-            if build::has_transactions(plan) || !apps.is_empty() { plan.cluster.transaction_version as i16 } else { 0 };
-        let factory = move |node: NodeId, incarnation: u32| match node {
-            ADMIN => Node::Admin(AdminApp::new(admin.clone())),
-            _ if node.0 < first_client => {
-                let mut cfg = build::broker_config(&cluster, seed, &bugs, node.0, incarnation);
-                (cfg.groups.consumer.session_timeout_ms, cfg.groups.consumer.heartbeat_interval_ms) = sessions;
-                cfg.transactions.version = transaction_version;
-                cfg.truncation = upgrades.borrow().get(&node).copied().unwrap_or(cfg.truncation);
-                Node::Broker(Broker::new(cfg))
-            }
-            _ if node == prober => Node::Producer(Box::new(ProducerApp::new(probe.clone()))),
-            _ if node == auditor => {
-                let mut audit = audit.clone();
-                audit.partitions.extend(also_audited.borrow().iter().cloned());
-                Node::Consumer(Box::new(ConsumerApp::new(audit)))
-            }
-            _ if node > auditor => Node::App((apps[(node.0 - auditor.0 - 1) as usize].make)(incarnation)),
-            _ => match &clients[(node.0 - first_client) as usize].config {
-                ClientConfig::Producer(config) => Node::Producer(Box::new(ProducerApp::new(config.clone()))),
-                ClientConfig::Consumer(config) => Node::Consumer(Box::new(ConsumerApp::new(config.clone()))),
-                ClientConfig::Registry(config) => {
-                    let start_after = if incarnation > 0 { Span::ZERO } else { config.start_after };
-                    let bugs = bugs.iter().fold(Bugs::NONE, |bugs, &bug| bugs.with(bug));
-                    let config = RegistryAppConfig { start_after, bugs, ..config.clone() };
-                    Node::Registry(Box::new(RegistryApp::new(node, config)), incarnation)
-                }
-                ClientConfig::Listener(config, rule) => {
-                    let mut config = NodeConfig::clone(config);
-                    config.listener.bugs = bugs.iter().fold(Bugs::NONE, |bugs, &bug| bugs.with(bug));
-                    if incarnation > 0 {
-                        config.start_after = Span::ZERO;
-                    }
-                    Node::Listener(Box::new(ListenerNode::new(config, rule.clone())))
-                }
-                ClientConfig::Member(config) => {
-                    let mut config = config.clone();
-                    if incarnation > 0 {
-                        config.start_after = Span::ZERO;
-                        config.client.protocol = config.restarts_with;
-                    }
-                    Node::Member(Box::new(MemberApp::new(config)))
-                }
-            },
+        faults.apps = app_names.into_iter().zip((auditor.0 + 1..).map(NodeId)).collect();
+        let (made, topics): (Rc<RefCell<Vec<_>>>, TopicIds) = Default::default();
+        let machines = Machines {
+            plan: plan.clone(),
+            bugs: how.bugs.to_vec(),
+            clients,
+            extras: extras.clone(),
+            outboxes: outboxes.clone(),
+            upgrades: faults.upgrades.clone(),
+            made: made.clone(),
+            topics: topics.clone(),
         };
+        let factory = move |node, incarnation| machines.make(node, incarnation);
         let mut kernel = Kernel::new(build::kernel_config(plan, record), court, factory);
-        for _ in 0..=auditor.0 + extras.apps.len() as u32 {
+        for _ in 0..=auditor.0 + faults.apps.len() as u32 {
             kernel.add_node();
         }
         for (id, offset) in plan.cluster.broker_ids().zip(&plan.clock_offsets) {
@@ -206,6 +174,8 @@ impl<'p> Run<'p> {
             prober,
             auditor,
             apps: extras.apps.clone(),
+            outboxes: outbox_nodes.zip(outboxes).collect(),
+            topics,
             settle: extras.settle,
             made,
             names,
@@ -244,6 +214,7 @@ impl<'p> Run<'p> {
                 && admin.is_ready()
             {
                 self.faults.ids = admin.topic_ids().clone();
+                self.topics.replace(self.faults.ids.clone());
                 self.faults.atlas.name_topics(&self.faults.ids);
                 break;
             }
@@ -272,13 +243,14 @@ impl<'p> Run<'p> {
         true
     }
 
+    /// The applications of the test.
     fn app_nodes(&self) -> impl Iterator<Item = NodeId> + use<> {
         let first = self.auditor.0 + 1;
         (first..first + self.apps.len() as u32).map(NodeId)
     }
 
     fn renamed(&self, mut names: Names) -> Names {
-        for node in (0..=self.auditor.0 + self.apps.len() as u32).map(NodeId) {
+        for node in (0..=self.auditor.0 + self.faults.apps.len() as u32).map(NodeId) {
             let called = self.names.of_node(node);
             if called != format!("b{}", node.0) {
                 names.node(node, &called);
@@ -315,6 +287,9 @@ impl<'p> Run<'p> {
             for (at, down) in &app.crashes {
                 self.faults.plan_crash(&mut self.kernel, self.zero + *at, node, *down);
             }
+        }
+        for (node, _) in &self.outboxes {
+            self.kernel.start(*node);
         }
         let end = self.zero + self.until.map_or(self.plan.duration, |until| until.min(self.plan.duration));
         while self.kernel.now() < end && self.kernel.stop().is_none() {

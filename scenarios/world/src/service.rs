@@ -167,7 +167,7 @@ pub(super) struct ClientNodes<'r> {
 /// start.
 pub(super) fn promise(promises: &mut Promises, plan: &Plan, nodes: &ClientNodes<'_>, zero: Time, kernel: &SimKernel) {
     let mut own = nodes.producers.iter();
-    for producer in producers(plan) {
+    for producer in producers(plan).filter(|producer| producer.outbox.is_none()) {
         let in_order = producer.acks == Acks::All
             && producer.transactional_id.is_none()
             && (producer.is_idempotent() || producer.max_in_flight == 1);

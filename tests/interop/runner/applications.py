@@ -1,7 +1,9 @@
-"""Frameworks whose brokers stop and stall: Kafka Streams, Kafka Connect, and Spring for Apache Kafka; and two clients of Go."""
+"""Frameworks whose brokers stop and stall: Kafka Streams, Kafka Connect, and Spring for Apache Kafka; two clients of Go; and
+the dead letters of Spring beside ours."""
 
 import subprocess
 
+import letters
 from cluster import Failed, Tribunal, free_ports
 from dock import replay
 from places import HERE, INSTALLED, SHORT, TRIBUNAL, java
@@ -36,7 +38,8 @@ def judge(folder):
     port = free_ports(1)[0]
     under_faults("Kafka Connect", "java/pipes.toml", lambda brokers: java("Pipes", brokers, folder / "pipes", port), folder)
     spring = ["java", *SHORT, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp",
-              f"{INSTALLED / 'spring/classes'}:{INSTALLED / 'spring/libs'}/*", "Orders"]
-    under_faults("Spring", "spring/orders.toml", lambda _: spring, folder)
+              f"{INSTALLED / 'spring/classes'}:{INSTALLED / 'spring/libs'}/*"]
+    under_faults("Spring", "spring/orders.toml", lambda _: [*spring, "Orders"], folder)
     with Tribunal(folder / "brokers", brokers=3) as cluster:
         print(run("others", [INSTALLED / "others", cluster.bootstrap.split(",")[0]], folder).strip(), flush=True)
+        letters.judge(cluster, spring, folder)

@@ -251,7 +251,7 @@ class Kafka(Cluster):
                 raise Failed(f"StorageTool: {done.stdout}{done.stderr}")
 
     def stop(self):
-        """Kills a cluster of several nodes. Its last nodes would wait for minutes for a quorum that has ended, and Kafka's
+        """Kills a cluster of several nodes. Its last nodes would wait for more than 30 s for a quorum that has ended, and Kafka's
         shutdown is not judged."""
         if len(self.processes) == 1:
             return super().stop()

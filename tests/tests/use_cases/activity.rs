@@ -72,8 +72,7 @@ fn tracked(skips_counted: bool, compared: Compared) -> Trials {
 #[test]
 fn sessions_count_each_click_once() {
     let compared = Compared::default();
-    tracked(true, compared.clone()).run();
-    compared.assert_all(5);
+    compared.in_all_runs_of(tracked(true, compared.clone()));
 }
 
 #[test]

@@ -88,8 +88,7 @@ async fn store(ctx: Context, reads_locally: bool, compared: Compared) -> Result<
 fn a_store_on_one_partition_is_linearizable() {
     let compared = Compared::default();
     let count = compared.clone();
-    trials("commit-log", move |ctx| store(ctx, false, count.clone())).run();
-    compared.assert_all(5);
+    compared.in_all_runs_of(trials("commit-log", move |ctx| store(ctx, false, count.clone())));
 }
 
 #[test]

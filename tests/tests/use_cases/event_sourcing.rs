@@ -59,6 +59,5 @@ fn state_is_rebuilt_from_a_compacted_topic() {
     let compared = Compared::default();
     let count = compared.clone();
     let trials = trials("event-sourcing", move |ctx| accounts(ctx, count.clone()));
-    trials.crash_app(Span::from_millis(2_500), Span::from_millis(300)).run();
-    compared.assert_all(5);
+    compared.in_all_runs_of(trials.crash_app(Span::from_millis(2_500), Span::from_millis(300)));
 }

@@ -7,6 +7,7 @@ use std::net::TcpListener;
 use tribunal::testing::Trials;
 use tribunal::testing::app::{Context, ProducerRecord, Span};
 use tribunal_app_database::OpenDatabase;
+use tribunal_common::Bugs;
 use tribunal_outbox::{Outbox, PollerConfig, Retries, Schedule, Stored};
 use tribunal_patterns::BackOff;
 use tribunal_patterns_app::{Service, report_to_topic, send_or_keep, send_stored};
@@ -28,7 +29,8 @@ async fn mailer(ctx: Context, mut hangs: u32, compared: Compared) -> Result<(), 
     };
     let poison = send("x".repeat(3_000)).await?.expect("it is too large");
     let (instance, lease) = ("mailer".to_owned(), Span::from_secs(5));
-    let poller = PollerConfig { instance, batch: 50, lease, delivery_timeout: patience, retries: retries() };
+    let poller =
+        PollerConfig { instance, batch: 50, lease, delivery_timeout: patience, retries: retries(), bugs: Bugs::NONE };
     let service = Service { poller, schedule: Schedule::FixedDelay(Span::from_millis(10)) };
     let (inner, table, sender, is_reported) = (ctx.clone(), database.clone(), producer.clone(), hangs < 2);
     ctx.spawn(async move {
@@ -65,8 +67,7 @@ fn a_notification_that_hangs_holds_up_no_message_and_is_repeated() {
         let compared = Compared::default();
         let count = compared.clone();
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/use_cases/failed-messages.toml");
-        Trials::of_file(path).app("mailer", move |ctx| mailer(ctx, hangs, count.clone())).run();
-        compared.assert_all(5);
+        compared.in_all_runs_of(Trials::of_file(path).app("mailer", move |ctx| mailer(ctx, hangs, count.clone())));
     }
 }
 

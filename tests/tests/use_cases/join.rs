@@ -56,8 +56,7 @@ fn joined(keeps_payments: bool, compared: Compared) -> Trials {
 #[test]
 fn every_payment_meets_its_order() {
     let compared = Compared::default();
-    joined(true, compared.clone()).run();
-    compared.assert_all(5);
+    compared.in_all_runs_of(joined(true, compared.clone()));
 }
 
 #[test]

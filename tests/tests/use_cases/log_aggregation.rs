@@ -58,6 +58,5 @@ async fn collect(ctx: Context, compared: Compared) -> Result<(), Error> {
 fn the_lines_of_each_host_arrive_complete_and_in_order() {
     let compared = Compared::default();
     let count = compared.clone();
-    trials("log-aggregation", move |ctx| collect(ctx, count.clone())).run();
-    compared.assert_all(5);
+    compared.in_all_runs_of(trials("log-aggregation", move |ctx| collect(ctx, count.clone())));
 }

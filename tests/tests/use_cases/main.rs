@@ -12,6 +12,8 @@ mod join;
 mod log_aggregation;
 mod metrics;
 mod patterns;
+mod poison;
+mod timetable;
 mod word_count;
 
 use std::future::Future;
@@ -30,8 +32,11 @@ impl Compared {
         self.0.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Requires that every run has compared its result.
-    fn assert_all(&self, runs: u64) {
+    /// Runs the trials, and requires that every run has compared its result.
+    #[track_caller]
+    fn in_all_runs_of(&self, trials: Trials) {
+        let runs = trials.runs();
+        trials.run();
         assert_eq!(self.0.load(Ordering::Relaxed), runs, "an application did not come to its end");
     }
 }

@@ -78,6 +78,5 @@ async fn metrics(ctx: Context, compared: Compared) -> Result<(), Error> {
 fn windows_have_every_measurement_once() {
     let compared = Compared::default();
     let count = compared.clone();
-    trials("metrics", move |ctx| metrics(ctx, count.clone())).run();
-    compared.assert_all(5);
+    compared.in_all_runs_of(trials("metrics", move |ctx| metrics(ctx, count.clone())));
 }

@@ -74,8 +74,7 @@ fn every_order_is_shipped_or_a_dead_letter() {
     let compared = Compared::default();
     let count = compared.clone();
     let trials = trials("messaging", move |ctx| shop(ctx, count.clone())).app("shipping", ship);
-    trials.crash_app(Span::from_millis(1_100), Span::from_millis(300)).run();
-    compared.assert_all(5);
+    compared.in_all_runs_of(trials.crash_app(Span::from_millis(1_100), Span::from_millis(300)));
 }
 
 const PAYMENTS: u32 = 100;
@@ -91,6 +90,7 @@ async fn bank(ctx: Context, compared: Compared) -> Result<(), Box<dyn std::error
         lease: Span::from_secs(3),
         delivery_timeout: Span::from_secs(2),
         retries: Retries { back_off: BackOff::fixed(Span::from_millis(200), 1_000), stops_key: true },
+        bugs: Bugs::NONE,
     };
     let service = Service { poller, schedule: Schedule::FixedDelay(Span::from_millis(100)) };
     let (inner, stored) = (ctx.clone(), database.clone());
@@ -145,6 +145,5 @@ fn every_payment_in_the_database_has_its_message() {
     let count = compared.clone();
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/use_cases/outbox.toml");
     let trials = Trials::of_file(path).app("bank", move |ctx| bank(ctx, count.clone()));
-    trials.crash_app(Span::from_millis(1_000), Span::from_millis(300)).run();
-    compared.assert_all(5);
+    compared.in_all_runs_of(trials.crash_app(Span::from_millis(1_000), Span::from_millis(300)));
 }

@@ -83,6 +83,5 @@ fn every_word_is_counted_once() {
             Ok::<(), Error>(())
         }
     });
-    trials.crash_app(Span::from_millis(1_200), Span::from_millis(300)).run();
-    compared.assert_all(5);
+    compared.in_all_runs_of(trials.crash_app(Span::from_millis(1_200), Span::from_millis(300)));
 }

@@ -5,7 +5,7 @@ use tribunal_contract::Span;
 use tribunal_protocol::Str;
 
 use super::TopicIdPartition;
-use crate::{ObsKind, SchemaObs};
+use crate::{ObsKind, OutboxObs, SchemaObs};
 
 /// What a client of an application promises, by its settings.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -221,6 +221,17 @@ pub enum ClientObs {
         /// The offset of the record.
         offset: i64,
     },
+    /// The record that was polled last has headers. Only the client that reads everything at the end of a run tells them.
+    Headers {
+        /// The partition.
+        partition: TopicIdPartition,
+        /// The offset of the record.
+        offset: i64,
+        /// The keys and values, in order.
+        headers: Vec<(Bytes, Option<Bytes>)>,
+    },
+    /// An application has done something with its outbox.
+    Outbox(OutboxObs),
 }
 
 /// The outcome of a transaction, as its producer knows it.
@@ -249,6 +260,12 @@ impl ClientObs {
             ClientObs::OffsetFetched { .. } => ObsKind::CommitFetched,
             ClientObs::AttemptFailed { .. } => ObsKind::AttemptFailed,
             ClientObs::GivenUp { .. } => ObsKind::RecordGivenUp,
+            ClientObs::Headers { .. } => ObsKind::HeadersRead,
+            ClientObs::Outbox(OutboxObs::Opened) => ObsKind::OutboxOpened,
+            ClientObs::Outbox(OutboxObs::Accepted { .. }) => ObsKind::MessageAccepted,
+            ClientObs::Outbox(OutboxObs::Reported(_)) => ObsKind::MessageReported,
+            ClientObs::Outbox(OutboxObs::Booked(_) | OutboxObs::Left { .. }) => ObsKind::MessageFound,
+            ClientObs::Outbox(OutboxObs::Drained) => ObsKind::OutboxDrained,
             ClientObs::Opened(_) => ObsKind::ClientOpened,
             ClientObs::Processed { .. } => ObsKind::RecordProcessed,
             ClientObs::Schema(SchemaObs::Registered { .. }) => ObsKind::SchemaRegistered,

@@ -116,7 +116,7 @@ fn rebalance(listener: &mut Listener, consumer: &Consumer) {
     }
 }
 
-fn received(record: Record) -> Received {
+pub(crate) fn received(record: Record) -> Received {
     Received {
         topic: record.topic,
         partition: record.partition,

@@ -1,26 +1,52 @@
 //! The polling service of a table of messages.
 
-use std::cell::{Cell, RefCell};
-use std::pin::pin;
+use std::cell::RefCell;
+use std::fmt;
 use std::rc::Rc;
-use std::task::Poll;
 
+use tokio::sync::Mutex;
 use tribunal_app::{Context, Header, Producer, ProducerRecord};
 use tribunal_app_database::{Database, DatabaseError};
 use tribunal_contract::Span;
-use tribunal_outbox::rusqlite::ErrorCode;
-use tribunal_outbox::{Outbox, Overlap, Poller, PollerConfig, Retries, Schedule, Scheduler, Stored, create};
+use tribunal_outbox::{Outbox, OutboxError, Overlap, Poller, PollerConfig, Retries, Schedule, Stored, create};
 
-/// The wait for a delivery after which the service looks again.
-const LOOK: Span = Span::from_millis(5);
-/// The longest sleep between two looks at the schedule.
-const LONGEST: Span = Span::from_secs(60);
+use crate::Timetable;
+
 /// The time after which a notification counts as failed.
 const PATIENCE: Span = Span::from_secs(10);
 /// The pause between two rounds of notifications.
 const NOTIFY_EVERY: Span = Span::from_secs(1);
 /// The most messages of such a round.
 const NOTIFIED: u32 = 100;
+
+/// Why the table of messages could not be used. Its text says what to do.
+#[derive(Debug)]
+pub enum StoreError {
+    /// SQLite refuses: the database is locked, full or damaged.
+    Table(OutboxError),
+    /// The disk has failed, and the database must be opened again.
+    Disk(DatabaseError),
+}
+
+impl From<DatabaseError> for StoreError {
+    fn from(error: DatabaseError) -> StoreError {
+        match error {
+            DatabaseError::Sql(error) => StoreError::Table(error.into()),
+            error => StoreError::Disk(error),
+        }
+    }
+}
+
+impl fmt::Display for StoreError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            StoreError::Table(error) => error.fmt(f),
+            StoreError::Disk(error) => error.fmt(f),
+        }
+    }
+}
+
+impl std::error::Error for StoreError {}
 
 /// The settings of the service.
 #[derive(Clone, Debug)]
@@ -42,12 +68,12 @@ pub async fn send_or_keep(
     producer: &Producer,
     record: ProducerRecord,
     retries: &Retries,
-) -> Result<Option<i64>, DatabaseError> {
+) -> Result<Option<i64>, StoreError> {
     let Err(error) = producer.send(record.clone()).await else { return Ok(None) };
     let now = ctx.now();
     let kept =
         database.call(|sql| create(sql).and_then(|()| Outbox::of(sql).keep(&record, &error.to_string(), retries, now)));
-    kept.await.map(Some)
+    Ok(Some(kept.await?))
 }
 
 /// Reports a message whose last attempt has failed to a topic, as the `notify` of [`send_stored`]. The key is the id of its
@@ -71,94 +97,95 @@ pub async fn send_stored(
     database: &Database,
     producer: &Producer,
     service: Service,
-    mut notify: impl AsyncFnMut(&Stored) -> bool,
-) -> Result<(), DatabaseError> {
-    database.call(|sql| create(sql)).await?;
-    let mut sending = pin!(send_on_schedule(ctx, database, producer, service));
-    let mut notifying = pin!(async {
-        loop {
-            unless_locked(report_failed(ctx, database, &mut notify).await)?;
-            ctx.sleep(NOTIFY_EVERY).await;
-        }
+    notify: impl AsyncFnMut(&Stored) -> bool,
+) -> Result<(), StoreError> {
+    let (sender, notify) = (Sender::new(ctx, database, producer, service.poller).await?, Mutex::new(notify));
+    let mut timetable = Timetable::new(ctx);
+    let sending = timetable.add(service.schedule, Overlap::Wait, || sender.send_due());
+    let notifying = timetable.add(Schedule::FixedDelay(NOTIFY_EVERY), Overlap::Skip, || async {
+        sender.report_failed(&mut *notify.lock().await).await
     });
-    std::future::poll_fn(|task| match sending.as_mut().poll(task) {
-        Poll::Pending => notifying.as_mut().poll(task),
-        failed => failed,
-    })
-    .await
+    timetable.start(sending);
+    timetable.start(notifying);
+    Err(timetable.run().await)
 }
 
-/// A locked database has changed nothing, and the next round tries again.
-fn unless_locked(result: Result<(), DatabaseError>) -> Result<(), DatabaseError> {
-    match result {
-        Err(DatabaseError::Sql(error)) if error.sqlite_error_code() == Some(ErrorCode::DatabaseBusy) => Ok(()),
-        result => result,
+/// One instance of the polling service. Its two functions are tasks for a [`Timetable`].
+#[derive(Clone, Debug)]
+pub struct Sender {
+    ctx: Context,
+    database: Database,
+    producer: Producer,
+    poller: Rc<RefCell<Poller>>,
+}
+
+impl Sender {
+    /// An instance that sends by this producer. It creates the table if that is not there.
+    ///
+    /// # Errors
+    /// If the database fails.
+    ///
+    /// # Panics
+    /// As [`Poller::new`].
+    pub async fn new(
+        ctx: &Context,
+        database: &Database,
+        producer: &Producer,
+        poller: PollerConfig,
+    ) -> Result<Sender, StoreError> {
+        database.call(|sql| create(sql)).await?;
+        let poller = Rc::new(RefCell::new(Poller::new(poller)));
+        Ok(Sender { ctx: ctx.clone(), database: database.clone(), producer: producer.clone(), poller })
+    }
+
+    /// Sends everything that is due, and writes down what became of it.
+    ///
+    /// # Errors
+    /// If the database fails. A lock of another process is no error: the next call goes on.
+    pub async fn send_due(&self) -> Result<(), StoreError> {
+        loop {
+            let turn = self.database.call(|sql| self.poller.borrow_mut().turn(sql, self.ctx.now())).await;
+            let Some(turn) = unless_locked(turn)?.filter(|turn| !turn.send.is_empty()) else { return Ok(()) };
+            if self.poller.borrow().is_late(self.ctx.now()) {
+                self.poller.borrow_mut().give_back();
+                continue;
+            }
+            let keys: Vec<_> = turn.send.into_iter().map(|first| self.ctx.spawn(self.clone().send(first))).collect();
+            for key in keys {
+                key.await;
+            }
+        }
+    }
+
+    /// Sends a message, and then those that have waited for it.
+    async fn send(self, first: Stored) {
+        let mut next = Some(first);
+        while let Some(Stored { id, record, .. }) = next {
+            let result = self.producer.send(record).await.map(drop).map_err(|error| error.to_string());
+            next = self.poller.borrow_mut().delivered(id, result, self.ctx.now());
+        }
+    }
+
+    /// Calls `notify` for up to 100 messages whose last attempt has failed. If it returns false or takes more than 10 s, the next
+    /// call reports the message again.
+    ///
+    /// # Errors
+    /// As [`Sender::send_due`].
+    pub async fn report_failed(&self, notify: &mut impl AsyncFnMut(&Stored) -> bool) -> Result<(), StoreError> {
+        let failed = unless_locked(self.database.call(|sql| Outbox::of(sql).failed(NOTIFIED)).await)?;
+        for message in failed.unwrap_or_default() {
+            if self.ctx.timeout(PATIENCE, notify(&message)).await == Some(true) {
+                unless_locked(self.database.call(|sql| Outbox::of(sql).note(message.id)).await)?;
+            }
+        }
+        Ok(())
     }
 }
 
-async fn report_failed(
-    ctx: &Context,
-    database: &Database,
-    notify: &mut impl AsyncFnMut(&Stored) -> bool,
-) -> Result<(), DatabaseError> {
-    for message in database.call(|sql| Outbox::of(sql).failed(NOTIFIED)).await? {
-        if ctx.timeout(PATIENCE, notify(&message)).await == Some(true) {
-            database.call(|sql| Outbox::of(sql).note(message.id)).await?;
-        }
+/// None if the database is locked. Nothing has changed then.
+fn unless_locked<T>(result: Result<T, DatabaseError>) -> Result<Option<T>, StoreError> {
+    match result.map_err(StoreError::from) {
+        Err(StoreError::Table(OutboxError::Locked(_))) => Ok(None),
+        result => result.map(Some),
     }
-    Ok(())
-}
-
-async fn send_on_schedule(
-    ctx: &Context,
-    database: &Database,
-    producer: &Producer,
-    service: Service,
-) -> Result<(), DatabaseError> {
-    let poller = Rc::new(RefCell::new(Poller::new(service.poller)));
-    let mut scheduler = Scheduler::default();
-    let task = scheduler.add(service.schedule, Overlap::Wait);
-    scheduler.start(task, ctx.now());
-    loop {
-        while scheduler.next_run(ctx.now()).is_some() {
-            unless_locked(run(ctx, database, producer, &poller).await)?;
-            scheduler.ended(task, ctx.now());
-        }
-        let now = ctx.now();
-        let left = scheduler.next_due().map_or(LONGEST, |due| due.since(now));
-        ctx.sleep(left.clamp(Span::from_millis(1), LONGEST)).await;
-    }
-}
-
-/// Sends everything that is due.
-async fn run(
-    ctx: &Context,
-    database: &Database,
-    producer: &Producer,
-    poller: &Rc<RefCell<Poller>>,
-) -> Result<(), DatabaseError> {
-    loop {
-        let now = ctx.now();
-        let turn = database.call(|sql| poller.borrow_mut().turn(sql, now)).await?;
-        if turn.send.is_empty() {
-            return Ok(());
-        }
-        let flying = Rc::new(Cell::new(turn.send.len()));
-        for message in turn.send {
-            ctx.spawn(send(ctx.clone(), producer.clone(), poller.clone(), message, flying.clone()));
-        }
-        while flying.get() > 0 {
-            ctx.sleep(LOOK).await;
-        }
-    }
-}
-
-/// Sends a message, and then those that have waited for it.
-async fn send(ctx: Context, producer: Producer, poller: Rc<RefCell<Poller>>, first: Stored, flying: Rc<Cell<usize>>) {
-    let mut next = Some(first);
-    while let Some(Stored { id, record, .. }) = next {
-        let result = producer.send(record).await.map(drop).map_err(|error| error.to_string());
-        next = poller.borrow_mut().delivered(id, result, ctx.now());
-    }
-    flying.set(flying.get() - 1);
 }

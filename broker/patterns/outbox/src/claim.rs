@@ -1,6 +1,6 @@
 //! Claims: one instance has a message at a time.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rusqlite::{Transaction, TransactionBehavior, params};
 use tribunal_contract::{Span, Time};
@@ -25,19 +25,16 @@ impl Outbox<'_> {
     pub fn claim(&mut self, lease: Lease<'_>, limit: usize, now: Time) -> rusqlite::Result<Vec<Stored>> {
         let db = self.db.transaction_with_behavior(TransactionBehavior::Immediate)?;
         let mut ids = BTreeSet::new();
-        let mut keys = BTreeSet::new();
+        let mut keys: BTreeMap<(String, Vec<u8>), usize> = BTreeMap::new();
         for (id, topic, key) in candidates(&db, limit, now)? {
-            if ids.len() >= limit {
-                break;
+            match key {
+                Some(key) => *keys.entry((topic, key)).or_default() += 1,
+                None => drop(ids.insert(id)),
             }
-            let Some(key) = key else {
-                ids.insert(id);
-                continue;
-            };
-            if !keys.contains(&(topic.clone(), key.clone())) {
-                ids.extend(first_of(&db, &topic, &key, limit - ids.len(), now)?);
-                keys.insert((topic, key));
-            }
+        }
+        // The messages of a key are sent one after the other, so a claim with many keys takes few round trips.
+        for ((topic, key), count) in keys {
+            ids.extend(first_of(&db, &topic, &key, count, now)?);
         }
         let mut claimed = Vec::with_capacity(ids.len());
         {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use rusqlite::Connection;
+use tribunal_common::{Bugs, planted};
 use tribunal_contract::{Span, Time};
 use tribunal_protocol::Str;
 
@@ -23,6 +24,8 @@ pub struct PollerConfig {
     pub delivery_timeout: Span,
     /// The attempts.
     pub retries: Retries,
+    /// The planted bugs.
+    pub bugs: Bugs,
 }
 
 /// What a turn of the poller asks for.
@@ -72,7 +75,7 @@ impl Poller {
     /// If the database refuses. Nothing is lost; call it again.
     pub fn turn(&mut self, db: &mut Connection, now: Time) -> rusqlite::Result<Turn> {
         let mut outbox = Outbox::of(db);
-        let PollerConfig { instance, batch, lease, retries, .. } = &self.config;
+        let PollerConfig { instance, batch, lease, retries, bugs, .. } = &self.config;
         if !self.settled.is_empty() {
             outbox.settle(instance, &self.settled, retries, now)?;
             self.settled.clear();
@@ -81,7 +84,12 @@ impl Poller {
         if !self.sent.is_empty() {
             return Ok(turn);
         }
-        let claimed = outbox.claim(Lease { owner: instance, lasts: *lease }, *batch, now)?;
+        let lasts = if planted!(bugs, TwoPollers) { Span::ZERO } else { *lease };
+        let claimed = outbox.claim(Lease { owner: instance, lasts }, *batch, now)?;
+        if planted!(bugs, UpdateBeforeSend) {
+            let sent: Vec<_> = claimed.iter().map(|message| (message.id, Outcome::Sent)).collect();
+            outbox.settle(instance, &sent, retries, now)?;
+        }
         self.until = now + *lease;
         for message in claimed {
             let key = message.record.key.clone().map(|key| (message.record.topic.clone(), key));
@@ -102,11 +110,12 @@ impl Poller {
     /// if one has waited for it.
     pub fn delivered(&mut self, id: i64, result: Result<(), String>, now: Time) -> Option<Stored> {
         let key = self.sent.remove(&id)?;
-        let has_failed = result.is_err();
+        let result = if planted!(self.config.bugs, SwallowedDelivery) { Ok(()) } else { result };
+        let is_over = self.is_late(now) || result.is_err() && !planted!(self.config.bugs, OvertakingMessage);
         self.settled.push((id, result.map_or_else(Outcome::Failed, |()| Outcome::Sent)));
         let key = key?;
         let waiting = self.waiting.get_mut(&key)?;
-        if has_failed || now + self.config.delivery_timeout >= self.until {
+        if is_over {
             let returned = self.waiting.remove(&key)?;
             self.settled.extend(returned.into_iter().map(|message| (message.id, Outcome::Returned)));
             return None;
@@ -117,6 +126,19 @@ impl Poller {
         };
         self.sent.insert(next.id, Some(key));
         Some(next)
+    }
+
+    /// Whether the lease could end before the delivery of a message that is sent now. A slow disk can make that true of the
+    /// messages of a [`Turn`], which then go to [`Poller::give_back`].
+    pub fn is_late(&self, now: Time) -> bool {
+        now + self.config.delivery_timeout >= self.until
+    }
+
+    /// Gives up the messages of the last turn, of which none was sent. The next turn frees them.
+    pub fn give_back(&mut self) {
+        let waiting = std::mem::take(&mut self.waiting).into_values().flatten().map(|message| message.id);
+        self.settled
+            .extend(std::mem::take(&mut self.sent).into_keys().chain(waiting).map(|id| (id, Outcome::Returned)));
     }
 
     /// Whether a message is with a producer, or an outcome is not in the table.

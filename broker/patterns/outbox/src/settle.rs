@@ -6,6 +6,9 @@ use tribunal_patterns::BackOff;
 
 use crate::Outbox;
 
+/// The rows that a claim has put off because of an earlier message with their key. An index has the same condition.
+const PUT_OFF: &str = "status = 'pending' AND owner IS NULL AND attempts = 0 AND free_at > 0";
+
 /// How often a message is sent again, and what follows the last attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retries {
@@ -40,10 +43,14 @@ impl Outbox<'_> {
         now: Time,
     ) -> rusqlite::Result<()> {
         let db = self.db.transaction_with_behavior(TransactionBehavior::Immediate)?;
+        let any = format!("SELECT EXISTS (SELECT 1 FROM outbox INDEXED BY outbox_put_off WHERE {PUT_OFF})");
+        let is_any_put_off: bool = db.prepare_cached(&any)?.query_row([], |row| row.get(0))?;
         for (id, outcome) in outcomes {
             match outcome {
                 Outcome::Sent => {
-                    follow_up(&db, *id)?;
+                    if is_any_put_off {
+                        follow_up(&db, *id)?;
+                    }
                     db.prepare_cached("DELETE FROM outbox WHERE id = ?1")?.execute([id])?;
                 }
                 Outcome::Failed(error) => fail(&db, owner, *id, error, retries, now)?,
@@ -67,6 +74,17 @@ fn fail(db: &Transaction<'_>, owner: &str, id: i64, error: &str, retries: &Retri
     let Some(row) = rows.next()? else { return Ok(()) };
     let attempts: u32 = row.get(0)?;
     drop(rows);
+    back_off(db, id, attempts, retries, now)
+}
+
+/// Says when a message that has failed so often is sent again, or that it is not.
+pub(crate) fn back_off(
+    db: &Transaction<'_>,
+    id: i64,
+    attempts: u32,
+    retries: &Retries,
+    now: Time,
+) -> rusqlite::Result<()> {
     match retries.back_off.delay(attempts) {
         Some(delay) => {
             let free_at = (now + delay).as_millis();
@@ -85,9 +103,10 @@ fn fail(db: &Transaction<'_>, owner: &str, id: i64, error: &str, retries: &Retri
 
 /// Frees the messages that a claim has put off because of this one.
 fn follow_up(db: &Transaction<'_>, id: i64) -> rusqlite::Result<()> {
-    let sql = "UPDATE outbox SET free_at = 0
-               WHERE status <> 'failed' AND status = 'pending' AND owner IS NULL AND attempts = 0 AND free_at > 0 AND id > ?1
-               AND topic = (SELECT topic FROM outbox WHERE id = ?1) AND key = (SELECT key FROM outbox WHERE id = ?1)";
-    db.prepare_cached(sql)?.execute([id])?;
+    let sql = format!(
+        "UPDATE outbox INDEXED BY outbox_put_off SET free_at = 0 WHERE {PUT_OFF} AND id > ?1
+         AND topic = (SELECT topic FROM outbox WHERE id = ?1) AND key = (SELECT key FROM outbox WHERE id = ?1)"
+    );
+    db.prepare_cached(&sql)?.execute([id])?;
     Ok(())
 }

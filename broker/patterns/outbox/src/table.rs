@@ -8,6 +8,7 @@ use tribunal_client::ProducerRecord;
 use tribunal_contract::Time;
 
 use crate::message::to_json;
+use crate::settle::back_off;
 use crate::{Retries, Stored};
 
 /// The wait for a database that another process has locked.
@@ -34,6 +35,8 @@ const SCHEMA: &str = "
     );
     CREATE INDEX IF NOT EXISTS outbox_free ON outbox (free_at, id) WHERE status = 'pending';
     CREATE INDEX IF NOT EXISTS outbox_order ON outbox (topic, key, id) WHERE status <> 'failed';
+    CREATE INDEX IF NOT EXISTS outbox_put_off ON outbox (topic, key)
+        WHERE status = 'pending' AND owner IS NULL AND attempts = 0 AND free_at > 0;
     CREATE INDEX IF NOT EXISTS outbox_failed ON outbox (id) WHERE status <> 'pending' AND noted = 0;
 ";
 
@@ -71,7 +74,11 @@ pub fn open(path: &Path) -> rusqlite::Result<Connection> {
 /// # Errors
 /// If the database refuses.
 pub fn create(db: &Connection) -> rusqlite::Result<()> {
-    db.execute_batch(SCHEMA)
+    // In one transaction it takes fewer syncs, and the caller may have one open.
+    db.execute_batch("SAVEPOINT outbox")?;
+    let created = db.execute_batch(SCHEMA);
+    // After some errors SQLite has ended the transaction by itself.
+    created.and(db.execute_batch("RELEASE outbox"))
 }
 
 impl<'c> Outbox<'c> {
@@ -91,11 +98,10 @@ impl<'c> Outbox<'c> {
         retries: &Retries,
         now: Time,
     ) -> rusqlite::Result<i64> {
-        let free_at = retries.back_off.delay(1).map_or(now, |delay| now + delay);
         let db = self.db.transaction()?;
         let id = enqueue(&db, record, now)?;
-        db.prepare_cached("UPDATE outbox SET attempts = 1, error = ?2, free_at = ?3 WHERE id = ?1")?
-            .execute(params![id, error, free_at.as_millis()])?;
+        db.prepare_cached("UPDATE outbox SET attempts = 1, error = ?2 WHERE id = ?1")?.execute(params![id, error])?;
+        back_off(&db, id, 1, retries, now)?;
         db.commit()?;
         Ok(id)
     }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use rusqlite::Connection;
 use tribunal_client::ProducerRecord;
+use tribunal_common::Bugs;
 use tribunal_contract::{Span, Time};
 use tribunal_outbox::{Counts, Outbox, OutboxError, Poller, PollerConfig, Retries, Stored, create, enqueue, open};
 use tribunal_patterns::BackOff;
@@ -29,6 +30,7 @@ fn poller(instance: &str, stops_key: bool) -> Poller {
         lease: Span::from_secs(30),
         delivery_timeout: Span::from_secs(10),
         retries: retries(stops_key),
+        bugs: Bugs::NONE,
     })
 }
 
@@ -123,6 +125,61 @@ fn a_file_that_is_no_database_is_refused_with_a_remedy() {
     let refused = OutboxError::from(open(file.path()).unwrap_err());
     assert!(matches!(refused, OutboxError::Corrupt(_)), "{refused:?}");
     assert!(refused.to_string().contains("restore it"), "{refused}");
+}
+
+#[test]
+fn a_message_that_is_kept_without_retries_is_reported_and_not_sent_again() {
+    let (mut db, once) = (memory(), Retries { back_off: BackOff::NONE, stops_key: false });
+    Outbox::of(&mut db).keep(&record(1, "a"), "timed out", &once, START).unwrap();
+    let turn = poller("a", false).turn(&mut db, START).unwrap();
+    assert_eq!((values(&turn.send), values(&turn.failed)), (vec![], vec!["a".to_owned()]));
+}
+
+#[test]
+fn a_claim_that_took_too_long_is_given_back() {
+    let (mut db, mut slow) = (memory(), poller("a", false));
+    for value in ["a", "b"] {
+        enqueue(&db, &record(1, value), START).unwrap();
+    }
+    assert_eq!(values(&slow.turn(&mut db, START).unwrap().send), ["a"]);
+    let later = START + Span::from_secs(20);
+    assert!(!slow.is_late(START + Span::from_secs(19)) && slow.is_late(later));
+    slow.give_back();
+    let again = slow.turn(&mut db, later).unwrap().send;
+    assert_eq!((values(&again), again[0].attempts), (vec!["a".to_owned()], 0));
+    assert_eq!(values(&[slow.delivered(again[0].id, Ok(()), later).unwrap()]), ["b"]);
+}
+
+#[test]
+fn a_full_database_refuses_with_a_remedy_and_loses_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut db = open(&folder.path().join("outbox.db")).unwrap();
+    db.pragma_update(None, "max_page_count", 20).unwrap();
+    let large = "x".repeat(1_000);
+    let (stored, error) =
+        (0..=u8::MAX).find_map(|key| Some((key, enqueue(&db, &record(key, &large), START).err()?))).unwrap();
+    let error = OutboxError::from(error);
+    assert!(matches!(error, OutboxError::Full(_)) && error.to_string().contains("make room"), "{error}");
+    assert_eq!(Outbox::of(&mut db).counts().unwrap(), Counts { pending: u64::from(stored), failed: 0 });
+    db.pragma_update(None, "max_page_count", 1_000).unwrap();
+    assert_eq!(poller("a", false).turn(&mut db, START).unwrap().send.len(), 7);
+}
+
+#[test]
+fn a_damaged_database_is_refused_with_a_remedy_and_left_as_it_is() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("outbox.db");
+    enqueue(&open(&path).unwrap(), &record(1, "a"), START).unwrap();
+    #[expect(clippy::disallowed_methods, reason = "the test damages a real file")]
+    let damaged = {
+        let mut bytes = std::fs::read(&path).unwrap();
+        bytes[4_096..].fill(0xa5);
+        std::fs::write(&path, &bytes).unwrap();
+        move |path: &std::path::Path| std::fs::read(path).unwrap() == bytes
+    };
+    let error = OutboxError::from(poller("a", false).turn(&mut open(&path).unwrap(), START).unwrap_err());
+    assert!(matches!(error, OutboxError::Corrupt(_)) && error.to_string().contains(".recover"), "{error}");
+    assert!(damaged(&path));
 }
 
 #[test]

@@ -363,8 +363,12 @@ pub(crate) enum Benched {
     Scale,
     /// The judge of histories: a million operations in transactions, every anomaly
     History,
+    /// What sequential I/O and zero copy bring on this machine; in `all` left out
+    Io,
     /// Messages of the kernel, compared with turmoil and madsim
     Kernel,
+    /// Draining an outbox, the cost of retry topics, and of applications as async functions; in `all` left out
+    Patterns,
     /// The standard scenario: real brokers, every property on
     Scenario,
     /// A hundred brokers with nothing to do

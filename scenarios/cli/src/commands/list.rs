@@ -45,10 +45,30 @@ pub(super) fn list(args: ListArgs) -> Exit {
                 let width = items.iter().map(|item| item.name.chars().count()).max().unwrap_or(0);
                 let lines = items.iter().map(|item| format!("  {:<width$}  {}\n", item.name, item.about));
                 print(&format!("{gap}{}\n{}", title(*what), lines.collect::<String>()));
+                if *what == Listed::Scenarios {
+                    print(&patterns());
+                }
             }
         }
     }
     Exit::AllHeld
+}
+
+/// What an application may need when its records fail, and the scenario that shows the pattern for it.
+const PATTERNS: [(&str, &str); 6] = [
+    ("try a record again, then write a dead letter", "failed-records-become-dead-letters"),
+    ("the same, and keep the order of each key", "dead-letters-keep-the-order-of-keys"),
+    ("let no other record wait for one that fails", "retry-topics-delay-no-other-record"),
+    ("store what could not be sent, and send it again", "failed-messages-are-stored-and-sent-again"),
+    ("write a row and its message, or neither", "outbox-survives-crashes-of-its-application"),
+    ("read, transform and write each record once", "pipeline-processes-each-record-exactly-once"),
+];
+
+fn patterns() -> String {
+    let lines: String = PATTERNS.iter().map(|(need, scenario)| format!("  {need:<48}  {scenario}\n")).collect();
+    let more =
+        "scenarios/guide/patterns.md says what each promises, and scenarios/guide/use-cases.md has whole applications";
+    format!("\nif your application must …\n{lines}{more}\n")
 }
 
 fn title(what: Listed) -> &'static str {
@@ -101,5 +121,18 @@ fn items(what: Listed) -> Vec<Item> {
             .filter_map(|source| Scenario::parse(source).ok())
             .map(|scenario| item("scenario", &scenario.name, &scenario.about))
             .collect(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_pattern_names_a_scenario_of_the_catalog() {
+        let known = items(Listed::Scenarios);
+        for (_, scenario) in PATTERNS {
+            assert!(known.iter().any(|item| item.name == scenario), "{scenario}");
+        }
     }
 }

@@ -3,8 +3,8 @@
 
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, Assignor, Failures, Fault, Group, Listener, Protocol, Recovery, Scenario, ScenarioFault, SpanRange, Topic,
-    Workload,
+    Action, Assignor, ErrorHandler, Failures, Fault, Group, Listener, Protocol, Retries, RetryTopics, Scenario,
+    ScenarioFault, SpanRange, Topic, Workload,
 };
 
 use super::dice::Dice;
@@ -25,11 +25,16 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         return;
     }
     let listener = listener(may_keep_order(scenario), dice);
+    for workload in &mut scenario.workloads {
+        if let Workload::Producer(producer) = workload {
+            producer.headers = 1;
+        }
+    }
     let main = &scenario.topics[0];
     let mut topics = vec![main.name.clone()];
-    let next = listener.next_topics(&main.name);
+    let next = listener.recovery().next_topics(&main.name);
     topics.extend(next[..next.len() - 1].iter().cloned());
-    let partitions = if listener.recovery == Recovery::InOrder { main.partitions } else { 1 };
+    let partitions = if listener.recovery().is_in_order() { main.partitions } else { 1 };
     let (replication, min_insync) = (main.replication, main.min_insync);
     let next = next.into_iter().map(|name| Topic { name, partitions, replication, min_insync, ..Topic::default() });
     scenario.topics.extend(next.collect::<Vec<_>>());
@@ -64,30 +69,35 @@ pub(super) fn allow_time(scenario: &mut Scenario) {
         // Failed records are written one after the other, and each waits for up to four syncs and eight messages. A run has
         // some 2,500 records.
         let step = scenario.cluster.sync_latency.max + scenario.cluster.latency.max.times(2);
+        let every = listener.fail_every.map_or(0, |every| 100 / every);
         let within = &mut scenario.expect.eventually.group_within;
-        *within = (GROUP_WITHIN + step.times(100 * u64::from(listener.fail_percent))).max(*within);
+        *within = (GROUP_WITHIN + step.times(100 * u64::from(listener.fail_percent + every))).max(*within);
     }
 }
 
 fn listener(may_keep_order: bool, dice: &mut Dice) -> Listener {
-    let recovery = match dice.below(3) {
-        0 => Recovery::DeadLetters,
-        1 if may_keep_order => Recovery::InOrder,
-        _ => Recovery::RetryTopics,
+    let (in_order, in_topics) = match dice.below(3) {
+        0 => (false, false),
+        1 if may_keep_order => (true, false),
+        _ => (false, true),
     };
     // Each failure stops its partition, unless there are retry topics. The group must get to the end within a minute.
-    let is_stopped = recovery != Recovery::RetryTopics;
-    let backoff = Span::from_millis(if is_stopped { 20 } else { dice.pick(&[20, 100, 500]) });
+    let retries = Retries {
+        count: dice.below(3) as u32,
+        backoff: Span::from_millis(if in_topics { dice.pick(&[20, 100, 500]) } else { 20 }),
+        multiplier: dice.pick(&[2, 2, 1]),
+        backoff_max: Span::from_millis(if in_topics { dice.pick(&[500, 1_000]) } else { 40 }),
+    };
+    let handler = ErrorHandler { retries, in_order, replay: in_order && dice.percent(50), ..ErrorHandler::default() };
+    let topics = RetryTopics { retries, reuse: dice.percent(70), ..RetryTopics::default() };
     Listener {
-        fail_percent: if is_stopped { dice.pick(&[2, 10]) } else { dice.pick(&[2, 10, 30]) },
+        fail_percent: if in_topics { dice.pick(&[2, 10, 30]) } else { dice.pick(&[2, 10]) },
+        fail_every: dice.percent(20).then_some(50),
+        fail_keys: Vec::new(),
         failures: dice.pick(&[Failures::Always, Failures::Times(1), Failures::Times(2)]),
         fatal_percent: dice.pick(&[0, 20]),
-        recovery,
-        retries: dice.below(3) as u32,
-        backoff,
-        backoff_max: Span::from_millis(if is_stopped { 40 } else { dice.pick(&[500, 1_000]) }),
-        replay: recovery == Recovery::InOrder && dice.percent(50),
-        ..Listener::default()
+        error_handler: (!in_topics).then_some(handler),
+        retry_topics: in_topics.then_some(topics),
     }
 }
 

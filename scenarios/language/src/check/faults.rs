@@ -8,7 +8,7 @@ use super::{
 use crate::action::Action;
 use crate::disk_action::DiskLoss;
 use crate::fault::Fault;
-use crate::keys::Context;
+use crate::keys::{Clients, Context};
 use crate::nearest::suggestion;
 use crate::network_action::Cut;
 use crate::random::{FaultKind, RandomFaults};
@@ -355,11 +355,19 @@ fn check_target(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target
         Target::Coordinator(group) | Target::Member(group, _) | Target::Members(group) => {
             super::groups::check_target(cx, setup, path, target, group);
         }
+        // The applications of a test, and real clients, are not in the file.
+        Target::App(name) if cx.clients == Clients::Workloads && !cx.plan => {
+            let outboxes = setup.workloads.iter().filter_map(Workload::outbox);
+            let names: Vec<&str> = outboxes.map(|(_, outbox)| outbox.name.as_str()).collect();
+            if !names.is_empty() && !names.contains(&name.as_str()) {
+                cx.error_at(path, format!("there is no application `{name}`"), suggestion(name, &names));
+            }
+        }
         Target::Client(kind, index) => {
             let of_kind = |workload: &&Workload| match workload {
                 Workload::Consumer(_) => *kind == ClientKind::Consumer,
                 Workload::Group(_) | Workload::Registry(_) => false,
-                Workload::Producer(_) => *kind == ClientKind::Producer,
+                Workload::Producer(producer) => *kind == ClientKind::Producer && producer.outbox.is_none(),
             };
             let count: u32 = setup.workloads.iter().filter(of_kind).map(|workload| workload.clients()).sum();
             if *index >= count {

@@ -6,6 +6,7 @@ use toml::Spanned;
 use toml::de::DeValue;
 use tribunal_contract::Span;
 
+use super::Outbox;
 use crate::keys::{Context, Keys, Value, Visitor};
 use crate::nearest::suggestion;
 use crate::records::FileRecord;
@@ -32,6 +33,8 @@ pub struct Producer {
     pub record_keys: RecordKeys,
     /// Every n-th generated record has a null value, a tombstone; 0 if none has.
     pub null_every: u32,
+    /// The number of headers of a generated record.
+    pub headers: u32,
     /// How the partition of a record is chosen.
     pub partitioner: Partitioner,
     /// The partition, for [`Partitioner::Explicit`].
@@ -66,6 +69,8 @@ pub struct Producer {
     pub transaction_timeout: Span,
     /// `max.request.size`, in bytes. The client itself rejects larger records.
     pub max_request_size: u64,
+    /// The table in which the application keeps its messages. It is then an application with a disk, and no `client producer`.
+    pub outbox: Option<Outbox>,
     /// The text in the file that stands for a null value (a tombstone); none if no value is null.
     pub null_value: Option<String>,
     /// A CSV file with the records; its path is relative to the scenario file.
@@ -138,6 +143,7 @@ impl Default for Producer {
             acks: Acks::All,
             record_keys: RecordKeys::None,
             null_every: 0,
+            headers: 0,
             partitioner: Partitioner::RoundRobin,
             partition: None,
             serializer: Serializer::Bytes,
@@ -155,6 +161,7 @@ impl Default for Producer {
             abort_percent: 0,
             transaction_timeout: Span::from_secs(5),
             max_request_size: 1 << 20,
+            outbox: None,
             null_value: None,
             file: None,
             file_checksum: None,
@@ -208,6 +215,7 @@ impl Keys for Producer {
         v.key("acks", "\"all\", 1 or 0", &mut self.acks);
         v.key("keys", "Number of different keys, or \"none\".", &mut self.record_keys);
         v.key("null_every", "Every so many records a value is null (a tombstone); 0 for never.", &mut self.null_every);
+        v.key("headers", "Number of headers of a generated record.", &mut self.headers);
         v.key(
             "partitioner",
             "\"round-robin\", \"key\" (murmur2 of the key), \"sticky\" (KIP-480), or \"explicit\" with `partition`.",
@@ -248,6 +256,11 @@ impl Keys for Producer {
             "transaction_timeout",
             "transaction.timeout.ms, after which the coordinator aborts a transaction; Kafka's is 60s",
             &mut self.transaction_timeout,
+        );
+        v.key(
+            "outbox",
+            "Messages are in a table of the application's database until Kafka has them, such as { name = \"bank\" }.",
+            &mut self.outbox,
         );
         v.key(
             "file",

@@ -1,6 +1,7 @@
 //! Every kind of mistake is reported with its place, its caret and the nearest known name.
 
 mod faults;
+mod patterns;
 
 use tribunal_language::{Diagnostics, Scenario, Source};
 

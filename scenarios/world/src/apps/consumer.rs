@@ -1,7 +1,7 @@
 //! The consumer application.
 
 use tribunal_client::{ClientIo, Consumer, ConsumerConfig, SeekTo};
-use tribunal_common::{Fx, Obs, timers};
+use tribunal_common::{ClientObs, Fx, Obs, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_protocol::{Message, Str};
 
@@ -18,6 +18,8 @@ pub struct ConsumerAppConfig {
     pub start_after: Span,
     /// `max.poll.records`: the number of records it takes before it handles other events.
     pub max_poll_records: u32,
+    /// Whether it reports the headers of records to the properties.
+    pub tells_headers: bool,
 }
 
 /// Commands of the runner.
@@ -107,6 +109,11 @@ impl ConsumerApp {
         for _ in 0..self.config.max_poll_records.max(1) {
             let Some(record) = self.consumer.poll(io) else { return };
             self.polled[record.source as usize] += 1;
+            if self.config.tells_headers && !record.headers.is_empty() {
+                let (partition, offset) = (record.partition, record.offset);
+                let headers = record.headers.into_iter().map(|header| (header.key, header.value)).collect();
+                io.fx.observe(Obs::Client(ClientObs::Headers { partition, offset, headers }));
+            }
         }
         io.fx.set_timer(POLL_ON, Span::ZERO, Span::ZERO);
     }

@@ -1,14 +1,12 @@
 //! The producer application.
 
-use std::sync::Arc;
-
 use tribunal_client::{ClientIo, Producer, ProducerConfig, ProducerRecord};
 use tribunal_common::{Fx, Obs, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
-use tribunal_protocol::{Message, Str};
+use tribunal_protocol::Message;
 
+use super::source::{DueRecord, Source};
 use super::transactions::{self, Stage, TransactionPlan};
-use super::values::{self, Values};
 
 /// The settings of a producer application.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -21,47 +19,6 @@ pub struct ProducerAppConfig {
     pub source: Source,
     /// The transactions, if the client has a transactional id.
     pub transactions: Option<TransactionPlan>,
-}
-
-/// The records to send.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub enum Source {
-    /// Generated records at a fixed rate.
-    Generated(Generated),
-    /// The given records, each at its due time.
-    Given(Arc<[DueRecord]>),
-}
-
-/// Generated records.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Generated {
-    /// The topic.
-    pub topic: Str,
-    /// The partition; none leaves the choice to the partitioner.
-    pub partition: Option<i32>,
-    /// The time from one record to the next. The first is sent at the workload's zero.
-    pub interval: Span,
-    /// The due time of each record after the workload's zero, in order. It replaces `interval`.
-    pub at: Option<Arc<[Span]>>,
-    /// The number of records. For a workload with a length, that is the length divided by the interval, rounded up.
-    pub count: u64,
-    /// The number of distinct keys, used in turn; none sends records without key.
-    pub keys: Option<u32>,
-    /// Every n-th record has a null value; 0 if none has.
-    pub null_every: u32,
-    /// The form of the values.
-    pub values: Values,
-    /// The least and the greatest size of a value, in bytes.
-    pub value_size: (u32, u32),
-}
-
-/// A record and its due time.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct DueRecord {
-    /// The due time after the workload's zero. It is not before that of the previous record.
-    pub due: Span,
-    /// The record.
-    pub record: ProducerRecord,
 }
 
 /// Commands of the runner.
@@ -89,7 +46,7 @@ pub struct ProducerCounters {
 /// Sends records, open loop: it sends a record when it is due, however slow the cluster is.
 ///
 /// Record numbers and generated values start anew with each process, so a restarted client needs another name in
-/// [`Values::client`].
+/// [`super::Values::client`].
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ProducerApp {
     config: ProducerAppConfig,
@@ -132,29 +89,13 @@ impl ProducerApp {
 
     /// Whether it will send nothing more.
     pub fn is_finished(&self) -> bool {
-        self.stopped || self.next >= self.total()
+        self.stopped || self.next >= self.config.source.count()
     }
 
     /// Whether it will send nothing more and knows the outcome of every record.
     pub fn is_drained(&self) -> bool {
         let is_open = self.config.transactions.is_some() && self.stage != Stage::Idle;
         self.is_finished() && self.in_flight() == 0 && !is_open
-    }
-
-    fn total(&self) -> u64 {
-        match &self.config.source {
-            Source::Generated(generated) => generated.count,
-            Source::Given(records) => records.len() as u64,
-        }
-    }
-
-    /// The due time of record `n`, after the workload's zero.
-    fn due(&self, n: u64) -> Span {
-        match &self.config.source {
-            Source::Generated(Generated { at: Some(at), .. }) => at.get(n as usize).copied().unwrap_or_default(),
-            Source::Generated(generated) => generated.interval.times(n),
-            Source::Given(records) => records.get(n as usize).map_or(Span::ZERO, |record| record.due),
-        }
     }
 
     fn set_timer<F: Fx>(&mut self, after: Span, fx: &mut F) {
@@ -167,9 +108,9 @@ impl ProducerApp {
         if self.config.transactions.is_some() {
             return self.note_due(io.fx);
         }
-        let due = self.due(self.next);
+        let due = self.config.source.due(self.next);
         // Several records may be due at once.
-        while !self.is_finished() && self.due(self.next) <= due {
+        while !self.is_finished() && self.config.source.due(self.next) <= due {
             let record = self.record(self.next, io.fx);
             self.next += 1;
             match self.producer.send(record, io) {
@@ -177,17 +118,17 @@ impl ProducerApp {
                 Err(_) => self.counters.rejected += 1,
             }
         }
-        self.set_timer(self.due(self.next) - due, io.fx);
+        self.set_timer(self.config.source.due(self.next) - due, io.fx);
     }
 
     /// Notes the records that are due. They are sent as transactions allow.
     fn note_due<F: Fx>(&mut self, fx: &mut F) {
-        let now = self.due(self.due);
-        while self.due < self.total() && self.due(self.due) <= now {
+        let now = self.config.source.due(self.due);
+        while self.due < self.config.source.count() && self.config.source.due(self.due) <= now {
             self.due += 1;
         }
-        if self.due < self.total() && !self.stopped {
-            let after = self.due(self.due) - now;
+        if self.due < self.config.source.count() && !self.stopped {
+            let after = self.config.source.due(self.due) - now;
             fx.set_timer(DUE, after, after);
         }
     }
@@ -196,7 +137,7 @@ impl ProducerApp {
     fn go_on<F: Fx>(&mut self, plan: TransactionPlan, io: &mut ClientIo<'_, F>) {
         transactions::follow(&mut self.producer, &mut self.stage, io);
         loop {
-            let is_over = self.stopped || self.next >= self.total();
+            let is_over = self.stopped || self.next >= self.config.source.count();
             match self.stage {
                 Stage::Idle if self.next < self.due && !self.stopped => {
                     if self.producer.begin_transaction(io).is_err() {
@@ -238,22 +179,7 @@ impl ProducerApp {
     }
 
     fn record<F: Fx>(&self, n: u64, fx: &mut F) -> ProducerRecord {
-        let generated = match &self.config.source {
-            Source::Given(records) => return records[n as usize].record.clone(),
-            Source::Generated(generated) => generated,
-        };
-        let is_null =
-            generated.null_every > 0 && n % u64::from(generated.null_every) == u64::from(generated.null_every) - 1;
-        let (min, max) = generated.value_size;
-        let size = if max > min { min + fx.choose(max - min + 1) } else { min };
-        ProducerRecord {
-            topic: generated.topic.clone(),
-            partition: generated.partition,
-            timestamp: None,
-            key: generated.keys.map(|keys| values::generated_key(n % u64::from(keys.max(1)))),
-            value: (!is_null).then(|| generated.values.value(n, size as usize)),
-            headers: Vec::new(),
-        }
+        self.config.source.record(n, |below| fx.choose(below))
     }
 }
 
@@ -275,7 +201,7 @@ impl Machine for ProducerApp {
                 if self.config.transactions.is_some() {
                     transactions::start(&mut self.producer, &mut self.stage, io);
                 }
-                self.set_timer(self.config.start_after + self.due(0), io.fx);
+                self.set_timer(self.config.start_after + self.config.source.due(0), io.fx);
             }
             Some(Event::Timer(DUE)) => self.send_due(io),
             Some(Event::Input(ProducerInput::SendToo(more))) => self.send_too(more, io.fx),

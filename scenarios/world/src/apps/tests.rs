@@ -63,6 +63,7 @@ fn generated(count: u64, interval: Span) -> Generated {
         count,
         keys: Some(7),
         null_every: 0,
+        headers: 0,
         values: Values { client: Str::from_static("p1"), number: 1, format: ValueFormat::Text },
         value_size: (20, 40),
     }
@@ -72,7 +73,14 @@ fn consumer(brokers: &Brokers, partitions: i32) -> ConsumerApp {
     let client = ConsumerConfig { offset_reset: OffsetReset::Earliest, ..ConsumerConfig::new(brokers.nodes()) };
     let partitions = (0..partitions).map(|p| (Str::from_static("t"), p)).collect();
     let start_after = Span::from_millis(50);
-    ConsumerApp::new(ConsumerAppConfig { client, partitions, begins_at: None, start_after, max_poll_records: 3 })
+    ConsumerApp::new(ConsumerAppConfig {
+        client,
+        partitions,
+        begins_at: None,
+        start_after,
+        max_poll_records: 3,
+        tells_headers: false,
+    })
 }
 
 /// The values of the records that the producer was given, in order.

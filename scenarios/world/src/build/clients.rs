@@ -24,7 +24,7 @@ use crate::apps::{
     Source, TransactionPlan, ValueFormat, Values,
 };
 
-/// Every client of the plan, in the order of the workloads. Producers and consumers are each counted from 0, and members
+/// Every client of the plan but those with an outbox, in the order of the workloads. Producers and consumers are each counted from 0, and members
 /// from 0 in their group.
 pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
     let brokers = broker_nodes(&plan.cluster);
@@ -32,6 +32,7 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
     let (mut producers, mut consumers) = (0, 0);
     for workload in &plan.workloads {
         match workload {
+            Workload::Producer(Producer { outbox: Some(_), .. }) => {}
             Workload::Producer(producer) => {
                 for share in 0..producer.clients {
                     let name = format!("producer {producers}");
@@ -80,7 +81,13 @@ fn registry_app(registries: &Registries, brokers: &[NodeId]) -> RegistryAppConfi
     }
 }
 
-fn producer_app(plan: &Plan, producer: &Producer, share: u32, number: u32, brokers: &[NodeId]) -> ProducerAppConfig {
+pub(super) fn producer_app(
+    plan: &Plan,
+    producer: &Producer,
+    share: u32,
+    number: u32,
+    brokers: &[NodeId],
+) -> ProducerAppConfig {
     let mut client = ProducerConfig::new(brokers.to_vec());
     client.acks = match producer.acks {
         tribunal_language::Acks::All => Acks::All,
@@ -153,6 +160,7 @@ fn generated(plan: &Plan, producer: &Producer, share: u32, number: u32) -> Sourc
         count,
         keys,
         null_every: producer.null_every,
+        headers: producer.headers,
         values,
         value_size: (producer.value_size.min, producer.value_size.max),
     })
@@ -226,6 +234,7 @@ fn consumer_app(plan: &Plan, consumer: &Consumer, brokers: &[NodeId]) -> Consume
         begins_at: (consumer.from == From::MaxTimestamp).then_some(SeekTo::MaxTimestamp),
         start_after: consumer.start,
         max_poll_records: consumer.max_poll_records,
+        tells_headers: false,
     }
 }
 

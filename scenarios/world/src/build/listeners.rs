@@ -4,7 +4,7 @@ use tribunal_client::ProducerConfig;
 use tribunal_common::{Bugs, lanes};
 use tribunal_language::plan::Plan;
 use tribunal_language::{Group, Listener, Recovery};
-use tribunal_patterns::{BackOff, Classifier, DeadLetters, ListenerConfig, NodeConfig};
+use tribunal_patterns::{BackOff, Classifier, ListenerConfig, NodeConfig};
 
 use super::ClientConfig;
 use crate::apps::{MemberAppConfig, Rule};
@@ -12,21 +12,14 @@ use crate::apps::{MemberAppConfig, Rule};
 /// A member whose application fails at some records.
 pub(super) fn listener_app(plan: &Plan, group: &Group, listener: &Listener, member: MemberAppConfig) -> ClientConfig {
     let partitions = |name: &str| plan.topics.iter().find(|topic| topic.name == name).map(|topic| topic.partitions);
-    let nexts = group.topics.iter().flat_map(|topic| listener.next_topics(topic));
+    let recovery = listener.recovery();
+    let nexts = group.topics.iter().flat_map(|topic| recovery.next_topics(topic));
     // The producer chooses where a topic has fewer partitions than the record's own.
     let partitions = nexts.filter_map(|name| partitions(&name)).min().unwrap_or(1);
-    let recovery = match listener.recovery {
-        Recovery::DeadLetters => tribunal_patterns::Recovery::DeadLetter(DeadLetters::new(partitions as i32)),
-        Recovery::InOrder => tribunal_patterns::Recovery::InOrder {
-            dead_letters: DeadLetters::new(partitions as i32),
-            replay: listener.replay,
-        },
-        Recovery::RetryTopics => tribunal_patterns::Recovery::RetryTopics(listener.retry_topics(partitions)),
-    };
     // With retry topics the next attempt is made there.
-    let back_off = match listener.recovery {
-        Recovery::RetryTopics => BackOff::NONE,
-        Recovery::DeadLetters | Recovery::InOrder => listener.back_off(),
+    let back_off = match &recovery {
+        Recovery::RetryTopics(_) => BackOff::NONE,
+        Recovery::ErrorHandler(handler) => handler.retries.back_off(),
     };
     let mut producer = ProducerConfig::new(member.client.consumer.net.bootstrap.clone());
     producer.lane = lanes::CLIENT_PRODUCER;
@@ -43,7 +36,7 @@ pub(super) fn listener_app(plan: &Plan, group: &Group, listener: &Listener, memb
             group: member.client.group.clone(),
             back_off,
             classifier: Classifier::default(),
-            recovery,
+            recovery: recovery.pattern(partitions),
             bugs: Bugs::NONE,
         },
         member: member.client,

@@ -2,6 +2,7 @@
 
 use tribunal_client::{ConsumerConfig, Isolation, NetConfig, OffsetReset, ProducerConfig, ProducerRecord};
 use tribunal_contract::Span;
+use tribunal_language::Workload;
 use tribunal_language::plan::Plan;
 use tribunal_protocol::Str;
 
@@ -17,12 +18,14 @@ pub(crate) fn auditor(plan: &Plan) -> ConsumerAppConfig {
         client.isolation = Isolation::ReadCommitted;
     }
     client.net = quick(client.net);
+    let listens = |workload: &Workload| matches!(workload, Workload::Group(group) if group.listener.is_some());
     ConsumerAppConfig {
         client,
         partitions: all_partitions(plan),
         begins_at: None,
         start_after: Span::ZERO,
         max_poll_records: 10_000,
+        tells_headers: plan.workloads.iter().any(listens),
     }
 }
 

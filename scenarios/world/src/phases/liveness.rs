@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_client::group::GroupConsumer;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span};
 use tribunal_language::{SCHEMAS, Workload};
@@ -16,7 +15,7 @@ use crate::apps::{ConsumerInput, MemberApp, ProducerInput, RegistryInput, Rule};
 use crate::build::ADMIN;
 use crate::node::{Node, NodeInput};
 use crate::triggers::Triggers;
-use crate::{bounds, build};
+use crate::{Duty, bounds, build};
 
 /// Time beyond the bounds of progress, in which producers learn the outcome of their records and the auditor reads
 /// everything.
@@ -28,6 +27,7 @@ const OPERATOR: u64 = 10;
 enum Reader<'r> {
     Listener(&'r ListenerNode<Rule>),
     Member(&'r MemberApp),
+    StandIn(&'r Duty),
 }
 
 impl Reader<'_> {
@@ -35,6 +35,7 @@ impl Reader<'_> {
         match self {
             Reader::Listener(listener) => listener.failed(),
             Reader::Member(member) => member.failed(),
+            Reader::StandIn(_) => None,
         }
     }
 
@@ -42,13 +43,15 @@ impl Reader<'_> {
         match self {
             Reader::Listener(listener) => listener.has_reached(partition, offset),
             Reader::Member(member) => member.has_reached(partition, offset),
+            Reader::StandIn(_) => self.position(partition) >= Some(offset),
         }
     }
 
-    fn member(&self) -> &GroupConsumer {
+    fn position(&self, partition: &(Str, i32)) -> Option<i64> {
         match self {
-            Reader::Listener(listener) => listener.member(),
-            Reader::Member(member) => member.member(),
+            Reader::Listener(listener) => listener.member().position(partition),
+            Reader::Member(member) => member.member().position(partition),
+            Reader::StandIn(duty) => duty.positions.borrow().get(partition).copied(),
         }
     }
 }
@@ -94,14 +97,15 @@ impl Run<'_> {
         for &node in &self.registries {
             self.kernel.input(node, NodeInput::Registry(RegistryInput::Stop));
         }
+        self.drain_outboxes(healed);
         self.kernel.start(self.prober);
         self.kernel.start(self.auditor);
         let mut out_of_sync = expected.in_sync_within.map(|within| (healed + within, partitions.clone()));
         let bound =
             expected.produce_within.max(expected.consume_within).max(expected.in_sync_within.unwrap_or_default());
         let committed_by = healed + expected.produce_within;
-        let caught_up_by = healed + expected.group_within;
-        let bound = bound.max(expected.group_within);
+        let mut caught_up_by = healed + expected.group_within;
+        let bound = bound.max(expected.group_within) + self.outboxes_within();
         let limit = healed + bound + FINAL_LIMIT;
         let mut asked: Option<Vec<i64>> = None;
         let mut lagging = None;
@@ -115,7 +119,12 @@ impl Run<'_> {
             }
             if turn.is_multiple_of(OPERATOR) {
                 self.faults.revive_all(&mut self.kernel);
+                self.drain_outboxes(healed);
                 self.probe_again();
+            }
+            // What an outbox sends late, groups can read only then.
+            if self.undrained().next().is_some() {
+                caught_up_by = now + expected.group_within;
             }
             if let Some((deadline, waiting)) = &mut out_of_sync
                 && now <= *deadline
@@ -250,8 +259,9 @@ impl Run<'_> {
     fn is_drained(&self) -> bool {
         self.producers.iter().chain([&self.prober]).all(|&node| match self.kernel.machine(node) {
             Some(Node::Producer(producer)) => producer.is_drained(),
+            Some(Node::StandIn(_, duty)) => duty.is_drained.get(),
             _ => true,
-        })
+        }) && self.undrained().next().is_none()
     }
 
     /// Writes again to partitions that may have lost the first probe. An unclean election may remove what was written
@@ -289,6 +299,7 @@ impl Run<'_> {
                 .filter_map(|&node| match self.kernel.machine(node) {
                     Some(Node::Listener(listener)) => Some(Reader::Listener(listener)),
                     Some(Node::Member(member)) => Some(Reader::Member(member)),
+                    Some(Node::StandIn(_, duty)) => Some(Reader::StandIn(duty)),
                     _ => None,
                 })
                 .collect();
@@ -315,7 +326,7 @@ impl Run<'_> {
                 };
                 let partition = (Str::from(topic), id.partition);
                 if !members.iter().any(|member| member.has_reached(&partition, *target)) {
-                    let position = members.iter().filter_map(|member| member.member().position(&partition)).max();
+                    let position = members.iter().filter_map(|member| member.position(&partition)).max();
                     let at = match position {
                         Some(position) => format!("has read {topic}/{} to {position} of {target}", id.partition),
                         None => format!("does not read {topic}/{}", id.partition),

@@ -78,6 +78,7 @@ impl Run<'_> {
         let truth = Some(court.invariants.truth());
         violations.extend(court.groups.finish(now, self.audited && !self.is_stuck, &self.names, truth));
         violations.extend(court.listeners.finish(&self.names));
+        violations.extend(court.outboxes.finish(&self.names));
         if let Some(schemas) = court.schemas.take().filter(|_| self.audited) {
             let registries = self.registries.iter().filter_map(|&node| match self.kernel.machine(node) {
                 Some(Node::Registry(registry, _)) => Some((node, registry.registry().state())),
@@ -134,7 +135,7 @@ impl Run<'_> {
             ADMIN => Role::Admin,
             _ if node == self.prober => Role::Prober,
             _ if node == self.auditor => Role::Auditor,
-            _ if self.producers.contains(&node) => Role::Producer,
+            _ if node > self.auditor || self.producers.contains(&node) => Role::Producer,
             _ if self.consumers.contains(&node) => Role::Consumer,
             _ if self.groups.iter().any(|(_, members)| members.contains(&node)) => Role::Consumer,
             _ => Role::Broker,
@@ -158,7 +159,7 @@ impl Run<'_> {
             zero_ns: self.zero.0,
             healed_s: self.healed.map(|healed| records::seconds(healed, self.zero)),
             end_s: records::seconds(end, self.zero),
-            nodes: (0..=self.auditor.0).map(node).collect(),
+            nodes: (0..=self.auditor.0 + self.faults.apps.len() as u32).map(node).collect(),
             read_committed: read_committed.iter().map(|node| self.names.of_node(*node)).collect(),
             topics: plan.topics.iter().map(topic).collect(),
             sometimes: plan.expect.sometimes.iter().map(|kind| kind.name().to_owned()).collect(),

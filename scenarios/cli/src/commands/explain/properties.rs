@@ -76,6 +76,10 @@ fn reading(property: Property) -> &'static str {
             "observations.jsonl has what each member did: `Processed` for a record that it has processed, `GivenUp` for one that\n\
              it has written to its next topic, with both offsets. history.jsonl has the keys and values."
         }
+        P::MessageKept | P::OneSender | P::OutboxStuck => {
+            "look up the value in history.jsonl: each send of the application's producers, and its outcome. \"Faults\" shows\n\
+             when the application or its disk was struck; observations.jsonl has what it accepted, reported and found at the end."
+        }
         P::GroupMissed | P::GroupRepeated => {
             "look up the offset in observations.jsonl: the commit that passed it, the generation in which it was\n\
              written, and the offset that the next owner was given."

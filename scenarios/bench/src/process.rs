@@ -6,11 +6,15 @@ use std::time::{Duration, Instant};
 
 use serde::Deserialize;
 
-use super::{BenchError, failed};
+use crate::BenchError;
 use crate::serve::{PYTHON, checkout};
 
 /// Starts Apicurio Registry, and prints [`Said`].
 const ORACLE: &str = "tests/interop/runner/registries.py";
+
+fn failed(why: impl ToString) -> BenchError {
+    BenchError::Failed(format!("a process of the bench: {}", why.to_string()))
+}
 
 /// A server. Dropping it ends it in order.
 #[derive(Debug)]

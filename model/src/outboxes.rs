@@ -1,0 +1,216 @@
+//! What becomes of the messages of applications with an outbox.
+//!
+//! The application tells what it has accepted, reported and kept. What it has sent, and what Kafka has acknowledged, is taken
+//! from its producers, so an application cannot claim a delivery.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use tribunal_common::{ClientObs, OutboxObs};
+use tribunal_contract::{NodeId, Span, Time};
+
+use crate::{Names, Property, Violation};
+
+/// The times in the table are whole milliseconds.
+const ROUNDING: Span = Span::from_millis(1);
+/// The most bytes of a value that a sentence shows.
+const SHOWN: usize = 24;
+
+/// The promise of an application with an outbox.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct OutboxPromise {
+    /// Whether each message is written to the table together with a business row, and sent only from there.
+    pub is_transactional: bool,
+    /// The least wait before each attempt after the first. There are no more attempts than these.
+    pub waits: Vec<Span>,
+    /// Whether attempts and waits are judged. With several pollers, a failure after the end of a lease is not noted.
+    pub counts_attempts: bool,
+    /// Whether later messages with the key of one that has failed for good stay in the table.
+    pub stops_key: bool,
+    /// The time after a send for which nobody else sends the message, unless its outcome is known.
+    pub exclusive: Span,
+}
+
+/// The judge of the outboxes of a run, by their processes. Without outboxes it costs nothing.
+#[derive(Clone, Debug, Default)]
+pub struct Outboxes(BTreeMap<NodeId, Outbox>);
+
+#[derive(Clone, Debug)]
+struct Outbox {
+    promise: OutboxPromise,
+    messages: BTreeMap<Bytes, Message>,
+    /// The value of the last accepted message of each key.
+    last: BTreeMap<Bytes, Bytes>,
+    /// The sends without an outcome, by producer and id: the value, and the life in which it was sent.
+    open: BTreeMap<(NodeId, u64), (Bytes, u32)>,
+    /// How often the database was opened. What the application knew and had not written is gone then.
+    life: u32,
+    /// The time at which the application had nothing more to do.
+    drained: Option<Time>,
+    /// The first case of each property that breaks on the way, without the application's name.
+    broken: BTreeMap<Property, (Time, String)>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Message {
+    is_accepted: bool,
+    is_booked: bool,
+    is_acknowledged: bool,
+    is_reported: bool,
+    /// Whether it has failed for good, if the table has it at the end.
+    left: Option<bool>,
+    /// The value of the message that was accepted before it with the same key.
+    follows: Option<Bytes>,
+    is_sent: bool,
+    /// The last send, while its outcome is open: its time, producer and id.
+    flying: Option<(Time, NodeId, u64)>,
+    failures: usize,
+    /// The life of the last failure, the number of failures in that life, and the time of the last.
+    failed: (u32, usize, Time),
+}
+
+impl Outboxes {
+    /// The judge of the applications on these nodes.
+    pub fn new(promises: impl IntoIterator<Item = (NodeId, OutboxPromise)>) -> Outboxes {
+        Outboxes(promises.into_iter().map(|(node, promise)| (node, Outbox::new(promise))).collect())
+    }
+
+    /// Takes in an observation of the process `node`, or of its client `speaker`.
+    #[inline]
+    pub fn observe(&mut self, at: Time, node: NodeId, speaker: NodeId, obs: &ClientObs) {
+        if let Some(outbox) = self.0.get_mut(&node) {
+            outbox.observe(at, speaker, obs);
+        }
+    }
+
+    /// Whether an application has nothing more to send or report.
+    pub fn is_drained(&self, node: NodeId) -> bool {
+        self.0.get(&node).is_none_or(|outbox| outbox.drained.is_some())
+    }
+
+    /// Judges what became of the messages. There is at most one violation for each property and application.
+    pub fn finish(&self, names: &Names) -> Vec<Violation> {
+        let mut violations = Vec::new();
+        for (&node, outbox) in &self.0 {
+            let lost = outbox.drained.and_then(|at| Some((Property::MessageKept, (at, outbox.lost()?))));
+            violations.extend(outbox.broken.clone().into_iter().chain(lost).map(|(property, (at, what))| {
+                let detail = format!("{} {what}", names.of_node(node));
+                Violation { property, partition: None, at, node: Some(node), detail, cause: Vec::new() }
+            }));
+        }
+        violations
+    }
+}
+
+impl Outbox {
+    fn new(promise: OutboxPromise) -> Outbox {
+        let (messages, last, open, broken) = Default::default();
+        Outbox { promise, messages, last, open, life: 0, drained: None, broken }
+    }
+
+    fn message(&mut self, value: &Bytes) -> &mut Message {
+        self.messages.entry(value.clone()).or_default()
+    }
+
+    fn observe(&mut self, at: Time, producer: NodeId, obs: &ClientObs) {
+        match obs {
+            ClientObs::Send { id, value: Some(value), .. } => {
+                for (property, what) in self.wrongs_of_a_send(at, value) {
+                    self.broken.entry(property).or_insert((at, format!("sends {} {what}", shown(value))));
+                }
+                self.open.insert((producer, *id), (value.clone(), self.life));
+                let message = self.message(value);
+                (message.is_sent, message.flying) = (true, Some((at, producer, *id)));
+            }
+            ClientObs::Acknowledged { id, .. } | ClientObs::Failed { id, .. } => {
+                let Some((value, life)) = self.open.remove(&(producer, *id)) else { return };
+                let message = self.message(&value);
+                message.flying.take_if(|(_, by, number)| (*by, *number) == (producer, *id));
+                if matches!(obs, ClientObs::Acknowledged { .. }) {
+                    message.is_acknowledged = true;
+                    return;
+                }
+                message.failures += 1;
+                let before = if message.failed.0 == life { message.failed.1 } else { 0 };
+                message.failed = (life, before + 1, at);
+            }
+            ClientObs::Outbox(OutboxObs::Opened) => self.life += 1,
+            ClientObs::Outbox(OutboxObs::Accepted { key, value }) => {
+                let follows = key.as_ref().and_then(|key| self.last.insert(key.clone(), value.clone()));
+                let message = self.message(value);
+                (message.is_accepted, message.follows) = (true, follows);
+            }
+            ClientObs::Outbox(OutboxObs::Reported(value)) => self.message(value).is_reported = true,
+            ClientObs::Outbox(OutboxObs::Booked(value)) => self.message(value).is_booked = true,
+            ClientObs::Outbox(OutboxObs::Left { value, has_failed }) => self.message(value).left = Some(*has_failed),
+            ClientObs::Outbox(OutboxObs::Drained) => self.drained = Some(at),
+            _ => {}
+        }
+    }
+
+    /// The promises that a send of this message breaks, each with the end of its sentence.
+    fn wrongs_of_a_send(&self, at: Time, value: &Bytes) -> Vec<(Property, String)> {
+        let (promise, mut wrongs) = (&self.promise, Vec::new());
+        let Some(message) = self.messages.get(value) else { return wrongs };
+        if let Some((since, ..)) = message.flying.filter(|(since, ..)| at.since(*since) + ROUNDING < promise.exclusive)
+        {
+            wrongs.push((
+                Property::OneSender,
+                format!("again, {:?} after a send that has no outcome yet", at.since(since)),
+            ));
+        }
+        let is_done =
+            |before: &Message| before.is_acknowledged || !promise.stops_key && before.failures > promise.waits.len();
+        if let Some(before) = message.follows.as_ref().filter(|_| promise.is_transactional)
+            && !self.messages.get(before).is_some_and(is_done)
+        {
+            wrongs.push((Property::KeyOrder, format!("while {} with the same key is not delivered", shown(before))));
+        }
+        let (life, failures, last) = message.failed;
+        if promise.counts_attempts && life == self.life && failures > 0 {
+            let waited = at.since(last);
+            match promise.waits.get(failures - 1) {
+                None => wrongs
+                    .push((Property::AttemptsBounded, format!("again, after all {failures} attempts have failed"))),
+                Some(wait) if waited + ROUNDING < *wait => {
+                    wrongs.push((
+                        Property::RetryDelayed,
+                        format!("{waited:?} after it failed, and should wait for {wait:?}"),
+                    ));
+                }
+                Some(_) => {}
+            }
+        }
+        wrongs
+    }
+
+    /// The sentence about the messages that are not where they should be, if there are any.
+    fn lost(&self) -> Option<String> {
+        let wrong = |message: &Message| {
+            let is_owed = message.is_accepted || message.is_booked;
+            match message.left {
+                None if is_owed && !message.is_acknowledged => {
+                    let has = if message.is_accepted { "has accepted" } else { "has the business row of" };
+                    Some((has, "which is neither acknowledged nor in the table"))
+                }
+                Some(true) if !message.is_reported => Some(("has given up", "and has told nobody")),
+                _ if self.promise.is_transactional && !message.is_booked && (is_owed || message.is_sent) => {
+                    Some(("has no business row of", "which it has accepted or sent"))
+                }
+                _ => None,
+            }
+        };
+        let mut cases = self.messages.iter().filter_map(|(value, message)| Some((value, wrong(message)?)));
+        let (value, (has, why)) = cases.next()?;
+        let more = match cases.count() {
+            0 => String::new(),
+            more => format!(" ({} such)", more + 1),
+        };
+        Some(format!("{has} {}, {why}{more}", shown(value)))
+    }
+}
+
+/// The beginning of a value, without its padding.
+fn shown(value: &[u8]) -> String {
+    format!("\"{}\"", value[..value.len().min(SHOWN)].escape_ascii().to_string().trim_end_matches('.'))
+}

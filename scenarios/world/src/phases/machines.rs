@@ -1,0 +1,108 @@
+//! Makes the machine of a node at each start of its process.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use tribunal_common::Bug;
+use tribunal_contract::{NodeId, Span};
+use tribunal_core::Broker;
+use tribunal_language::plan::Plan;
+use tribunal_patterns::{ListenerNode, NodeConfig};
+use tribunal_protocol::Str;
+
+use crate::apps::outbox::OutboxApp;
+use crate::apps::{AdminApp, ConsumerApp, MemberApp, ProducerApp, RegistryApp, RegistryAppConfig};
+use crate::build::{self, ADMIN, Client, ClientConfig};
+use crate::faults::Upgrades;
+use crate::stand_in::TopicIds;
+use crate::{App, Duty, Extras, Node, Part};
+
+/// What the machines of a run are made of. Their nodes are numbered in this order: the admin, brokers, clients, the prober, the
+/// auditor, the applications of a test, and those with an outbox.
+pub(super) struct Machines {
+    pub(super) plan: Plan,
+    pub(super) bugs: Vec<Bug>,
+    pub(super) clients: Vec<Client>,
+    pub(super) extras: Extras,
+    pub(super) outboxes: Vec<Rc<OutboxApp>>,
+    pub(super) upgrades: Upgrades,
+    /// The partitions of topics that applications have made.
+    pub(super) made: Rc<RefCell<Vec<(Str, i32)>>>,
+    pub(super) topics: TopicIds,
+}
+
+impl Machines {
+    /// The machine of a node that has started so often before.
+    pub(super) fn make(&self, node: NodeId, incarnation: u32) -> Node {
+        let plan = &self.plan;
+        let Some(client) = node.0.checked_sub(plan.cluster.brokers + 1) else {
+            return match node {
+                ADMIN => Node::Admin(AdminApp::new(build::admin_config(plan))),
+                _ => self.broker(node, incarnation),
+            };
+        };
+        match (client as usize).checked_sub(self.clients.len()) {
+            None => self.client(&self.clients[client as usize].config, node, incarnation),
+            Some(0) => Node::Producer(Box::new(ProducerApp::new(build::prober(plan)))),
+            Some(1) => {
+                let mut audit = build::auditor(plan);
+                audit.partitions.extend(self.made.borrow().iter().cloned());
+                Node::Consumer(Box::new(ConsumerApp::new(audit)))
+            }
+            Some(place) => Node::App(match (place - 2).checked_sub(self.extras.apps.len()) {
+                None => (self.extras.apps[place - 2].make)(incarnation),
+                Some(outbox) => App::function(self.outboxes[outbox].clone().process()),
+            }),
+        }
+    }
+
+    fn broker(&self, node: NodeId, incarnation: u32) -> Node {
+        let plan = &self.plan;
+        let mut cfg = build::broker_config(&plan.cluster, plan.seed, &self.bugs, node.0, incarnation);
+        (cfg.groups.consumer.session_timeout_ms, cfg.groups.consumer.heartbeat_interval_ms) =
+            build::consumer_sessions(plan);
+        // Without transactions the feature stays at level 0, which needs no metadata record. Applications may have some.
+        let has_transactions = build::has_transactions(plan) || !self.extras.apps.is_empty();
+        cfg.transactions.version = if has_transactions { plan.cluster.transaction_version as i16 } else { 0 };
+        cfg.truncation = self.upgrades.borrow().get(&node).copied().unwrap_or(cfg.truncation);
+        Node::Broker(Broker::new(cfg))
+    }
+
+    fn client(&self, config: &ClientConfig, node: NodeId, incarnation: u32) -> Node {
+        let bugs = build::planted(&self.bugs);
+        match config {
+            ClientConfig::Producer(config) => self
+                .stand_in(|| Part::Producer(Box::new(config.clone())), incarnation)
+                .unwrap_or_else(|| Node::Producer(Box::new(ProducerApp::new(config.clone())))),
+            ClientConfig::Consumer(config) => Node::Consumer(Box::new(ConsumerApp::new(config.clone()))),
+            ClientConfig::Registry(config) => {
+                let start_after = if incarnation > 0 { Span::ZERO } else { config.start_after };
+                let config = RegistryAppConfig { start_after, bugs, ..config.clone() };
+                Node::Registry(Box::new(RegistryApp::new(node, config)), incarnation)
+            }
+            ClientConfig::Listener(config, rule) => {
+                let mut config = NodeConfig::clone(config);
+                config.listener.bugs = bugs;
+                if incarnation > 0 {
+                    config.start_after = Span::ZERO;
+                }
+                Node::Listener(Box::new(ListenerNode::new(config, rule.clone())))
+            }
+            ClientConfig::Member(config) => {
+                let mut config = config.clone();
+                if incarnation > 0 {
+                    config.start_after = Span::ZERO;
+                    config.client.protocol = config.restarts_with;
+                }
+                let stand_in = self.stand_in(|| Part::Member(Box::new(config.clone())), incarnation);
+                stand_in.unwrap_or_else(|| Node::Member(Box::new(MemberApp::new(config))))
+            }
+        }
+    }
+
+    fn stand_in(&self, part: impl FnOnce() -> Part, incarnation: u32) -> Option<Node> {
+        let stand_in = self.extras.stand_in.as_ref()?;
+        let duty = Rc::new(Duty::new(part(), incarnation, self.topics.clone()));
+        Some(Node::StandIn(App::function(stand_in.process(&self.plan, duty.clone())?), duty))
+    }
+}
