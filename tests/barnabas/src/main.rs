@@ -81,7 +81,10 @@ impl StandIn for Usage {
 impl World for Usage {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
         let extras = Extras { stand_in: Some(Arc::new(*self)), ..Extras::default() };
-        let mut trial = hashes::with_fixed_keys(|| KernelWorld.run_with(plan, how, &extras))?;
+        // The client waits longer than ours: 30 s for an answer.
+        let mut plan = plan.clone();
+        plan.expect.eventually.group_within = plan.expect.eventually.group_within + Span::from_secs(60);
+        let mut trial = hashes::with_fixed_keys(|| KernelWorld.run_with(&plan, how, &extras))?;
         trial.violations.retain(|violation| match violation.property {
             // The bound follows from a timeout of the plan, which the client cannot be told: its transactions have 30 s.
             Property::TransactionTimesOut => false,

@@ -105,9 +105,8 @@ impl Member {
     /// Reads until the member must leave, or the client is given up.
     async fn read(&mut self, consumer: &mut Consumer<Kernel>, usage: Usage) {
         let ctx = self.ctx.clone();
-        // A poll may wait for a whole rebalance. The client itself gives up on a request after 30 s.
-        let patience = self.config.client.max_poll_interval.max(SESSION)
-            + if usage == Usage::Careful { PATIENCE } else { Span::from_secs(3_600) };
+        // A poll may wait for several rebalances. A member that gives up in the midst of one delays the next.
+        let patience = self.config.client.max_poll_interval.max(SESSION).times(5) + PATIENCE;
         while !self.duty.is_stopped() {
             let mut done = within(&ctx, patience, self.round(consumer)).await;
             if matches!(done, Err(Error::Broker { code, .. }) if code == ErrorCode::OffsetOutOfRange.code()) {
