@@ -42,9 +42,12 @@ struct Outbox {
     /// The value of the last accepted message of each key.
     last: BTreeMap<Bytes, Bytes>,
     /// The sends without an outcome, by producer and id: the value, and the life in which it was sent.
-    open: BTreeMap<(NodeId, u64), (Bytes, u32)>,
-    /// How often the database was opened. What the application knew and had not written is gone then.
-    life: u32,
+    open: BTreeMap<(NodeId, u64), (Bytes, usize)>,
+    /// The times at which the database was opened. What the application knew and had not written is gone then, so each begins
+    /// another life.
+    lives: Vec<Time>,
+    /// When the message of the last business row that was found was accepted, or that of an earlier row.
+    booked_at: Time,
     /// The time at which the application had nothing more to do.
     drained: Option<Time>,
     /// The first case of each property that breaks on the way, without the application's name.
@@ -53,7 +56,7 @@ struct Outbox {
 
 #[derive(Clone, Debug, Default)]
 struct Message {
-    is_accepted: bool,
+    accepted_at: Option<Time>,
     is_booked: bool,
     is_acknowledged: bool,
     is_reported: bool,
@@ -66,7 +69,9 @@ struct Message {
     flying: Option<(Time, NodeId, u64)>,
     failures: usize,
     /// The life of the last failure, the number of failures in that life, and the time of the last.
-    failed: (u32, usize, Time),
+    failed: (usize, usize, Time),
+    /// When it was accepted, sent or failed last. Of a message that only its business row tells of, a time before that row.
+    heard_at: Option<Time>,
 }
 
 impl Outboxes {
@@ -92,7 +97,7 @@ impl Outboxes {
     pub fn finish(&self, names: &Names) -> Vec<Violation> {
         let mut violations = Vec::new();
         for (&node, outbox) in &self.0 {
-            let lost = outbox.drained.and_then(|at| Some((Property::MessageKept, (at, outbox.lost()?))));
+            let lost = outbox.drained.and_then(|at| Some((Property::MessageKept, outbox.lost(at)?)));
             violations.extend(outbox.broken.clone().into_iter().chain(lost).map(|(property, (at, what))| {
                 let detail = format!("{} {what}", names.of_node(node));
                 Violation { property, partition: None, at, node: Some(node), detail, cause: Vec::new() }
@@ -105,7 +110,7 @@ impl Outboxes {
 impl Outbox {
     fn new(promise: OutboxPromise) -> Outbox {
         let (messages, last, open, broken) = Default::default();
-        Outbox { promise, messages, last, open, life: 0, drained: None, broken }
+        Outbox { promise, messages, last, open, lives: Vec::new(), booked_at: Time(0), drained: None, broken }
     }
 
     fn message(&mut self, value: &Bytes) -> &mut Message {
@@ -118,9 +123,10 @@ impl Outbox {
                 for (property, what) in self.wrongs_of_a_send(at, value) {
                     self.broken.entry(property).or_insert((at, format!("sends {} {what}", shown(value))));
                 }
-                self.open.insert((producer, *id), (value.clone(), self.life));
+                self.open.insert((producer, *id), (value.clone(), self.lives.len()));
                 let message = self.message(value);
                 (message.is_sent, message.flying) = (true, Some((at, producer, *id)));
+                message.heard_at = Some(at);
             }
             ClientObs::Acknowledged { id, .. } | ClientObs::Failed { id, .. } => {
                 let Some((value, life)) = self.open.remove(&(producer, *id)) else { return };
@@ -130,18 +136,23 @@ impl Outbox {
                     message.is_acknowledged = true;
                     return;
                 }
-                message.failures += 1;
+                (message.failures, message.heard_at) = (message.failures + 1, Some(at));
                 let before = if message.failed.0 == life { message.failed.1 } else { 0 };
                 message.failed = (life, before + 1, at);
             }
-            ClientObs::Outbox(OutboxObs::Opened) => self.life += 1,
+            ClientObs::Outbox(OutboxObs::Opened) => self.lives.push(at),
             ClientObs::Outbox(OutboxObs::Accepted { key, value }) => {
                 let follows = key.as_ref().and_then(|key| self.last.insert(key.clone(), value.clone()));
                 let message = self.message(value);
-                (message.is_accepted, message.follows) = (true, follows);
+                (message.accepted_at, message.follows, message.heard_at) = (Some(at), follows, Some(at));
             }
             ClientObs::Outbox(OutboxObs::Reported(value)) => self.message(value).is_reported = true,
-            ClientObs::Outbox(OutboxObs::Booked(value)) => self.message(value).is_booked = true,
+            ClientObs::Outbox(OutboxObs::Booked(value)) => {
+                let message = self.messages.entry(value.clone()).or_default();
+                message.is_booked = true;
+                self.booked_at = message.accepted_at.unwrap_or(self.booked_at);
+                message.heard_at.get_or_insert(self.booked_at);
+            }
             ClientObs::Outbox(OutboxObs::Left { value, has_failed }) => self.message(value).left = Some(*has_failed),
             ClientObs::Outbox(OutboxObs::Drained) => self.drained = Some(at),
             _ => {}
@@ -167,7 +178,7 @@ impl Outbox {
             wrongs.push((Property::KeyOrder, format!("while {} with the same key is not delivered", shown(before))));
         }
         let (life, failures, last) = message.failed;
-        if promise.counts_attempts && life == self.life && failures > 0 {
+        if promise.counts_attempts && life == self.lives.len() && failures > 0 {
             let waited = at.since(last);
             match promise.waits.get(failures - 1) {
                 None => wrongs
@@ -184,13 +195,14 @@ impl Outbox {
         wrongs
     }
 
-    /// The sentence about the messages that are not where they should be, if there are any.
-    fn lost(&self) -> Option<String> {
+    /// The sentence about the messages that are not where they should be at `end`, if there are any. Its time is that at which
+    /// the first was lost: its last failure, or else the next life of the application.
+    fn lost(&self, end: Time) -> Option<(Time, String)> {
         let wrong = |message: &Message| {
-            let is_owed = message.is_accepted || message.is_booked;
+            let is_owed = message.accepted_at.is_some() || message.is_booked;
             match message.left {
                 None if is_owed && !message.is_acknowledged => {
-                    let has = if message.is_accepted { "has accepted" } else { "has the business row of" };
+                    let has = if message.accepted_at.is_some() { "has accepted" } else { "has the business row of" };
                     Some((has, "which is neither acknowledged nor in the table"))
                 }
                 Some(true) if !message.is_reported => Some(("has given up", "and has told nobody")),
@@ -200,13 +212,18 @@ impl Outbox {
                 _ => None,
             }
         };
-        let mut cases = self.messages.iter().filter_map(|(value, message)| Some((value, wrong(message)?)));
-        let (value, (has, why)) = cases.next()?;
-        let more = match cases.count() {
-            0 => String::new(),
-            more => format!(" ({} such)", more + 1),
+        let lost_at = |message: &Message| match message.heard_at.unwrap_or(end) {
+            at if message.failures > 0 && message.flying.is_none() => at,
+            at => self.lives.iter().copied().find(|life| *life > at).unwrap_or(end),
         };
-        Some(format!("{has} {}, {why}{more}", shown(value)))
+        let cases =
+            self.messages.iter().filter_map(|(value, message)| Some((lost_at(message), value, wrong(message)?)));
+        let (at, value, (has, why)) = cases.clone().min()?;
+        let more = match cases.count() {
+            1 => String::new(),
+            all => format!(" ({all} such)"),
+        };
+        Some((at, format!("{has} {}, {why}{more}", shown(value))))
     }
 }
 

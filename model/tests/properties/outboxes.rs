@@ -74,6 +74,17 @@ fn an_accepted_message_is_acknowledged_or_in_the_table_and_reported() {
 }
 
 #[test]
+fn a_message_that_a_crash_has_taken_is_lost_at_the_next_start() {
+    let mut told = Told::accepting(&["a"], false);
+    for seconds in [3, 5] {
+        told.1 = Time(0) + Span::from_secs(seconds);
+        told.says(OutboxObs::Opened);
+    }
+    told.says(OutboxObs::Drained);
+    assert_eq!(told.0.finish(&Names::default())[0].at, Time(0) + Span::from_secs(3));
+}
+
+#[test]
 fn there_is_a_message_if_and_only_if_there_is_its_business_row() {
     let mut told = Told::accepting(&[], false);
     told.says(OutboxObs::Booked(bytes("a")));

@@ -173,7 +173,7 @@ class Chart extends Zoomable {
     super(canvas, view, panel.rows.length ? panel.rows.length * 24 + 44 : 250);
     Object.assign(this, { panel, scene, hidden: new Set(), top: 6 });
     this.bottom = this.height - 36;
-    if (panel.rows.length) this.left = 92;
+    if (panel.rows.length) this.left = Math.min(220, Math.max(92, ...panel.rows.map((name) => 12 + 7 * name.length)));
     if (panel.x.log) this.x = (value) => {
       const [from, to] = this.view.now.map(Math.log10);
       return this.left + (Math.log10(value) - from) / (to - from) * (this.width - this.left - this.right);

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use tribunal_common::ClientKind;
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, Time};
 use tribunal_model::{Names, Promises};
 
 /// Their node ids begin here, beyond those of processes.
@@ -16,6 +16,8 @@ pub(super) struct AppClients {
     /// By application and number, those of processes that are alive.
     alive: BTreeMap<(NodeId, u32), NodeId>,
     all: Vec<AppClient>,
+    /// The time at which the process of a client has ended.
+    pub(super) ends: BTreeMap<NodeId, Time>,
 }
 
 #[derive(Clone, Debug)]
@@ -51,8 +53,10 @@ impl AppClients {
     }
 
     /// Forgets the clients of an application whose process has ended. Returns their node ids.
-    pub(super) fn ended(&mut self, app: NodeId) -> Vec<NodeId> {
-        self.alive.extract_if(.., |(of, _), _| *of == app).map(|(_, node)| node).collect()
+    pub(super) fn ended(&mut self, at: Time, app: NodeId) -> Vec<NodeId> {
+        let ended: Vec<NodeId> = self.alive.extract_if(.., |(of, _), _| *of == app).map(|(_, node)| node).collect();
+        self.ends.extend(ended.iter().map(|node| (*node, at)));
+        ended
     }
 
     /// The process of a client, or the node itself if it is a process.

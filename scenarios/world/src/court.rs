@@ -456,7 +456,7 @@ impl Judge<Node> for Court {
         }
         if !matches!(change, Lifecycle::Started(_)) {
             self.service.iter_mut().for_each(|service| service.on_client_ended(node));
-            for client in self.clients.ended(node) {
+            for client in self.clients.ended(at, node) {
                 self.groups.on_crash(client);
                 if let Some(service) = &mut self.service {
                     service.on_client_ended(client);

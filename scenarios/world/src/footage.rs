@@ -73,7 +73,7 @@ impl Footage {
     /// If a file cannot be written.
     pub fn write(&self, folder: &RunFolder, run: Filmed<'_>) -> Result<Vec<run::Violation>, ReportError> {
         let Filmed { history, trace, names, zero, violations, seen_at } = run;
-        records::write_recorded(folder, (history, &self.series, trace), names, zero)?;
+        records::write_recorded(folder, (history, &self.series, trace), &BTreeMap::new(), names, zero)?;
         group_records::write(folder, self.observed.iter().chain(&self.inferred), trace, names, zero)?;
         let observations = Observations::of(trace, &self.observed, names, zero);
         observations.write(folder)?;

@@ -104,18 +104,19 @@ pub(super) fn write(folder: &RunFolder, kernel: &SimKernel, names: &Names, zero:
     let series = court.series.clone().unwrap_or_default();
     let observed = court.record.as_deref().unwrap_or_default();
     super::group_records::write(folder, observed.iter(), kernel.trace(), names, zero)?;
-    write_recorded(folder, (&court.history, &series, kernel.trace()), names, zero)
+    write_recorded(folder, (&court.history, &series, kernel.trace()), &court.clients.ends, names, zero)
 }
 
-/// Writes the clients' history, the series and the trace.
+/// Writes the clients' history, the series and the trace. `ends` has the clients whose process has ended, with the time.
 pub(super) fn write_recorded(
     folder: &RunFolder,
     (history, series, trace): (&History, &Series, Option<&Trace>),
+    ends: &BTreeMap<NodeId, Time>,
     names: &Names,
     zero: Time,
 ) -> Result<(), ReportError> {
     write_history(folder, history, names, zero)?;
-    write_operations(folder, history, names, zero)?;
+    write_operations(folder, history, ends, names, zero)?;
     let mut rows = folder.series()?;
     for (at, id, node, point) in &series.rows {
         let (topic, _) = topic_and_partition(names, *id);
@@ -271,7 +272,13 @@ fn deleted_before(topics: &mut BTreeMap<String, Vec<Uuid>>, names: &Names, id: T
 }
 
 /// Writes a row for each send, with its outcome, and a row for each run of consecutive records that a poll returned.
-fn write_operations(folder: &RunFolder, history: &History, names: &Names, zero: Time) -> Result<(), ReportError> {
+fn write_operations(
+    folder: &RunFolder,
+    history: &History,
+    ends: &BTreeMap<NodeId, Time>,
+    names: &Names,
+    zero: Time,
+) -> Result<(), ReportError> {
     let mut table = folder.operations()?;
     let mut sends: BTreeMap<(NodeId, u64), (Time, TopicIdPartition)> = BTreeMap::new();
     let row = |node: NodeId, operation: &str, from: Time, id: TopicIdPartition| {
@@ -344,9 +351,13 @@ fn write_operations(folder: &RunFolder, history: &History, names: &Names, zero: 
     if let Some((row, _)) = poll {
         table.push(&row)?;
     }
-    // Sends whose outcome is still unknown at the end.
+    // Sends whose outcome is still unknown at the end. Nobody waits for those of a process that has ended.
     for ((node, _), (from, partition)) in sends {
-        table.push(&row(node, "send", from, partition))?;
+        let open = row(node, "send", from, partition);
+        table.push(&match ends.get(&node) {
+            Some(end) => completed(open, from, *end, "info"),
+            None => open,
+        })?;
     }
     table.finish()
 }

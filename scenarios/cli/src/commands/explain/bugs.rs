@@ -66,14 +66,17 @@ pub(super) fn known(bug: Bug) -> (&'static [Property], &'static str) {
         Bug::Kafka13194 => (&[P::CompactionBelowHighWatermark], "compaction-amid-failures-keeps-newest-records"),
         Bug::Kafka15583 => (&[P::ElrHoldsHighWatermark, P::LeaderCompleteness], "writes-below-min-insync-are-refused"),
         Bug::BareLetter => (&[P::DeadLetterIntact], "failed-records-become-dead-letters"),
-        Bug::DualWrite | Bug::UpdateBeforeSend => (&[P::MessageKept], "outbox-survives-crashes-of-its-application"),
+        Bug::DualWrite => (&[P::MessageKept], "outbox-survives-crashes-of-its-application"),
+        Bug::UpdateBeforeSend => (&[P::MessageKept, P::KeyOrder], "outbox-survives-crashes-of-its-application"),
         Bug::OvertakingMessage => (&[P::KeyOrder], "pollers-share-one-outbox"),
-        Bug::SwallowedDelivery => (&[P::MessageKept], "failed-messages-are-stored-and-sent-again"),
+        Bug::SwallowedDelivery => (&[P::MessageKept, P::KeyOrder], "failed-messages-are-stored-and-sent-again"),
         Bug::TwoPollers => (&[P::OneSender], "pollers-share-one-outbox"),
         Bug::BlockingBackoff => (&[P::GroupStuck], "long-waits-keep-a-listener-in-its-group"),
         Bug::DroppedPoll | Bug::EarlyCommit => (&[P::GroupMissed], "failed-records-become-dead-letters"),
         Bug::EarlyRetry => (&[P::RetryDelayed], "retry-topics-delay-no-other-record"),
-        Bug::EndlessRetry => (&[P::RetryDelayed, P::AttemptsBounded], "retry-topics-delay-no-other-record"),
+        Bug::EndlessRetry => {
+            (&[P::RetryDelayed, P::AttemptsBounded, P::DeadLetterIntact], "retry-topics-delay-no-other-record")
+        }
         Bug::ExtraAttempt => (&[P::RetryDelayed, P::AttemptsBounded], "failed-records-become-dead-letters"),
         Bug::NoBackoff => (&[P::RetryDelayed], "failed-records-become-dead-letters"),
         Bug::ForgottenKeys => (&[P::KeyOrder], "dead-letters-keep-the-order-of-keys"),
