@@ -1,6 +1,7 @@
 //! Ends all faults before the liveness phase.
 
 use tribunal_contract::NodeId;
+use tribunal_language::Action;
 use tribunal_language::plan::Plan;
 use tribunal_sim::{Fault as KernelFault, Mode};
 
@@ -35,6 +36,16 @@ impl Faults {
             kernel.apply(KernelFault::DiskCapacity { node, bytes: None });
         }
         self.revive_all(kernel);
+    }
+
+    /// Lets brokers that stay down by the plan return, if a deleted topic cannot be made again without them. A broker that was
+    /// still shutting down when the topic was deleted is such a one.
+    pub(super) fn raise_for_topics(&mut self, plan: &Plan) {
+        let lacks =
+            |action: &Action| matches!(action, Action::RecreateTopic(what) if !self.has_brokers_for(plan, &what.topic));
+        if plan.faults.iter().any(|fault| lacks(&fault.action)) {
+            self.buried.extract_if(.., |node| self.brokers.contains(node)).for_each(|node| self.atlas.rise(node));
+        }
     }
 
     /// Starts every node that has stopped since, as an operator would. That includes a node that stays down by the

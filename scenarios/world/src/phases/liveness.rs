@@ -239,6 +239,7 @@ impl Run<'_> {
             turn += 1;
             // A broker that was shutting down stops only now, and the admin may need it.
             if turn.is_multiple_of(OPERATOR) {
+                self.faults.raise_for_topics(self.plan);
                 self.faults.revive_all(&mut self.kernel);
             }
             let step = self.kernel.now() + STEP;
