@@ -146,14 +146,21 @@ impl Sender {
         loop {
             let turn = self.database.call(|sql| self.poller.borrow_mut().turn(sql, self.ctx.now())).await;
             let Some(turn) = unless_locked(turn)?.filter(|turn| !turn.send.is_empty()) else { return Ok(()) };
-            if self.poller.borrow().is_late(self.ctx.now()) {
-                self.poller.borrow_mut().give_back();
-                continue;
-            }
-            let keys: Vec<_> = turn.send.into_iter().map(|first| self.ctx.spawn(self.clone().send(first))).collect();
-            for key in keys {
-                key.await;
-            }
+            // In a task of their own, the messages get their outcomes even if this future is dropped.
+            self.ctx.spawn(self.clone().send_claimed(turn.send)).await;
+        }
+    }
+
+    /// Sends the first message of each key, unless their claim has taken too much of the lease.
+    async fn send_claimed(self, firsts: Vec<Stored>) {
+        // In a real process the claim has blocked, and the clock is read again only at the next event.
+        self.ctx.sleep(Span::ZERO).await;
+        if self.poller.borrow().is_late(self.ctx.now()) {
+            return self.poller.borrow_mut().give_back();
+        }
+        let keys: Vec<_> = firsts.into_iter().map(|first| self.ctx.spawn(self.clone().send(first))).collect();
+        for key in keys {
+            key.await;
         }
     }
 
