@@ -17,6 +17,7 @@ fn barnabas(usage: &str, arguments: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only on Linux does a seed repeat its run with this client")]
 fn it_produces_commits_and_reads_in_a_group_with_the_same_trace_each_time() {
     for scenario in [
         "leader-crash-keeps-acknowledged-records",
@@ -29,6 +30,7 @@ fn it_produces_commits_and_reads_in_a_group_with_the_same_trace_each_time() {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "only on Linux does a seed repeat its run with this client")]
 fn each_finding_repeats_and_holds_with_our_own_clients() {
     for (name, property) in [
         ("empty-batch-stops-a-consumer", "group-stuck"),
