@@ -139,9 +139,38 @@ impl Names {
             self.of_folder.remove(dir);
         }
         for nth in now {
-            if let Some(change) = self.pending.remove(&nth) {
-                self.settle_one(&change);
+            let Some(change) = self.pending.remove(&nth) else { continue };
+            self.settle_one(&change);
+            match &change {
+                Change::MoveFolder { from, to } => self.follow_folder(from, to, nth),
+                // No folder has this name, so nothing in it survives.
+                Change::RemoveFolder { path } => self.follow_folder(path, &format!("\0{nth}"), nth),
+                _ => {}
             }
+        }
+    }
+
+    /// Lets the pending changes within a folder follow it to its durable name `to`. They belong to the folder, not to its
+    /// path: a new folder at `old` must not get them. Only changes with a number below `before` are the old folder's.
+    fn follow_folder(&mut self, old: &str, to: &str, before: u64) {
+        let moved = |path: &str| -> Option<Box<str>> {
+            let rest = path.strip_prefix(old).filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
+            Some(format!("{to}{rest}").into())
+        };
+        let alike = self.of_folder.range::<str, _>((Bound::Included(old), Bound::Unbounded)).map(|(name, _)| name);
+        let folders: Vec<_> = alike.take_while(|name| name.starts_with(old)).cloned().collect();
+        for folder in folders {
+            let (Some(target), Some(changes)) = (moved(&folder), self.of_folder.get_mut(&folder)) else { continue };
+            let earlier: Vec<u64> = changes.drain(..changes.partition_point(|&nth| nth < before)).collect();
+            if changes.is_empty() {
+                self.of_folder.remove(&folder);
+            }
+            for nth in &earlier {
+                for path in self.pending.get_mut(nth).into_iter().flat_map(Change::paths) {
+                    *path = moved(path).unwrap_or_else(|| path.clone());
+                }
+            }
+            self.of_folder.entry(target).or_default().splice(..0, earlier);
         }
     }
 
@@ -316,6 +345,17 @@ impl Change {
         }
     }
 
+    /// The paths that the change names.
+    fn paths(&mut self) -> Vec<&mut Box<str>> {
+        match self {
+            Change::Link { path, .. }
+            | Change::MakeFolder { path }
+            | Change::RemoveFolder { path }
+            | Change::Unlink { path } => vec![path],
+            Change::Move { from, to, .. } | Change::MoveFolder { from, to } => vec![from, to],
+        }
+    }
+
     /// The folder whose sync makes the change durable.
     fn folder(&self) -> &str {
         match self {
@@ -427,6 +467,35 @@ mod tests {
         names.synced("", asked);
         names.power_lost(Seed(1), 0);
         assert_eq!(names.paths().collect::<Vec<_>>(), ["a"]);
+    }
+
+    #[test]
+    fn a_new_folder_gets_no_unsynced_name_of_the_one_that_had_its_path() {
+        for is_removed in [false, true] {
+            for seed in 0..20 {
+                let mut names = names(&["t-0/old"]);
+                names.synced("", names.changes());
+                assert!(if is_removed { names.remove("t-0") } else { names.rename("t-0", "gone") }.is_some());
+                names.synced("", names.changes());
+                names.insert("t-0/new", 1);
+                names.synced("", names.changes());
+                if seed % 2 == 0 {
+                    names.synced("t-0", names.changes());
+                }
+                names.power_lost(Seed(seed), 100);
+                assert_eq!(names.get("t-0/old"), None);
+            }
+        }
+    }
+
+    #[test]
+    fn a_sync_under_the_new_name_of_a_folder_covers_what_changed_under_its_old_one() {
+        let mut names = names(&["t-0/old"]);
+        names.rename("t-0", "gone");
+        names.synced("", names.changes());
+        names.synced("gone", names.changes());
+        names.power_lost(Seed(1), 0);
+        assert_eq!(names.paths().collect::<Vec<_>>(), ["gone/old"]);
     }
 
     #[derive(Clone, Debug)]
