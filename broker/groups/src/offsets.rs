@@ -160,6 +160,7 @@ impl Groups {
             // A client that is not a member may commit for an unknown group, which is then created.
             return match generation {
                 ..0 => Ok(()),
+                _ if self.is_pending(id) => Err(ErrorCode::UnknownMemberId),
                 _ if version >= GROUP_ID_NOT_FOUND_SINCE => Err(ErrorCode::GroupIdNotFound),
                 _ => Err(ErrorCode::IllegalGeneration),
             };

@@ -109,7 +109,11 @@ impl Groups {
             });
         }
         let Some(group) = self.groups.get(id) else {
-            return if generation < 0 { Ok(()) } else { Err(ErrorCode::IllegalGeneration) };
+            return match generation {
+                ..0 => Ok(()),
+                _ if self.is_pending(id) => Err(ErrorCode::UnknownMemberId),
+                _ => Err(ErrorCode::IllegalGeneration),
+            };
         };
         let instance = request.group_instance_id.as_ref();
         let names_nobody = generation < 0 && request.member_id.is_empty() && instance.is_none();
@@ -176,6 +180,11 @@ impl Groups {
             let place = (group.clone(), topic.clone(), partition);
             self.open.values().any(|offsets| offsets.contains_key(&place))
         }
+    }
+
+    /// Whether a group has offsets in open transactions. To Kafka it then exists, as an empty group.
+    pub(crate) fn is_pending(&self, group: &Str) -> bool {
+        self.unstable_of(group).next().is_some()
     }
 
     /// The topics and partitions of a group that have offsets in open transactions.

@@ -259,3 +259,24 @@ fn a_member_of_another_generation_commits_nothing_with_its_transaction() {
     assert_eq!(commit("", -1), ErrorCode::None, "versions below 3 name no member");
     assert_eq!(commit(&first, 1), ErrorCode::None);
 }
+
+#[test]
+fn a_group_with_only_pending_offsets_refuses_a_stranger_as_an_unknown_member() {
+    let stranger = |story: &mut Story| {
+        let topics = vec![TxnOffsetCommitRequestTopic { name: "t".into(), partitions: vec![Default::default()] }];
+        let request = TxnOffsetCommitRequest {
+            group_id: GROUP.into(),
+            member_id: "a stranger".into(),
+            generation_id: 3,
+            topics,
+            ..Default::default()
+        };
+        story.step(|groups, cx, out| groups.commit_in_transaction(ticket(1), &request, |_, _| None, cx, out));
+        let Some(Reply::TransactionalCommit(response)) = story.replies.pop() else { panic!("an answer") };
+        ErrorCode::from_code(response.topics[0].partitions[0].error_code)
+    };
+    let mut story = Story::new();
+    assert_eq!(stranger(&mut story), ErrorCode::IllegalGeneration, "there is no group yet");
+    story.take(Step::With { producer: 1, partition: 0 });
+    assert_eq!(stranger(&mut story), ErrorCode::UnknownMemberId);
+}
