@@ -11,7 +11,7 @@ import time
 from clients import BY_NAME
 from cluster import Failed
 from confluent_kafka import Consumer, TopicPartition
-from logs import create
+from logs import commits, create
 from places import java
 from program import Program
 
@@ -30,12 +30,18 @@ REFUSED = re.compile("illegalgeneration|unknownmember|rebalanceinprogress|rebala
                      "assignmentlost", re.IGNORECASE)
 # The clocks of events have steps of a millisecond. What kcat says is stamped when the judge reads it.
 ROUNDING, LATENESS = 0.002, 1.0
+# The groups whose members join one after another. Until librdkafka has acknowledged its first assignment of the consumer protocol,
+# its heartbeats say that it owns nothing. If a second member joins meanwhile, the coordinator gives it partitions at once, and
+# librdkafka still passes the whole first assignment to its application. Apache Kafka does the same as our brokers.
+IN_TURN = {"confluent-kafka-consumer"}
 KCAT = re.compile(r"% Group .* rebalanced \(memberid .*\): (assigned|revoked): (.*)")
 
 
 class Kcat(Program):
     """kcat says in its own words what it does, and commits by itself. When it is terminated, it also commits the record that it
-    was about to print."""
+    was about to print. Each event happened between `after` and `at`."""
+
+    parsed_at = 0
 
     def signal(self, number):
         super().signal(number)
@@ -46,14 +52,15 @@ class Kcat(Program):
                             for partition, offset in last.items()]
 
     def parse(self):
-        now, events = time.time(), []
+        after, now, events = self.parsed_at, time.time(), []
+        self.parsed_at = now
         for line in self.fresh(self.err):
             if said := KCAT.match(line):
                 partitions = [int(number) for number in re.findall(r"\[(\d+)\]", said[2])]
-                events.append({"at": now, "event": said[1], "partitions": partitions})
+                events.append({"after": after, "at": now, "event": said[1], "partitions": partitions})
         for line in self.fresh(self.out):
             partition, offset = map(int, line.split())
-            events.append({"at": now, "event": "read", "partition": partition, "first": offset, "last": offset})
+            events.append({"after": after, "at": now, "event": "read", "partition": partition, "first": offset, "last": offset})
         return events
 
 
@@ -95,10 +102,12 @@ class Group:
             member.kill()
 
 
-def settle(groups, numbers, what):
-    """Waits until these members of every group share the partitions."""
+def settle(groups, numbers, what, beside=()):
+    """Waits until these members of every group share the partitions. The groups `beside` are only read, for kcat's times."""
     started, waiting = time.monotonic(), list(groups)
     while waiting := [group for group in waiting if not group.is_shared(numbers)]:
+        for member in (member for group in (*groups, *beside) for member in group.members):
+            member.read()
         for group in waiting:
             for number in numbers:
                 member = group.members[number]
@@ -131,8 +140,14 @@ def judge(cluster, nodes, folder, protocols):
             for group in groups:
                 group.join()
 
-        for _ in range(3):
-            join()
+        in_turn = [group for group in groups if group.name in IN_TURN]
+        for group in groups:
+            for _ in range(0 if group in in_turn else 3):
+                group.join()
+        for group in in_turn:
+            for number in range(3):
+                group.join()
+                settle([group], range(number + 1), f"member {number} of {group.name} joins", groups)
         settle(groups, [0, 1, 2], "three members join")
         each(0, lambda member: member.signal(signal.SIGTERM))
         settle(groups, [1, 2], "one leaves")
@@ -159,7 +174,10 @@ def judge(cluster, nodes, folder, protocols):
             for number in (0, 2, 3, 4):
                 group.members[number].wait(SETTLED)
             check_owners(group)
-            check_starts(group, killed)
+            if isinstance(group.members[0], Kcat):
+                check_jumps(group, commits(cluster.bootstrap, group.name, TOPIC))
+            else:
+                check_starts(group, killed)
         administered(cluster.bootstrap, groups, ends)
     print(f"groups: {', '.join(group.name for group in groups)} processed {sum(ends.values())} records each; no partition had "
           "two owners, and each owner began where the last one had committed", flush=True)
@@ -245,20 +263,39 @@ def check_owners(group):
 
 def check_starts(group, killed):
     """Requires that each owner starts at the offset that was committed last."""
-    if group.name.startswith("kcat"):
-        return
-    commits = sorted(commits_of(group, killed), key=lambda commit: commit[0])
+    sent = sorted(commits_of(group, killed), key=lambda commit: commit[0])
     for partition, since, until, member in terms(group):
         reads = (event for event in member.events if event["event"] == "read" and event["partition"] == partition)
         start = next((event["first"] for event in reads if since <= event["at"] <= until), None)
         if start is None:
             continue
         possible = {0}
-        for at, offsets, outcome in commits:
+        for at, offsets, outcome in sent:
             if at < since and partition in offsets:
                 possible = {offsets[partition]} | (possible if outcome == "unknown" else set())
         if start not in possible:
             raise Failed(f"{group.name}: {member.label} starts partition {partition} at {start}, but {possible} was committed")
+
+
+def check_jumps(group, logged):
+    """Requires that kcat starts at the offset that was committed last. It does not tell its commits, so they are those of the
+    coordinator's log. A start is a record that does not follow the one before it."""
+    for member in group.members:
+        assigned, following = {}, {}
+        for event in member.read():
+            if event["event"] == "assigned":
+                assigned.update(dict.fromkeys(event["partitions"], event["after"]))
+            if event["event"] != "read":
+                continue
+            partition, start = event["partition"], event["first"]
+            if following.get(partition) != start:
+                since, possible = assigned.get(partition, event["after"]), {0}
+                for at, of, offset in logged:
+                    if of == partition and at <= event["at"] + LATENESS:
+                        possible = {offset} | (possible if at >= since - LATENESS else set())
+                if start not in possible:
+                    raise Failed(f"{group.name}: {member.label} starts partition {partition} at {start}, but {possible} was committed")
+            following[partition] = start + 1
 
 
 def commits_of(group, killed):

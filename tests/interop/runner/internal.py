@@ -6,10 +6,10 @@ import time
 
 from cluster import Failed, Tribunal
 from confluent_kafka import Consumer, Producer, TopicPartition
-from logs import create
+from logs import OFFSETS, create
 
 TOPIC = "work"
-OFFSETS, TRANSACTIONS = "__consumer_offsets", "__transaction_state"
+TRANSACTIONS = "__transaction_state"
 # One partition of each internal topic, as the Apache Kafka of the judges has.
 FLAGS = ["--config", "offsets.topic.num.partitions=1", "--config", "transaction.state.log.num.partitions=1",
          "--config", "group.initial.rebalance.delay.ms=0"]
