@@ -69,6 +69,9 @@ struct Group {
     expired: BTreeSet<Str>,
     /// Whether a coordinator has removed the whole group.
     has_expired: bool,
+    /// Whether a coordinator has begun since the last generation was reported. Nobody reports the generations whose records
+    /// it has committed for its predecessor.
+    is_reloaded: bool,
 }
 
 impl Group {
@@ -145,6 +148,10 @@ impl Groups {
                 {
                     known.members.clear();
                 }
+                if std::mem::take(&mut known.is_reloaded) {
+                    // Any member may have been out of the group in a generation that nobody has reported.
+                    known.members.entry(generation - 1).or_default();
+                }
                 known.generations.insert(*end, *generation);
                 let ids: BTreeSet<Str> = members.iter().map(|member| member.id.clone()).collect();
                 let before = known.members.insert(*generation, ids.clone()).unwrap_or_default();
@@ -169,6 +176,10 @@ impl Groups {
                     ),
                     _ => Ok(()),
                 }
+            }
+            Obs::CoordinatorLoaded { .. } => {
+                self.groups.values_mut().for_each(|group| group.is_reloaded = true);
+                Ok(())
             }
             Obs::GroupExpired { group } => {
                 let known = self.groups.entry(group.clone()).or_default();

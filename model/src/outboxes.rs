@@ -43,6 +43,9 @@ struct Outbox {
     last: BTreeMap<Bytes, Bytes>,
     /// The sends without an outcome, by producer and id: the value, and the life in which it was sent.
     open: BTreeMap<(NodeId, u64), (Bytes, usize)>,
+    /// The life in which each producer was opened. A send that fails before it has a partition is reported only then, which
+    /// may be in a later life.
+    born: BTreeMap<NodeId, usize>,
     /// The times at which the database was opened. What the application knew and had not written is gone then, so each begins
     /// another life.
     lives: Vec<Time>,
@@ -88,6 +91,14 @@ impl Outboxes {
         }
     }
 
+    /// Notes that the clock of a process jumps or drifts. Leases and back-offs are times of that clock, so they are not judged
+    /// from now on.
+    pub fn on_clock_fault(&mut self, node: NodeId) {
+        if let Some(outbox) = self.0.get_mut(&node) {
+            (outbox.promise.counts_attempts, outbox.promise.exclusive) = (false, Span::ZERO);
+        }
+    }
+
     /// Whether an application has nothing more to send or report.
     pub fn is_drained(&self, node: NodeId) -> bool {
         self.0.get(&node).is_none_or(|outbox| outbox.drained.is_some())
@@ -109,8 +120,8 @@ impl Outboxes {
 
 impl Outbox {
     fn new(promise: OutboxPromise) -> Outbox {
-        let (messages, last, open, broken) = Default::default();
-        Outbox { promise, messages, last, open, lives: Vec::new(), booked_at: Time(0), drained: None, broken }
+        let (messages, last, open, born, broken) = Default::default();
+        Outbox { promise, messages, last, open, born, lives: Vec::new(), booked_at: Time(0), drained: None, broken }
     }
 
     fn message(&mut self, value: &Bytes) -> &mut Message {
@@ -123,7 +134,8 @@ impl Outbox {
                 for (property, what) in self.wrongs_of_a_send(at, value) {
                     self.broken.entry(property).or_insert((at, format!("sends {} {what}", shown(value))));
                 }
-                self.open.insert((producer, *id), (value.clone(), self.lives.len()));
+                let life = self.born.get(&producer).copied().unwrap_or(self.lives.len());
+                self.open.insert((producer, *id), (value.clone(), life));
                 let message = self.message(value);
                 (message.is_sent, message.flying) = (true, Some((at, producer, *id)));
                 message.heard_at = Some(at);
@@ -140,6 +152,7 @@ impl Outbox {
                 let before = if message.failed.0 == life { message.failed.1 } else { 0 };
                 message.failed = (life, before + 1, at);
             }
+            ClientObs::Opened(_) => drop(self.born.insert(producer, self.lives.len())),
             ClientObs::Outbox(OutboxObs::Opened) => self.lives.push(at),
             ClientObs::Outbox(OutboxObs::Accepted { key, value }) => {
                 let follows = key.as_ref().and_then(|key| self.last.insert(key.clone(), value.clone()));

@@ -30,6 +30,11 @@ impl Reached {
         (kind, *count)
     }
 
+    /// Counts several observations of one kind.
+    pub fn note_many(&mut self, kind: ObsKind, count: u64) {
+        self.counts[kind.index()] += count;
+    }
+
     /// How often it happened.
     pub fn count(&self, kind: ObsKind) -> u64 {
         self.counts[kind.index()]

@@ -107,9 +107,9 @@ impl Transactions {
                 let decision = Decision { id, coordinator: node, epoch: *epoch, state: *state, partitions };
                 self.moved(*producer_id, decision, names, truth)
             }
-            Obs::BatchCleaned { log, batch } => {
+            Obs::BatchCleaned { log, batch, first } => {
                 if let Some(ledger) = self.ledgers.get_mut(log) {
-                    ledger.keep(node, batch.base, batch.epoch);
+                    ledger.keep(node, batch.base, batch.epoch, *first);
                 }
                 None
             }

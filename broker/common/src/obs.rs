@@ -96,6 +96,8 @@ pub enum Obs {
         log: TopicIdPartition,
         /// Which batch.
         batch: BatchMark,
+        /// Whether it is the first one of its cleaning. What earlier cleanings have written and not put in place is void.
+        first: bool,
     },
     /// The batches that the cleaner has written replace part of a log from this step on.
     LogCleaned {

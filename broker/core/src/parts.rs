@@ -32,8 +32,6 @@ pub(crate) struct Parts {
     /// The value of `applied` at the last snapshot.
     pub(crate) snapshot_at: i64,
     pub(crate) unpublished: Unpublished,
-    /// Whether the logs that are no longer this broker's have been set aside.
-    pub(crate) swept: bool,
     pub(crate) controller: Option<Controller>,
     pub(crate) replicas: Replicas,
     pub(crate) lifecycle: Lifecycle,
@@ -63,7 +61,6 @@ impl Parts {
             applied: 0,
             snapshot_at: 0,
             unpublished: Unpublished::default(),
-            swept: false,
             controller: None,
             replicas,
             lifecycle,

@@ -210,7 +210,8 @@ impl Parts {
         if self.unpublished.is_empty() || self.replicas.is_closing() || !self.knows_this_incarnation(io.cfg) {
             return;
         }
-        if !mem::replace(&mut self.swept, true) {
+        // Logs are opened only once the strays' new names are durable. A topic that is deleted meanwhile leaves more strays.
+        if !self.replicas.has_opened_all() && self.replicas.may_open_logs() {
             set_strays_aside(&self.image, &mut self.replicas, io);
         }
         self.unpublished.publish(&self.image, &mut self.replicas, io);
@@ -220,8 +221,8 @@ impl Parts {
     }
 }
 
-/// Sets aside the logs of partitions that were reassigned or deleted while this broker was down. Called once in an
-/// incarnation, before any log is opened.
+/// Sets aside the logs of partitions that were reassigned or deleted while this broker was down. Called before any log
+/// is opened, with the metadata by which they are opened.
 pub fn set_strays_aside<D: Disk, F: Fx>(image: &MetadataImage, replicas: &mut Replicas, io: &mut Io<'_, D, F>) {
     let me = io.cfg.node_id;
     let mine = |name: &str, id: TopicIdPartition| {

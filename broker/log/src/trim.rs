@@ -56,7 +56,9 @@ impl Log {
         let done = active.cut_index_files(&self.indexes, disk);
         self.wrote("truncate an index", done)?;
         let done = self.segments[keep].read_end(&self.indexes, disk);
-        self.wrote("read a segment", done)?;
+        // The log ends with its last batch, as it does when it is opened again. What compaction has removed behind that batch is
+        // fetched again: the records that had replaced it may be among those that go now.
+        let end = self.wrote("read a segment", done)?.map_or(end, |last| last.min(end));
         match reopened {
             true => self.tail.clear(),
             false => self.tail.retain(|t| t.position < position),

@@ -88,8 +88,9 @@ impl Replicas {
         if let Some((from, to)) = partition.log.replaces_next() {
             fx.observe(Obs::LogCleaned { log, from, to });
         }
+        let mut first = !partition.log.cleaning_has_kept();
         let step = partition.log.clean(u64::from(io.cfg.cleaner.step_bytes), io.disk, |header| {
-            fx.observe(Obs::BatchCleaned { log, batch: crate::mark(header) });
+            fx.observe(Obs::BatchCleaned { log, batch: crate::mark(header), first: core::mem::take(&mut first) });
         });
         match step {
             Ok(Cleaned::AwaitsSync) => {

@@ -15,8 +15,8 @@ pub(super) struct Retention {
     pub(super) least: Span,
     /// By group and partition: the times before which its first and its newest commit cannot have been sent.
     committed_after: BTreeMap<(Str, TopicPartition), (Time, Time)>,
-    /// By group: the coordinator that wrote its last commit, and when.
-    written: BTreeMap<Str, (NodeId, Time)>,
+    /// By group: when each coordinator reported its last commit. One that was replaced may do so after its successor.
+    written: BTreeMap<Str, BTreeMap<NodeId, Time>>,
     /// When each broker last became the coordinator of any groups.
     loaded: BTreeMap<NodeId, Time>,
     /// By member and partition: the generation and time of its last assignment.
@@ -32,7 +32,7 @@ impl Retention {
     pub(super) fn observe(&mut self, at: Time, node: NodeId, obs: &Obs) {
         match obs {
             Obs::CoordinatorLoaded { .. } => drop(self.loaded.insert(node, at)),
-            Obs::OffsetCommitted { group, .. } => drop(self.written.insert(group.clone(), (node, at))),
+            Obs::OffsetCommitted { group, .. } => drop(self.written.entry(group.clone()).or_default().insert(node, at)),
             Obs::Client(ClientObs::PartitionsAssigned { group, generation, partitions, .. }) => {
                 for partition in partitions {
                     self.committed_after.entry((group.clone(), partition.clone())).or_insert((at, at));
@@ -56,8 +56,8 @@ impl Retention {
     pub(super) fn too_early(&self, at: Time, node: NodeId, group: &Str, topic: &Str) -> Option<Time> {
         let of_topic = self.committed_after.iter().filter(|((of, (name, _)), _)| of == group && name == topic);
         // A coordinator that was replaced without knowing it has only older commits.
-        let is_outdated = |&(other, when): &(NodeId, Time)| other != node && self.loaded.get(&node) < Some(&when);
-        let is_replaced = self.written.get(group).is_some_and(is_outdated);
+        let is_outdated = |(other, when): (&NodeId, &Time)| *other != node && self.loaded.get(&node) < Some(when);
+        let is_replaced = self.written.get(group).into_iter().flatten().any(is_outdated);
         let known = of_topic.map(|(_, &(first, newest))| if is_replaced { first } else { newest });
         known.min().filter(|oldest| at.since(*oldest) < self.least)
     }

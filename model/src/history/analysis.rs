@@ -6,6 +6,7 @@ use tribunal_common::TransactionOutcome;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Uuid;
 
+use super::by_id::ById;
 use super::compacted::Compacted;
 use super::{History, Op, OpKind, PartitionRef, ValueRef};
 use crate::truth::Reign;
@@ -96,7 +97,7 @@ impl<'a> Analysis<'a> {
         truth: Option<&'a Truth>,
         compacted: &BTreeMap<Uuid, Span>,
     ) -> Analysis<'a> {
-        let mut sent: BTreeMap<(NodeId, u64), (ValueRef, Option<usize>, Time)> = BTreeMap::new();
+        let mut sent: ById<(ValueRef, Option<usize>, Time)> = ById::new();
         // The outcome of each transaction, and the open one of each producer.
         let (mut outcomes, mut open): (Vec<Option<TransactionOutcome>>, BTreeMap<NodeId, usize>) = Default::default();
         // A producer that starts again uses its ids again, so `sent` does not keep every send.
@@ -108,7 +109,7 @@ impl<'a> Analysis<'a> {
             match kind {
                 OpKind::Send { id, value, .. } => {
                     let transaction = open.get(&node).copied();
-                    sent.insert((node, id), (value, transaction, at));
+                    sent.insert(node, id, (value, transaction, at));
                     sent_in_transaction.extend(transaction.map(|transaction| (value, transaction)));
                     let (last, incarnation) = lives.entry(node).or_insert((id, 0));
                     *incarnation += u32::from(id < *last);
@@ -117,7 +118,7 @@ impl<'a> Analysis<'a> {
                     sends[history.values().place(value)].get_or_insert(none).count += 1;
                 }
                 OpKind::Acknowledged { id, partition, offset } if offset >= 0 => {
-                    let Some(&(value, transaction, sent)) = sent.get(&(node, id)) else { continue };
+                    let Some(&(value, transaction, sent)) = sent.get(node, id) else { continue };
                     let incarnation = lives.get(&node).map_or(0, |(_, incarnation)| *incarnation);
                     let ack = Ack { partition, offset, value, at, producer: node, id, incarnation, sent, transaction };
                     match transaction {
@@ -126,7 +127,7 @@ impl<'a> Analysis<'a> {
                     }
                 }
                 OpKind::Failed { id, definite: true, .. } => {
-                    let value = sent.get(&(node, id)).map(|(value, ..)| history.values().place(*value));
+                    let value = sent.get(node, id).map(|(value, ..)| history.values().place(*value));
                     if let Some(sends) = value.and_then(|place| sends[place].as_mut()) {
                         sends.failed.get_or_insert(at);
                     }
@@ -302,13 +303,16 @@ impl<'a> Analysis<'a> {
         Some(later.checked_sub(1).map_or(0, |last| starts[last].start))
     }
 
-    /// Whether a leader without the record at `offset` was elected between two times, or a replica has cut it off after the
-    /// first. The offset then has another record.
+    /// Whether a leader that lacks the record at `offset` was elected by `until`, and the one before it still led at `since`,
+    /// or a replica has cut the record off after `since`. The offset then has another record.
     pub(super) fn was_replaced(&self, partition: PartitionRef, offset: i64, since: Time, until: Time) -> bool {
-        let without = |reign: &Reign| since <= reign.at && reign.at <= until && reign.end <= offset;
+        let without = |pair: &[Reign]| {
+            let (old, new) = (pair[0], pair[1]);
+            new.agreed <= offset && new.at <= until && (since <= new.at || old.until.is_none_or(|ended| since <= ended))
+        };
         let cuts = |(at, gone): &(Time, core::ops::Range<i64>)| since <= *at && gone.contains(&offset);
         self.truth_of(partition)
-            .is_some_and(|truth| truth.reigns.iter().any(without) || truth.truncations.iter().any(cuts))
+            .is_some_and(|truth| truth.reigns.windows(2).any(without) || truth.truncations.iter().any(cuts))
     }
 
     /// Whether the record at `offset` is one that a leader took again, because its log begins above the first one.
@@ -393,7 +397,8 @@ impl<T: Ord> Runs<T> {
 
     /// All of them as one list, in order.
     fn sorted(self) -> Vec<T> {
-        let mut all: Vec<T> = self.0.into_values().flatten().collect();
+        let mut all = Vec::with_capacity(self.0.values().map(Vec::len).sum());
+        self.0.into_values().for_each(|run| all.extend(run));
         all.sort();
         all
     }

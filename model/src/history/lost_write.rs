@@ -7,18 +7,17 @@
 //! partition from beginning to end last. An acknowledged value that it does not see is lost, even if it was polled
 //! before.
 
-use tribunal_contract::NodeId;
-
+use super::Promises;
 use super::analysis::{Analysis, Cases};
 use crate::{Property, Violation};
 
-pub(super) fn check(analysis: &Analysis, auditor: Option<NodeId>, violations: &mut Vec<Violation>) {
+pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let mut cases = Cases::new();
-    let audited = auditor.map(|auditor| analysis.polled_by(auditor));
+    let audited = promises.auditor.map(|auditor| analysis.polled_by(auditor));
     for ack in &analysis.acks {
         let bound = analysis.bound(ack.partition);
         let lost = match &audited {
-            Some(audited) if analysis.identifies(ack.value) => {
+            Some(audited) if analysis.identifies(ack.value) && promises.covers(ack.at) => {
                 audited.binary_search(&(ack.partition, ack.value)).is_err()
             }
             _ => ack.offset <= bound && !analysis.is_read(ack),

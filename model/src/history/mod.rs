@@ -6,6 +6,7 @@
 
 mod aborted_read;
 mod analysis;
+mod by_id;
 mod compacted;
 mod deleted_early;
 mod duplicate;
@@ -86,6 +87,9 @@ pub struct Promises {
     pub kept: BTreeMap<Uuid, Kept>,
     /// Whether consumers polled to the end of every partition after everything else was done.
     pub final_polls: bool,
+    /// The time at which those polls were told the ends, if a client could still write afterwards. A listener does when a
+    /// record fails again. Nobody has to read what is acknowledged later.
+    pub final_ends_at: Option<Time>,
     /// The consumer that read every partition from beginning to end after everything else was done, if the run has one.
     /// A record that it did not see is no longer in the log, even if another consumer saw it before.
     pub auditor: Option<NodeId>,
@@ -97,6 +101,13 @@ pub struct Promises {
     pub pipelines: Vec<Pipeline>,
     /// The compacted topics, each with the time for which a tombstone is in the log at least.
     pub compacted: BTreeMap<Uuid, Span>,
+}
+
+impl Promises {
+    /// Whether the final polls owe a record that was acknowledged at this time.
+    fn covers(&self, acknowledged: Time) -> bool {
+        self.final_ends_at.is_none_or(|at| acknowledged <= at)
+    }
 }
 
 /// The result of all validations.
@@ -180,6 +191,15 @@ impl History {
         self.ops.push(Op { at, node, kind });
     }
 
+    /// Adds observations that clients reported at `at`, as [`History::record`] does. It is faster in a long history.
+    pub fn record_all(&mut self, at: Time, all: &[(NodeId, ClientObs)]) {
+        self.values.expect(all.iter().filter_map(|(_, obs)| match obs {
+            ClientObs::Send { value, .. } => value.as_ref(),
+            _ => None,
+        }));
+        all.iter().for_each(|(node, obs)| self.record(at, *node, obs));
+    }
+
     /// The key and value of a poll. Most records are polled several times, and are then compared and not hashed again.
     fn polled(
         &mut self,
@@ -246,9 +266,9 @@ impl History {
         offset_lookup::check(&analysis, promises, violations);
         deleted_early::check(&analysis, promises, violations);
         aborted_read::check(&analysis, promises, violations);
-        lost_write::check(&analysis, promises.auditor, violations);
+        lost_write::check(&analysis, promises, violations);
         if promises.final_polls {
-            unseen::check(&analysis, violations);
+            unseen::check(&analysis, promises, violations);
             judgement.deleted_unread = unseen::deleted_unread(&analysis);
         }
         let steps = polls::steps(&analysis, promises);

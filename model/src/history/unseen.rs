@@ -7,13 +7,14 @@ use std::collections::BTreeMap;
 
 use tribunal_common::TopicIdPartition;
 
+use super::Promises;
 use super::analysis::{Analysis, Cases};
 use crate::{Property, Violation};
 
-pub(super) fn check(analysis: &Analysis, violations: &mut Vec<Violation>) {
+pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let mut cases = Cases::new();
     for ack in &analysis.acks {
-        if analysis.is_deleted(ack.partition, ack.offset) || analysis.is_read(ack) {
+        if !promises.covers(ack.at) || analysis.is_deleted(ack.partition, ack.offset) || analysis.is_read(ack) {
             continue;
         }
         cases.add(analysis, Property::Unseen, ack.partition, || {

@@ -4,6 +4,9 @@ use bytes::Bytes;
 
 use crate::digest;
 
+/// The number of slots from which on the table is larger than a processor's own cache.
+const UNCACHED: usize = 1 << 18;
+
 /// Index of a key or value of a history. Two references are equal exactly if the bytes are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ValueRef(u32);
@@ -16,10 +19,10 @@ impl ValueRef {
 /// The keys and values of a history.
 #[derive(Clone, Debug, Default)]
 pub struct Values {
-    all: Vec<(u64, Bytes)>,
-    /// A hash table with open addressing by digest. A slot is an index into `all` plus one, or zero if it is empty. The
-    /// number of slots is a power of two, and at most half of them are used.
-    slots: Vec<u32>,
+    all: Vec<Bytes>,
+    /// A hash table with open addressing. A slot has a digest and an index into `all` plus one, or zero if it is empty, so a
+    /// search reads no other values. The number of slots is a power of two, and at most half of them are used.
+    slots: Vec<(u32, u32)>,
 }
 
 impl Values {
@@ -28,35 +31,42 @@ impl Values {
         if self.all.len() * 2 >= self.slots.len() {
             self.grow();
         }
-        let digest = digest::bytes(0, value);
+        let digest = digest::bytes(0, value) as u32;
         let mut slot = self.slot(digest);
-        while self.slots[slot] != 0 {
-            let index = self.slots[slot] - 1;
-            let (known, bytes) = &self.all[index as usize];
-            if *known == digest && bytes == value {
-                return ValueRef(index);
+        while let (known, number @ 1..) = self.slots[slot] {
+            if known == digest && self.all[number as usize - 1] == value {
+                return ValueRef(number - 1);
             }
             slot = (slot + 1) & (self.slots.len() - 1);
         }
-        self.all.push((digest, value.clone()));
-        self.slots[slot] = self.all.len() as u32;
+        self.all.push(value.clone());
+        self.slots[slot] = (digest, self.all.len() as u32);
         ValueRef(self.all.len() as u32 - 1)
     }
 
-    fn slot(&self, digest: u64) -> usize {
+    /// Brings the slots of these values into the processor's cache. In this loop the reads of memory overlap, and in
+    /// [`Values::add`] they do not.
+    pub(super) fn expect<'v>(&self, values: impl Iterator<Item = &'v Bytes>) {
+        if self.slots.len() >= UNCACHED {
+            let slots: Vec<usize> = values.map(|value| self.slot(digest::bytes(0, value) as u32)).collect();
+            core::hint::black_box(slots.into_iter().fold(0, |all, slot| all | self.slots[slot].1));
+        }
+    }
+
+    fn slot(&self, digest: u32) -> usize {
         digest as usize & (self.slots.len() - 1)
     }
 
     #[cold]
     fn grow(&mut self) {
         let len = (self.slots.len() * 2).max(64);
-        self.slots = vec![0; len];
-        for (index, (digest, _)) in self.all.iter().enumerate() {
-            let mut slot = self.slot(*digest);
-            while self.slots[slot] != 0 {
+        let old = std::mem::replace(&mut self.slots, vec![(0, 0); len]);
+        for (digest, number) in old.into_iter().filter(|(_, number)| *number != 0) {
+            let mut slot = self.slot(digest);
+            while self.slots[slot].1 != 0 {
                 slot = (slot + 1) & (len - 1);
             }
-            self.slots[slot] = index as u32 + 1;
+            self.slots[slot] = (digest, number);
         }
     }
 
@@ -73,7 +83,7 @@ impl Values {
 
     /// The bytes, or none for the null value.
     pub fn get(&self, value: ValueRef) -> Option<&Bytes> {
-        self.all.get(value.0 as usize).map(|(_, bytes)| bytes)
+        self.all.get(value.0 as usize)
     }
 }
 

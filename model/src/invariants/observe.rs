@@ -15,7 +15,7 @@ use super::replication::{
     sequences_contiguous, strong_isr, valid_high_watermark,
 };
 use super::{Invariants, Verdict};
-use crate::truth::{Cut, QUORUM, Reign, Role, Snapshot};
+use crate::truth::{Cut, QUORUM, Role, Snapshot};
 
 /// The kinds of metadata records about brokers, to tell them apart at one offset.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -149,9 +149,9 @@ impl Invariants {
                 self.truth.partitions[p].note_start(at, node, *start);
                 forward
             }
-            Obs::BatchCleaned { log, batch } => {
+            Obs::BatchCleaned { log, batch, first } => {
                 let p = self.truth.index(*log);
-                self.truth.partitions[p].compaction.write(node, *batch);
+                self.truth.partitions[p].compaction.write(node, *batch, *first);
                 Ok(())
             }
             Obs::LogCleaned { log, from, to } => {
@@ -248,7 +248,7 @@ impl Invariants {
             complete = leader_completeness::check(&self.truth, p, at, node, epoch);
         }
         self.truth.partitions[p].resigns(node, at);
-        self.truth.partitions[p].reigns.push(Reign { at, node, epoch, end, until: None });
+        self.truth.partitions[p].begin_reign(at, node, epoch, end);
         if complete.is_err() && epoch > self.truth.partitions[p].committed.epoch() {
             self.truth.partitions[p].rebase(node);
         }
@@ -382,7 +382,7 @@ impl Invariants {
                 .and(election_safety::check(&mut self.truth, at, node, epoch))
                 .and(quorum_completeness::check(&self.truth, at, node, epoch));
             let end = self.truth.partitions[QUORUM].log_end(node);
-            self.truth.partitions[QUORUM].reigns.push(Reign { at, node, epoch, end, until: None });
+            self.truth.partitions[QUORUM].begin_reign(at, node, epoch, end);
         }
         if leader >= 0 {
             verdict = verdict.and(single_leader::check(&mut self.truth, at, node, epoch, leader));

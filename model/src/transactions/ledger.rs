@@ -115,10 +115,10 @@ impl Ledger {
         }
     }
 
-    /// The cleaner of a replica keeps a batch. Each cleaning begins at the log start.
-    pub(super) fn keep(&mut self, node: NodeId, base: i64, epoch: i32) {
+    /// The cleaner of a replica keeps a batch, which may be the `first` of its cleaning.
+    pub(super) fn keep(&mut self, node: NodeId, base: i64, epoch: i32, first: bool) {
         let kept = self.kept.entry(node).or_default();
-        if kept.last_key_value().is_some_and(|(last, _)| *last >= base) {
+        if first {
             kept.clear();
         }
         kept.insert(base, epoch);

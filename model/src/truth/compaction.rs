@@ -37,12 +37,11 @@ impl Compaction {
         !self.gone.is_empty() || !self.rewritten.is_empty()
     }
 
-    /// `node`'s cleaner has written a batch.
-    pub(crate) fn write(&mut self, node: NodeId, mark: BatchMark) {
+    /// `node`'s cleaner has written a batch, which may be the `first` of its cleaning.
+    pub(crate) fn write(&mut self, node: NodeId, mark: BatchMark, first: bool) {
         let written = self.written.entry(node).or_default();
-        // A cleaning that was given up begins again.
-        while written.last().is_some_and(|last| last.base >= mark.base) {
-            written.pop();
+        if first {
+            written.clear();
         }
         written.push(mark);
     }

@@ -193,10 +193,13 @@ impl Truth {
     }
 
     /// The offset below which nobody owes the records of a partition. A crash may bring deleted records back, so earlier log
-    /// starts count too, unless a loss may have given their offsets to other records.
+    /// starts count too, up to the first offset that a loss may have given to another record.
     pub(crate) fn deleted_below(&self, partition: TopicIdPartition) -> i64 {
-        let highest = self.get(partition).filter(|p| !p.committed.has_void()).and_then(|p| p.starts.last());
-        self.log_start(partition).max(highest.map_or(0, |highest| highest.start))
+        let highest = self.get(partition).and_then(|p| {
+            let lost = p.committed.void.iter().map(|void| void.start);
+            Some(lost.fold(p.starts.last()?.start, i64::min))
+        });
+        self.log_start(partition).max(highest.unwrap_or(0))
     }
 
     /// Whether `node`'s log has the batch that was appended at `base` in this leader epoch.

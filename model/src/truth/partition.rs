@@ -68,6 +68,8 @@ pub(crate) struct Reign {
     pub(crate) node: NodeId,
     pub(crate) epoch: i32,
     pub(crate) end: i64,
+    /// The offset below which its log was that of the leader before. Above it, that one may have had other records.
+    pub(crate) agreed: i64,
     /// The time until which the node took itself for the leader. None if it still does.
     pub(crate) until: Option<Time>,
 }
@@ -286,6 +288,13 @@ impl Partition {
         if let Some(replica) = self.replicas.get_mut(node.index()) {
             replica.log.forget_what_differed(|offset| committed.seed_at(offset));
         }
+    }
+
+    /// `node` leads from now on, with a log that ends at `end`.
+    pub(crate) fn begin_reign(&mut self, at: Time, node: NodeId, epoch: i32, end: i64) {
+        let logs = self.reigns.last().and_then(|last| self.replica(node).zip(self.replica(last.node)));
+        let agreed = logs.map_or(end, |(own, other)| own.log.common_end(&other.log).min(end));
+        self.reigns.push(Reign { at, node, epoch, end, agreed, until: None });
     }
 
     /// `node` does not take itself for the leader any more, if it did.

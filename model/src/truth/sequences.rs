@@ -25,6 +25,8 @@ pub(crate) struct Sequences {
     forgotten: i64,
     /// The offset at which the log began anew. Its replica knows no producer from below it.
     pub(crate) began: i64,
+    /// The newest batch of each producer that the log had before it began anew.
+    dropped: BTreeMap<i64, Newest>,
 }
 
 /// The number of batches that are kept. Truncations are seldom longer.
@@ -58,6 +60,11 @@ impl Sequences {
             .any(|batch| batch.base == base && batch.producer == producer && batch.before.is_none())
     }
 
+    /// Whether the log had this batch before it began anew.
+    pub(crate) fn had(&self, batch: &Sequence) -> bool {
+        self.dropped.get(&batch.producer).is_some_and(|newest| (batch.epoch, batch.last) <= *newest)
+    }
+
     /// Removes the batches at `end` and above.
     pub(crate) fn truncate(&mut self, end: i64) {
         if end < self.forgotten {
@@ -74,7 +81,11 @@ impl Sequences {
 
     /// Begins anew with a log that has nothing below `base`.
     pub(crate) fn restart(&mut self, base: i64) {
-        *self = Sequences { forgotten: base, began: base, ..Sequences::default() };
+        let mut dropped = std::mem::take(&mut self.dropped);
+        dropped.append(&mut self.newest);
+        // A log that begins at 0 gets every batch again, and must recognize them.
+        dropped.retain(|_, _| base > 0);
+        *self = Sequences { forgotten: base, began: base, dropped, ..Sequences::default() };
     }
 }
 

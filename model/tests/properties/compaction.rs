@@ -16,7 +16,7 @@ const CONSUMER: u32 = 21;
 const FORMER: TopicIdPartition = TopicIdPartition { topic: Uuid(99), partition: ORDERS.partition };
 
 fn writes(offset: i64, crc: u32) -> Obs {
-    Obs::BatchCleaned { log: ORDERS, batch: BatchMark { base: offset, last: offset, epoch: 1, crc } }
+    Obs::BatchCleaned { log: ORDERS, batch: BatchMark { base: offset, last: offset, epoch: 1, crc }, first: false }
 }
 
 fn replaces(from: i64, to: i64) -> Obs {
@@ -96,6 +96,22 @@ fn what_was_not_compacted_is_missed() {
 }
 
 #[test]
+fn a_batch_that_an_earlier_cleaning_kept_may_go_with_the_next_one() {
+    let mut trial = Trial::with_records(5);
+    // Nothing changed, so nothing was replaced.
+    trial.holds(1, writes(0, crc_of(0)));
+    let batch = BatchMark { base: 1, last: 1, epoch: 1, crc: crc_of(1) };
+    trial.holds(1, Obs::BatchCleaned { log: ORDERS, batch, first: true });
+    trial.holds(1, replaces(0, 2));
+    trial.holds(1, committed(2, 1, 1, &[1, 3]));
+    trial.crash(2, true);
+    trial.start(2);
+    trial.holds(2, opens(0));
+    trial.holds(2, follows(1, 1));
+    trial.holds(2, append(1, 1));
+}
+
+#[test]
 fn compaction_above_the_high_watermark_is_a_violation() {
     let mut trial = Trial::with_records(3);
     (1..=3).for_each(|node| trial.holds(node, append(3, 1)));
@@ -108,7 +124,7 @@ fn compaction_above_the_high_watermark_is_a_violation() {
 fn compaction_that_moves_a_record_is_a_violation() {
     for wrong in [BatchMark { base: 1, last: 2, epoch: 1, crc: 5 }, BatchMark { base: 1, last: 1, epoch: 2, crc: 5 }] {
         let mut trial = Trial::with_records(5);
-        trial.holds(1, Obs::BatchCleaned { log: ORDERS, batch: wrong });
+        trial.holds(1, Obs::BatchCleaned { log: ORDERS, batch: wrong, first: true });
         trial.breaks(1, replaces(0, 4), Property::CompactionKeepsOffsets);
     }
 }

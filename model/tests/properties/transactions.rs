@@ -244,7 +244,7 @@ fn compaction_removes_a_marker_after_the_batches_of_its_transaction() {
         run.holds(1, exposes(4));
         for &offset in kept {
             let Obs::Appended { batch, .. } = append(offset, 1) else { panic!() };
-            run.holds(1, Obs::BatchCleaned { log: ORDERS, batch });
+            run.holds(1, Obs::BatchCleaned { log: ORDERS, batch, first: false });
         }
         let cleaned = Obs::LogCleaned { log: ORDERS, from: 0, to: 4 };
         if breaks {

@@ -56,6 +56,7 @@ impl Faults {
             }
             Action::Clock(clock) => {
                 for node in scene(self, &clock.broker) {
+                    kernel.judge_mut().outboxes.on_clock_fault(node);
                     let nanos = self.clocks.entry(node).or_insert(0);
                     *nanos += clock.offset.0;
                     let nanos = *nanos;

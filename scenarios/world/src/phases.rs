@@ -62,6 +62,8 @@ pub(super) struct Run<'p> {
     until: Option<Span>,
     healed: Option<Time>,
     audited: bool,
+    /// When the auditor was last told the ends to read to.
+    final_ends_at: Option<Time>,
     /// The time at which service is judged next. None before the workload begins.
     next_look: Option<Time>,
     /// Whether a group has not caught up.
@@ -183,6 +185,7 @@ impl<'p> Run<'p> {
             until: how.until,
             healed: None,
             audited: false,
+            final_ends_at: None,
             next_look: None,
             is_stuck: false,
             extra: Vec::new(),

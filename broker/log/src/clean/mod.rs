@@ -102,6 +102,8 @@ struct Work {
     transactions: Transactions,
     /// The least offset that the next batch may have.
     least: i64,
+    /// Whether a batch has been written.
+    has_kept: bool,
     stage: Stage,
 }
 
@@ -152,6 +154,11 @@ impl Log {
         self.cleaner.work.is_some()
     }
 
+    /// Whether the cleaning under way has written a batch.
+    pub fn cleaning_has_kept(&self) -> bool {
+        self.cleaner.work.as_ref().is_some_and(|work| work.has_kept)
+    }
+
     /// Begins a cleaning, if the log is compacted and has anything that [`Log::dirt`] finds.
     pub fn start_cleaning(&mut self, by: CleanBy) -> bool {
         let Some(dirt) = self.dirt(by.bound, by.now).filter(|_| !self.failed && !self.is_cleaning()) else {
@@ -162,7 +169,7 @@ impl Log {
         let stage = Stage::Map { base, position: 0 };
         let transactions = Transactions::new(self.aborted_transactions(0, i64::MAX));
         let (to, keys) = (self.first_dirty(), Keys::default());
-        self.cleaner.work = Some(Box::new(Work { by, to, keys, transactions, least: base, stage }));
+        self.cleaner.work = Some(Box::new(Work { by, to, keys, transactions, least: base, has_kept: false, stage }));
         true
     }
 
@@ -303,6 +310,7 @@ impl Log {
             let relative = writing.out.relative(header.last_offset());
             writing.indexes.add(relative, at, writing.out.newest(), self.config.index_interval_bytes);
             on_batch(&header);
+            work.has_kept = true;
             written.extend_from_slice(&kept);
         }
         writing.position = scan.position;

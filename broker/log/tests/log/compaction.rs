@@ -249,10 +249,10 @@ fn a_follower_takes_over_the_gaps() {
         follower.append_as_follower(bytes, &mut other, |_| {}).unwrap();
     }
     assert_eq!(contents(&follower, &mut other), contents(&log, &mut disk));
-    // It is cut where nothing is: there the next record of the leader belongs.
-    assert_eq!(follower.truncate_to(7, &mut other).unwrap(), 7);
-    let follower = reopen(follower, &mut other);
-    assert!(follower.end_offset() <= 7);
+    // It is cut where nothing is. It then ends with its last batch, before and after a restart.
+    let end = follower.truncate_to(7, &mut other).unwrap();
+    assert!(end < 7);
+    assert_eq!(reopen(follower, &mut other).end_offset(), end);
 }
 
 #[test]

@@ -26,10 +26,11 @@ pub(in crate::invariants) fn check(
     let replica = partition.replica_mut(node);
     let due = replica.sequences.append(batch.base, sequence);
     let (began, this) = (replica.sequences.began, ((sequence.epoch, sequence.last), batch.base));
+    let had = replica.sequences.had(sequence);
     let furthest = partition.furthest.entry(sequence.producer).or_insert(this);
     if this.0 > furthest.0 {
         *furthest = this;
-    } else if furthest.1 < began {
+    } else if had || furthest.1 < began {
         // The batch was in the log before this replica began anew. No replica need be left that knows it.
         partition.taken_again.extend(batch.base..=batch.last);
     }

@@ -1,9 +1,8 @@
 //! The producers of a plan that have an outbox.
 
 use tribunal_common::Bugs;
-use tribunal_contract::Span;
 use tribunal_language::plan::Plan;
-use tribunal_language::{Action, Outbox, Producer, Store, Workload};
+use tribunal_language::{Outbox, Producer, Store, Workload};
 use tribunal_model::OutboxPromise;
 use tribunal_outbox::{PollerConfig, Retries};
 
@@ -26,21 +25,17 @@ pub(crate) fn outboxes(plan: &Plan, bugs: Bugs) -> Vec<(OutboxApp, OutboxPromise
             bugs,
         };
         let config = producer_app(plan, producer, 0, number, &broker_nodes(&plan.cluster));
-        (OutboxApp::new(outbox.clone(), config, poller), promise(plan, producer, outbox))
+        (OutboxApp::new(outbox.clone(), config, poller), promise(producer, outbox))
     };
     outboxes.map(build).collect()
 }
 
-fn promise(plan: &Plan, producer: &Producer, outbox: &Outbox) -> OutboxPromise {
-    // Leases and back-offs are times of the application's clock.
-    let sets_clock =
-        |action: &Action| matches!(action, Action::Clock(clock) if clock.broker.app() == Some(&outbox.name));
-    let is_timed = !plan.faults.iter().any(|fault| sets_clock(&fault.action));
+fn promise(producer: &Producer, outbox: &Outbox) -> OutboxPromise {
     OutboxPromise {
         is_transactional: outbox.store == Store::All,
         waits: outbox.retries.waits(),
-        counts_attempts: outbox.pollers == 1 && is_timed,
+        counts_attempts: outbox.pollers == 1,
         stops_key: outbox.stop_key,
-        exclusive: if is_timed { producer.delivery_timeout } else { Span::ZERO },
+        exclusive: producer.delivery_timeout,
     }
 }

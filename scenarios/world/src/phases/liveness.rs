@@ -149,7 +149,7 @@ impl Run<'_> {
                     lagging.is_none() || now >= caught_up_by
                 }
             {
-                asked = Some(targets.clone());
+                (asked, self.final_ends_at) = (Some(targets.clone()), Some(now));
                 self.kernel.judge_mut().groups.awaited(audited.iter().copied().zip(targets.iter().copied()));
                 self.kernel.input(self.auditor, NodeInput::Consumer(ConsumerInput::ReadToEnd { targets }));
             }

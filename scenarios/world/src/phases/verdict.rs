@@ -42,6 +42,7 @@ impl Run<'_> {
         let trace_hash = self.kernel.trace_hash();
         let mut promises = Promises {
             final_polls: self.audited,
+            final_ends_at: self.final_ends_at,
             auditor: self.audited.then_some(self.auditor),
             idempotent: self.idempotent.clone(),
             renewed: self.faults.renewed.clone(),
