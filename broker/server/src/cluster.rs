@@ -251,6 +251,12 @@ impl Cluster {
         self.seat(broker).is_some_and(Seat::is_up)
     }
 
+    /// Whether the controller has unfenced the running process of a broker.
+    pub fn serves(&self, broker: i32) -> bool {
+        let running = self.seat(broker).filter(|seat| seat.is_up()).and_then(|seat| seat.running.as_ref());
+        running.is_some_and(|running| *running.stage.borrow() >= Stage::Serving)
+    }
+
     fn seat(&self, broker: i32) -> Option<&Seat> {
         self.seats.iter().find(|seat| seat.cfg.node_id == broker)
     }

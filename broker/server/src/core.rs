@@ -309,7 +309,9 @@ impl World {
 
 impl Effects<Message, Obs> for World {
     fn send(&mut self, conn: ConnId, msg: Message) {
-        self.note("send", &(conn, &msg));
+        if let Some(answers) = &mut self.answers {
+            answers.sends(conn, &msg);
+        }
         if let Some(reporter) = &mut self.reporter {
             reporter.sends(conn, &msg);
         }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::mpsc::SyncSender;
 
+use tribunal_common::PartitionState;
 use tribunal_contract::{ConnId, Event, Time};
 use tribunal_core::{Broker, BrokerInput, Obs};
 use tribunal_protocol::messages::produce_request::ProduceRequest;
@@ -195,8 +196,13 @@ impl Reporter {
         let id = broker.config().node_id;
         if !self.seen.is_empty() {
             for observation in &self.seen {
-                let Obs::PartitionCommitted { state, .. } = observation else { continue };
-                let topic = state.partition.topic;
+                // A broker that starts from a snapshot reports no record of a topic, and only opens its logs.
+                let (Obs::PartitionCommitted { state: PartitionState { partition, .. }, .. }
+                | Obs::LogOpened { log: partition, .. }) = observation
+                else {
+                    continue;
+                };
+                let topic = partition.topic;
                 let known = broker.image().and_then(|image| Some((image, &image.topic(topic)?.name)));
                 if let Some((image, name)) = known.filter(|_| self.named.insert(topic)) {
                     let min_insync = image.topic_config(name, broker.config()).min_insync_replicas;

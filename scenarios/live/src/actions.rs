@@ -27,6 +27,7 @@ impl Dock {
     /// # Errors
     /// If it concerns nobody at this moment, or would take the last whole copy of a record.
     pub(crate) fn act(&mut self, action: &Action, subject: Option<i32>, chance: u64) -> Result<String, String> {
+        self.finish_restart();
         let name = action.name();
         let meant = |dock: &Dock, target: &Target| {
             let brokers = dock.judges.look().resolve(target, subject, chance);

@@ -38,6 +38,8 @@ pub(crate) enum Task {
         /// The time until the opposite.
         every: Duration,
     },
+    /// The recording may need a restart.
+    Rotate,
     /// A broker starts again.
     Start(i32),
     /// A broker stops, and starts again after `down`.
@@ -85,7 +87,7 @@ pub struct Dock {
     pub(crate) judges: Judges,
     pub(crate) plan: Plan,
     in_sync_within: Option<Span>,
-    tasks: BTreeMap<(Instant, u64), Task>,
+    pub(crate) tasks: BTreeMap<(Instant, u64), Task>,
     pub(crate) active: BTreeMap<u64, Active>,
     /// The number of tasks and faults so far. It gives both their numbers.
     count: u64,
@@ -100,6 +102,8 @@ pub struct Dock {
     pub(crate) buried: BTreeSet<i32>,
     /// The brokers whose disks were made to fail: their end is no surprise.
     pub(crate) failing: BTreeSet<i32>,
+    /// The broker that was told to leave for the recording, and when.
+    pub(crate) restarting: Option<(i32, Instant)>,
     zero: Instant,
     say: Box<dyn Fn(&str) + Send>,
     /// The last lines that were said.
@@ -128,6 +132,7 @@ impl Dock {
             atlas: Atlas::default(),
             buried: BTreeSet::new(),
             failing: BTreeSet::new(),
+            restarting: None,
             zero: Instant::now(),
             say: Box::new(say),
             events: VecDeque::new(),
@@ -139,6 +144,7 @@ impl Dock {
                 dock.schedule(dock.zero + real(at) + real(planned.after), Task::Strike { fault, subject: None });
             }
         }
+        dock.rotate();
         dock
     }
 
@@ -201,6 +207,7 @@ impl Dock {
                 self.schedule(Instant::now() + every, Task::Flap { fault, links, cut: !cut, every });
             }
             Task::Flap { .. } => {}
+            Task::Rotate => self.rotate(),
             Task::Start(broker) => self.undo(Undo::Start(broker)),
             Task::Stop { broker, stop, down } => {
                 self.stop(broker, stop);
@@ -250,6 +257,7 @@ impl Dock {
 
     /// Stops a broker that runs.
     pub(crate) fn stop(&mut self, broker: i32, stop: Stop) {
+        self.finish_restart();
         match stop {
             Stop::Clean => self.cluster.leave(broker),
             Stop::Kill => self.cluster.kill(broker, Death::Killed),
@@ -293,7 +301,7 @@ impl Dock {
         true
     }
 
-    fn undo(&mut self, undo: Undo) {
+    pub(crate) fn undo(&mut self, undo: Undo) {
         if let Err(why) = undo.perform(&mut self.cluster) {
             self.say(&format!("cannot start a broker again: {why}"));
         }
@@ -301,7 +309,8 @@ impl Dock {
 
     /// Ends every fault, and starts the brokers that are down, except those that the file leaves down for good.
     pub(crate) fn heal(&mut self) {
-        self.tasks.retain(|_, task| matches!(task, Task::Strike { .. }));
+        self.tasks.retain(|_, task| matches!(task, Task::Rotate | Task::Strike { .. }));
+        self.finish_restart();
         for fault in self.active.keys().copied().collect::<Vec<_>>() {
             self.end(fault);
         }

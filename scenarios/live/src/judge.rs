@@ -262,11 +262,13 @@ impl Judge {
         if !self.counts(told.at) {
             return;
         }
+        self.reached.note_many(obs(last).kind(), told.count as u64);
         for offset in told.base..=last {
-            let obs = obs(offset);
-            self.reached.note(&obs);
+            if self.triggers.is_empty() {
+                break;
+            }
             let scene = Scene { partitions: &self.partitions, before: None };
-            self.triggers.observe(NodeId(told.broker as u32), &obs, scene);
+            self.triggers.observe(NodeId(told.broker as u32), &obs(offset), scene);
         }
     }
 

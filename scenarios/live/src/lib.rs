@@ -16,6 +16,7 @@
 //! | triggers, tasks and the order of things | `dock.rs` |
 //! | the effect of each action, and its end | `actions.rs`, `links.rs`, `undo.rs` |
 //! | requests of an administrator | `errands.rs` |
+//! | restarts for a recording that keeps its end | `rotation.rs` |
 //! | properties, triggers and roles, from the brokers' reports | `judge.rs`, `roles.rs` |
 //! | damage that Kafka does not promise to survive | `atlas.rs` |
 //! | what was seen, against what was expected | `verdict.rs` |
@@ -33,6 +34,7 @@ mod errands;
 mod judge;
 mod links;
 mod roles;
+mod rotation;
 mod script;
 mod transcript;
 mod undo;

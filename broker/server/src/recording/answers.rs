@@ -4,9 +4,12 @@ use std::fmt::Debug;
 use std::hash::{Hash, Hasher};
 
 use bytes::{Bytes, BytesMut};
+use tribunal_contract::ConnId;
+use tribunal_protocol::Message;
 use twox_hash::XxHash3_64;
 
 use super::fields::Field;
+use super::relay::Relayed;
 
 /// The effects of a machine, as a hash, and the answers that it gets to them. The world gives the answers while they
 /// are recorded. In a replay the recording gives them.
@@ -16,6 +19,8 @@ pub(crate) struct Answers {
     effects: Digest,
     /// The effects of the present step as text. `None` if nobody reads them.
     told: Option<Vec<String>>,
+    /// The records that the present step has sent to other brokers.
+    pub(super) relayed: Vec<Relayed>,
 }
 
 #[derive(Debug)]
@@ -28,13 +33,13 @@ enum Source {
 impl Answers {
     /// Answers of the world, which are kept.
     pub(crate) fn recorded() -> Answers {
-        Answers { source: Source::World(BytesMut::new()), effects: Digest::default(), told: None }
+        Answers { source: Source::World(BytesMut::new()), effects: Digest::default(), told: None, relayed: Vec::new() }
     }
 
     /// Answers of a recording.
     pub(super) fn replayed(tell: bool) -> Answers {
         let source = Source::Recording(Bytes::new(), false);
-        Answers { source, effects: Digest::default(), told: tell.then(Vec::new) }
+        Answers { source, effects: Digest::default(), told: tell.then(Vec::new), relayed: Vec::new() }
     }
 
     /// Whether there is no world.
@@ -50,6 +55,12 @@ impl Answers {
         if let Some(told) = &mut self.told {
             told.push(format!("{name} {effect:?}"));
         }
+    }
+
+    /// Notes a message that the machine sends.
+    pub(crate) fn sends(&mut self, conn: ConnId, msg: &Message) {
+        self.note("send", &(conn, msg));
+        self.relayed.extend(Relayed::of(conn, msg));
     }
 
     /// The answer to the effect noted last: `ask` gets it from the world. A machine that does other things than when it

@@ -6,7 +6,9 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | the file of a broker's process | `file.rs` |
+//! | the entries of a broker's process, and their file | `recorder.rs`, `file.rs` |
+//! | records that one broker sends to another | `relay.rs` |
+//! | recordings that drop their beginning | `parts.rs` |
 //! | values as bytes | `fields.rs`, `config.rs` |
 //! | the effects of a machine, and the answers to them | `answers.rs`, `disk.rs` |
 //! | running the machines again | `replay.rs` |
@@ -20,6 +22,9 @@ mod disk;
 mod error;
 mod fields;
 mod file;
+mod parts;
+mod recorder;
+mod relay;
 mod replay;
 mod vault;
 
@@ -28,18 +33,20 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use bytes::{BufMut, BytesMut};
-use tribunal_contract::{Caller, Event, Time};
-use tribunal_core::{BrokerConfig, BrokerInput};
-use tribunal_protocol::Message;
+use bytes::BytesMut;
+use tribunal_contract::Time;
+use tribunal_core::BrokerConfig;
 
 pub(crate) use answers::Answers;
 pub(crate) use disk::Storage;
 pub use error::{Damage, Difference, RecordingError};
 use fields::Field;
 use file::Writer;
+pub use parts::Keep;
+use parts::{Parts, Share};
+pub(crate) use recorder::Recorder;
 pub use replay::{Ending, Replay, Step};
 pub use vault::Values;
 pub(crate) use vault::Vault;
@@ -65,9 +72,13 @@ mod kind {
 #[derive(Debug)]
 pub struct Recording {
     folder: PathBuf,
-    /// The size in bytes at which it ends.
+    /// The size in bytes at which it ends, or drops its oldest part.
     limit: u64,
+    keep: Keep,
+    /// The size of its files in bytes.
     written: AtomicU64,
+    parts: Mutex<Parts>,
+    sent: Mutex<relay::Sent>,
     /// The number of the next event.
     next: AtomicU64,
     /// The first event that is not recorded, once the limit is reached.
@@ -79,23 +90,27 @@ pub struct Recording {
 }
 
 impl Recording {
-    /// A recording in a folder, which is created if it does not exist. It ends once it has `limit` bytes.
+    /// A recording in a folder, which is created if it does not exist. `keep` says what happens once it has `limit` bytes.
     ///
     /// Unless all values are recorded, the logs of the brokers have stand-ins that only this process can exchange. The cluster
     /// must then begin empty, and have no broker elsewhere.
     ///
     /// # Errors
     /// If the folder cannot be used, or has a recording.
-    pub fn create(folder: &Path, limit: u64, values: Values) -> Result<Arc<Recording>, RecordingError> {
+    pub fn create(folder: &Path, limit: u64, keep: Keep, values: Values) -> Result<Arc<Recording>, RecordingError> {
         let unusable = |error| RecordingError::Folder { folder: folder.to_owned(), error };
         fs::create_dir_all(folder).map_err(unusable)?;
         if !files_of(folder).map_err(unusable)?.is_empty() {
             return Err(RecordingError::Taken { folder: folder.to_owned() });
         }
+        parts::Beginning::remove(folder).map_err(unusable)?;
         Ok(Arc::new(Recording {
             folder: folder.to_owned(),
             limit,
+            keep,
             written: AtomicU64::new(0),
+            parts: Mutex::default(),
+            sent: Mutex::default(),
             next: AtomicU64::new(0),
             end: AtomicU64::new(u64::MAX),
             starts: Mutex::default(),
@@ -108,7 +123,7 @@ impl Recording {
         &self.folder
     }
 
-    /// The number of events so far, and their size in bytes.
+    /// The number of events so far, and the size of the files in bytes.
     pub fn size(&self) -> (u64, u64) {
         let events = self.next.load(Ordering::Relaxed).min(self.end.load(Ordering::Relaxed));
         (events, self.written.load(Ordering::Relaxed))
@@ -117,6 +132,63 @@ impl Recording {
     /// Whether the limit was reached.
     pub fn is_full(&self) -> bool {
         self.end.load(Ordering::Relaxed) < u64::MAX
+    }
+
+    /// Whether it drops its beginning. Somebody must then restart the brokers, see [`Recording::next_to_restart`].
+    pub fn rotates(&self) -> bool {
+        self.keep == Keep::Last
+    }
+
+    /// The number of the first event from which on nothing was dropped.
+    pub fn whole_from(&self) -> u64 {
+        self.parts().beginning.whole_from
+    }
+
+    /// A broker whose process must end and start again, so that the oldest part can be dropped in time. `None` if there is
+    /// none. It begins a new part when that is due.
+    pub fn next_to_restart(&self) -> Option<i32> {
+        if !self.rotates() || self.is_full() {
+            return None;
+        }
+        self.parts().next_to_restart(self.limit)
+    }
+
+    fn parts(&self) -> MutexGuard<'_, Parts> {
+        self.parts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Notes bytes that were written. At the limit it drops old parts, or ends the recording.
+    fn grow(&self, share: &Share, bytes: u64) {
+        let size = self.written.fetch_add(bytes, Ordering::Relaxed) + bytes;
+        share.note(bytes);
+        if size < self.limit || self.is_full() {
+            return;
+        }
+        let mut parts = self.parts();
+        while self.written.load(Ordering::Relaxed) >= self.limit {
+            let why = match parts.drop_oldest(&self.folder) {
+                Ok(Some(freed)) => {
+                    self.written.fetch_sub(freed, Ordering::Relaxed);
+                    continue;
+                }
+                Ok(None) if self.rotates() => {
+                    ": the brokers could not be restarted in time; give it a larger limit".to_owned()
+                }
+                Ok(None) => String::new(),
+                Err(error) => format!(": its oldest part cannot be removed: {error}"),
+            };
+            if let Some(events) = self.finish() {
+                let limit = self.limit;
+                tracing::warn!("the recording has reached its limit of {limit} bytes and ends at event {events}{why}");
+            }
+            return;
+        }
+    }
+
+    /// Ends the recording. Returns the first event that is not in it, unless it had ended before.
+    fn finish(&self) -> Option<u64> {
+        let next = self.next.load(Ordering::Relaxed);
+        (self.end.fetch_min(next, Ordering::Relaxed) == u64::MAX).then_some(next)
     }
 
     /// Begins to record a process. `is_new` says that its disk has no metadata. `None` if the recording has ended.
@@ -137,24 +209,10 @@ impl Recording {
             *start += 1;
             *start
         };
-        let writer = Writer::create(self.folder.join(format!("broker-{id}-{start:04}.{EXTENSION}")))?;
-        let mut recorder = Recorder {
-            recording: self.clone(),
-            writer,
-            last: Moment::default(),
-            present: None,
-            head: BytesMut::new(),
-            event: BytesMut::new(),
-            power_lost: false,
-        };
-        let moment = Moment { event, at };
-        recorder.head.put_u8(kind::START);
-        moment.put(recorder.last, &mut recorder.head);
-        is_new.put(&mut recorder.head);
-        cfg.put(&mut recorder.head);
-        recorder.last = moment;
-        recorder.write(&[]);
-        Ok(Some(recorder))
+        let path = self.folder.join(format!("broker-{id}-{start:04}.{EXTENSION}"));
+        let writer = Writer::create(path.clone())?;
+        let part = self.parts().join(id, path, event);
+        Ok(Some(Recorder::new(self.clone(), (writer, part), Moment { event, at }, cfg, is_new)))
     }
 }
 
@@ -189,102 +247,6 @@ impl Moment {
     fn take(last: Moment, from: &mut bytes::Bytes) -> Option<Moment> {
         let event = last.event.wrapping_add(u64::take(from)?);
         Some(Moment { event, at: Time(last.at.0.wrapping_add(i64::take(from)? as u64)) })
-    }
-}
-
-/// Records the process of one broker.
-#[derive(Debug)]
-pub(crate) struct Recorder {
-    recording: Arc<Recording>,
-    writer: Writer,
-    last: Moment,
-    /// The event that is being handled, with the broker's own clock.
-    present: Option<(Moment, Time)>,
-    head: BytesMut,
-    event: BytesMut,
-    pub(crate) power_lost: bool,
-}
-
-impl Recorder {
-    /// Notes an event before it is handled. Returns false if the recording has ended.
-    pub(crate) fn begin(
-        &mut self,
-        (at, clock): (Time, Time),
-        event: &Event<Message, BrokerInput>,
-        caller: Caller<'_>,
-    ) -> bool {
-        let Some(moment) = self.next(at) else { return false };
-        self.present = Some((moment, clock));
-        self.event.clear();
-        event.put(&mut self.event);
-        if let Event::Up { .. } = event {
-            (caller.name.to_owned(), caller.host.to_owned()).put(&mut self.event);
-        }
-        true
-    }
-
-    /// The next event, unless it is beyond the limit, which is then noted.
-    fn next(&mut self, at: Time) -> Option<Moment> {
-        let event = self.recording.next.fetch_add(1, Ordering::Relaxed);
-        let moment = Moment { event, at };
-        if event < self.recording.end.load(Ordering::Relaxed) {
-            return Some(moment);
-        }
-        self.head.clear();
-        self.head.put_u8(kind::LIMIT);
-        moment.put(self.last, &mut self.head);
-        self.write(&[]);
-        None
-    }
-
-    /// Notes what the machine was told while it handled the event, and a hash of what it did. Returns false if the
-    /// recording has ended.
-    pub(crate) fn finish(&mut self, disk: &mut Storage, answers: &mut Answers, panicked: bool) -> bool {
-        let (Some((moment, clock)), Some(tape)) = (self.present.take(), &mut disk.tape) else { return true };
-        let hash = hash(&tape.answers, answers) as u32;
-        let (read, told) = (tape.answers.kept(), answers.kept());
-        self.head.clear();
-        self.head.put_u8(if panicked { kind::PANIC } else { kind::EVENT });
-        moment.put(self.last, &mut self.head);
-        (clock.0.wrapping_sub(moment.at.0) as i64).put(&mut self.head);
-        self.head.put_u32_le(hash);
-        (self.event.len() as u64).put(&mut self.head);
-        (read.len() as u64).put(&mut self.head);
-        self.last = moment;
-        let event = std::mem::take(&mut self.event);
-        let written = self.write(&[&event, read, told]);
-        self.event = event;
-        read.clear();
-        told.clear();
-        written
-    }
-
-    /// Writes the head and what follows it. Returns false if the file cannot be written. The others then end with this
-    /// one.
-    fn write(&mut self, pieces: &[&[u8]]) -> bool {
-        let all = [&[&self.head[..]], pieces].concat();
-        let recording = &self.recording;
-        let written = self.writer.write(&all);
-        let size = recording.written.fetch_add(written.unwrap_or_default(), Ordering::Relaxed);
-        if size + written.unwrap_or_default() >= recording.limit || written.is_none() {
-            let next = recording.next.load(Ordering::Relaxed);
-            if recording.end.fetch_min(next, Ordering::Relaxed) == u64::MAX && written.is_some() {
-                let (events, limit) = (next, recording.limit);
-                tracing::warn!("the recording has reached its limit of {limit} bytes and ends at event {events}");
-            }
-        }
-        written.is_some()
-    }
-
-    /// Notes the end of the process.
-    pub(crate) fn end(&mut self, at: Time) {
-        if let Some(moment) = self.next(at) {
-            self.head.clear();
-            self.head.put_u8(kind::END);
-            moment.put(self.last, &mut self.head);
-            self.power_lost.put(&mut self.head);
-            self.write(&[]);
-        }
     }
 }
 

@@ -6,13 +6,15 @@ use std::rc::Rc;
 
 use bytes::{Buf, Bytes};
 use tribunal_contract::{Event, Time};
-use tribunal_core::BrokerConfig;
-use tribunal_protocol::Str;
+use tribunal_core::{BrokerConfig, BrokerInput};
+use tribunal_protocol::{Message, Str};
 
 use super::answers::Answers;
 use super::disk::{Storage, Tape};
 use super::fields::Field;
 use super::file::Entries;
+use super::parts::Beginning;
+use super::relay::UnderWay;
 use super::{Damage, Difference, Moment, RecordingError, files_of, hash, kind};
 use crate::core::Process;
 use crate::link::Link;
@@ -25,6 +27,8 @@ pub struct Replay {
     empty: Option<PathBuf>,
     /// The number of the next event.
     next: u64,
+    beginning: Beginning,
+    under_way: UnderWay,
     /// The time of the first start.
     began: Time,
     witness: Option<Witness>,
@@ -62,6 +66,7 @@ struct Player {
     path: PathBuf,
     entries: Entries,
     cfg: BrokerConfig,
+    part: u32,
     /// Whether its disk had no metadata.
     is_new: bool,
     /// The machine, from its start to its end.
@@ -112,16 +117,19 @@ impl Replay {
         if files.is_empty() {
             return Err(RecordingError::Missing { folder: folder.to_owned() });
         }
+        let beginning = Beginning::read(folder)?;
         let (mut players, mut empty) = (Vec::new(), None);
         for path in files {
             match Player::open(&path)? {
+                Some(player) if player.part < beginning.part => {}
                 Some(player) => players.push(player),
                 None => empty = Some(path),
             }
         }
         let began = players.iter().map(|player: &Player| player.last).min_by_key(|start| start.event);
         let began = began.unwrap_or_default().at;
-        Ok(Replay { players, empty, next: 0, began, witness, told: told.to_vec(), ending: None })
+        let under_way = UnderWay::between(players.iter().map(|player| player.cfg.node_id).collect());
+        Ok(Replay { players, empty, next: 0, beginning, under_way, began, witness, told: told.to_vec(), ending: None })
     }
 
     /// The brokers, ascending.
@@ -141,7 +149,13 @@ impl Replay {
     pub fn is_of_new_cluster(&self) -> bool {
         let brokers = self.brokers();
         let first = |id: &i32| self.players.iter().find(|player| player.cfg.node_id == *id);
-        brokers.iter().filter_map(first).all(|player| player.is_new && !player.cfg.may_have_lost_disk)
+        let is_new = |player: &Player| player.is_new && !player.cfg.may_have_lost_disk;
+        !self.is_rotated() && brokers.iter().filter_map(first).all(is_new)
+    }
+
+    /// Whether the recording has dropped its beginning. Its brokers then begin one after another, each with a restart.
+    pub fn is_rotated(&self) -> bool {
+        self.beginning.part > 0
     }
 
     /// The bugs that were planted in the brokers.
@@ -186,17 +200,18 @@ impl Replay {
                 self.ending = Some(Ending::Limit);
                 break;
             }
-            if moment.event != self.next {
-                let empty = self.empty.take().ok_or(RecordingError::Gap { event: self.next })?;
+            if !(self.next..=self.next.max(self.beginning.whole_from)).contains(&moment.event) {
+                let empty =
+                    self.empty.take().ok_or(RecordingError::Gap { event: self.next.max(self.beginning.whole_from) })?;
                 self.ending = Some(Ending::Cut(empty));
                 break;
             }
-            self.next += 1;
+            self.next = moment.event + 1;
             let broker = player.cfg.node_id;
             match std::mem::replace(&mut player.next, Next::Unknown) {
                 Next::Event(recorded) => {
                     let event = moment.event;
-                    return match player.play(recorded, self.witness.as_ref()) {
+                    return match player.play(recorded, &mut self.under_way, self.witness.as_ref()) {
                         (true, told) => Ok(Some(Step { broker, event, at: moment.at, told })),
                         (false, told) => {
                             let after = moment.at.since(self.began);
@@ -217,6 +232,17 @@ impl Replay {
             }
         }
         Ok(None)
+    }
+}
+
+impl Recorded {
+    /// The event, with the records that another broker has sent. `None` if it is none, or that broker has sent no records.
+    fn take_event(&mut self, under_way: &mut UnderWay) -> Option<Event<Message, BrokerInput>> {
+        let (since_source, mut event) = <(u64, _)>::take(&mut self.event)?;
+        if since_source > 0 {
+            under_way.restore(self.moment.event.checked_sub(since_source)?, &mut event)?;
+        }
+        Some(event)
     }
 }
 
@@ -241,11 +267,11 @@ impl Player {
         let read = (|| {
             let is_start = start.try_get_u8() == Ok(kind::START);
             let last = Moment::take(Moment::default(), &mut start)?;
-            Some((last, bool::take(&mut start)?, BrokerConfig::take(&mut start)?)).filter(|_| is_start)
+            Some((last, Field::take(&mut start)?, BrokerConfig::take(&mut start)?)).filter(|_| is_start)
         })();
-        let (last, is_new, cfg) = read.ok_or_else(|| entries.damaged())?;
+        let (last, (part, is_new), cfg) = read.ok_or_else(|| entries.damaged())?;
         let (path, next) = (path.to_owned(), Next::Start(last));
-        Ok(Some(Player { path, entries, cfg, is_new, process: None, hash: 0, last, next }))
+        Ok(Some(Player { path, entries, cfg, part, is_new, process: None, hash: 0, last, next }))
     }
 
     /// Reads the next entry, if that has not been done.
@@ -296,9 +322,14 @@ impl Player {
 
     /// Lets the machine handle an event again. Returns whether it did the same as before, and what it did if that is to
     /// be told.
-    fn play(&mut self, mut recorded: Recorded, witness: Option<&Witness>) -> (bool, Vec<String>) {
+    fn play(
+        &mut self,
+        mut recorded: Recorded,
+        under_way: &mut UnderWay,
+        witness: Option<&Witness>,
+    ) -> (bool, Vec<String>) {
         self.last = recorded.moment;
-        let (Some(process), Some(event)) = (&mut self.process, Field::take(&mut recorded.event)) else {
+        let (Some(process), Some(event)) = (&mut self.process, recorded.take_event(under_way)) else {
             return (false, Vec::new());
         };
         let mut caller = Str::default();
@@ -327,6 +358,7 @@ impl Player {
         let clocks = (recorded.moment.at, recorded.clock);
         let panicked = catch_unwind(AssertUnwindSafe(|| process.step(clocks, event))).is_err();
         let Some((disk, world)) = process.answers() else { return (false, told) };
+        world.relayed.drain(..).for_each(|answer| under_way.add(recorded.moment.event, answer));
         told.extend(disk.take_told());
         told.extend(world.take_told());
         self.hash = hash(disk, world);
@@ -354,12 +386,12 @@ mod tests {
         let mut start = entries.next().unwrap().unwrap();
         let _ = start.get_u8();
         let moment = Moment::take(Moment::default(), &mut start).unwrap();
-        let (is_new, mut cfg) = (bool::take(&mut start).unwrap(), BrokerConfig::take(&mut start).unwrap());
+        let (place, mut cfg) = (<(u32, bool)>::take(&mut start).unwrap(), BrokerConfig::take(&mut start).unwrap());
         change(&mut cfg);
         let mut out = BytesMut::new();
         out.put_u8(kind::START);
         moment.put(Moment::default(), &mut out);
-        is_new.put(&mut out);
+        place.put(&mut out);
         cfg.put(&mut out);
         writer.write(&[&out]).unwrap();
         while let Some(entry) = entries.next().unwrap() {
@@ -372,7 +404,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let to = folder.path().join("recording");
         let mut config = ClusterConfig::local(1, "127.0.0.1:0".parse().unwrap(), &folder.path().join("data")).unwrap();
-        config.recording = Some(Recording::create(&to, u64::MAX, Default::default()).unwrap());
+        config.recording = Some(Recording::create(&to, u64::MAX, Default::default(), Default::default()).unwrap());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let cluster = Cluster::start(config).unwrap();
         runtime.block_on(cluster.ready(Duration::from_secs(30))).unwrap();

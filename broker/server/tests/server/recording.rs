@@ -9,7 +9,7 @@ use std::time::Instant;
 use crate::common::{Client, PATIENCE, block_on, first, start_with};
 use tempfile::tempdir;
 use tribunal_contract::Span;
-use tribunal_server::recording::{Ending, Recording, RecordingError, Replay};
+use tribunal_server::recording::{Ending, Keep, Recording, RecordingError, Replay};
 use tribunal_server::{ClusterConfig, Death, Report};
 
 /// No test comes near it.
@@ -35,7 +35,7 @@ fn replay(folder: &Path) -> Result<(u64, Ending, u64), RecordingError> {
 /// Records one broker with a topic and some records.
 fn record_one(folder: &Path, limit: u64) -> PathBuf {
     let to = folder.join("recording");
-    let recording = Recording::create(&to, limit, Default::default()).unwrap();
+    let recording = Recording::create(&to, limit, Keep::First, Default::default()).unwrap();
     let cluster = start_with(1, &folder.join("data"), |config| config.recording = Some(recording));
     let mut client = Client::connect(first(&cluster));
     client.create("t", 1, 1);
@@ -79,7 +79,7 @@ fn of_broker(reports: &Receiver<Report>, id: i32) -> Vec<Report> {
 fn a_replay_does_what_the_brokers_did() {
     let folder = tempdir().unwrap();
     let to = folder.path().join("recording");
-    let recording = Recording::create(&to, LIMIT, Default::default()).unwrap();
+    let recording = Recording::create(&to, LIMIT, Keep::First, Default::default()).unwrap();
     let (witness, reports) = sync_channel(1 << 20);
     let mut cluster = start_with(3, &folder.path().join("data"), |config| {
         quick(config);
@@ -115,6 +115,89 @@ fn a_replay_does_what_the_brokers_did() {
 }
 
 #[test]
+fn a_record_is_in_a_recording_once_however_many_replicas_it_has() {
+    let folder = tempdir().unwrap();
+    let to = folder.path().join("recording");
+    let recording = Recording::create(&to, LIMIT, Keep::First, Default::default()).unwrap();
+    let cluster = start_with(3, &folder.path().join("data"), |config| config.recording = Some(recording));
+    Client::connect(first(&cluster)).create("t", 1, 3);
+    let value = "a value that nothing else has";
+    produce_to_leader(first(&cluster), &[value]);
+    block_on(cluster.shut_down());
+    let copies =
+        |path: PathBuf| fs::read(path).unwrap().windows(value.len()).filter(|w| *w == value.as_bytes()).count();
+    let of_brokers = (1..=3).map(|id| copies(to.join(format!("broker-{id}-0001.events"))));
+    assert_eq!(of_brokers.filter(|copies| *copies > 0).count(), 1, "only the leader's file has it");
+    assert_eq!(replay(&to).unwrap().1, Ending::Whole);
+}
+
+#[test]
+fn a_recording_that_keeps_its_end_stays_within_its_limit_and_replays_whatever_a_crash_leaves() {
+    const SMALL: u64 = 600_000;
+    let folder = tempdir().unwrap();
+    let to = folder.path().join("recording");
+    let recording = Recording::create(&to, SMALL, Keep::Last, Default::default()).unwrap();
+    let mut cluster = start_with(1, &folder.path().join("data"), |config| {
+        (config.recording, config.restarts) = (Some(recording.clone()), true);
+    });
+    Client::connect(first(&cluster)).create("t", 1, 1);
+    let mut dropped = Vec::new();
+    while recording.whole_from() == 0 {
+        dropped = fs::read(file(&to)).unwrap();
+        Client::connect(first(&cluster)).produce_at_last("t", &[&"x".repeat(20_000)]);
+        assert!(recording.size().1 < SMALL && !recording.is_full());
+        if let Some(broker) = recording.next_to_restart() {
+            cluster.leave(broker);
+            while cluster.is_up(broker) {
+                std::thread::yield_now();
+            }
+            cluster.start_again(broker).unwrap();
+            block_on(cluster.ready(PATIENCE)).unwrap();
+        }
+    }
+    block_on(cluster.shut_down());
+    assert!(!file(&to).exists());
+    let seen = Replay::open(&to, None, &[]).unwrap();
+    assert!(seen.is_rotated() && !seen.is_of_new_cluster());
+    let whole = replay(&to).unwrap();
+    assert_eq!(whole.1, Ending::Whole);
+    // The process was killed before it had removed the file.
+    fs::write(file(&to), dropped).unwrap();
+    assert_eq!(replay(&to).unwrap(), whole);
+    fs::write(to.join("beginning"), "part one").unwrap();
+    assert!(matches!(replay(&to), Err(RecordingError::Damaged(_))));
+    fs::remove_file(file(&to)).and_then(|()| fs::remove_file(to.join("beginning"))).unwrap();
+    assert!(matches!(replay(&to), Err(RecordingError::Gap { event: 0 })));
+}
+
+#[test]
+fn a_broker_that_was_not_restarted_in_time_is_left_out_and_the_recording_goes_on() {
+    const SMALL: u64 = 1_500_000;
+    let folder = tempdir().unwrap();
+    let to = folder.path().join("recording");
+    let recording = Recording::create(&to, SMALL, Keep::Last, Default::default()).unwrap();
+    let mut cluster = start_with(3, &folder.path().join("data"), |config| {
+        quick(config);
+        config.recording = Some(recording.clone());
+    });
+    Client::connect(first(&cluster)).create("t", 1, 3);
+    let value = "x".repeat(20_000);
+    while recording.next_to_restart().is_none() {
+        produce_to_leader(first(&cluster), &[&value]);
+    }
+    cluster.kill(1, Death::Killed);
+    cluster.start_again(1).unwrap();
+    block_on(cluster.ready(PATIENCE)).unwrap();
+    while recording.whole_from() == 0 {
+        produce_to_leader(first(&cluster), &[&value]);
+    }
+    assert_eq!((recording.next_to_restart(), recording.is_full()), (Some(2), false));
+    cluster.drop_all();
+    assert_eq!(Replay::open(&to, None, &[]).unwrap().brokers(), [1]);
+    assert_eq!(replay(&to).unwrap().1, Ending::Whole);
+}
+
+#[test]
 fn data_from_before_the_recording_is_in_it() {
     let folder = tempdir().unwrap();
     let data = folder.path().join("data");
@@ -124,7 +207,7 @@ fn data_from_before_the_recording_is_in_it() {
     client.produce_at_last("t", &["old"]);
     block_on(cluster.shut_down());
     let to = folder.path().join("recording");
-    let recording = Recording::create(&to, LIMIT, Default::default()).unwrap();
+    let recording = Recording::create(&to, LIMIT, Keep::First, Default::default()).unwrap();
     let cluster = start_with(1, &data, |config| config.recording = Some(recording));
     let mut client = Client::connect(first(&cluster));
     client.produce_at_last("t", &["new"]);
@@ -183,5 +266,8 @@ fn a_recording_ends_at_its_limit_and_the_broker_goes_on() {
     assert_eq!(ending, Ending::Limit);
     let len = fs::metadata(file(&to)).unwrap().len();
     assert!((1_000..2_000).contains(&len), "{len} bytes");
-    assert!(matches!(Recording::create(&to, LIMIT, Default::default()), Err(RecordingError::Taken { .. })));
+    assert!(matches!(
+        Recording::create(&to, LIMIT, Keep::First, Default::default()),
+        Err(RecordingError::Taken { .. })
+    ));
 }

@@ -11,11 +11,11 @@ use tribunal_contract::Span;
 use tribunal_live::{Judges, Origin, Script, Verdict};
 use tribunal_reports::causal::ChainStep;
 use tribunal_reports::{FaultRecord, ReportError, ReportOptions, RunFolder, write_report};
-use tribunal_server::recording::{Ending, Recording, RecordingError, Replay, Step, Values};
+use tribunal_server::recording::{Ending, Keep, Recording, RecordingError, Replay, Step, Values};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, ReplayArgs, Until};
 use super::select::Wrong;
-use super::serve_args::{RecordValues, ServeArgs};
+use super::serve_args::{RecordKeep, RecordValues, ServeArgs};
 use super::{Exit, complain, json, print, say_error};
 
 /// The copy of the scenario that the brokers were served with. It says which violations are expected.
@@ -23,6 +23,8 @@ const SCENARIO: &str = "scenario.toml";
 /// The faults that struck the brokers, which the brokers do not know of.
 const FAULTS: &str = "faults.json";
 const NOT_JUDGED: &str = "not judged: the cluster had data before the recording, or brokers elsewhere";
+const ROTATED: &str =
+    "not judged: the recording has dropped its beginning; `serve` has judged the brokers while they ran";
 /// The length of a line of `--log`. Messages may have megabytes of records.
 const LINE: usize = 400;
 
@@ -38,7 +40,11 @@ pub(super) fn begin(folder: &Path, args: &ServeArgs) -> Result<Arc<Recording>, R
         RecordValues::Hash => Values::Hash,
         RecordValues::All => Values::All,
     };
-    let recording = Recording::create(folder, args.record_limit, values)?;
+    let keep = match args.record_keep {
+        RecordKeep::First => Keep::First,
+        RecordKeep::Last => Keep::Last,
+    };
+    let recording = Recording::create(folder, args.record_limit, keep, values)?;
     if let Some(scenario) = &args.scenario {
         let copied = fs::copy(scenario, folder.join(SCENARIO));
         copied.map_err(|error| RecordingError::Folder { folder: folder.to_owned(), error })?;
@@ -67,7 +73,11 @@ pub(super) fn told(recording: &Recording, folder: &Path) -> String {
     let (events, bytes) = recording.size();
     let size = bytes as f64 / 1e6;
     let limit = if recording.is_full() { "; it has reached --record-limit, so the end is missing" } else { "" };
-    format!("recorded {events} events, {size:.1} MB: tribunal replay {} runs them again{limit}", folder.display())
+    let kept = match recording.whole_from() {
+        0 => String::new(),
+        dropped => format!(" and kept the last {}", events.saturating_sub(dropped)),
+    };
+    format!("recorded {events} events{kept}, {size:.1} MB: tribunal replay {} runs them again{limit}", folder.display())
 }
 
 /// The result of a replay.
@@ -83,6 +93,9 @@ struct Replayed {
     #[serde(skip_serializing_if = "Option::is_none")]
     cut: Option<String>,
     judged: bool,
+    /// The reason that it is not judged.
+    #[serde(skip)]
+    unjudged: &'static str,
     violations: Vec<Violation>,
     /// The steps that led to the first violation.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -184,6 +197,7 @@ impl Unseen {
 }
 
 fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
+    crate::allocator::prepare_for_bulk();
     let logs: Vec<i32> = args.logs.iter().map(|id| *id as i32).collect();
     // The first look is for who was there, which the judge has to know.
     let seen = Replay::open(args.what, None, &[])?;
@@ -234,7 +248,7 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
         }
         Some(Ending::Limit) => Some("the recording has reached --record-limit".to_owned()),
     };
-    let hash = replay.hash();
+    let (hash, unjudged) = (replay.hash(), if seen.is_rotated() { ROTATED } else { NOT_JUDGED });
     drop(replay);
     let origin = Origin {
         name: if scenario.exists() { script.plan.scenario.clone() } else { "recording".to_owned() },
@@ -242,7 +256,7 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
         hash,
         bugs: Bug::ALL.iter().filter(|bug| seen.bugs().has(**bug)).map(|bug| bug.id().to_owned()).collect(),
         faults: faults(args.what)?,
-        notes: cut.iter().cloned().chain((!script.judged).then(|| NOT_JUDGED.to_owned())).collect(),
+        notes: cut.iter().cloned().chain((!script.judged).then(|| unjudged.to_owned())).collect(),
     };
     let folder = args.out.as_ref().map(|out| RunFolder::create(&RunFolder::path_of(out, &origin.name, hash)));
     let folder = folder.transpose()?;
@@ -255,6 +269,7 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
         hash: format!("{hash:016x}"),
         cut,
         judged: verdict.judged,
+        unjudged,
         violations: verdict.violations.into_iter().map(|(property, detail)| Violation { property, detail }).collect(),
         chain: record.and_then(|record| Some(record.violations.into_iter().next()?.chain)).unwrap_or_default(),
         report: report.transpose()?,
@@ -287,7 +302,7 @@ fn text(replayed: &Replayed, took: f64) -> String {
     text.extend(chain.iter().map(|step| format!("  {:7.3} s  {:<10} {}\n", step.time_s, step.node, step.text)));
     text.extend(report.iter().map(|page| format!("report: {}\n", page.display())));
     text.push_str(match (judged, violations.is_empty()) {
-        (false, _) => NOT_JUDGED,
+        (false, _) => replayed.unjudged,
         (true, true) => "PASS every promise of the brokers held",
         (true, false) => "FAIL a promise of the brokers broke",
     });

@@ -17,7 +17,7 @@ use tribunal_server::{ClusterConfig, Member};
 
 use super::args::{MessageFormat, OutputArgs, distinct};
 use super::select::Wrong;
-use super::serve_args::{Advertised, RecordValues, ServeArgs, listen_address};
+use super::serve_args::{Advertised, RecordKeep, RecordValues, ServeArgs, listen_address};
 use super::serving::run;
 use super::{Exit, complain, recording};
 
@@ -78,9 +78,9 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
         eprintln!("data is in {} and will be removed at the end; --data DIR keeps it", data.display());
     }
     let script = script.or_else(|| {
-        args.console?;
-        let is_new = !config.members.iter().any(|member| member.folder.exists());
-        Some(Script::blank(config.members.len() as u32, is_new))
+        let is_new = config.elsewhere.is_empty() && !config.members.iter().any(|member| member.folder.exists());
+        let restarts = args.console.is_some() || args.record_keep == RecordKeep::Last;
+        restarts.then(|| Script::blank(config.members.len() as u32, is_new))
     });
     config.restarts = script.is_some();
     if let Some(folder) = &args.record {

@@ -56,9 +56,19 @@ pub(crate) struct ServeArgs {
     /// clock, and writes their report
     #[arg(long, value_name = "DIR", help_heading = "Recording")]
     pub(crate) record: Option<PathBuf>,
-    /// End the recording at this size; the brokers go on
+    /// The largest size of the recording; the brokers go on
     #[arg(long, value_name = "SIZE", default_value = "4GiB", value_parser = parse_size, requires = "record", help_heading = "Recording")]
     pub(crate) record_limit: u64,
+    /// What the recording keeps at its limit
+    #[arg(
+        long,
+        value_enum,
+        value_name = "WHAT",
+        default_value = "first",
+        requires = "record",
+        help_heading = "Recording"
+    )]
+    pub(crate) record_keep: RecordKeep,
     /// What the recording tells of the keys, values and header values of records
     #[arg(
         long,
@@ -89,6 +99,14 @@ pub(crate) struct ServeArgs {
     /// TRIBUNAL_BOOTSTRAP
     #[arg(last = true, value_name = "COMMAND")]
     pub(crate) command: Vec<OsString>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum RecordKeep {
+    /// Its beginning: it ends at the limit
+    First,
+    /// Its end: it drops its oldest part, for which the brokers are restarted in turn
+    Last,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use super::dock::{Served, brokers};
 use super::serve::{at_last, produce, values};
@@ -77,6 +78,42 @@ fn a_killed_cluster_is_replayed_up_to_its_end_and_a_changed_file_is_refused() {
     let (_, event) = err(&refused).rsplit_once("--until ").map(|(a, b)| (a.to_owned(), b.trim().to_owned())).unwrap();
     let before = tribunal(&folder, &["replay", "recording", "--until", &event]);
     assert_eq!(before.status.code(), Some(0), "{}", err(&before));
+}
+
+#[test]
+fn a_recording_that_keeps_its_end_restarts_the_brokers_and_loses_no_record() {
+    let folder = scratch("rotated");
+    let mut command = Command::new(TRIBUNAL);
+    command.args(["serve", "--listen", "127.0.0.1:0", "--brokers", "3", "--create", "t:1:3", "--record", "recording"]);
+    command.args(["--record-limit", "3MiB", "--record-keep", "last"]);
+    command.current_dir(&folder).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let (served, line) = Served::start(command);
+    let (brokers, began) = (brokers(&line), Instant::now());
+    let has = |name: &str| folder.join("recording").join(name).exists();
+    let size = || -> u64 {
+        let files = fs::read_dir(folder.join("recording")).unwrap();
+        files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum()
+    };
+    while !has("beginning") {
+        assert!(began.elapsed() < Duration::from_secs(200), "nothing was dropped");
+        // Until the first restarts are over, the load leaves them room on the slowest machine.
+        if size() < 1_100_000 || (1..=3).all(|id| has(&format!("broker-{id}-0002.events"))) {
+            at_last(&brokers, |broker| produce(broker, &"x".repeat(16_000)));
+        }
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    at_last(&brokers, |broker| produce(broker, "the last one"));
+    let ended = served.interrupt();
+    assert_eq!(ended.status.code(), Some(0), "{}", err(&ended));
+    for says in ["shutdown broker 3, for the next part", "and kept the last", "every promise of the brokers held"] {
+        assert!(err(&ended).contains(says), "{}", err(&ended));
+    }
+    assert!(!has("broker-1-0001.events") && tells(&folder, "the last one"));
+    let replayed = tribunal(&folder, &["replay", "recording", "--message-format", "json"]);
+    assert_eq!(replayed.status.code(), Some(0), "{}", err(&replayed));
+    let run = folder.join(lines(&replayed, "replayed")[0]["folder"].as_str().unwrap());
+    assert!(fs::read_to_string(run.join("history.jsonl")).unwrap().contains("the last one"));
+    assert!(fs::read_to_string(run.join("verdict.json")).unwrap().contains("has dropped its beginning"));
 }
 
 #[test]

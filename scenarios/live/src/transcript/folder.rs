@@ -52,9 +52,13 @@ impl Transcript {
         folder.write_run(&run)?;
         let (mut lines, mut faults) = (folder.faults()?, 0);
         let since_zero = |seconds: f64| seconds - zero.0 as f64 / 1e9;
-        for fault in origin.faults.into_iter().filter(|fault| since_zero(fault.began_s) <= end_s) {
+        // A recording may have dropped its beginning, and a replay may end early.
+        let is_seen = |fault: &FaultRecord| {
+            since_zero(fault.began_s) <= end_s && since_zero(fault.ended_s.unwrap_or(fault.began_s)) >= 0.0
+        };
+        for fault in origin.faults.into_iter().filter(is_seen) {
             let ended_s = fault.ended_s.map(|ended| since_zero(ended).min(end_s));
-            lines.push(&FaultRecord { began_s: since_zero(fault.began_s), ended_s, ..fault })?;
+            lines.push(&FaultRecord { began_s: since_zero(fault.began_s).max(0.0), ended_s, ..fault })?;
             faults += 1;
         }
         lines.finish()?;
@@ -87,7 +91,7 @@ impl Transcript {
             faults,
             trace_hash: format!("{:#018x}", origin.hash),
             other_hash: None,
-            limit: None,
+            limit: (!judge.judges).then(|| "the recording has only a part of what happened in the cluster".to_owned()),
             notes: origin.notes.into_iter().chain([VIEWPOINT.to_owned()]).collect(),
             reached: run.reached.into_keys().collect(),
             bugs: origin.bugs,

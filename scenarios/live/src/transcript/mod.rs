@@ -117,14 +117,12 @@ impl Transcript {
             Message::Response { body: ResponseBody::Fetch(answer), .. } => self.polls.fetched(answer, &mut cx),
             _ => {}
         }
-        cx.done.iter().for_each(|(node, obs)| self.history.record(self.wires.now, *node, obs));
+        self.history.record_all(self.wires.now, &cx.done);
         cx.done
     }
 
     fn hang_up(&mut self, is_gone: impl Fn(ConnId) -> bool) {
-        for (node, obs) in self.sends.hang_up(is_gone) {
-            self.history.record(self.wires.now, node, &obs);
-        }
+        self.history.record_all(self.wires.now, &self.sends.hang_up(is_gone));
     }
 
     /// Takes in the end of a broker's process.

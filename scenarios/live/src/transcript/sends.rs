@@ -13,7 +13,7 @@ use tribunal_protocol::messages::end_txn_request::EndTxnRequest;
 use tribunal_protocol::messages::end_txn_response::EndTxnResponse;
 use tribunal_protocol::messages::produce_request::ProduceRequest;
 use tribunal_protocol::messages::produce_response::ProduceResponse;
-use tribunal_records::{Batch, BatchHeader};
+use tribunal_records::{Batch, BatchHeader, Record};
 use tribunal_reports::Role;
 
 use super::Exchange;
@@ -87,9 +87,13 @@ impl Sends {
             node = self.producer(header, cx);
         }
         let first = self.records;
-        for record in batch.decompressed_records().into_iter().flatten().map_while(Result::ok) {
-            cx.done.push((node, ClientObs::Send { id: self.records, partition, key: record.key, value: record.value }));
-            self.records += 1;
+        if let Ok(mut records) = batch.decompressed_records() {
+            // A record has at least seven bytes, whatever its batch claims.
+            cx.done.reserve((header.records_count.max(0) as usize).min(batch.bytes.len() / 7));
+            while let Some(Ok(Record { key, value, .. })) = records.next() {
+                cx.done.push((node, ClientObs::Send { id: self.records, partition, key, value }));
+                self.records += 1;
+            }
         }
         let is_numbered = header.is_idempotent();
         self.batches.push(Sent { node, partition, ids: first..self.records, is_numbered, base: None });
