@@ -166,7 +166,10 @@ impl Metadata {
         self.brokers.extend(response.brokers.iter().filter(|b| b.node_id >= 0).map(|b| NodeId(b.node_id as u32)));
         self.brokers.sort_unstable();
         self.brokers.dedup();
-        self.update_search(response);
+        // A broker that has just started knows no broker and no topic. That does not say that the topics are gone.
+        if !self.brokers.is_empty() {
+            self.update_search(response);
+        }
         for topic in &response.topics {
             let number = topic.name.as_ref().and_then(|name| self.by_name.get(name));
             if let Some(&number) = number {

@@ -1,6 +1,7 @@
 //! Removal of records: from the end (truncation) and from the start (retention).
 
 use tribunal_contract::{Disk, Time};
+use tribunal_records::BatchHeader;
 
 use crate::LogError;
 use crate::log::Log;
@@ -27,7 +28,7 @@ impl Log {
             // extend too far.
             let read = disk.read(self.segments[keep].files.log, position, header.total_size());
             tribunal_records::validate(&read.map_err(LogError::disk("read records"))?)?;
-            if header.base_offset > offset && !self.config.gaps {
+            if header.base_offset > offset && !self.follows_a_gap(keep, position, &header, disk)? {
                 return Err(LogError::NotContiguous { expected: offset, got: header.base_offset });
             }
         }
@@ -70,6 +71,24 @@ impl Log {
         self.sync.cut_to(end);
         self.cut_producers(disk)?;
         Ok(end)
+    }
+
+    /// Whether compaction explains that no batch is before this one of segment `i` at some offset. No checksum covers a base
+    /// offset, so one that has rotted is known by reaching into what follows.
+    fn follows_a_gap<D: Disk>(
+        &self,
+        i: usize,
+        position: u64,
+        header: &BatchHeader,
+        disk: &mut D,
+    ) -> Result<bool, LogError> {
+        if !self.config.gaps {
+            return Ok(false);
+        }
+        let after = disk.read(self.segments[i].files.log, position + header.total_size() as u64, 8);
+        let after = after.map_err(LogError::disk("read records"))?;
+        let next = after.first_chunk().map_or(self.segment_end(i), |base| i64::from_be_bytes(*base));
+        Ok(header.next_offset() <= next)
     }
 
     /// Discards the whole log, which then begins at `offset`. For a follower whose log ends before its leader's begins.

@@ -73,10 +73,7 @@ pub(super) fn told(recording: &Recording, folder: &Path) -> String {
     let (events, bytes) = recording.size();
     let size = bytes as f64 / 1e6;
     let limit = if recording.is_full() { "; it has reached --record-limit, so the end is missing" } else { "" };
-    let kept = match recording.whole_from() {
-        0 => String::new(),
-        dropped => format!(" and kept the last {}", events.saturating_sub(dropped)),
-    };
+    let kept = if recording.whole_from() > 0 { " and dropped the oldest" } else { "" };
     format!("recorded {events} events{kept}, {size:.1} MB: tribunal replay {} runs them again{limit}", folder.display())
 }
 

@@ -105,7 +105,8 @@ fn a_recording_that_keeps_its_end_restarts_the_brokers_and_loses_no_record() {
     at_last(&brokers, |broker| produce(broker, "the last one"));
     let ended = served.interrupt();
     assert_eq!(ended.status.code(), Some(0), "{}", err(&ended));
-    for says in ["shutdown broker 3, for the next part", "and kept the last", "every promise of the brokers held"] {
+    for says in ["shutdown broker 3, for the next part", "and dropped the oldest", "every promise of the brokers held"]
+    {
         assert!(err(&ended).contains(says), "{}", err(&ended));
     }
     assert!(!has("broker-1-0001.events") && tells(&folder, "the last one"));
