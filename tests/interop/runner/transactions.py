@@ -86,8 +86,10 @@ def judge(cluster, nodes, folder, seconds):
         load.wait(REST)
         acknowledged = dict.fromkeys(range(PARTITIONS), 0)
         for line in load.out.read_text().splitlines():
-            partition, offset = map(int, line.split()[:2])
-            acknowledged[partition] = max(acknowledged[partition], offset + 1)
+            partition, offset = line.split()[:2]
+            # With Apache Kafka, librdkafka has reported a delivered record without an offset.
+            if offset != "None":
+                acknowledged[int(partition)] = max(acknowledged[int(partition)], int(offset) + 1)
         ends = {p: len(records) for p, records in at_least(cluster.bootstrap, INPUT, acknowledged).items()}
         await_committed(cluster.bootstrap, workers, ends)
         for worker in workers:
