@@ -32,7 +32,8 @@ REFUSED = re.compile("illegalgeneration|unknownmember|rebalanceinprogress|rebala
 ROUNDING, LATENESS = 0.002, 1.0
 # The groups whose members join one after another. Until librdkafka has acknowledged its first assignment of the consumer protocol,
 # its heartbeats say that it owns nothing. If a second member joins meanwhile, the coordinator gives it partitions at once, and
-# librdkafka still passes the whole first assignment to its application. Apache Kafka does the same as our brokers.
+# librdkafka still passes the whole first assignment to its application. This was reproduced with our brokers; with Apache
+# Kafka the judge saw two owners twice, which fits it.
 IN_TURN = {"confluent-kafka-consumer"}
 KCAT = re.compile(r"% Group .* rebalanced \(memberid .*\): (assigned|revoked): (.*)")
 
