@@ -67,6 +67,8 @@ pub enum Action {
     Commit(TopicPartition, i64, i32),
     /// Call the handler with [`Listener::current`], and then [`Listener::handled`].
     Handle,
+    /// Pause the partition until [`Action::Resume`]: its records wait for its dead letters to be read.
+    Pause(TopicPartition),
     /// Pause the partition, send the record, and call [`Listener::published`].
     Publish(Hold, TopicPartition, Box<ProducerRecord>),
     /// Let the partition return records again.
@@ -143,6 +145,10 @@ impl Listener {
                 return;
             }
             parked.meet(&record, &main);
+        }
+        // Records that piled up would be handled in one go, without a poll, and the member would be put out of its group.
+        if self.is_closed(&partition) && !self.has_records_of(&partition) {
+            self.actions.push_back(Action::Pause(partition.clone()));
         }
         self.lanes.entry(partition.clone()).or_default().records.push_back(record);
         self.enqueue(partition);
@@ -260,6 +266,9 @@ impl Listener {
         if self.lanes.get(letters).is_some_and(|lane| !lane.records.is_empty()) {
             return false;
         }
+        if self.is_closed(&main) && self.has_records_of(&main) {
+            self.actions.push_back(Action::Resume(main.clone()));
+        }
         if let Some(parked) = self.parked.get_mut(&main) {
             parked.is_open = true;
         }
@@ -300,6 +309,7 @@ impl Listener {
         self.actions.retain(|action| match action {
             Action::Handle => self.handling.is_some(),
             Action::Commit(of, ..)
+            | Action::Pause(of)
             | Action::Publish(_, of, _)
             | Action::Resume(of)
             | Action::Skip { partition: of, .. }
@@ -417,7 +427,7 @@ impl Listener {
 
     /// Notes that the partition can go on, if nothing holds it.
     fn enqueue(&mut self, partition: TopicPartition) {
-        let is_closed = self.parked.get(&partition).is_some_and(|parked| !parked.is_open);
+        let is_closed = self.is_closed(&partition);
         if let Some(lane) = self.lanes.get_mut(&partition)
             && !lane.is_held
             && !lane.is_ready
@@ -426,6 +436,11 @@ impl Listener {
             lane.is_ready = true;
             self.ready.push_back(partition);
         }
+    }
+
+    /// Whether the records of a partition wait until its dead letters are read.
+    fn is_closed(&self, partition: &TopicPartition) -> bool {
+        self.parked.get(partition).is_some_and(|parked| !parked.is_open)
     }
 
     /// The partition of records for a partition of dead letters. `None` for any other one.

@@ -214,6 +214,7 @@ impl<H: Handler> ListenerNode<H> {
                 self.member.begin_work(io);
                 io.fx.set_timer(WORKED, min, max);
             }
+            Action::Pause(partition) => self.member.pause(&partition),
             Action::Publish(hold, partition, record) => {
                 self.member.pause(&partition);
                 match self.producer.send(*record, io) {

@@ -13,6 +13,7 @@ mod log_aggregation;
 mod metrics;
 mod patterns;
 mod poison;
+mod rebalances;
 mod timetable;
 mod word_count;
 

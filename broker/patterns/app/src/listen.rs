@@ -60,6 +60,7 @@ pub async fn listen(
                     let outcome = handler(record, attempt).await;
                     listener.handled(outcome, ctx.now());
                 }
+                Action::Pause(partition) => consumer.pause(&partition),
                 Action::Publish(hold, partition, record) => {
                     consumer.pause(&partition);
                     let (delivery, done) = (producer.send(*record), done.clone());
@@ -94,8 +95,10 @@ pub async fn listen(
         }
         if listener.is_idle() {
             let within = if expected > 0 || !unread.is_empty() { SHORT } else { LONG };
-            for record in consumer.poll(within).await? {
-                // A record of a partition that is gone belongs to its next owner.
+            let records = consumer.poll(within).await?;
+            // The records are of the assignment after the poll. A revocation that was taken in later would drop them.
+            rebalance(&mut listener, &consumer);
+            for record in records {
                 listener.receive(received(record));
             }
         }

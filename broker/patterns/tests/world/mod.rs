@@ -236,6 +236,7 @@ impl World {
                 self.processed.extend(outcome.is_ok().then_some(id));
                 self.listener.handled(outcome, self.now);
             }
+            Action::Pause(of) => drop(self.paused.insert(of)),
             Action::Publish(hold, of, record) => {
                 self.paused.insert(of);
                 self.due.push_back(Due::Publish(hold, record));
