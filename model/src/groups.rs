@@ -69,9 +69,9 @@ struct Group {
     expired: BTreeSet<Str>,
     /// Whether a coordinator has removed the whole group.
     has_expired: bool,
-    /// Whether a coordinator has begun since the last generation was reported. Nobody reports the generations whose records
-    /// it has committed for its predecessor.
-    is_reloaded: bool,
+    /// The brokers that have begun to coordinate since the last generation was reported. Nobody reports the generations whose
+    /// records one of them has committed for its predecessor.
+    reloaded_by: BTreeSet<NodeId>,
 }
 
 impl Group {
@@ -148,7 +148,7 @@ impl Groups {
                 {
                     known.members.clear();
                 }
-                if std::mem::take(&mut known.is_reloaded) {
+                if std::mem::take(&mut known.reloaded_by).contains(&node) {
                     // Any member may have been out of the group in a generation that nobody has reported.
                     known.members.entry(generation - 1).or_default();
                 }
@@ -178,7 +178,9 @@ impl Groups {
                 }
             }
             Obs::CoordinatorLoaded { .. } => {
-                self.groups.values_mut().for_each(|group| group.is_reloaded = true);
+                for group in self.groups.values_mut() {
+                    group.reloaded_by.insert(node);
+                }
                 Ok(())
             }
             Obs::GroupExpired { group } => {

@@ -23,8 +23,7 @@ const SCENARIO: &str = "scenario.toml";
 /// The faults that struck the brokers, which the brokers do not know of.
 const FAULTS: &str = "faults.json";
 const NOT_JUDGED: &str = "not judged: the cluster had data before the recording, or brokers elsewhere";
-const ROTATED: &str =
-    "not judged: the recording has dropped its beginning; `serve` has judged the brokers while they ran";
+const ROTATED: &str = "not judged: the recording has dropped its beginning";
 /// The length of a line of `--log`. Messages may have megabytes of records.
 const LINE: usize = 400;
 
