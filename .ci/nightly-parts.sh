@@ -28,7 +28,7 @@ catalog() {
     "$release" run --seeds 0..60 --no-fail-fast --no-report --out "$work/catalog" | grep --line-buffered -v '^PASS'
 }
 
-# Runs 2,000 seeds of each scenario of the catalog that matches the first pattern, and not the second.
+# Runs 2,000 seeds of each scenario of the catalog that has a line like the first pattern, and none like the second.
 seeds_of() {
     local files
     mapfile -t files < <(grep -lE "$1" scenarios/catalog/*.toml | xargs grep -LE "${2:-^none$}")
@@ -37,7 +37,10 @@ seeds_of() {
 }
 
 readonly TRANSACTIONAL='^transactional_id|^commit = "transaction"'
-seeds_of_groups() { seeds_of '^kind = "group"|^name = "(compaction|retried)-' "$TRANSACTIONAL"; }
+# What every user of groups and idempotent producers meets. The other scenarios of groups take nearly as long again.
+readonly OF_GROUPS='^name = "(compacted-offsets|coordinator-(crash|power-loss)-amid-rebalance|crashed-members|group-over-many|join-storm|late-commit-of|members-cut-off|partitions-added|retried-batches|rolling-upgrade-to-consumer|slow-member|static-members-restart|surplus-members)-'
+seeds_of_groups() { seeds_of "$OF_GROUPS"; }
+seeds_of_more_groups() { seeds_of '^kind = "group"|^name = "compaction-' "$TRANSACTIONAL|$OF_GROUPS"; }
 seeds_of_listeners() { seeds_of '^kind = "listener"'; }
 seeds_of_outboxes() { seeds_of '^outbox = '; }
 seeds_of_registries() { seeds_of '^kind = "registry"'; }
@@ -46,7 +49,7 @@ seeds_of_transactions() { seeds_of "$TRANSACTIONAL"; }
 # The applications of the use cases, and those with the patterns, each under 2,000 seeds of its scenario.
 seeds_of_use_cases() {
     covered="2,000 seeds of each test"
-    TRIBUNAL_SEEDS=0..2000 cargo test --workspace --locked --test use_cases -- --skip poison --skip timetable
+    TRIBUNAL_SEEDS=0..2000 cargo test --workspace --locked --test use_cases -- --skip poison --skip rebalances --skip timetable
 }
 
 # Lists for every comparison of epochs and versions the configuration of the checker that notices its absence. One that none

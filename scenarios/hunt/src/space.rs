@@ -21,6 +21,7 @@ mod recovery_points;
 mod registries;
 mod settings;
 mod shape;
+mod static_members;
 mod transactions;
 mod unrest;
 

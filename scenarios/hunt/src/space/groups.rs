@@ -12,9 +12,13 @@ use tribunal_model::Property;
 
 use super::commit_steps::stop;
 use super::dice::Dice;
+use super::static_members::amid_rebalance;
 
 /// The percentage of scenarios with a group.
 const GROUPS: u64 = 30;
+
+/// The percentage of the other scenarios that get a group whose static members join amid a rebalance.
+const STATIC: u64 = 10;
 
 /// The percentage of scenarios with groups that have a second one, with the same topics.
 const TWO: u64 = 15;
@@ -44,16 +48,23 @@ const EVENTS: [ObsKind; 9] = [
 /// Adds groups with faults of their members and their coordinators, if the seed draws some.
 pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     let dice = &mut Dice::new(seed, "group");
-    if !dice.percent(GROUPS) {
+    let statics = &mut Dice::new(seed, "static members");
+    let is_ordinary = dice.percent(GROUPS);
+    if !is_ordinary && !statics.percent(STATIC) {
         return;
     }
-    let count = if dice.percent(TWO) { 2 } else { 1 };
+    let count = if is_ordinary && dice.percent(TWO) { 2 } else { 1 };
     let protocols = &mut Dice::new(seed, "protocol");
     let variants = &mut Dice::new(seed, "downgrade and pattern");
     let returns = &mut Dice::new(seed, "return of a static member");
     for name in &NAMES[..count] {
-        let group = with_variants(with_protocol(group(name, scenario, dice), protocols), variants);
-        scenario.faults.extend(return_and_failover(&group, returns).into_iter().flatten().map(ScenarioFault::Once));
+        let mut group = group(name, scenario, dice);
+        if is_ordinary {
+            group = with_variants(with_protocol(group, protocols), variants);
+            scenario.faults.extend(return_and_failover(&group, returns).into_iter().flatten().map(ScenarioFault::Once));
+        } else {
+            scenario.faults.extend(amid_rebalance(&mut group, statics).into_iter().map(ScenarioFault::Once));
+        }
         scenario.workloads.push(Workload::Group(group));
     }
     let is_classic_and_static = groups_of(scenario).any(|group| group.fixed && group.protocol != Protocol::Consumer);
