@@ -18,7 +18,7 @@ use super::static_members::amid_rebalance;
 const GROUPS: u64 = 30;
 
 /// The percentage of the other scenarios that get a group whose static members join amid a rebalance.
-const STATIC: u64 = 10;
+const STATIC: u64 = 12;
 
 /// The percentage of scenarios with groups that have a second one, with the same topics.
 const TWO: u64 = 15;
@@ -63,7 +63,8 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
             group = with_variants(with_protocol(group, protocols), variants);
             scenario.faults.extend(return_and_failover(&group, returns).into_iter().flatten().map(ScenarioFault::Once));
         } else {
-            scenario.faults.extend(amid_rebalance(&mut group, statics).into_iter().map(ScenarioFault::Once));
+            let faults = amid_rebalance(&mut group, scenario.duration, statics);
+            scenario.faults.extend(faults.into_iter().map(ScenarioFault::Once));
         }
         scenario.workloads.push(Workload::Group(group));
     }
@@ -79,7 +80,8 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     }
     let cluster = &mut scenario.cluster;
     cluster.offsets_partitions = 1 + dice.below(3) as u32;
-    cluster.rebalance_delay = Span::from_millis(protocols.pick(&[0, 0, 100, 1_000]));
+    // A delay would gather static members that are meant to come one by one.
+    cluster.rebalance_delay = Span::from_millis(if is_ordinary { protocols.pick(&[0, 0, 100, 1_000]) } else { 0 });
     if dice.percent(40) {
         // The internal topic is compacted during the run.
         (cluster.offsets_segment_bytes, cluster.cleaner_backoff) = (4_096, Span::from_millis(300));

@@ -5,24 +5,25 @@ use tribunal_language::{Action, After, Crash, Fault, Group, SlowLink, SpanRange,
 
 use super::dice::Dice;
 
-/// The percentage of these groups in which two processes have the same instance id. In the others one member restarts.
-const TWINS: u64 = 35;
+/// The percentage of these groups in which two processes have each instance id. In the others one member restarts.
+const TWINS: u64 = 45;
 
-/// The time from the start of one member to that of the next, in milliseconds. Each start begins a rebalance.
-const APART: u64 = 800;
-
-/// Makes the members of a group of the classic protocol static, and returns the faults that they meet.
-pub(super) fn amid_rebalance(group: &mut Group, dice: &mut Dice) -> Vec<Fault> {
-    let last = 1 + dice.below(2);
-    (group.fixed, group.members, group.session_timeout) = (true, last as u32 + 1, Span::from_secs(2));
+/// Makes the members of a group of the classic protocol static, and returns the faults that they meet. `calm` is the time at
+/// which the scenario's other faults are over.
+pub(super) fn amid_rebalance(group: &mut Group, calm: Span, dice: &mut Dice) -> Vec<Fault> {
+    (group.fixed, group.session_timeout) = (true, Span::from_secs(2));
     if dice.percent(TWINS) {
-        (group.instances, group.start_apart) = (Some(last as u32), Span::ZERO);
+        // The rebalance that the second member begins waits for a heartbeat of the first, whose twin comes sooner.
+        (group.members, group.instances, group.start_apart) = (4, Some(2), Span::from_millis(200));
         return Vec::new();
     }
-    (group.instances, group.start_apart) = (None, Span::from_millis(APART));
+    let last = 1 + dice.below(2);
+    // The start of the last member begins the rebalance. It is the last one, because another would mend a wrong assignment.
+    let apart = calm.as_millis() / last;
+    (group.members, group.instances, group.start_apart) = (last as u32 + 1, None, Span::from_millis(apart));
     let member = |number: u64| Target::Member(group.group.clone(), number as u32);
     let fault = |after: u64, action| Fault {
-        trigger: Trigger::At(Span::from_millis(APART * last + after)),
+        trigger: Trigger::At(Span::from_millis(apart * last + after)),
         after: Span::ZERO,
         action,
         line: 0,
