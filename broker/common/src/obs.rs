@@ -392,13 +392,13 @@ pub enum Obs {
         /// The log start offset now.
         start: i64,
     },
-    /// A coordinator could not load a part of its internal topic.
+    /// A coordinator could not load a part of its internal topic, or the cleaner a part of a compacted log.
     RecordsUnread {
         /// The partition.
         log: TopicIdPartition,
         /// The offset at which the part begins.
         from: i64,
-        /// What is wrong with it, and what the coordinator does.
+        /// What is wrong with it, and what the broker does.
         why: Str,
     },
     /// A coordinator removes committed offsets because their time is over (KIP-211). The removal is not committed yet.

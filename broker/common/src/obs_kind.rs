@@ -69,7 +69,7 @@ crate::named! {
         RecordSent = "record-sent", "an application gave a record to its producer";
         RecordsDeleted = "records-deleted", "a leader has deleted records because an administrator asked for it";
         RecordsLost = "records-lost", "a log has lost records: a recovery has cut them off, or a truncation went below the high watermark";
-        RecordsUnread = "records-unread", "a coordinator could not load records of its internal topic";
+        RecordsUnread = "records-unread", "a coordinator could not load records of its internal topic, or the cleaner those of a compacted log";
         RecoveredFromPoint = "recovered-from-point", "after an unclean shutdown, a log was read only from its recovery point on";
         SchemaChangePassedOn = "schema-change-passed-on", "a schema registry has passed a change on to its leader, and has the answer";
         SchemaDeleted = "schema-deleted", "a schema registry has answered that versions of a subject are deleted";

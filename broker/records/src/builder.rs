@@ -5,7 +5,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use crate::header::{CRC_AT, CRC_FROM, HEADER_LEN, LOG_OVERHEAD, MAGIC, crc32c};
 use crate::{
     Attributes, Compression, Header, NO_LEADER_EPOCH, NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE, NO_TIMESTAMP,
-    TimestampType, varint,
+    RecordView, TimestampType, varint,
 };
 
 /// The fields of a batch other than its records. The default is a plain batch as a producer sends it.
@@ -95,9 +95,20 @@ impl BatchBuilder {
         value: Option<&[u8]>,
         headers: &[Header],
     ) {
+        self.append_delta(self.delta_of(offset), timestamp, key, value, headers);
+    }
+
+    /// Adds a record of another batch at its offset. Panics as [`BatchBuilder::append_at`].
+    pub(crate) fn append_view(&mut self, record: &RecordView<'_>) {
+        let headers = (record.header_count, record.headers.len());
+        self.begin_record(self.delta_of(record.offset), record.timestamp, record.key, record.value, headers);
+        self.buf.put_slice(record.headers);
+    }
+
+    fn delta_of(&self, offset: i64) -> i32 {
         let delta = i32::try_from(offset - self.options.base_offset).expect("offset fits the batch");
         assert!(delta > self.last_offset_delta, "offsets grow");
-        self.append_delta(delta, timestamp, key, value, headers);
+        delta
     }
 
     fn append_delta(
@@ -107,6 +118,23 @@ impl BatchBuilder {
         key: Option<&[u8]>,
         value: Option<&[u8]>,
         headers: &[Header],
+    ) {
+        self.begin_record(offset_delta, timestamp, key, value, count_and_size(headers));
+        for header in headers {
+            put_slice(&mut self.buf, Some(&header.key));
+            put_slice(&mut self.buf, header.value.as_deref());
+        }
+    }
+
+    /// Writes a record up to its headers, which the caller writes. `headers` is their number and their size in bytes.
+    #[inline]
+    fn begin_record(
+        &mut self,
+        offset_delta: i32,
+        timestamp: i64,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: (usize, usize),
     ) {
         if self.count == 0 && !self.base_is_set {
             self.base_timestamp = timestamp;
@@ -120,11 +148,7 @@ impl BatchBuilder {
         varint::write(&mut self.buf, i64::from(offset_delta));
         put_slice(&mut self.buf, key);
         put_slice(&mut self.buf, value);
-        varint::write(&mut self.buf, headers.len() as i64);
-        for header in headers {
-            put_slice(&mut self.buf, Some(&header.key));
-            put_slice(&mut self.buf, header.value.as_deref());
-        }
+        varint::write(&mut self.buf, headers.0 as i64);
         self.count += 1;
         self.last_offset_delta = offset_delta;
         self.max_timestamp = if self.count == 1 { timestamp } else { self.max_timestamp.max(timestamp) };
@@ -210,8 +234,13 @@ pub fn size_of_record(
     value: Option<&[u8]>,
     headers: &[Header],
 ) -> usize {
-    let body = record_body_size(offset_delta, timestamp_delta, key, value, headers);
+    let body = record_body_size(offset_delta, timestamp_delta, key, value, count_and_size(headers));
     varint::size(body as i64) + body
+}
+
+/// The number of headers, and their size in bytes.
+fn count_and_size(headers: &[Header]) -> (usize, usize) {
+    (headers.len(), headers.iter().map(|h| slice_size(Some(&h.key)) + slice_size(h.value.as_deref())).sum())
 }
 
 fn record_body_size(
@@ -219,15 +248,13 @@ fn record_body_size(
     timestamp_delta: i64,
     key: Option<&[u8]>,
     value: Option<&[u8]>,
-    headers: &[Header],
+    (header_count, headers_size): (usize, usize),
 ) -> usize {
-    let headers_size: usize =
-        headers.iter().map(|h| slice_size(Some(&h.key)) + slice_size(h.value.as_deref())).sum::<usize>();
     1 + varint::size(timestamp_delta)
         + varint::size(i64::from(offset_delta))
         + slice_size(key)
         + slice_size(value)
-        + varint::size(headers.len() as i64)
+        + varint::size(header_count as i64)
         + headers_size
 }
 

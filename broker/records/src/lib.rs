@@ -39,7 +39,7 @@ pub use header::{
     BatchError, BatchHeader, HEADER_LEN, MAGIC, ProduceError, framed, is_intact, is_transactional, validate,
 };
 pub use murmur2::{murmur2, to_positive};
-pub use records::{Header, Record, Records, RecordsError};
+pub use records::{Header, Record, RecordView, Records, RecordsError};
 pub use walk::{MAX_DECOMPRESSED, RecordMark, walk};
 
 /// The producer id of a batch that is not idempotent.

@@ -62,10 +62,34 @@ pub enum RecordsError {
     TooLarge,
 }
 
+/// A record that borrows the bytes of its batch. Its headers are checked and not unpacked, so it takes no memory: a
+/// [`Header`] of 64 bytes may come from two.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RecordView<'a> {
+    /// The offset in the partition.
+    pub offset: i64,
+    /// The timestamp, as in [`Record`].
+    pub timestamp: i64,
+    /// The key. `None` is null.
+    pub key: Option<&'a [u8]>,
+    /// The value. `None` is a tombstone.
+    pub value: Option<&'a [u8]>,
+    /// The number of headers.
+    pub(crate) header_count: usize,
+    /// The keys and values of the headers, each with its length.
+    pub(crate) headers: &'a [u8],
+}
+
 /// Iterates over the records of one batch, in order. Ends after an error.
 #[derive(Clone, Debug)]
 pub struct Records {
     body: Bytes,
+    cursor: Cursor,
+}
+
+/// The place of the next record in the body of a batch.
+#[derive(Clone, Copy, Debug)]
+struct Cursor {
     at: usize,
     left: i32,
     base_offset: i64,
@@ -81,8 +105,7 @@ impl Records {
     /// The records of the batch with this header. `body` contains the bytes after the header, decompressed. The caller
     /// decompresses and must limit the size.
     pub fn from_body(header: &BatchHeader, body: Bytes) -> Records {
-        Records {
-            body,
+        let cursor = Cursor {
             at: 0,
             left: header.records_count,
             base_offset: header.base_offset,
@@ -93,11 +116,36 @@ impl Records {
                 TimestampType::CreateTime => None,
             },
             next_delta: 0,
-        }
+        };
+        Records { body, cursor }
     }
 
-    fn decode(&mut self) -> Result<Record, RecordsError> {
-        let bytes = &self.body[..];
+    /// The records that are left, without taking them. A broker reads those of clients in this way.
+    pub fn views(&self) -> impl Iterator<Item = Result<RecordView<'_>, RecordsError>> + Clone {
+        let mut cursor = self.cursor;
+        core::iter::from_fn(move || cursor.next(&self.body))
+    }
+}
+
+impl Cursor {
+    #[inline]
+    fn next<'a>(&mut self, body: &'a [u8]) -> Option<Result<RecordView<'a>, RecordsError>> {
+        let rest = body.len() - self.at;
+        if self.left <= 0 {
+            self.at = body.len();
+            return (rest > 0).then_some(Err(RecordsError::Trailing(rest)));
+        }
+        self.left -= 1;
+        let item = if rest == 0 { Err(RecordsError::Truncated) } else { self.decode(body) };
+        if item.is_err() {
+            self.left = 0;
+            self.at = body.len();
+        }
+        Some(item)
+    }
+
+    #[inline]
+    fn decode<'a>(&mut self, bytes: &'a [u8]) -> Result<RecordView<'a>, RecordsError> {
         let mut at = self.at;
         let length = varint::read_i32(bytes, &mut at)?;
         let length = usize::try_from(length).map_err(|_| RecordsError::Malformed)?;
@@ -116,70 +164,62 @@ impl Records {
         if i64::from(offset_delta) < self.next_delta || offset_delta > self.last_offset_delta {
             return Err(RecordsError::Offset(offset_delta));
         }
-        let key = self.slice(end, &mut at)?;
-        let value = self.slice(end, &mut at)?;
-        let headers = self.headers(end, &mut at)?;
+        let key = slice(bytes, &mut at)?;
+        let value = slice(bytes, &mut at)?;
+        let header_count = usize::try_from(varint::read_i32(bytes, &mut at)?).map_err(|_| RecordsError::Malformed)?;
+        let headers = &bytes[at..];
+        // A header takes at least two bytes.
+        if header_count > headers.len() / 2 {
+            return Err(RecordsError::Malformed);
+        }
+        for _ in 0..header_count {
+            header(bytes, &mut at)?;
+        }
         if at != end {
             return Err(RecordsError::Malformed);
         }
         self.at = end;
         self.next_delta = i64::from(offset_delta) + 1;
-        Ok(Record {
+        Ok(RecordView {
             offset: self.base_offset + i64::from(offset_delta),
             // Java's arithmetic wraps.
             timestamp: self.append_time.unwrap_or(self.base_timestamp.wrapping_add(timestamp_delta)),
             key,
             value,
+            header_count,
             headers,
         })
     }
+}
 
-    fn headers(&self, end: usize, at: &mut usize) -> Result<Vec<Header>, RecordsError> {
-        let count = varint::read_i32(&self.body[..end], at)?;
-        let count = usize::try_from(count).map_err(|_| RecordsError::Malformed)?;
-        // A header takes at least two bytes.
-        if count > (end - *at) / 2 {
-            return Err(RecordsError::Malformed);
-        }
-        // A header of 64 bytes in memory may come from two bytes, so the capacity is small, and grows only for real
-        // headers.
-        let mut headers = Vec::with_capacity(count.min(16));
-        for _ in 0..count {
-            let key = self.slice(end, at)?.ok_or(RecordsError::Malformed)?;
-            headers.push(Header { key, value: self.slice(end, at)? });
-        }
-        Ok(headers)
-    }
+/// Reads the key and the value of a header.
+fn header<'a>(bytes: &'a [u8], at: &mut usize) -> Result<(&'a [u8], Option<&'a [u8]>), RecordsError> {
+    Ok((slice(bytes, at)?.ok_or(RecordsError::Malformed)?, slice(bytes, at)?))
+}
 
-    /// Reads a length and that many bytes. Any negative length means null, which is always written as -1.
-    fn slice(&self, end: usize, at: &mut usize) -> Result<Option<Bytes>, RecordsError> {
-        let length = varint::read_i32(&self.body[..end], at)?;
-        let Ok(length) = usize::try_from(length) else { return Ok(None) };
-        if length > end - *at {
-            return Err(RecordsError::Truncated);
-        }
-        let from = *at;
-        *at += length;
-        Ok(Some(self.body.slice(from..*at)))
-    }
+/// Reads a length and that many bytes. Any negative length means null, which is always written as -1.
+#[inline]
+fn slice<'a>(bytes: &'a [u8], at: &mut usize) -> Result<Option<&'a [u8]>, RecordsError> {
+    let Ok(length) = usize::try_from(varint::read_i32(bytes, at)?) else { return Ok(None) };
+    let slice = bytes[*at..].get(..length).ok_or(RecordsError::Truncated)?;
+    *at += length;
+    Ok(Some(slice))
 }
 
 impl Iterator for Records {
     type Item = Result<Record, RecordsError>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let rest = self.body.len() - self.at;
-        if self.left <= 0 {
-            self.at = self.body.len();
-            return (rest > 0).then_some(Err(RecordsError::Trailing(rest)));
-        }
-        self.left -= 1;
-        let item = if rest == 0 { Err(RecordsError::Truncated) } else { self.decode() };
-        if item.is_err() {
-            self.left = 0;
-            self.at = self.body.len();
-        }
-        Some(item)
+        let share = |part: &[u8]| self.body.slice_ref(part);
+        Some(self.cursor.next(&self.body)?.and_then(|view| {
+            let (mut headers, mut at) = (Vec::with_capacity(view.header_count), 0);
+            for _ in 0..view.header_count {
+                let (key, value) = header(view.headers, &mut at)?;
+                headers.push(Header { key: share(key), value: value.map(share) });
+            }
+            let (key, value) = (view.key.map(share), view.value.map(share));
+            Ok(Record { offset: view.offset, timestamp: view.timestamp, key, value, headers })
+        }))
     }
 }
 

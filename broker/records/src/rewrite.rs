@@ -12,7 +12,7 @@ use bytes::{Bytes, BytesMut};
 use crate::codec::decompressed;
 use crate::header::{ATTRIBUTES_AT, CRC_AT, CRC_FROM, LAST_DELTA_AT, crc32c};
 use crate::{
-    Batch, BatchBuilder, BatchHeader, BatchOptions, Compression, HEADER_LEN, NO_TIMESTAMP, Record, Records,
+    Batch, BatchBuilder, BatchHeader, BatchOptions, Compression, HEADER_LEN, NO_TIMESTAMP, Record, RecordView, Records,
     RecordsError, TimestampType,
 };
 
@@ -41,7 +41,21 @@ impl Batch {
 
     /// This batch with `records` only, which are some of its own, at least one. `horizon` is the delete horizon in
     /// milliseconds; without one the batch has none. The records are compressed as they were.
+    pub fn with_views<'a>(&self, records: impl Iterator<Item = RecordView<'a>>, horizon: Option<i64>) -> Bytes {
+        self.rebuilt(horizon, |builder| records.for_each(|record| builder.append_view(&record)))
+    }
+
+    /// As [`Batch::with_views`], for records whose contents may have been changed.
     pub fn with_records(&self, records: &[Record], horizon: Option<i64>) -> Bytes {
+        self.rebuilt(horizon, |builder| {
+            for record in records {
+                let (key, value) = (record.key.as_deref(), record.value.as_deref());
+                builder.append_at(record.offset, record.timestamp, key, value, &record.headers);
+            }
+        })
+    }
+
+    fn rebuilt(&self, horizon: Option<i64>, fill: impl FnOnce(&mut BatchBuilder)) -> Bytes {
         let header = &self.header;
         let stamped = header.attributes.timestamp_type() == TimestampType::LogAppendTime;
         let mut builder = BatchBuilder::with_capacity(
@@ -60,11 +74,8 @@ impl Batch {
         if let Some(horizon) = horizon {
             builder.count_from(horizon);
         }
-        for record in records {
-            let (key, value) = (record.key.as_deref(), record.value.as_deref());
-            builder.append_at(record.offset, record.timestamp, key, value, &record.headers);
-        }
-        let mut bytes = BytesMut::from(&builder.build()[..]);
+        fill(&mut builder);
+        let mut bytes = BytesMut::from(builder.build());
         stamp(&mut bytes, header, horizon.is_some());
         let batch = Batch::validated(bytes.freeze()).expect("a batch that was built is one");
         match header.attributes.compression() {
@@ -113,7 +124,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::{Append, assign, validate};
+    use crate::{Append, Header, assign, validate};
 
     fn batch(codec: Compression, stamped: bool, keys: &[u8]) -> Batch {
         let options = BatchOptions {
@@ -128,7 +139,8 @@ mod tests {
         let mut builder = BatchBuilder::new(options);
         for (n, key) in keys.iter().enumerate() {
             let value = (key % 3 != 0).then_some([*key; 9]);
-            builder.append(1_000 + n as i64, Some(&[*key]), value.as_ref().map(|v| &v[..]), &[]);
+            let headers = vec![Header::new("of", value.map(|_| Bytes::from(vec![*key]))); usize::from(key % 4)];
+            builder.append(1_000 + n as i64, Some(&[*key]), value.as_ref().map(|v| &v[..]), &headers);
         }
         Batch::validated(builder.build()).unwrap().compressed(codec)
     }
@@ -148,6 +160,9 @@ mod tests {
             prop_assume!(!records.is_empty());
             let horizon = horizon.map(i64::from);
             let after = Batch::validated(before.with_records(&records, horizon)).unwrap();
+            let read = before.decompressed_records().unwrap();
+            let views = read.views().flatten().filter(|record| kept >> (record.offset % 64) & 1 == 1);
+            prop_assert_eq!(&before.with_views(views, horizon), &after.bytes);
             prop_assert_eq!(all(&after), records);
             prop_assert_eq!(after.header.delete_horizon(), horizon);
             let (a, b) = (&after.header, &before.header);

@@ -103,7 +103,12 @@ impl Replicas {
                 }
                 return;
             }
-            Ok(Cleaned::More | Cleaned::Done) | Err(LogError::Uncleanable { .. }) => {}
+            Ok(Cleaned::More | Cleaned::Done) => {}
+            Err(LogError::Uncleanable { offset }) => {
+                let why = "a batch is unreadable or has more keys than `log.cleaner.dedupe.buffer.size` holds, so the log is \
+                           not compacted until the broker restarts";
+                io.fx.observe(Obs::RecordsUnread { log, from: offset, why: why.into() });
+            }
             Err(error) => return self.fail(&error, io),
         }
         self.set_cleaner(PAUSE, io);

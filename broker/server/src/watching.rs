@@ -143,7 +143,7 @@ fn log(broker: &Broker, observation: &Obs) {
         }
         Obs::RecordsUnread { log, from, why } => {
             let partition = named(log);
-            tracing::warn!(broker = me, partition, from, "a coordinator cannot load all of its log: {why}");
+            tracing::warn!(broker = me, partition, from, "the broker cannot load all of a log: {why}");
         }
         Obs::FolderSetAside { folder, start, end, bytes } => {
             tracing::warn!(broker = me, %folder, start, end, bytes, "a folder that is no replica of this broker was set aside; remove it if its records are not needed");

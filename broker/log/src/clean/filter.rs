@@ -1,7 +1,7 @@
 //! Which records of a batch stay.
 
 use bytes::Bytes;
-use tribunal_records::{Batch, BatchHeader, HEADER_LEN, Record};
+use tribunal_records::{Batch, BatchHeader, HEADER_LEN, RecordView, Records};
 
 use crate::LogError;
 use crate::clean::CleanBy;
@@ -54,27 +54,28 @@ impl Filter<'_> {
         }
         self.transactions.meet(&header);
         let records = match self.transactions.is_aborted(&header) {
-            true => Vec::new(),
-            false => {
-                let mut records = read(&batch)?;
-                records.retain(|record| self.stays(&header, record));
-                records
-            }
+            true => None,
+            false => Some(read(&batch)?),
         };
+        // A small batch may have millions of records, so a byte is all that is kept of each.
+        let all = records.iter().flat_map(|records| records.views().flatten());
+        let stays: Vec<bool> = all.clone().map(|record| self.stays(&header, &record)).collect();
+        let records = all.zip(&stays).filter_map(|(record, stays)| stays.then_some(record));
+        let after = stays.iter().filter(|stays| **stays).count();
         let before = header.records_count.max(0) as usize;
-        if records.is_empty() {
+        if after == 0 {
             let needed = place.is_needed();
             let same = before == 0 && needed && batch.bytes.len() == HEADER_LEN;
             return Ok((needed.then(|| batch.emptied()), same));
         }
         let horizon = match header.delete_horizon() {
-            None if records.iter().any(|record| record.value.is_none()) => Some(self.new_horizon()),
+            None if records.clone().any(|record| record.value.is_none()) => Some(self.new_horizon()),
             known => known,
         };
-        if records.len() == before && horizon == header.delete_horizon() {
+        if after == before && horizon == header.delete_horizon() {
             return Ok((Some(batch.bytes), true));
         }
-        Ok((Some(batch.with_records(&records, horizon)), false))
+        Ok((Some(batch.with_views(records, horizon)), false))
     }
 
     /// A marker stays whole or goes. Its time runs once no batch of its transaction is left.
@@ -89,8 +90,8 @@ impl Filter<'_> {
             None => {
                 let records = read(&marker)?;
                 // Kafka leaves headers of markers.
-                let stays = !records.is_empty();
-                Ok((stays.then(|| marker.with_records(&records, Some(self.new_horizon()))), false))
+                let stays = records.views().next().is_some();
+                Ok((stays.then(|| marker.with_views(records.views().flatten(), Some(self.new_horizon()))), false))
             }
         }
     }
@@ -102,18 +103,21 @@ impl Filter<'_> {
 
     /// Kafka's rule: a record stays if the dirty part has no newer one of its key, and a tombstone only until the delete
     /// horizon of its batch (KIP-534). A record without key goes: it can only be from before the topic was compacted.
-    fn stays(&self, header: &BatchHeader, record: &Record) -> bool {
+    fn stays(&self, header: &BatchHeader, record: &RecordView<'_>) -> bool {
         if record.offset >= self.below {
             return true;
         }
-        let Some(key) = &record.key else { return false };
+        let Some(key) = record.key else { return false };
         let newest = self.keys.newest(key).is_none_or(|newest| record.offset >= newest);
         let lives = || header.delete_horizon().is_none_or(|horizon| self.by.now.as_millis() < horizon);
         newest && (record.value.is_some() || lives())
     }
 }
 
-fn read(batch: &Batch) -> Result<Vec<Record>, LogError> {
+/// The records of a batch, all of which can be read.
+fn read(batch: &Batch) -> Result<Records, LogError> {
     let unreadable = |_| LogError::Uncleanable { offset: batch.header.base_offset };
-    batch.decompressed_records().map_err(unreadable)?.collect::<Result<Vec<_>, _>>().map_err(unreadable)
+    let records = batch.decompressed_records().map_err(unreadable)?;
+    records.views().try_for_each(|record| record.map(drop)).map_err(unreadable)?;
+    Ok(records)
 }

@@ -53,9 +53,9 @@ impl Keys {
         let unreadable = |_| LogError::Uncleanable { offset: header.base_offset };
         let batch = Batch { header: *header, bytes };
         let records = batch.decompressed_records().map_err(unreadable)?;
-        let records = records.collect::<Result<Vec<_>, _>>().map_err(unreadable)?;
-        let dirty = records.iter().filter(|record| record.offset >= from);
-        let keys = dirty.filter_map(|record| Some((&record.key.as_ref()?[..], record.offset)));
+        records.views().try_for_each(|record| record.map(drop)).map_err(unreadable)?;
+        let dirty = records.views().flatten().filter(|record| record.offset >= from);
+        let keys = dirty.filter_map(|record| Some((record.key?, record.offset)));
         let size = |key: &[u8]| key.len() as u64 + ENTRY;
         // Which keys are new matters only if all of them together do not fit.
         if self.bytes + keys.clone().map(|(key, _)| size(key)).sum::<u64>() > memory {
