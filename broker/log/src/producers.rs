@@ -97,7 +97,9 @@ impl Producers {
         self.open.remove(&(first_offset, id));
         self.ended.push_back((first_offset, header.base_offset));
         let aborted = marker.kind == ControlType::Abort;
-        Some(Ended { producer_id: id, first_offset, last_offset: header.base_offset, aborted })
+        let last_offset = header.base_offset;
+        let last_stable_offset = self.first_open().unwrap_or(last_offset + 1);
+        Some(Ended { producer_id: id, first_offset, last_offset, last_stable_offset, aborted })
     }
 
     /// The offset at which the oldest open transaction begins. `None` if none is open.

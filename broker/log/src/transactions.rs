@@ -38,7 +38,16 @@ pub(crate) struct Ended {
     pub(crate) first_offset: i64,
     /// The offset of the marker.
     pub(crate) last_offset: i64,
+    /// The first offset of the oldest transaction that is still open, or else the offset after the marker.
+    pub(crate) last_stable_offset: i64,
     pub(crate) aborted: bool,
+}
+
+impl Ended {
+    fn entry(&self) -> AbortedTransaction {
+        let Ended { producer_id, first_offset, last_offset, last_stable_offset, .. } = *self;
+        AbortedTransaction { producer_id, first_offset, last_offset, last_stable_offset }
+    }
 }
 
 /// The aborted transactions of a log, with their files.
@@ -76,8 +85,8 @@ impl Aborted {
         self.unsynced.drain(..).map(|(_, file)| file).inspect(|&file| disk.sync(file, op)).collect()
     }
 
-    /// Closes the files of a segment that are to be synced, because they are about to lose their name. A sync of such a
-    /// file would fail.
+    /// Closes the files of a segment that are to be synced, because they are opened again or about to lose their name. A sync
+    /// of a file without a name would fail.
     fn forget<D: Disk>(&mut self, base: i64, disk: &mut D) {
         self.unsynced.iter().filter(|(of, _)| *of == base).for_each(|&(_, file)| disk.close(file));
         self.unsynced.retain(|(of, _)| *of != base);
@@ -129,23 +138,19 @@ impl Log {
         if !ended.aborted {
             return Ok(());
         }
-        let entry = self.aborted_entry(ended);
+        let entry = ended.entry();
         let base_offset = self.active().base_offset;
         let mut bytes = BytesMut::with_capacity(ENTRY_LEN);
         entry.encode(&mut bytes);
         let path = segment_file(&self.dir, base_offset, TXN_INDEX);
         let written = open_or_create(&path, disk).and_then(|file| disk.append(file, bytes.freeze()).map(|_| file));
         let file = self.wrote("append to the index of aborted transactions", written)?;
+        // The next sync may be a whole segment away, and one handle covers all writes to the file.
+        self.aborted.forget(base_offset, disk);
         self.aborted.unsynced.push((base_offset, file));
         self.aborted.entries.push(entry);
         self.sync.names_dirty = true;
         Ok(())
-    }
-
-    fn aborted_entry(&self, ended: Ended) -> AbortedTransaction {
-        let Ended { producer_id, first_offset, last_offset, .. } = ended;
-        let last_stable_offset = self.producers.first_open().unwrap_or(last_offset + 1);
-        AbortedTransaction { producer_id, first_offset, last_offset, last_stable_offset }
     }
 
     /// Reads the aborted transactions after a clean shutdown.
@@ -189,7 +194,7 @@ impl Log {
             self.sync.names_dirty = true;
         }
         let found = ended.iter().filter(|ended| ended.aborted && ended.last_offset >= from);
-        let found = found.map(|&ended| self.aborted_entry(ended));
+        let found = found.map(Ended::entry);
         self.aborted.entries = self.aborted.below(from).iter().copied().chain(found).collect();
         for i in self.segment_of(from)..self.segments.len() {
             let (base, end) = (self.segments[i].base_offset, self.segment_end(i));

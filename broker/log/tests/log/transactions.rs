@@ -229,3 +229,29 @@ fn an_index_that_is_written_anew_makes_no_producer_unknown() {
     log.truncate_to(last + 1, disk).unwrap();
     assert!(log.producers().get(7).is_some());
 }
+
+#[test]
+fn aborts_between_two_syncs_keep_one_file_open() {
+    let disk = &mut TestDisk::default();
+    let mut log = Log::create(DIR, LogConfig { segment_bytes: 1 << 20, ..small() }, 0, disk).unwrap();
+    let before = disk.handles();
+    for sequence in 0..20 {
+        log.append_as_leader(data(9, sequence, 1), 1, Time(0), disk).unwrap();
+        log.append_as_leader(marker(9, ControlType::Abort), 1, Time(0), disk).unwrap();
+    }
+    assert_eq!(disk.handles(), before + 1);
+}
+
+#[test]
+fn recovery_writes_the_index_as_it_was() {
+    let disk = &mut TestDisk::default();
+    let mut log = Log::create(DIR, small(), 0, disk).unwrap();
+    for batch in [data(8, 0, 1), data(9, 0, 1), marker(9, ControlType::Abort), marker(8, ControlType::Abort)] {
+        log.append_as_leader(batch, 1, Time(0), disk).unwrap();
+    }
+    disk.crash();
+    let checkpoints = Checkpoints { clean: false, log_start_offset: 0, cleaned: 0 };
+    let (log, _) = Log::open(DIR, small(), checkpoints, disk, |_| {}).unwrap();
+    let stable: Vec<i64> = log.aborted_transactions(0, 4).map(|entry| entry.last_stable_offset).collect();
+    assert_eq!(stable, [0, 4]);
+}

@@ -88,6 +88,11 @@ impl TestDisk {
         self.syncs.len()
     }
 
+    /// The number of handles that are open.
+    pub fn handles(&self) -> usize {
+        self.open.iter().flatten().count()
+    }
+
     /// Kills the process. Its open files and syncs in flight are gone, and the page cache survives.
     pub fn crash(&mut self) {
         self.open.clear();
