@@ -13,6 +13,7 @@
 //! | Kafka's historical bugs by name | `bugs.rs` |
 //! | comparisons of epochs that a measurement switches off | `guards.rs` |
 //! | rare paths that a hunt switches on | `rare.rs` |
+//! | how often a request may name the same thing | `repeats.rs` |
 //! | a broker's settings under Kafka's names | `config.rs` |
 //!
 //! It does not know the parts of the broker.
@@ -29,6 +30,7 @@ mod obs;
 mod obs_kind;
 mod outbox_obs;
 mod rare;
+mod repeats;
 mod schema_obs;
 pub mod syncs;
 mod ticket;
@@ -50,5 +52,6 @@ pub use obs::{
 pub use obs_kind::ObsKind;
 pub use outbox_obs::OutboxObs;
 pub use rare::RarePath;
+pub use repeats::Repeats;
 pub use schema_obs::SchemaObs;
 pub use ticket::Ticket;

@@ -13,6 +13,10 @@ use crate::gather::Gather;
 use crate::runtime::{Runtime, as_answer};
 use crate::tenant::{At, Steps, Tenant, Timers};
 
+/// The size in bytes at which a batch is given up, far above any usual `max.message.bytes`. Each record repeats the group id, so
+/// a small request can ask for gigabytes.
+const MAX_BATCH: usize = 16 << 20;
+
 /// The cluster's topics, as the replicas of a broker know them.
 #[derive(Debug)]
 pub(crate) struct Known<'a>(pub(crate) &'a Replicas);
@@ -279,6 +283,9 @@ fn batch(write: &Write, now_ms: i64) -> Result<Option<Bytes>, ErrorCode> {
     for record in &write.records {
         let (key, value) = record.encode().map_err(|_| ErrorCode::MessageTooLarge)?;
         builder.append(now_ms, Some(&key), value.as_deref(), &[]);
+        if builder.size() > MAX_BATCH {
+            return Err(ErrorCode::MessageTooLarge);
+        }
     }
     Ok(Some(builder.build()))
 }

@@ -1,6 +1,6 @@
 //! Routes requests to the shards of their groups.
 
-use tribunal_common::{Answer, BrokerConfig, Fx, Io};
+use tribunal_common::{Answer, BrokerConfig, Fx, Io, Repeats};
 use tribunal_contract::{ConnId, Disk};
 use tribunal_groups::{Groups, Out, Reply, Ticket, refuse_heartbeat};
 use tribunal_protocol::messages::consumer_group_describe_response::{
@@ -151,7 +151,8 @@ impl Coordinator {
     }
 
     fn describe(&self, request: DescribeGroupsRequest, version: i16, replicas: &Replicas) -> DescribeGroupsResponse {
-        let groups = request.groups.iter().map(|id| {
+        let mut repeats = Repeats::default();
+        let groups = request.groups.iter().filter(|id| repeats.admits(*id)).map(|id| {
             let mut described = match self.serving(id, replicas) {
                 Ok(partition) => self.shards[&partition].state.describe(id, version),
                 Err(error) => {
@@ -172,7 +173,8 @@ impl Coordinator {
         replicas: &Replicas,
         io: &Io<'_, D, F>,
     ) -> ConsumerGroupDescribeResponse {
-        let groups = request.group_ids.iter().map(|id| {
+        let mut repeats = Repeats::default();
+        let groups = request.group_ids.iter().filter(|id| repeats.admits(*id)).map(|id| {
             let refuse = |error: ErrorCode| ConsumerGroupDescribeResponseGroup {
                 group_id: id.clone(),
                 error_code: error.code(),
@@ -258,8 +260,11 @@ impl Coordinator {
             GROUPS_SINCE.. => request.groups,
             _ => vec![one_group(request)],
         };
+        let mut repeats = Repeats::default();
+        groups.retain(|group| repeats.admits(group.group_id.clone()));
         let refused = groups.iter_mut().map(|group| (unknown_topics(group, version, replicas), Default::default()));
         let parts = Parts::Fetch(refused.collect());
+        groups.iter_mut().for_each(limit_repeats);
         self.desk.gathers.insert(conn, Gather { version, missing: groups.len(), parts });
         for (part, group) in groups.iter().enumerate() {
             let ticket = Ticket { conn, part: part as u32 };
@@ -400,6 +405,13 @@ fn unknown_topics(
         }
     });
     unknown
+}
+
+fn limit_repeats(group: &mut OffsetFetchRequestGroup) {
+    let mut repeats = Repeats::default();
+    for OffsetFetchRequestTopics { name, partition_indexes, .. } in group.topics.iter_mut().flatten() {
+        partition_indexes.retain(|index| repeats.admits((*index, name.clone())));
+    }
 }
 
 fn refused_topic(topic: &OffsetFetchRequestTopics, error: ErrorCode) -> OffsetFetchResponseTopics {

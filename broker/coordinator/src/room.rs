@@ -6,7 +6,7 @@
 //! | all groups take half of it | no further group begins, and those that exist go on |
 //! | all groups take all of it | nothing is accepted that could add to them |
 //!
-//! Members can always leave, and groups can be deleted.
+//! Members can always leave, groups can be deleted, and a commit can replace offsets.
 
 use std::hash::{Hash, Hasher};
 
@@ -72,7 +72,8 @@ impl Coordinator {
         let is_new = || groups.get(group).is_none() && groups.consumer_group(group).is_none();
         if room.weight >= bound || room.weight >= bound / 2 && is_new() {
             room.added += step.div_ceil(REFUSALS);
-            return Err(ErrorCode::CoordinatorNotAvailable);
+            let adds_nothing = matches!(body, RequestBody::OffsetCommit(commit) if groups.is_replacement(commit));
+            return if adds_nothing { Ok(()) } else { Err(ErrorCode::CoordinatorNotAvailable) };
         }
         room.added += COST.0 + COST.1 * body.encoded_size(version);
         Ok(())

@@ -76,7 +76,8 @@ impl<T: Tenant> Shard<T> {
                 unknown += 1;
                 continue;
             }
-            for record in batch.records().map_err(|_| ErrorCode::CorruptMessage)? {
+            // Kafka compresses them with `offsets.topic.compression.codec`.
+            for record in batch.decompressed_records().map_err(|_| ErrorCode::CorruptMessage)? {
                 let record = record.map_err(|_| ErrorCode::CorruptMessage)?;
                 if header.attributes.is_control() {
                     self.state.replay_control(&header, record.key);

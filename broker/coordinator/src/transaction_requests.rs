@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_common::{Answer, Fx, Io, Ticket};
+use tribunal_common::{Answer, Fx, Io, Repeats, Ticket};
 use tribunal_contract::{ConnId, Disk};
 use tribunal_protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTransaction,
@@ -24,6 +24,10 @@ use crate::transactions::step;
 
 /// First version of AddPartitionsToTxn about several transactions.
 const SEVERAL_SINCE: i16 = 4;
+/// The bound on the bytes of a compiled pattern times the bytes of all transactional ids. Kafka has none.
+const MATCHING_WORK: usize = 1 << 29;
+/// The size in bytes that a compiled pattern may always have, and the greatest one.
+const PATTERN_BYTES: (usize, usize) = (16 << 10, 10 << 20);
 
 /// An answer to AddPartitionsToTxn in the making.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -162,12 +166,22 @@ impl Runtime<Transactions> {
             transactional_id: id.clone(),
             ..Default::default()
         };
-        let states = request.transactional_ids.iter().map(|id| match self.serving(id, replicas) {
+        let mut repeats = Repeats::default();
+        let ids = request.transactional_ids.iter().filter(|id| repeats.admits(*id));
+        let states = ids.map(|id| match self.serving(id, replicas) {
             _ if id.is_empty() => refused(id, ErrorCode::InvalidRequest),
             Ok(partition) => self.shards[&partition].state.describe(id),
             Err(error) => refused(id, error),
         });
         DescribeTransactionsResponse { transaction_states: states.collect(), ..Default::default() }
+    }
+
+    /// The pattern of ListTransactions. Matching takes its size times the length of the ids, so many ids need a small one.
+    fn compile(&self, pattern: &str) -> Result<regex_lite::Regex, regex_lite::Error> {
+        let ids = self.shards.values().flat_map(|shard| shard.state.iter());
+        let limit = MATCHING_WORK / ids.map(|(id, _)| id.len()).sum::<usize>().max(1);
+        let limit = limit.clamp(PATTERN_BYTES.0, PATTERN_BYTES.1);
+        regex_lite::RegexBuilder::new(&format!("^(?:{pattern})$")).size_limit(limit).build()
     }
 
     fn list(&self, request: &ListTransactionsRequest, now_ms: i64) -> ListTransactionsResponse {
@@ -176,7 +190,7 @@ impl Runtime<Transactions> {
             return refused(ErrorCode::CoordinatorLoadInProgress);
         }
         let pattern = request.transactional_id_pattern.as_ref().filter(|pattern| !pattern.is_empty());
-        let Ok(pattern) = pattern.map(|pattern| regex_lite::Regex::new(&format!("^(?:{pattern})$"))).transpose() else {
+        let Ok(pattern) = pattern.map(|pattern| self.compile(pattern)).transpose() else {
             return refused(ErrorCode::InvalidRegularExpression);
         };
         let known = |name: &&Str| State::from_name(name).is_some();

@@ -97,7 +97,8 @@ impl Groups {
             .flat_map(|group| &group.offsets)
             .flat_map(|(topic, partitions)| partitions.keys().map(|partition| (topic.clone(), *partition)))
             .collect();
-        let unstable: Vec<(Str, i32)> = self.unstable_of(&id).filter(|place| !offsets.contains(place)).collect();
+        let unstable: Vec<(Str, i32)> =
+            self.unstable_of(&id).filter(|place| offsets.binary_search(place).is_err()).collect();
         let offsets = [offsets, unstable].concat();
         let of_group = match consumers {
             Some(group) => group.tombstones(&id),
@@ -130,11 +131,13 @@ impl Groups {
         if group.is_some_and(|group| group.state != State::Empty && !group.of_consumers()) {
             return refuse(ErrorCode::NonEmptyGroup, out);
         }
+        let of_classic = group.filter(|group| !group.members.is_empty()).map(Group::subscribes_to);
+        let of_consumers = consumers.map(|group| group.subscribes_to());
         let mut offsets = Vec::new();
         let topics = request.topics.iter().map(|topic| {
             let name = topic.name.detach();
-            let in_use = group.is_some_and(|group| group.subscribes_to(&name) && !group.members.is_empty())
-                || consumers.is_some_and(|group| group.subscribes_to(&name));
+            let in_use = of_classic.as_ref().is_some_and(|reads| reads(&name))
+                || of_consumers.as_ref().is_some_and(|reads| reads(&name));
             let partitions = topic.partitions.iter().map(|partition| {
                 let index = partition.partition_index;
                 let known = group.and_then(|group| group.offsets.get(&name));
@@ -156,6 +159,8 @@ impl Groups {
         if offsets.is_empty() {
             return out.reply(ticket, reply);
         }
+        offsets.sort_unstable();
+        offsets.dedup();
         remove(&id, &offsets, None, Some((ticket, reply)), out);
     }
 }

@@ -23,13 +23,14 @@ impl Groups {
             let mut offsets = Vec::new();
             // What an open transaction may change is in use.
             let mut kept = self.unstable_of(id).count();
+            let (of_classic, of_consumers) = (group.subscribes_to(), consumers.map(|group| group.subscribes_to()));
             for (topic, partitions) in &group.offsets {
                 for (partition, offset) in partitions {
-                    let expired = match consumers {
-                        Some(group) if group.subscribes_to(topic) => false,
+                    let expired = match &of_consumers {
+                        Some(reads) if reads(topic) => false,
                         Some(_) if offset.expires_ms >= 0 => cx.now_ms >= offset.expires_ms,
                         Some(_) => is_over(offset.committed_ms, cx),
-                        None => has_expired(group, topic, offset, cx),
+                        None => has_expired(group, || group.of_consumers() && !of_classic(topic), offset, cx),
                     };
                     match expired && !self.is_unstable(id, topic, *partition) {
                         true => offsets.push((topic.clone(), *partition)),
@@ -80,8 +81,8 @@ impl Groups {
     }
 }
 
-fn has_expired(group: &Group, topic: &Str, offset: &Offset, cx: Context<'_>) -> bool {
-    let is_unread = || group.of_consumers() && !group.subscribes_to(topic);
+/// `is_unread` tells whether no member subscribes to the topic of the offset.
+fn has_expired(group: &Group, is_unread: impl Fn() -> bool, offset: &Offset, cx: Context<'_>) -> bool {
     if offset.expires_ms >= 0 {
         let is_unused = group.state == State::Empty || group.state == State::Stable && is_unread();
         return is_unused && cx.now_ms >= offset.expires_ms;

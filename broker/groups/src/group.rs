@@ -1,5 +1,6 @@
 //! A consumer group and its rules.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
@@ -254,9 +255,10 @@ impl Group {
         Some(topics)
     }
 
-    /// Whether a member may subscribe to the topic, so that its offsets are in use.
-    pub(crate) fn subscribes_to(&self, topic: &Str) -> bool {
-        self.subscribed().map_or(self.of_consumers(), |topics| topics.contains(topic))
+    /// Tells whether a member may subscribe to a topic, so that its offsets are in use. The subscriptions are parsed once.
+    pub(crate) fn subscribes_to(&self) -> impl Fn(&Str) -> bool {
+        let topics = LazyCell::new(|| self.subscribed());
+        move |topic| (*topics).as_ref().map_or(self.of_consumers(), |topics| topics.contains(topic))
     }
 
     /// Whether this generation took a partition from the member and gave it to nobody. Only the member's next JoinGroup

@@ -119,11 +119,11 @@ impl Groups {
 
     /// As in Kafka it begins with the instance id or the client id. Assignors sort members by it.
     pub(crate) fn next_member_id(&mut self, instance: Option<&Str>, caller: Caller<'_>) -> Str {
-        /// A client id may fill a string of the protocol by itself.
+        /// Either id may fill a string of the protocol by itself.
         const MAX_NAME: usize = 255;
         self.given += 1;
         let client = if (1..=MAX_NAME).contains(&caller.name.len()) { caller.name } else { "member" };
-        let name = instance.map_or(client, |instance| instance.as_str());
+        let name = instance.filter(|instance| instance.len() <= MAX_NAME).map_or(client, |instance| instance.as_str());
         Str::from(format!("{name}-{}-{:08x}", self.prefix, self.given))
     }
 

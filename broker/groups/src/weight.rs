@@ -1,5 +1,6 @@
 //! The memory that groups take, estimated from what clients have put into them.
 
+use tribunal_protocol::messages::OffsetCommitRequest;
 use tribunal_protocol::{Bytes, Str};
 
 use crate::consumer::ConsumerGroup;
@@ -20,6 +21,18 @@ impl Groups {
         let open = self.open.values().flatten();
         let open = open.map(|((group, ..), pending)| ENTRY + group.len() + pending.offset.metadata.len());
         classic.chain(consumers).chain(open).sum()
+    }
+
+    /// Whether a commit adds nothing to the weight: each of its offsets replaces one with as much metadata or more.
+    pub fn is_replacement(&self, commit: &OffsetCommitRequest) -> bool {
+        let Some(group) = self.groups.get(&commit.group_id) else { return false };
+        commit.topics.iter().all(|topic| {
+            let known = group.offsets.get(&topic.name);
+            topic.partitions.iter().all(|new| {
+                let old = known.and_then(|known| known.get(&new.partition_index));
+                old.is_some_and(|old| new.committed_metadata.as_ref().is_none_or(|new| new.len() <= old.metadata.len()))
+            })
+        })
     }
 }
 

@@ -1,7 +1,7 @@
 //! DescribeProducers: the producers that a replica knows (KIP-664). Administrators find hanging transactions with it, and ask
 //! followers too.
 
-use tribunal_common::TopicIdPartition;
+use tribunal_common::{Repeats, TopicIdPartition};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::DescribeProducersRequest;
 use tribunal_protocol::messages::describe_producers_response::{
@@ -13,13 +13,15 @@ use crate::replicas::Replicas;
 impl Replicas {
     /// Answers DescribeProducers.
     pub fn describe_producers(&self, request: &DescribeProducersRequest) -> DescribeProducersResponse {
+        let mut repeats = Repeats::default();
         let topics = request.topics.iter().map(|topic| {
             let id = self.topic_id(&topic.name);
             let describe = |partition_index: i32| match self.active_producers(id, partition_index) {
                 Ok(active_producers) => PartitionResponse { partition_index, active_producers, ..Default::default() },
                 Err(error) => PartitionResponse { partition_index, error_code: error.code(), ..Default::default() },
             };
-            let partitions = topic.partition_indexes.iter().map(|&index| describe(index)).collect();
+            let indexes = topic.partition_indexes.iter().filter(|&&index| repeats.admits((index, &topic.name)));
+            let partitions = indexes.map(|&index| describe(index)).collect();
             TopicResponse { name: topic.name.clone(), partitions }
         });
         DescribeProducersResponse { topics: topics.collect(), ..Default::default() }

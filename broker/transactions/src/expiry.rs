@@ -21,17 +21,17 @@ impl Transactions {
                 ids.push(id.clone());
             }
         }
-        while !ids.is_empty() {
+        let mut rest = &ids[..];
+        while !rest.is_empty() {
             let mut bytes = 0;
             let fits = |id: &&Str| {
                 bytes += id.len();
                 bytes <= BATCH_BYTES
             };
-            let count = ids.iter().take_while(fits).count().max(1);
-            let rest = ids.split_off(count);
+            let (ids, later) = rest.split_at(rest.iter().take_while(fits).count().max(1));
             let tombstones = ids.iter().map(|id| (TransactionRecord { id: id.clone(), value: None }, 0));
-            out.writes.push(Write { records: tombstones.collect(), then: Then::Forget { ids } });
-            ids = rest;
+            out.writes.push(Write { records: tombstones.collect(), then: Then::Forget { ids: ids.to_vec() } });
+            rest = later;
         }
     }
 }

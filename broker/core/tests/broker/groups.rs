@@ -11,11 +11,11 @@ use tribunal_protocol::messages::offset_fetch_request::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
 };
 use tribunal_protocol::messages::{
-    ConsumerGroupHeartbeatRequest, DeleteTopicsRequest, DescribeConfigsRequest, FindCoordinatorRequest,
-    IncrementalAlterConfigsRequest, JoinGroupRequest, join_group_request,
+    ConsumerGroupHeartbeatRequest, DeleteTopicsRequest, DescribeConfigsRequest, DescribeGroupsRequest,
+    FindCoordinatorRequest, IncrementalAlterConfigsRequest, JoinGroupRequest, join_group_request,
 };
 use tribunal_protocol::{ApiKey, ErrorCode, RequestBody, ResponseBody, Sampler, Str, Uuid, versions};
-use tribunal_records::{BatchBuilder, BatchHeader, BatchOptions};
+use tribunal_records::{BatchBuilder, BatchHeader, BatchOptions, Batches, Compression};
 
 use super::clients::produce;
 use super::support::Cluster;
@@ -329,4 +329,81 @@ fn a_flood_of_members_or_groups_is_refused_and_other_groups_go_on() {
     assert_eq!(commit(&mut cluster, 1, 42), ErrorCode::None);
     // There is room again once the sessions have ended.
     cluster.until(|cluster| (0..10).any(|_| join(cluster, 999, 0) == ErrorCode::None));
+}
+
+/// Commits the first partition of the topic so many times in one request, each with this metadata.
+fn commit_of(cluster: &mut Cluster, group: &str, times: usize, metadata: &str) -> ErrorCode {
+    let partition =
+        OffsetCommitRequestPartition { committed_metadata: Some(metadata.to_owned().into()), ..Default::default() };
+    let partitions = vec![partition; times];
+    let topics = vec![OffsetCommitRequestTopic { name: "orders".into(), partitions, ..Default::default() }];
+    let group_id = group.to_owned().into();
+    let request = OffsetCommitRequest { group_id, generation_id_or_member_epoch: -1, topics, ..Default::default() };
+    let ResponseBody::OffsetCommit(response) = cluster.ask(1, 9, request.into()) else { panic!() };
+    ErrorCode::from_code(response.topics[0].partitions[0].error_code)
+}
+
+#[test]
+fn offsets_are_replaced_when_other_groups_have_taken_all_room() {
+    let mut cluster = alone();
+    let names = (0..1_000).map(|number| format!("flood-{number}"));
+    let flood: Vec<String> = names.take_while(|name| commit_of(&mut cluster, name, 1, "") == ErrorCode::None).collect();
+    let large = "x".repeat(4_000);
+    let refused = flood.iter().find(|name| commit_of(&mut cluster, name, 1, &large) != ErrorCode::None);
+    assert!(refused.is_some(), "{} groups have grown", flood.len());
+    assert_eq!(commit(&mut cluster, 1, 42), ErrorCode::None);
+    assert_eq!(committed(&mut cluster, 1), Ok(42));
+}
+
+#[test]
+fn a_commit_whose_records_would_have_gigabytes_is_refused() {
+    let mut cluster = alone();
+    assert_eq!(commit_of(&mut cluster, &"g".repeat(32_000), 100_000, ""), ErrorCode::UnknownServerError);
+    assert_eq!(commit(&mut cluster, 1, 42), ErrorCode::None);
+}
+
+#[test]
+fn what_a_request_names_again_and_again_is_answered_twice() {
+    let mut cluster = alone();
+    let request = DescribeGroupsRequest { groups: vec![GROUP; 9], ..Default::default() };
+    let ResponseBody::DescribeGroups(described) = cluster.ask(1, 5, request.into()) else { panic!() };
+    assert_eq!(described.groups.len(), 2);
+    let topic = OffsetFetchRequestTopics { name: "orders".into(), partition_indexes: vec![0; 9], ..Default::default() };
+    let group = OffsetFetchRequestGroup { group_id: GROUP, topics: Some(vec![topic; 9]), ..Default::default() };
+    let request = OffsetFetchRequest { groups: vec![group; 9], ..Default::default() };
+    let ResponseBody::OffsetFetch(fetched) = cluster.ask(1, 9, request.into()) else { panic!() };
+    let partitions = fetched.groups.iter().flat_map(|group| &group.topics).flat_map(|topic| &topic.partitions);
+    assert_eq!(partitions.map(|partition| partition.committed_offset).collect::<Vec<_>>(), [41; 4]);
+}
+
+#[test]
+fn a_member_with_the_longest_instance_id_gets_an_id_that_fits_a_string() {
+    let mut cluster = alone();
+    let request = JoinGroupRequest {
+        group_id: "static".into(),
+        session_timeout_ms: 30_000,
+        rebalance_timeout_ms: 30_000,
+        group_instance_id: Some("i".repeat(i16::MAX as usize).into()),
+        protocol_type: "consumer".into(),
+        protocols: vec![join_group_request::JoinGroupRequestProtocol { name: "range".into(), ..Default::default() }],
+        ..Default::default()
+    };
+    let ResponseBody::JoinGroup(joined) = cluster.ask(1, 5, request.into()) else { panic!() };
+    assert_eq!(joined.error_code, 0);
+    assert!(joined.member_id.len() < 300, "{}", joined.member_id.len());
+}
+
+#[test]
+fn a_coordinator_loads_compressed_batches() {
+    let mut cluster = alone();
+    cluster.kill(1);
+    let disk = cluster.disk(1);
+    for path in disk.paths().iter().filter(|path| path.starts_with("__consumer_offsets") && path.ends_with(".log")) {
+        disk.edit(path, |log| {
+            let batches = Batches::new(log.clone().into()).map(|batch| batch.unwrap().compressed(Compression::Gzip));
+            *log = batches.flat_map(|batch| batch.bytes).collect();
+        });
+    }
+    cluster.start(1);
+    cluster.until(|cluster| committed(cluster, 1) == Ok(41));
 }

@@ -340,3 +340,28 @@ fn requests_of_any_content_leave_a_coordinator_that_serves_others() {
     assert_eq!(cluster.halted(at), None);
     cluster.until(|cluster| add(cluster, at, producer) == ErrorCode::None);
 }
+
+#[test]
+fn a_pattern_that_would_take_seconds_to_match_is_refused() {
+    let mut cluster = cluster();
+    let id = Str::from("x".repeat(32_000));
+    let at = coordinator(&mut cluster, 1, id.clone(), TRANSACTION);
+    let request = InitProducerIdRequest {
+        transactional_id: Some(id),
+        transaction_timeout_ms: 20_000,
+        producer_id: -1,
+        producer_epoch: -1,
+        ..Default::default()
+    };
+    cluster.until(|cluster| {
+        matches!(cluster.ask(at, 5, request.clone().into()), ResponseBody::InitProducerId(got) if got.error_code == 0)
+    });
+    for (pattern, error, count) in
+        [("(?:.*x){4000}y", ErrorCode::InvalidRegularExpression, 0), ("x+", ErrorCode::None, 1)]
+    {
+        let transactional_id_pattern = Some(Str::from_static(pattern));
+        let request = ListTransactionsRequest { transactional_id_pattern, duration_filter: -1, ..Default::default() };
+        let ResponseBody::ListTransactions(listed) = cluster.ask(at, 2, request.into()) else { panic!() };
+        assert_eq!((listed.error_code, listed.transaction_states.len()), (error.code(), count));
+    }
+}

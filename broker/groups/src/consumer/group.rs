@@ -1,5 +1,6 @@
 //! A group of the consumer protocol. Its state results from its records alone.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -195,10 +196,10 @@ impl ConsumerGroup {
         self.members.values().any(|member| member.holds(topic, partition))
     }
 
-    /// Whether a member subscribes to a topic.
-    pub(crate) fn subscribes_to(&self, topic: &Str) -> bool {
-        self.members.values().any(|member| member.topics.contains(topic))
-            || self.patterns.values().any(|matched| matched.topics.contains(topic))
+    /// Tells whether a member subscribes to a topic. The subscriptions are collected once.
+    pub(crate) fn subscribes_to(&self) -> impl Fn(&Str) -> bool {
+        let topics = LazyCell::new(|| self.subscribed());
+        move |topic| topics.contains(topic)
     }
 
     /// The names of all topics that members subscribe to.

@@ -23,10 +23,10 @@ pub trait Topics: Debug {
 
 /// The regular expression that matches whole names. `None` if it is invalid.
 ///
-/// Kafka uses RE2. The differences concern characters that no topic name has, and `\Q…\E`, which is translated.
+/// Kafka uses RE2. Here Unicode's classes, such as `\pL`, are refused, and `\Q…\E` is translated. The other differences concern
+/// characters that no topic name has.
 pub(crate) fn compile(pattern: &str) -> Option<Regex> {
-    let mut text = String::with_capacity(pattern.len() + 8);
-    text.push_str("^(?:");
+    let mut text = String::with_capacity(pattern.len());
     let mut rest = pattern;
     while let Some((before, quoted)) = rest.split_once("\\Q") {
         // An escaped backslash before the Q quotes nothing.
@@ -42,10 +42,9 @@ pub(crate) fn compile(pattern: &str) -> Option<Regex> {
         rest = after;
     }
     text.push_str(rest);
-    text.push_str(")$");
     // `a)(b` would be valid only with what surrounds it.
-    Regex::new(rest).ok()?;
-    Regex::new(&text).ok()
+    Regex::new(&text).ok()?;
+    Regex::new(&format!("^(?:{text})$")).ok()
 }
 
 /// The topics that match a regular expression.
@@ -122,8 +121,9 @@ mod tests {
         let matches = |pattern: &str, name: &str| compile(pattern).is_some_and(|regex| regex.is_match(name));
         assert!(matches("a.*", "abc") && !matches("b", "abc") && matches("a|abc", "abc"));
         assert!(matches(r"\Qa.b\E-\d+", "a.b-12") && !matches(r"\Qa.b\E-\d+", "axb-12") && matches(r"\Qa.b", "a.b"));
+        assert!(matches(r"(\Qa.b\E|t)", "a.b") && matches(r"\Qa\E+", "aa") && matches(r"\Qa\E?t", "t"));
         assert!(matches(r"[[:alpha:]]+", "abc"));
-        for invalid in ["a(", "[", "*", "a)(b", r"(?=a)", r"(a)\1"] {
+        for invalid in ["a(", "[", "*", "a)(b", r"a)(\Qb\E", r"(?=a)", r"(a)\1"] {
             assert!(compile(invalid).is_none(), "{invalid}");
         }
     }
