@@ -141,13 +141,13 @@ pub trait Verifying: Member {
         &mut self,
         conn: ConnId,
         version: i16,
-        request: ProduceRequest,
+        mut request: ProduceRequest,
         io: &mut Io<'_, D, F>,
     ) -> Answer {
         let is_asked = io.cfg.transactions.verify || version >= PRODUCE_ADDS_SINCE;
         let bumps = version >= PRODUCE_ADDS_SINCE;
         let replicas = self.desk().replicas;
-        let guarded = if is_asked { replicas.guard_produce(version, &request, bumps) } else { None };
+        let guarded = if is_asked { replicas.guard_produce(version, &mut request, bumps) } else { None };
         match guarded {
             Some((producer, partitions)) if !partitions.is_empty() => {
                 let transactional_id = request.transactional_id.clone().unwrap_or_default();

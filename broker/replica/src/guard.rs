@@ -89,12 +89,15 @@ impl Replicas {
     /// The producer of a transactional Produce, and the partitions for which its coordinator must be asked first. Each
     /// gets a guard. `None` if no batch is transactional, or if the batches name several producers, which
     /// [`Replicas::produce`] refuses.
+    ///
+    /// Of a partition that is named twice only the last batch stays, so that what is guarded is what will be appended.
     pub fn guard_produce(
         &mut self,
         version: i16,
-        request: &ProduceRequest,
+        request: &mut ProduceRequest,
         bumps: bool,
     ) -> Option<(Beginner, Vec<Guarded>)> {
+        crate::merge::merge(&mut request.topic_data);
         self.guard_others(version, request, bumps, &BTreeSet::new())
     }
 

@@ -6,8 +6,8 @@ use tribunal_protocol::messages::write_txn_markers_request::WriteTxnMarkersReque
 use tribunal_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult, WriteTxnMarkersResponse,
 };
-use tribunal_protocol::{ErrorCode, Str};
-use tribunal_records::{BatchBuilder, BatchOptions, ControlType, control_key};
+use tribunal_protocol::{Bytes, ErrorCode, Str};
+use tribunal_records::{Batch, BatchBuilder, BatchHeader, BatchOptions, ControlType, control_key};
 
 use crate::internal::is_internal;
 use crate::partition::Role;
@@ -156,16 +156,26 @@ impl Replicas {
         value[2..].copy_from_slice(&marker.coordinator_epoch.to_be_bytes());
         let mut builder = BatchBuilder::new(options);
         builder.append(io.now.as_millis(), Some(&control_key(kind)), Some(&value), &[]);
-        let leader_epoch = partition.leader_epoch;
+        let batch = builder.build();
         // A crash within the write may leave the marker in the log, so this is said before it.
-        io.fx.observe(Obs::TransactionMarked {
-            partition: id,
-            producer: (marker.producer_id, marker.producer_epoch),
-            coordinator_epoch: marker.coordinator_epoch,
-            committed: marker.committed,
-            offset: partition.log.end_offset(),
-            leader_epoch,
-        });
-        self.write(at, builder.build(), io).map_err(|refusal| refusal.error)
+        if let Some(marked) = marked(&batch, id, partition.log.end_offset(), partition.leader_epoch) {
+            io.fx.observe(marked);
+        }
+        self.write(at, batch, io).map_err(|refusal| refusal.error)
     }
+}
+
+/// The observation of a marker. It is read from the bytes, so that the judge sees what consumers will, and not what was meant.
+fn marked(bytes: &Bytes, partition: TopicIdPartition, offset: i64, leader_epoch: i32) -> Option<Obs> {
+    let header = BatchHeader::parse(bytes).ok().filter(|header| header.attributes.is_control())?;
+    let records = Batch { header, bytes: bytes.clone() }.records().ok()?;
+    let record = records.views().next()?.ok()?;
+    Some(Obs::TransactionMarked {
+        partition,
+        producer: (header.producer_id, header.producer_epoch),
+        coordinator_epoch: i32::from_be_bytes(*record.value?.last_chunk()?),
+        committed: ControlType::from_key(record.key?)? == ControlType::Commit,
+        offset,
+        leader_epoch,
+    })
 }

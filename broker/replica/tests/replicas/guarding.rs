@@ -40,8 +40,8 @@ fn request(batches: &[(i64, i16, i32)]) -> ProduceRequest {
 
 /// Sets the guard for a batch, as before the question to the coordinator.
 fn guard(world: &mut World, epoch: i16, sequence: i32, bumps: bool) -> Option<Guarded> {
-    let request = request(&[(PRODUCER, epoch, sequence)]);
-    let (_, guarded) = world.with(1, |replicas, _| replicas.guard_produce(VERSION, &request, bumps))?;
+    let mut request = request(&[(PRODUCER, epoch, sequence)]);
+    let (_, guarded) = world.with(1, |replicas, _| replicas.guard_produce(VERSION, &mut request, bumps))?;
     guarded.first().copied()
 }
 
@@ -157,4 +157,13 @@ fn a_partition_that_nobody_asked_about_is_not_confirmed() {
         |asked| world.with(1, |replicas, _| replicas.guard_others(VERSION, &request, true, &asked)).unwrap().1;
     assert_eq!(others([PARTITION].into()), []);
     assert_eq!(others([].into()).len(), 1);
+}
+
+#[test]
+fn a_batch_that_another_one_replaces_does_not_hide_the_producer() {
+    let mut request = request(&[(PRODUCER + 1, 0, 0), (PRODUCER, 0, 0)]);
+    request.topic_data[0].partition_data[1].index = 0;
+    let (producer, guarded) =
+        world().with(1, |replicas, _| replicas.guard_produce(VERSION, &mut request, false)).unwrap();
+    assert_eq!((producer.id, guarded.len()), (PRODUCER, 1));
 }
