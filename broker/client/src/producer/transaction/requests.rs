@@ -34,6 +34,13 @@ pub(crate) enum TransactionCall {
     End { commit: bool },
 }
 
+impl TransactionCall {
+    /// Whether the request opens the transaction at its coordinator, unless it is refused.
+    fn adds(self) -> bool {
+        matches!(self, TransactionCall::AddPartitions | TransactionCall::AddOffsets)
+    }
+}
+
 impl Producer {
     /// The next request about the transaction. `None` if there is nothing to ask, or if batches are on their way.
     fn transaction_due(&self) -> Option<TransactionCall> {
@@ -101,7 +108,6 @@ impl Producer {
         let names: Vec<(Str, i32)> = match &mut self.transactor {
             Some(transactor) if call == TransactionCall::AddPartitions => {
                 transactor.adding.append(&mut transactor.pending);
-                transactor.started = true;
                 let slots = transactor.adding.iter().map(|&slot| self.metadata.slot(slot));
                 slots.map(|slot| (self.metadata.topic(slot.topic).name.clone(), slot.partition)).collect()
             }
@@ -153,7 +159,6 @@ impl Producer {
                 (versions::ADD_PARTITIONS_TO_TXN, request.into())
             }
             TransactionCall::AddOffsets => {
-                transactor.started = true;
                 let group_id = transactor.offsets.as_mut().map(|offsets| {
                     offsets.step = Step::Adding;
                     offsets.group.group.clone()
@@ -254,6 +259,7 @@ impl Producer {
     fn transaction_step_done(&mut self, call: TransactionCall) {
         let Some(transactor) = &mut self.transactor else { return };
         transactor.failures = 0;
+        transactor.started |= call.adds();
         match call {
             TransactionCall::AddPartitions => {
                 transactor.partitions.append(&mut transactor.adding);
@@ -282,6 +288,8 @@ impl Producer {
         match verdict::of_request(error) {
             Verdict::Retry { find } => {
                 if find {
+                    // The request may have taken effect.
+                    transactor.started |= call.adds();
                     let group = matches!(call, TransactionCall::CommitOffsets | TransactionCall::Find { group: true });
                     *(if group { &mut transactor.group } else { &mut transactor.coordinator }) = Coordinator::Unknown;
                 }

@@ -40,9 +40,7 @@ pub(crate) fn of_request(error: ErrorCode) -> Verdict {
         | ErrorCode::CoordinatorNotAvailable
         | ErrorCode::RequestTimedOut
         | ErrorCode::NetworkException => Verdict::Retry { find: true },
-        ErrorCode::CoordinatorLoadInProgress
-        | ErrorCode::ConcurrentTransactions
-        | ErrorCode::UnknownTopicOrPartition => Verdict::Retry { find: false },
+        error if error.is_retriable() => Verdict::Retry { find: false },
         ErrorCode::TransactionAbortable
         | ErrorCode::UnknownProducerId
         | ErrorCode::OperationNotAttempted
@@ -71,6 +69,11 @@ mod tests {
     fn a_late_member_aborts_and_a_busy_coordinator_is_asked_again() {
         assert_eq!(of_request(ErrorCode::IllegalGeneration), Verdict::Abortable);
         assert_eq!(of_request(ErrorCode::ConcurrentTransactions), Verdict::Retry { find: false });
+        for error in
+            [ErrorCode::CoordinatorLoadInProgress, ErrorCode::UnknownTopicOrPartition, ErrorCode::NotEnoughReplicas]
+        {
+            assert_eq!(of_request(error), Verdict::Retry { find: false });
+        }
         assert_eq!(of_request(ErrorCode::NotCoordinator), Verdict::Retry { find: true });
         assert_eq!(of_request(ErrorCode::InvalidTxnState), Verdict::Fatal);
     }
