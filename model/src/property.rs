@@ -67,7 +67,7 @@ tribunal_common::named! {
             StaticMemberKept = "static-member-kept", "A new coordinator knows a static member by the member id under which it was last assigned partitions, or by a newer one (KIP-345).";
             StrongIsr = "strong-isr", "Every in-sync replica holds everything below any presumed leader's high watermark.";
             TransactionAtomicity = "transaction-atomicity", "Every partition of a transaction gets the marker that the coordinator has decided on and its producer was told, and no marker ends another transaction (KIP-890).";
-            TransactionEpochs = "transaction-epochs", "In a partition, the epochs of a producer and of its transaction coordinator never go back.";
+            TransactionEpochs = "transaction-epochs", "The epochs of a producer and of its transaction coordinator never go back, and a fenced producer writes to no partition.";
             TransactionIsolation = "transaction-isolation", "A consumer with isolation.level=read_committed gets no record of an open or aborted transaction.";
             TransactionMarkers = "transaction-markers", "A transaction is complete only once each of its partitions has its marker.";
             TransactionalOffsets = "transactional-offsets", "A member never gets an offset that only an open or aborted transaction has committed (KIP-98).";

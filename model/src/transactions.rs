@@ -42,6 +42,11 @@ struct Decision {
 }
 
 impl Decision {
+    /// Whether the outcome is decided, and markers are on their way.
+    fn is_ending(&self) -> bool {
+        matches!(self.state, TransactionState::Committing | TransactionState::Aborting)
+    }
+
     /// Whether this is news from a coordinator that does not know yet that the one of `known` has replaced it. One that was
     /// paused still learns that its last records were committed, which its successor has long read.
     fn is_overtaken_by(&self, known: &Decision, truth: &Truth) -> bool {
@@ -176,7 +181,7 @@ impl Transactions {
         }
         let Kind::Marker { coordinator_epoch, committed } = written.kind else {
             ledger.apply(written);
-            return None;
+            return self.fenced(id, written, names, truth);
         };
         if let Some(known) = known.filter(|known| known.1 > coordinator_epoch) {
             let detail = format!(
@@ -209,6 +214,23 @@ impl Transactions {
             "{called} offset {offset}: a marker {ends} the records of producer {producer_id} from offset {first} on, but {why}"
         );
         Some((Property::TransactionAtomicity, Some(id), detail))
+    }
+
+    /// The violation by records of an epoch that the coordinator has ended, in a partition that knows no later one. Until the
+    /// transaction of that epoch is complete, a marker is still to come for them.
+    fn fenced(&self, id: TopicIdPartition, written: Written, names: &Names, truth: &Truth) -> Option<Broken> {
+        let (producer_id, epoch) = written.producer;
+        let decision = self.decisions.get(&producer_id).filter(|decision| decision.epoch > epoch)?;
+        if decision.is_ending() || truth.has_lost_records() {
+            return None;
+        }
+        let (called, offset) = (names.of_partition(id), written.offsets.0);
+        let detail = format!(
+            "{called} offset {offset}: producer {producer_id} writes in epoch {epoch}, but the coordinator of {} has fenced it \
+             with epoch {}",
+            decision.id, decision.epoch
+        );
+        Some((Property::TransactionEpochs, Some(id), detail))
     }
 
     /// What a replica's cleaner has kept replaces a part of its log.
@@ -259,11 +281,14 @@ impl Transactions {
         if let TransactionState::Committing | TransactionState::Aborting = state {
             self.offsets.end(producer_id, state == TransactionState::Committing);
         }
-        let before = self.decisions.insert(producer_id, decision);
-        let ended = before.filter(|before| {
-            state == TransactionState::Complete
-                && matches!(before.state, TransactionState::Committing | TransactionState::Aborting)
-        })?;
+        let before = self.decisions.insert(producer_id, decision)?;
+        if before.epoch > epoch && !truth.has_lost_records() {
+            let Decision { id, epoch: known, .. } = before;
+            let detail =
+                format!("the coordinator of {id} takes producer {producer_id} back from epoch {known} to {epoch}");
+            return Some((Property::TransactionEpochs, None, detail));
+        }
+        let ended = Some(before).filter(|before| state == TransactionState::Complete && before.is_ending())?;
         for (topic, partition) in &ended.partitions {
             let Some(topic) = names.id_of(topic) else { continue };
             let place = TopicIdPartition { topic, partition: *partition };
@@ -324,9 +349,9 @@ impl Transactions {
         Some(Violation { property, partition: Some(id), at, node: Some(node), detail, cause: Vec::new() })
     }
 
-    /// A transaction that is open in a partition though its coordinator has none, if there is one.
-    pub fn hanging(&self, names: &Names) -> Option<String> {
-        for (id, ledger) in &self.ledgers {
+    /// A transaction that is open in one of these partitions though its coordinator has none, if there is one.
+    pub fn hanging(&self, among: impl Fn(TopicIdPartition) -> bool, names: &Names) -> Option<String> {
+        for (id, ledger) in self.ledgers.iter().filter(|(id, _)| among(**id)) {
             for (producer_id, first) in ledger.all_open() {
                 let decision = self.decisions.get(&producer_id);
                 let is_known = decision.is_some_and(|decision| {

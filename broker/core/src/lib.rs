@@ -42,6 +42,7 @@ pub use broker::{Broker, BrokerInput};
 pub use publish::{Unpublished, observe_change, set_strays_aside};
 pub use transactions::Desk;
 pub use tribunal_common::{BrokerConfig, Bug, Bugs, FlushPolicy, Obs, TruncationMode};
+pub use tribunal_controller::MetadataImage;
 /// The partition of `__consumer_offsets` that a group belongs to.
 pub use tribunal_coordinator::partition_of;
 pub use verify::{Verifier, Verifying};

@@ -214,7 +214,7 @@ impl Truth {
     }
 
     /// Whether committed records of any partition were lost.
-    pub(crate) fn has_lost_records(&self) -> bool {
+    pub fn has_lost_records(&self) -> bool {
         self.ids.iter().any(|(id, _)| self.is_rebased(*id))
     }
 

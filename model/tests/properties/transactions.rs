@@ -111,7 +111,7 @@ fn a_committed_transaction_breaks_nothing() {
     run.holds(1, marker);
     run.moved(1, TransactionState::Complete);
     run.holds(READER, Run::polled(0));
-    assert_eq!(run.transactions.hanging(&names()), None);
+    assert_eq!(run.transactions.hanging(|_| true, &names()), None);
 }
 
 #[test]
@@ -178,6 +178,21 @@ fn epochs_that_go_back_are_reported() {
 }
 
 #[test]
+fn a_fenced_producer_stays_fenced_at_its_coordinator_and_in_partitions_without_a_marker() {
+    let mut run = Run::new();
+    run.moved(4, TransactionState::Aborting);
+    run.writes(3);
+    let mut run = Run::new();
+    run.moved(4, TransactionState::Initialized);
+    run.holds(1, append(run.end, 1));
+    let written = run.written(3);
+    let detail = run.breaks(1, written, Property::TransactionEpochs);
+    assert!(detail.ends_with("has fenced it with epoch 4"), "{detail}");
+    let detail = run.breaks(1, moved(3, TransactionState::Open), Property::TransactionEpochs);
+    assert!(detail.ends_with("back from epoch 4 to 3"), "{detail}");
+}
+
+#[test]
 fn a_reader_of_committed_records_must_not_see_open_or_aborted_ones() {
     let mut run = Run::new();
     run.moved(0, TransactionState::Open);
@@ -198,7 +213,7 @@ fn a_transaction_without_its_marker_is_neither_complete_nor_forgotten() {
     run.writes(0);
     run.moved(1, TransactionState::Committing);
     run.breaks(1, moved(1, TransactionState::Complete), Property::TransactionMarkers);
-    let hanging = run.transactions.hanging(&names()).expect("it hangs");
+    let hanging = run.transactions.hanging(|_| true, &names()).expect("it hangs");
     assert!(hanging.starts_with("orders/0: the transaction of producer 7 is open since offset 0"), "{hanging}");
 }
 
@@ -209,7 +224,7 @@ fn records_that_a_new_leader_does_not_have_are_forgotten() {
     run.writes(0);
     run.holds(1, committed(2, 2, 2, &[2]));
     run.holds(2, leads(2, 0));
-    assert_eq!(run.transactions.hanging(&names()), None);
+    assert_eq!(run.transactions.hanging(|_| true, &names()), None);
     run.holds(2, appended(ORDERS, 0, 2, 1));
     run.holds(READER, Run::polled(0));
 }

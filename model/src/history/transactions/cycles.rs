@@ -55,7 +55,11 @@ pub(super) fn check(
         }
         let of = components(count, &allowed);
         let allowed: Vec<Edge> = allowed.into_iter().filter(|edge| within(&of, edge)).collect();
-        let firsts = allowed.iter().filter(|edge| edge.kind == class.first).take(MAX_TRIES);
+        // A search that cannot succeed would go through all of its component.
+        let enough = allowed.iter().filter(|edge| class.also == 0 || edge.kind == class.also);
+        let enough: BTreeSet<_> = enough.map(|edge| of[edge.from as usize]).collect();
+        let firsts = allowed.iter().filter(|edge| edge.kind == class.first && enough.contains(&of[edge.from as usize]));
+        let firsts = firsts.take(MAX_TRIES);
         if let Some(cycle) = firsts.filter_map(|first| cycle(&allowed, *first, class)).next() {
             violations.push(violation(analysis, transactions, class.property, &cycle));
             found.insert(class.property, cycle.iter().map(|edge| step(analysis, transactions, edge)).collect());

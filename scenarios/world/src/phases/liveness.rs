@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span};
+use tribunal_core::MetadataImage;
 use tribunal_language::{SCHEMAS, Workload};
 use tribunal_model::{Progress, Property, Violation};
 use tribunal_patterns::ListenerNode;
@@ -168,20 +169,12 @@ impl Run<'_> {
                         cause: Vec::new(),
                     });
                 }
+                self.find_hanging_offsets();
                 self.audited = true;
                 break;
             }
             if now >= limit {
-                if let Some(why) = self.kernel.judge().transactions.hanging(&self.names) {
-                    self.extra.push(Violation {
-                        property: Property::HangingTransaction,
-                        partition: None,
-                        at: now,
-                        node: None,
-                        detail: why,
-                        cause: Vec::new(),
-                    });
-                }
+                self.find_hanging(|_| true);
                 self.no_progress(format!("the final reads did not come to an end by {} s", self.names.seconds(now)));
                 break;
             }
@@ -192,6 +185,33 @@ impl Run<'_> {
         self.extra.extend(unserved);
         let left = out_of_sync.into_iter().flat_map(|(_, left)| left);
         self.extra.extend(left.map(|id| bounds::not_in_sync(self.kernel.judge(), id, now, &expected, &self.names)));
+    }
+
+    /// Reports a transaction that hangs in one of these partitions.
+    fn find_hanging(&mut self, among: impl Fn(TopicIdPartition) -> bool) {
+        if let Some(detail) = self.kernel.judge().transactions.hanging(among, &self.names) {
+            let (property, at) = (Property::HangingTransaction, self.kernel.now());
+            self.extra.push(Violation { property, partition: None, at, node: None, detail, cause: Vec::new() });
+        }
+    }
+
+    /// No auditor reads the offsets of groups, so a transaction that hangs there would keep nobody waiting.
+    fn find_hanging_offsets(&mut self) {
+        let name = Str::from_static("__consumer_offsets");
+        let topic = self.newest_image().and_then(|image| image.topic_id(&name));
+        if let Some(topic) = topic.filter(|_| !self.kernel.judge().invariants.truth().has_lost_records()) {
+            self.names.topic(topic, &name);
+            self.find_hanging(|id| id.topic == topic);
+        }
+    }
+
+    /// The metadata of the broker that knows most.
+    fn newest_image(&self) -> Option<&MetadataImage> {
+        let images = self.kernel.machines().iter().filter_map(|(_, machine)| match machine {
+            Node::Broker(broker) => broker.image(),
+            _ => None,
+        });
+        images.max_by_key(|image| image.offset())
     }
 
     fn end_apps(&mut self) {
@@ -216,11 +236,7 @@ impl Run<'_> {
         if self.apps.is_empty() {
             return;
         }
-        let images = self.kernel.machines().iter().filter_map(|(_, machine)| match machine {
-            Node::Broker(broker) => broker.image(),
-            _ => None,
-        });
-        let Some(image) = images.max_by_key(|image| image.offset()) else { return };
+        let Some(image) = self.newest_image() else { return };
         let known = |name: &Str| self.faults.ids.contains_key(name) || name.as_str().starts_with("__");
         let topics: Vec<_> = image.topics().filter(|topic| !known(&topic.name)).cloned().collect();
         for topic in topics {
