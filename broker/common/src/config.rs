@@ -339,6 +339,8 @@ pub struct BrokerConfig {
     pub groups: GroupDefaults,
     /// Settings of transactions.
     pub transactions: TransactionDefaults,
+    /// `unstable.api.versions.enable`: whether the versions that may still change are listed and served, such as OffsetFetch 10.
+    pub unstable_versions: bool,
     /// The planted bugs.
     pub bugs: Bugs,
 }
@@ -445,6 +447,7 @@ impl BrokerConfig {
                 verify: true,
                 version: 0,
             },
+            unstable_versions: false,
             bugs: Bugs::NONE,
         }
     }

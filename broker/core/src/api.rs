@@ -102,8 +102,13 @@ pub fn serves_clients(api: ApiKey) -> bool {
     SERVED.contains(&api)
 }
 
-/// Answers ApiVersions (KIP-35, KIP-511).
-pub fn api_versions(request: &ApiVersionsRequest, version: i16, image: &MetadataImage) -> ApiVersionsResponse {
+/// Answers ApiVersions (KIP-35, KIP-511). `unstable` is `unstable.api.versions.enable`.
+pub fn api_versions(
+    request: &ApiVersionsRequest,
+    version: i16,
+    unstable: bool,
+    image: &MetadataImage,
+) -> ApiVersionsResponse {
     // A name has letters and digits at both ends, and may have dots and dashes between them.
     let outer = |c: char| c.is_ascii_alphanumeric();
     let valid = |name: &Str| {
@@ -117,7 +122,8 @@ pub fn api_versions(request: &ApiVersionsRequest, version: i16, image: &Metadata
         .iter()
         .map(|&api| {
             let range = advertised_versions(api);
-            ApiVersion { api_key: api as i16, min_version: range.min, max_version: range.max }
+            let max_version = if unstable { api.latest_version() } else { range.max };
+            ApiVersion { api_key: api as i16, min_version: range.min, max_version }
         })
         .collect();
     ApiVersionsResponse {

@@ -193,9 +193,12 @@ impl Member for Parts {
                 }
                 Answer::Now(ResponseBody::Metadata(response))
             }
-            RequestBody::ApiVersions(request) => {
-                Answer::Now(ResponseBody::ApiVersions(api::api_versions(&request, version, &self.image)))
-            }
+            RequestBody::ApiVersions(request) => Answer::Now(ResponseBody::ApiVersions(api::api_versions(
+                &request,
+                version,
+                io.cfg.unstable_versions,
+                &self.image,
+            ))),
             RequestBody::DescribeAcls(_) => Answer::Now(crate::describe::acls().into()),
             RequestBody::DescribeCluster(request) => {
                 let response = describe::cluster(&self.image, self.leader, version, &request, io.cfg);

@@ -80,6 +80,9 @@ fn facts(out: &mut Code, apis: &[Api<'_>]) {
         format!("VersionRange {{ min: {}, max: {} }}", api.advertised_min, api.stable_max)
     });
     out.line("");
+    out.line("/// The latest version, even if Kafka serves it only with `unstable.api.versions.enable`.");
+    match_on_self(out, "pub const fn latest_version(self) -> i16", apis, |api| api.request.versions.max.to_string());
+    out.line("");
     out.line("/// The first version with compact lengths and tagged fields; `i16::MAX` if there is none.");
     match_on_self(out, "pub const fn flexible_from(self) -> i16", apis, |api| {
         api.request.flexible.unwrap_or(i16::MAX).to_string()

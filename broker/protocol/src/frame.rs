@@ -123,6 +123,11 @@ fn framed(
 /// If the API is unknown or the version is not served, the error carries the correlation id: see
 /// [`DecodeErrorKind::UnsupportedRequest`] and [`encode_unsupported_api_versions`].
 pub fn decode_request(frame: Bytes) -> Result<(RequestHeader, RequestBody), DecodeError> {
+    decode_request_with(frame, false)
+}
+
+/// As [`decode_request`]. With `unstable` it also takes the versions that may still change, up to [`ApiKey::latest_version`].
+pub fn decode_request_with(frame: Bytes, unstable: bool) -> Result<(RequestHeader, RequestBody), DecodeError> {
     let error = |kind| DecodeError { at: "RequestHeader.RequestApiKey", offset: 0, kind };
     // These fields are in the same place in every version of the header, and determine that version.
     let Some(&[k0, k1, v0, v1, c0, c1, c2, c3]) = frame.first_chunk() else {
@@ -131,7 +136,7 @@ pub fn decode_request(frame: Bytes) -> Result<(RequestHeader, RequestBody), Deco
     let (api_key, version) = (i16::from_be_bytes([k0, k1]), i16::from_be_bytes([v0, v1]));
     let correlation_id = i32::from_be_bytes([c0, c1, c2, c3]);
     let api = ApiKey::try_from(api_key).map_err(|_| error(DecodeErrorKind::UnknownApi { api_key, correlation_id }))?;
-    if !api.versions().contains(version) {
+    if !(api.versions().contains(version) || unstable && version == api.latest_version()) {
         return Err(error(DecodeErrorKind::UnsupportedRequest { api_key, version, correlation_id }));
     }
     let mut reader = Reader::new(frame);

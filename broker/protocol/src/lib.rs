@@ -40,7 +40,8 @@ pub use api::{
 pub use error::{DecodeError, DecodeErrorKind, EncodeError, EncodeErrorKind};
 pub use error_code::ErrorCode;
 pub use frame::{
-    Frames, decode_request, decode_response, encode_request, encode_response, encode_unsupported_api_versions,
+    Frames, decode_request, decode_request_with, decode_response, encode_request, encode_response,
+    encode_unsupported_api_versions,
 };
 pub use group_record::GroupRecord;
 pub use message::Message;

@@ -189,7 +189,11 @@ impl Cluster {
                 address,
                 advertised: member.advertised,
                 peers,
-                limits: Limits { max_frame: config.max_frame, idle: config.max_idle },
+                limits: Limits {
+                    max_frame: config.max_frame,
+                    idle: config.max_idle,
+                    unstable: config.settings.unstable_versions,
+                },
                 give_memory_back: config.give_memory_back,
                 host: Arc::default(),
                 recording: config.recording.clone(),

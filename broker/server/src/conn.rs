@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tribunal_contract::{ConnId, Event, Lane, NodeId};
 use tribunal_protocol::{
-    DecodeError, Frames, Message, RequestBody, decode_request, decode_response, encode_unsupported_api_versions,
+    DecodeError, Frames, Message, RequestBody, decode_request_with, decode_response, encode_unsupported_api_versions,
 };
 
 use crate::budget::{Budget, Share};
@@ -31,6 +31,8 @@ pub(crate) struct Limits {
     pub(crate) max_frame: usize,
     /// `connections.max.idle.ms`. A connection is closed when no bytes have moved on it for this time.
     pub(crate) idle: Duration,
+    /// `unstable.api.versions.enable`. Without it a version that may still change closes its connection.
+    pub(crate) unstable: bool,
 }
 
 /// The reason that a connection ends.
@@ -65,7 +67,8 @@ pub(crate) async fn serve_inbound(core: Rc<Core>, callers: Rc<Callers>, stream: 
     let link = Rc::new(Link::new(callers.client_id(Lane(0))));
     // As Kafka writes an address without a name.
     let host = stream.peer_addr().map(|address| format!("/{}", address.ip().to_canonical())).unwrap_or_default();
-    let mut inbound = Inbound { core: &core, callers: &callers, link: &link, host, conn: None };
+    let mut inbound =
+        Inbound { core: &core, callers: &callers, link: &link, host, conn: None, unstable: limits.unstable };
     let share = callers.unfinished.share();
     let mut wire = Wire::accepted(&callers.network, callers.me.0 as i32, &stream);
     let ended = run(&link, &stream, limits, share, &mut wire, &mut inbound).await;
@@ -116,7 +119,7 @@ pub(crate) async fn serve_outbound(core: Rc<Core>, callers: Rc<Callers>, peer: N
     core.up(conn, peer, false, link.clone());
     let mut outbound = Outbound { core: &core, link: &link, conn };
     // The size of a peer's answers is bounded by the requests, and a lane may be quiet for any time.
-    let limits = Limits { max_frame: i32::MAX as usize, idle: Duration::MAX };
+    let limits = Limits { max_frame: i32::MAX as usize, idle: Duration::MAX, unstable: false };
     let answers = Budget::new(usize::MAX);
     let mut wire = Wire::dialled(&callers.network, me, them);
     if let Err(Ended::Decode(error)) = run(&link, &stream, limits, answers.share(), &mut wire, &mut outbound).await {
@@ -142,6 +145,8 @@ struct Inbound<'a> {
     host: String,
     /// The connection's id. `None` before the first request, which tells who the peer is.
     conn: Option<ConnId>,
+    /// Whether versions that may still change are served.
+    unstable: bool,
 }
 
 impl Handler for Inbound<'_> {
@@ -150,7 +155,7 @@ impl Handler for Inbound<'_> {
     }
 
     fn frame(&mut self, frame: Bytes, wire: &Wire) -> Result<(), Ended> {
-        let (header, mut body) = match decode_request(frame) {
+        let (header, mut body) = match decode_request_with(frame, self.unstable) {
             Ok(request) => request,
             Err(error) => {
                 let correlation_id = error.unsupported_api_versions().ok_or(error)?;

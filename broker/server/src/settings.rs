@@ -270,6 +270,7 @@ const SETTINGS: &[Setting] = &[
         put(&mut c.settings.transactions.id_expiration_ms, Ok(v))
     }),
     boolean("unclean.leader.election.enable", |c, v| put(&mut c.settings.topic.unclean_leader_election, Ok(v == 1))),
+    boolean("unstable.api.versions.enable", |c, v| put(&mut c.settings.unstable_versions, Ok(v == 1))),
 ];
 
 /// The assignors of the broker in every order. The first one is the default of groups.

@@ -15,7 +15,8 @@ structures! {
         election_timeout, quorum_fetch_timeout, quorum_fetch_wait, retry_backoff, request_timeout, snapshot_every,
         heartbeat_interval, session_timeout, replica_lag, replica_fetch_wait, replica_fetch_backoff,
         replica_fetch_bytes, fetch_sessions_from, checkpoint_interval, log_start_interval, file_delete_delay, retention_interval,
-        producer_id_expiration, rebalance_interval, truncation, topic, log, cleaner, groups, transactions, bugs
+        producer_id_expiration, rebalance_interval, truncation, topic, log, cleaner, groups, transactions,
+        unstable_versions, bugs
     }
     CleanerDefaults {
         min_dirty_ratio_ppm, min_lag_ms, max_lag_ms, delete_retention_ms, backoff, dedupe_buffer_bytes, step_bytes

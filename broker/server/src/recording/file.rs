@@ -23,7 +23,7 @@ use super::answers::Digest;
 use super::{Damage, RecordingError};
 
 /// The format of the file. It changes with the meaning of any byte.
-const FORMAT: &str = "3";
+const FORMAT: &str = "4";
 /// The words that every recording begins with, of any format and version.
 const MARK: &str = "tribunal recording, format ";
 /// The length of an entry without its contents.

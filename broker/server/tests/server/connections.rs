@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::common::{Client, batch, fetch, first, produce, start, start_with};
 use tempfile::tempdir;
-use tribunal_protocol::messages::{ApiVersionsRequest, MetadataRequest, VoteRequest};
+use tribunal_protocol::messages::{ApiVersionsRequest, MetadataRequest, OffsetFetchRequest, VoteRequest};
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody, Str, decode_response};
 
 fn named() -> ApiVersionsRequest {
@@ -168,4 +168,20 @@ fn incomplete_requests_have_a_common_limit() {
     drop(hostile);
     bystander.call(4, named());
     crate::common::block_on(cluster.shut_down());
+}
+
+#[test]
+fn a_version_that_may_still_change_is_served_only_with_its_setting() {
+    for unstable in [false, true] {
+        let folder = tempdir().unwrap();
+        let cluster = start_with(1, folder.path(), |config| config.settings.unstable_versions = unstable);
+        let mut client = Client::connect(first(&cluster));
+        let ResponseBody::ApiVersions(listed) = client.call(4, named()) else { panic!() };
+        let listed = listed.api_keys.iter().find(|api| api.api_key == ApiKey::OffsetFetch as i16).unwrap();
+        assert_eq!(listed.max_version, if unstable { 10 } else { 9 });
+        let (_, frame) = client.frame(10, OffsetFetchRequest::default());
+        client.stream.write_all(&frame).unwrap();
+        assert_eq!(client.answer(ApiKey::OffsetFetch, 10).is_some(), unstable);
+        crate::common::block_on(cluster.shut_down());
+    }
 }

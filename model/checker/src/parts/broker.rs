@@ -157,7 +157,9 @@ impl Member for Replica {
             RequestBody::FindCoordinator(request) => {
                 Answer::Now(find_coordinator(&self.image, request, version).into())
             }
-            RequestBody::ApiVersions(request) => Answer::Now(api_versions(&request, version, &self.image).into()),
+            RequestBody::ApiVersions(request) => {
+                Answer::Now(api_versions(&request, version, false, &self.image).into())
+            }
             RequestBody::Produce(request) if request.transactional_id.is_some() => {
                 self.produce_in_transaction(conn, version, request, io)
             }
