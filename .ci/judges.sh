@@ -6,9 +6,9 @@ foreign_judges() {
     tests/interop/run.sh
 }
 
-# The judges that kill and cut do so for longer, and a million bad frames aim at groups.
+# Brokers are killed for longer under transactions of version 0, and programs stand in the dock under more scenarios.
 long_judges() {
-    tests/interop/run.sh hostile producers groups transactions dock durability --long
+    tests/interop/run.sh transactions dock --long
 }
 
 # The judges judge Apache Kafka, which tests them.

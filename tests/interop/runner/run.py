@@ -33,10 +33,13 @@ from places import DEBUG, HERE
 HOSTILE_MEMORY, HOARD_MEMORY = 64, 576
 # Random requests for each API in the differential test.
 RANDOM = 300
-# How long producers send while their connections are cut, and how long brokers are killed under transactions, in seconds; and
-# how many connections must have been cut; the number of scenarios in the dock; the kind of bad frames. `--long` is for a night.
-SHORT = {"cut": 25, "cuts": 300, "torment": 30, "scenarios": 1, "frames": []}
-LONG = {"cut": 90, "cuts": 1_000, "torment": 120, "scenarios": 10, "frames": ["--groups"]}
+# How long producers send while their connections are cut, in seconds, and how many connections must have been cut.
+CUTTING, CUTS = 100, 1_000
+# How long brokers are killed under transactions, in seconds.
+TORMENT = 120
+# The same with `transaction.version` 0, and the number of scenarios in the dock. `--long` is for a night.
+SHORT = {"torment": 30, "scenarios": 1}
+LONG = {"torment": TORMENT, "scenarios": 10}
 # The groups by client, with the group protocol.
 GROUPS = [("kcat", "classic"), ("confluent-kafka", "classic"), ("kafka-python", "classic"), ("aiokafka", "classic"),
           ("kafkajs", "classic"), ("kafka-clients", "classic"), ("franz-go", "classic"), ("confluent-kafka", "consumer"),
@@ -101,9 +104,10 @@ class Judges:
         files.judge(self.kafka, self.folder / "files")
 
     def hostile(self):
-        with Tribunal(self.folder / "hostile", brokers=1) as ours:
-            frames("hostile", "--server", ours.bootstrap, "--pid", ours.processes["serve"].pid,
-                   "--memory", HOSTILE_MEMORY, "--hoard-memory", HOARD_MEMORY, *self.times["frames"])
+        for name, flags in (("hostile", []), ("hostile-to-groups", ["--groups"])):
+            with Tribunal(self.folder / name, brokers=1) as ours:
+                frames("hostile", "--server", ours.bootstrap, "--pid", ours.processes["serve"].pid,
+                       "--memory", HOSTILE_MEMORY, "--hoard-memory", HOARD_MEMORY, *flags)
 
     def readme(self):
         with Tribunal(self.folder / "readme/tribunal", flags=["--create", "orders:3:3"]) as ours:
@@ -128,15 +132,15 @@ class Judges:
         else:
             cluster = Tribunal(folder / "brokers", 3, ["--advertised", f"127.0.0.1:{told[0]}"])
         with cluster:
-            producers.judge(list(zip(told, cluster.ports, strict=True)), folder, self.times["cut"], self.times["cuts"])
+            producers.judge(list(zip(told, cluster.ports, strict=True)), folder, CUTTING, CUTS)
 
     def transactions(self):
         with self.trio(self.folder / "transactions/brokers") as cluster:
-            transactions.judge(cluster, [1, 2, 3], self.folder / "transactions", self.times["torment"])
+            transactions.judge(cluster, [1, 2, 3], self.folder / "transactions", TORMENT, 2)
         if self.against != "kafka":
             # With this level Java and franz-go add their partitions themselves, as the other clients always do.
             with self.trio(self.folder / "version-0/brokers", {"transaction.version": 0}) as cluster:
-                transactions.judge(cluster, [1, 2, 3], self.folder / "version-0", self.times["torment"])
+                transactions.judge(cluster, [1, 2, 3], self.folder / "version-0", self.times["torment"], 0)
         # Leaders that ask the coordinator first let no transaction hang (KIP-890).
         trusting = ("transaction.partition.verification.enable", "false")
         folder = self.folder / "hanging"
@@ -205,7 +209,7 @@ def main():
     parser.add_argument("--seed", type=int, default=1, metavar="N",
                         help="determines the random requests of `answers` and `registries` [default: 1]")
     parser.add_argument("--long", action="store_true",
-                        help="run `producers`, `transactions` and `dock` for longer, and aim `hostile` at groups")
+                        help="run `transactions` and `dock` for longer")
     args = parser.parse_args()
     unknown = set(args.judges) - set(NAMES + MORE)
     if unknown:

@@ -68,8 +68,9 @@ class Worker:
         return told
 
 
-def judge(cluster, nodes, folder, seconds):
-    """Runs every client for so many seconds while the broker processes `nodes` are killed in turn."""
+def judge(cluster, nodes, folder, seconds, level):
+    """Runs every client for so many seconds while the broker processes `nodes` are killed in turn. `level` is the cluster's
+    `transaction.version`."""
     folder.mkdir(parents=True, exist_ok=True)
     create(cluster.bootstrap, INPUT, PARTITIONS, len(nodes))
     for name in CLIENTS:
@@ -95,7 +96,8 @@ def judge(cluster, nodes, folder, seconds):
         for worker in workers:
             worker.kill()
             check(worker, cluster.bootstrap, ends)
-        administer(cluster.bootstrap)
+        epochs = administer(cluster.bootstrap)
+        check_protocol(workers[0], epochs[workers[0].name], level)
     for worker in workers:
         if worker.hangs:
             print(f"transactions: {worker.name} ended no transaction for {HUNG} s and was started again, "
@@ -183,7 +185,8 @@ def command(bootstrap, *flags):
 
 
 def administer(bootstrap):
-    """Kafka's command lists and describes the transactional ids."""
+    """Kafka's command lists and describes the transactional ids. Returns the producer epoch of each client."""
+    epochs = {}
     listed = {row["TransactionalId"]: row["TransactionState"] for row in command(bootstrap, "list")}
     for name in CLIENTS:
         state = listed.get(f"transform-{name}")
@@ -192,6 +195,15 @@ def administer(bootstrap):
         [described] = command(bootstrap, "describe", "--transactional-id", f"transform-{name}")
         if described["TransactionState"] != state:
             raise Failed(f"TransactionsCommand lists transform-{name} as {state}, and describes {described}")
+        epochs[name] = int(described["ProducerEpoch"])
+    return epochs
+
+
+def check_protocol(worker, epoch, level):
+    """Requires that a client which knows both protocols has used the cluster's: only version 2 has an epoch for each transaction."""
+    committed = worker.outcomes()["committed"]
+    if (epoch >= committed) != (level >= 2):
+        raise Failed(f"{worker.name} has epoch {epoch} after {committed} commits, with transaction.version {level}")
 
 
 def hang(bootstrap):
