@@ -100,14 +100,13 @@ impl Draft<'_> {
     }
 
     /// The partitions that the members own. In the middle of a rebalance the coordinator has no assignment, but
-    /// cooperative members still own partitions, and have said so when they joined. The newest claim counts.
+    /// cooperative members still own partitions, and have said so when they joined. The newest claim counts. A partition that
+    /// the last assignment took away counts too, unlike in Kafka: its member may not have revoked it yet.
     fn owned(&self, members: &[Converted<'_>]) -> Vec<Partitions> {
         let mut claims: Vec<(i32, usize, &(Str, i32))> = Vec::new();
         for (at, (_, subscription, assigned)) in members.iter().enumerate() {
             claims.extend(assigned.iter().map(|partition| (i32::MAX, at, partition)));
-            if assigned.is_empty() {
-                claims.extend(subscription.owned.iter().map(|partition| (subscription.generation, at, partition)));
-            }
+            claims.extend(subscription.owned.iter().map(|partition| (subscription.generation, at, partition)));
         }
         claims.sort_by_key(|(generation, at, _)| (std::cmp::Reverse(*generation), *at));
         let mut owned = vec![Partitions::new(); members.len()];
