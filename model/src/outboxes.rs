@@ -53,6 +53,8 @@ struct Outbox {
     booked_at: Time,
     /// The time at which the application had nothing more to do.
     drained: Option<Time>,
+    /// The ends of the pauses of its process.
+    resumed: Vec<Time>,
     /// The first case of each property that breaks on the way, without the application's name.
     broken: BTreeMap<Property, (Time, String)>,
 }
@@ -99,6 +101,14 @@ impl Outboxes {
         }
     }
 
+    /// Notes that a process stands still until this time. A lease may end meanwhile, and a producer that was waiting for
+    /// metadata still sends afterwards what it was given before.
+    pub fn on_pause(&mut self, node: NodeId, until: Time) {
+        if let Some(outbox) = self.0.get_mut(&node) {
+            outbox.resumed.push(until);
+        }
+    }
+
     /// Whether an application has nothing more to send or report.
     pub fn is_drained(&self, node: NodeId) -> bool {
         self.0.get(&node).is_none_or(|outbox| outbox.drained.is_some())
@@ -120,8 +130,8 @@ impl Outboxes {
 
 impl Outbox {
     fn new(promise: OutboxPromise) -> Outbox {
-        let (messages, last, open, born, broken) = Default::default();
-        Outbox { promise, messages, last, open, born, lives: Vec::new(), booked_at: Time(0), drained: None, broken }
+        let (messages, last, open, born, lives, resumed, broken) = Default::default();
+        Outbox { promise, messages, last, open, born, lives, booked_at: Time(0), drained: None, resumed, broken }
     }
 
     fn message(&mut self, value: &Bytes) -> &mut Message {
@@ -176,7 +186,11 @@ impl Outbox {
     fn wrongs_of_a_send(&self, at: Time, value: &Bytes) -> Vec<(Property, String)> {
         let (promise, mut wrongs) = (&self.promise, Vec::new());
         let Some(message) = self.messages.get(value) else { return wrongs };
+        let follows_pause =
+            |sent: Time| self.resumed.iter().any(|&end| (end..=end + promise.exclusive).contains(&sent));
         if let Some((since, ..)) = message.flying.filter(|(since, ..)| at.since(*since) + ROUNDING < promise.exclusive)
+            && !follows_pause(since)
+            && !follows_pause(at)
         {
             wrongs.push((
                 Property::OneSender,

@@ -101,7 +101,7 @@ tribunal_common::named! {
             NonmonotonicPoll = "nonmonotonic-poll", "From one poll of a consumer to the next, offsets go back or repeat.";
             NonmonotonicSend = "nonmonotonic-send", "From one transaction of a producer to the next, or from one record to the next if its order is promised, offsets go back or repeat.";
             OffsetLookup = "offset-lookup", "A consumer begins at the offset that its reset policy names: the log start, the log end, or the first record from a time on (KIP-79, KIP-207).";
-            OneSender = "one-sender", "No poller of an outbox sends a message while another one may still be delivering it.";
+            OneSender = "one-sender", "No poller of an outbox sends a message while another one may still be delivering it, except right after a pause of their process.";
             PollSkip = "poll-skip", "From one poll of a consumer to the next, a record known to exist is skipped.";
             PrecommittedRead = "precommitted-read", "A transaction polls a record that it has sent itself.";
             QuorumConsistentCommittedData = "quorum-consistent-committed-data", "At the end, all metadata logs are equal below their high watermarks.";

@@ -101,6 +101,15 @@ fn a_message_is_with_one_sender_until_its_delivery_must_have_ended() {
 }
 
 #[test]
+fn only_sends_right_after_a_pause_may_overlap() {
+    for (first_ms, broken) in [(5_000, &[][..]), (6_100, &[Property::OneSender]), (4_000, &[Property::OneSender])] {
+        let mut told = Told::accepting(&["a"], false);
+        told.0.on_pause(APP, Time::from_millis(5_000));
+        assert_eq!(told.sends(first_ms, "a").sends(200, "a").broken(), broken);
+    }
+}
+
+#[test]
 fn a_message_waits_for_the_one_before_it_with_its_key() {
     assert_eq!(Told::accepting(&["a", "b"], true).sends(0, "a").succeeds().sends(0, "b").broken(), []);
     assert_eq!(Told::accepting(&["a", "b"], false).sends(0, "a").fails().sends(0, "b").broken(), [Property::KeyOrder]);

@@ -155,6 +155,7 @@ impl Faults {
             Action::Pause { what, lasts } => {
                 for node in scene(self, &what.broker) {
                     kernel.apply(KernelFault::Pause { node });
+                    kernel.judge_mut().outboxes.on_pause(node, now + *lasts);
                     self.schedule(kernel, now + *lasts, Task::Undo(vec![KernelFault::Resume { node }]));
                 }
             }
