@@ -154,7 +154,7 @@ fn a_late_report_counts_unless_a_successor_has_replaced_its_coordinator() {
         run.holds(2, moved(0, TransactionState::Open));
         run.writes(0);
         run.holds(3, moved(1, TransactionState::Aborting));
-        run.holds(2, moved(0, TransactionState::Open));
+        assert_eq!(run.tell(2, &moved(0, TransactionState::Open)).is_ok(), is_replaced);
         let marker = run.marker(1, 2, false);
         assert_eq!(run.tell(1, &marker).is_ok(), is_replaced);
     }

@@ -334,7 +334,7 @@ mod tests {
         let is_group = |workload: &Workload| matches!(workload, Workload::Group(_));
         let drawn: Vec<Scenario> = (0..200).map(|seed| draw(seed, "drawn")).collect();
         let with: Vec<&Scenario> = drawn.iter().filter(|scenario| scenario.workloads.iter().any(is_group)).collect();
-        assert!((30..100).contains(&with.len()), "{} of 200", with.len());
+        assert!((60..130).contains(&with.len()), "{} of 200", with.len());
         for scenario in with {
             let read =
                 written(scenario, "drawn.toml").unwrap_or_else(|wrong| panic!("{wrong}\n{}", scenario.to_toml()));

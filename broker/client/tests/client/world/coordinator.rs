@@ -15,7 +15,7 @@ use tribunal_protocol::{RequestBody, ResponseBody};
 
 use super::brokers::{Fault, topic};
 
-/// The answer to a request about a transaction or a group. Only TxnOffsetCommit and Heartbeat can be refused.
+/// The answer to a request about a transaction or a group. Only AddOffsetsToTxn, TxnOffsetCommit and Heartbeat can be refused.
 pub fn answer(request: &RequestBody, level: i16, fault: Option<Fault>) -> ResponseBody {
     let error_code = if let Some(Fault::Refuse(error)) = fault { error.code() } else { 0 };
     match request {
@@ -29,7 +29,7 @@ pub fn answer(request: &RequestBody, level: i16, fault: Option<Fault>) -> Respon
             FindCoordinatorResponse { coordinators: vec![coordinator], ..Default::default() }.into()
         }
         RequestBody::AddPartitionsToTxn(_) => AddPartitionsToTxnResponse::default().into(),
-        RequestBody::AddOffsetsToTxn(_) => AddOffsetsToTxnResponse::default().into(),
+        RequestBody::AddOffsetsToTxn(_) => AddOffsetsToTxnResponse { error_code, ..Default::default() }.into(),
         RequestBody::TxnOffsetCommit(_) => {
             let partitions = vec![TxnOffsetCommitResponsePartition { partition_index: 0, error_code }];
             let topics = vec![TxnOffsetCommitResponseTopic { name: topic(), partitions }];
