@@ -288,7 +288,12 @@ impl Model {
         let (mut expected, left) = self.fold(start, log.end_offset());
         let (_, whole) = self.fold(0, log.end_offset());
         let stable = log.last_stable_offset(log.end_offset());
-        assert!(stable == whole || stable == left && whole < start, "{stable}, not {whole} or {left}");
+        // That first record may have been removed in its turn. It must still be of an open transaction.
+        let is_removed_since = stable < start && self.fold(stable, log.end_offset()).1 == stable;
+        assert!(
+            stable == whole || (stable == left || is_removed_since) && whole < start,
+            "{stable}, not {whole} or {left}"
+        );
         expected.retain(|offset, _| *offset < stable);
         let newest: BTreeMap<u8, i64> = expected.iter().map(|(&offset, &key)| (key, offset)).collect();
         for from in [start, start + (stable - start) / 2] {
