@@ -82,13 +82,14 @@ fn an_abort_of_unsent_records_does_not_turn_the_next_commit_into_an_abort() {
 }
 
 #[test]
-fn a_transaction_that_its_coordinator_has_refused_is_aborted_without_a_request() {
+fn a_transaction_that_its_coordinator_has_refused_is_aborted_without_end_txn() {
     let (mut world, mut client) = begun(0);
-    world.brokers.script.push_back(Fault::Refuse(ErrorCode::GroupAuthorizationFailed));
+    // The abort asks once more.
+    world.brokers.script.extend([Fault::Refuse(ErrorCode::GroupAuthorizationFailed); 2]);
     offset(&mut world, &mut client, "billing", 1).unwrap();
     let refused = TransactionError::Abortable(ErrorCode::GroupAuthorizationFailed);
     assert_eq!(events(&mut world, &mut client), [TransactionEvent::Failed(refused)]);
     client.producer.abort_transaction(&mut world.io()).unwrap();
     assert_eq!(events(&mut world, &mut client), [TransactionEvent::Aborted]);
-    assert_eq!((world.count(ApiKey::AddOffsetsToTxn), world.count(ApiKey::EndTxn)), (1, 0));
+    assert_eq!((world.count(ApiKey::AddOffsetsToTxn), world.count(ApiKey::EndTxn)), (2, 0));
 }

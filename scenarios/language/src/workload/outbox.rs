@@ -57,7 +57,7 @@ impl Default for Outbox {
 impl Outbox {
     /// The time for which claimed messages belong to an instance whose producer has this delivery timeout.
     pub fn lease_with(&self, delivery_timeout: Span) -> Span {
-        self.lease.unwrap_or(delivery_timeout.times(2))
+        self.lease.unwrap_or(delivery_timeout.times(3))
     }
 }
 
@@ -72,7 +72,7 @@ tables! {
         v.key("pollers", "Number of instances of the polling service; they share the table.", &mut this.pollers);
         v.key("poll_every", "Pause between two looks of an instance.", &mut this.poll_every);
         v.key("batch", "Most messages that an instance claims at a time.", &mut this.batch);
-        v.key("lease", "Time for which claimed messages belong to an instance; twice delivery_timeout.", &mut this.lease);
+        v.key("lease", "Time for which claimed messages belong to an instance; three times delivery_timeout.", &mut this.lease);
         this.retries.keys(v);
         v.key("stop_key", "Whether later messages with the key of one that has failed for good stay in the table.", &mut this.stop_key);
     };

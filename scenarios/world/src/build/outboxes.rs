@@ -1,6 +1,7 @@
 //! The producers of a plan that have an outbox.
 
 use tribunal_common::Bugs;
+use tribunal_contract::Span;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Outbox, Producer, Store, Workload};
 use tribunal_model::OutboxPromise;
@@ -16,15 +17,19 @@ pub(crate) fn outboxes(plan: &Plan, bugs: Bugs) -> Vec<(OutboxApp, OutboxPromise
     let first: u32 = plan.workloads.iter().map(Workload::clients).sum();
     let outboxes = (first..).zip(plan.workloads.iter().filter_map(Workload::outbox));
     let build = |(number, (producer, outbox)): (u32, (&Producer, &Outbox))| {
+        let mut config = producer_app(plan, producer, 0, number, &broker_nodes(&plan.cluster));
+        let lease = outbox.lease_with(producer.delivery_timeout);
+        // The wait for metadata comes before the delivery timeout begins. It may take half of the time that the lease has over.
+        let spare = lease - producer.delivery_timeout;
+        config.client.max_block = config.client.max_block.min(Span::from_nanos(spare.as_nanos() / 2));
         let poller = PollerConfig {
             instance: outbox.name.clone(),
             batch: outbox.batch as usize,
-            lease: outbox.lease_with(producer.delivery_timeout),
-            delivery_timeout: producer.delivery_timeout,
+            lease,
+            delivery_timeout: config.client.max_block + producer.delivery_timeout,
             retries: Retries { back_off: outbox.retries.back_off(), stops_key: outbox.stop_key },
             bugs,
         };
-        let config = producer_app(plan, producer, 0, number, &broker_nodes(&plan.cluster));
         (OutboxApp::new(outbox.clone(), config, poller), promise(producer, outbox))
     };
     outboxes.map(build).collect()
