@@ -379,6 +379,7 @@ shipped![
     "quorum-3-rivals",
     "quorum-3-snapshot",
     "quorum-3-reset",
+    "quorum-3-check",
     "quorum-3-power-loss",
     "quorum-3-lost-vote",
     "replica",
