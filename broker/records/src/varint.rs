@@ -7,6 +7,7 @@ use bytes::BufMut;
 pub(crate) struct BadVarint;
 
 /// Reads a zigzag varint of at most 64 bits at `*at`, and moves `*at` behind it.
+#[inline(always)]
 pub(crate) fn read_i64(bytes: &[u8], at: &mut usize) -> Result<i64, BadVarint> {
     read(|| {
         let byte = *bytes.get(*at).ok_or(BadVarint)?;
@@ -16,22 +17,22 @@ pub(crate) fn read_i64(bytes: &[u8], at: &mut usize) -> Result<i64, BadVarint> {
 }
 
 /// Reads a zigzag varint of at most 64 bits from a source of bytes.
+#[inline(always)]
 pub(crate) fn read<E: From<BadVarint>>(mut byte: impl FnMut() -> Result<u8, E>) -> Result<i64, E> {
-    let mut value = 0u64;
-    for shift in (0..64).step_by(7) {
-        let byte = byte()?;
-        if shift == 63 && byte > 1 {
+    let mut last = byte()?;
+    let (mut value, mut shift) = (u64::from(last & 0x7f), 0);
+    while last >= 0x80 {
+        (last, shift) = (byte()?, shift + 7);
+        if shift == 63 && last > 1 {
             return Err(BadVarint.into());
         }
-        value |= u64::from(byte & 0x7f) << shift;
-        if byte < 0x80 {
-            return Ok((value >> 1) as i64 ^ -((value & 1) as i64));
-        }
+        value |= u64::from(last & 0x7f) << shift;
     }
-    Err(BadVarint.into())
+    Ok((value >> 1) as i64 ^ -((value & 1) as i64))
 }
 
 /// Reads a zigzag varint of at most 32 bits.
+#[inline(always)]
 pub(crate) fn read_i32(bytes: &[u8], at: &mut usize) -> Result<i32, BadVarint> {
     i32::try_from(read_i64(bytes, at)?).map_err(|_| BadVarint)
 }

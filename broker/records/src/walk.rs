@@ -71,6 +71,7 @@ struct Input<R> {
 }
 
 impl<R: BufRead> Input<R> {
+    #[inline(always)]
     fn record(&mut self, base_timestamp: i64, append_time: Option<i64>) -> Result<RecordMark, RecordsError> {
         let length = self.varint()?;
         let start = self.read;
@@ -98,6 +99,7 @@ impl<R: BufRead> Input<R> {
     }
 
     /// Skips a length and that many bytes. Returns false for null, which Kafka reads from any negative length.
+    #[inline(always)]
     fn bytes(&mut self) -> Result<bool, RecordsError> {
         let length = self.varint()?;
         let Ok(mut left) = usize::try_from(length) else { return Ok(false) };
@@ -113,11 +115,13 @@ impl<R: BufRead> Input<R> {
         Ok(true)
     }
 
+    #[inline(always)]
     fn varint(&mut self) -> Result<i32, RecordsError> {
         let value = varint::read(|| self.byte())?;
         i32::try_from(value).map_err(|_| RecordsError::Malformed)
     }
 
+    #[inline(always)]
     fn byte(&mut self) -> Result<u8, RecordsError> {
         let &byte = self.stream.fill_buf().map_err(unreadable)?.first().ok_or(RecordsError::Truncated)?;
         self.stream.consume(1);
