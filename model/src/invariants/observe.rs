@@ -124,9 +124,13 @@ impl Invariants {
         match obs {
             Obs::LogOpened { log, start, kept } => {
                 let p = self.truth.index(*log);
+                let known = self.truth.partitions[p].replica_mut(node).log.start();
                 self.truth.partitions[p].open(node, *start, *kept);
                 if p == QUORUM {
                     snapshot_at_log_start::begins(&mut self.truth, node, *start);
+                } else if *start > known {
+                    // The last process died between deleting records and reporting it.
+                    self.truth.partitions[p].begin_at(node, *start);
                 }
                 Ok(())
             }

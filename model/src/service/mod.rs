@@ -158,7 +158,7 @@ impl Service {
                 self.followers.sent_away(at, *broker);
             }
             Obs::LogStart { log, start, emptied: false } => self.retention.begins(at, node, *log, *start, truth),
-            Obs::Truncated { log, .. } | Obs::LogStart { log, emptied: true, .. } => {
+            Obs::Truncated { log, .. } | Obs::LogStart { log, emptied: true, .. } | Obs::LogDeleted { log } => {
                 self.retention.truncated(node, *log)
             }
             Obs::RecordsDeleted { partition, start, .. } => self.retention.asked(*partition, *start),

@@ -32,7 +32,7 @@ struct Moved {
     node: NodeId,
     partition: TopicIdPartition,
     start: i64,
-    /// Whether the log was truncated or emptied since, so that its size says nothing about the deletion.
+    /// Whether the log was truncated, emptied or deleted since, so that its size says nothing about the deletion.
     cut: bool,
 }
 

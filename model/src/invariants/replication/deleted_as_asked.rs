@@ -19,7 +19,10 @@ pub(in crate::invariants) fn check(
     (before, start): (i64, i64),
 ) -> Verdict {
     let partition = &truth.partitions[p];
-    let committed = partition.committed.end();
+    // A second unclean election may bring back what the first one took, with the high watermark that its leader had kept.
+    let kept = partition.replica(node).map(|replica| replica.high_watermark);
+    let kept = kept.filter(|end| partition.committed.is_void(end - 1));
+    let committed = partition.committed.end().max(kept.unwrap_or(0));
     let void =
         partition.awaits_unclean_leader || partition.leads(node).is_none_or(|epoch| epoch < partition.void_below);
     let wrong = match () {
