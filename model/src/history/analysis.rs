@@ -320,6 +320,12 @@ impl<'a> Analysis<'a> {
         self.truth_of(partition).is_some_and(|truth| truth.taken_again.contains(&offset))
     }
 
+    /// The step by which a leader's high watermark first passed `offset`. None without ground truth.
+    pub(super) fn commit_of(&self, partition: PartitionRef, offset: i64) -> Option<CauseStep> {
+        let exposure = self.truth_of(partition)?.committed.exposure_of(offset)?;
+        Some(CauseStep { at: exposure.at, node: exposure.node, text: format!("commits it at offset {offset}") })
+    }
+
     /// The end of what was committed by `at`. None without ground truth.
     pub(super) fn committed_by(&self, partition: PartitionRef, at: Time) -> Option<i64> {
         Some(self.truth_of(partition)?.committed.end_by(at))

@@ -39,7 +39,8 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             let at = at.map(|read| read.at).max().unwrap_or_default();
             let (called, shown) = (analysis.called(partition), analysis.shown(value));
             let detail = format!("{called} holds {shown} of an idempotent producer at offsets {first} and {again}");
-            analysis.violation(Property::Duplicate, partition, at, detail)
+            let cause = [first, again].into_iter().filter_map(|offset| analysis.commit_of(partition, offset)).collect();
+            Violation { cause, ..analysis.violation(Property::Duplicate, partition, at, detail) }
         });
     }
     cases.into(violations);

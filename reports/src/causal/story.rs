@@ -35,6 +35,8 @@ pub struct Question<'q> {
     pub node: Option<u32>,
     /// The step with which the chain begins, if known, such as the acknowledgement of the lost record.
     pub anchor: Option<ChainStep>,
+    /// Steps that the chain must have, such as the start of the generation that a late commit ignores.
+    pub evidence: Vec<ChainStep>,
     /// The time at which the chain ends, in simulated seconds since the workload's zero.
     pub until_s: f64,
 }
@@ -82,14 +84,43 @@ impl<'t> Story<'t> {
     }
 
     /// The steps that lead to the violation and concern its partition, by time: acknowledgements, crashes, elections with
-    /// their log end offsets, and last the act that broke the promise. A long chain keeps only its first and last steps.
+    /// their log end offsets, and last the act that broke the promise. A long chain keeps only its evidence and its first
+    /// and last steps.
     pub fn chain(&self, question: &Question<'_>) -> Vec<ChainStep> {
-        let mut steps: Vec<ChainStep> = question.anchor.iter().cloned().collect();
-        steps.extend(self.steps(question));
-        if steps.len() > MAX_STEPS {
-            // Keep the first two steps and the last ones.
-            steps.drain(2..steps.len() - (MAX_STEPS - 2));
+        let mut steps = self.steps(question);
+        // The trace may tell the same at greater length.
+        let tells = |step: &ChainStep, given: &ChainStep| {
+            (step.time_s, &step.node) == (given.time_s, &given.node) && step.text.starts_with(&given.text)
+        };
+        if let Some(first) = question
+            .evidence
+            .iter()
+            .chain(&question.anchor)
+            .map(|step| step.event)
+            .min()
+            .filter(|_| !question.evidence.is_empty())
+        {
+            // Where a group is at stake, the steps of all partitions would bury its own.
+            let is_noise = |step: &ChainStep| {
+                step.kind == "acknowledged" || question.partition.is_none() && OF_A_PARTITION.contains(&&*step.kind)
+            };
+            steps.retain(|step| step.event >= first && !is_noise(step));
         }
+        for given in &question.evidence {
+            if !steps.iter().any(|step| tells(step, given)) {
+                steps.insert(steps.partition_point(|step| step.event <= given.event), given.clone());
+            }
+        }
+        if let Some(anchor) = &question.anchor {
+            steps.insert(steps.partition_point(|step| step.time_s < anchor.time_s - AT_ONCE), anchor.clone());
+        }
+        let (mut surplus, mut seen) = (steps.len().saturating_sub(MAX_STEPS), 0);
+        steps.retain(|step| {
+            seen += 1;
+            let goes = seen > 2 && surplus > 0 && !question.evidence.iter().any(|given| tells(step, given));
+            surplus -= usize::from(goes);
+            !goes
+        });
         let places: Vec<Option<usize>> = steps.iter().map(|step| self.index_of(step.event)).collect();
         for (n, step) in steps.iter_mut().enumerate().skip(1) {
             step.follows = matches!((places[n - 1], places[n]), (Some(a), Some(b)) if self.graph.happens_before(a, b));
@@ -193,6 +224,9 @@ pub fn chain_line(chain: &[ChainStep]) -> String {
 /// The kinds of steps that change a log, as opposed to faults.
 const TELLING: [&str; 8] =
     ["crashed", "elected", "offline", "power-lost", "quorum-elected", "truncated", "unclean", "voted"];
+
+/// The kinds of steps that each partition has on its own.
+const OF_A_PARTITION: [&str; 4] = ["elected", "isr-expanded", "isr-shrunk", "truncated"];
 
 /// Whether an observation concerns the partition at stake, or no partition.
 fn about(record: &ObservationRecord, partition: Option<&str>) -> bool {

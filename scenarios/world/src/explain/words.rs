@@ -1,0 +1,253 @@
+//! Observations in words.
+
+use tribunal_common::{ClientObs, Obs, OutboxObs, SchemaObs, TopicIdPartition, TransactionOutcome, TransactionState};
+use tribunal_model::Names;
+use tribunal_protocol::{ErrorCode, Str};
+
+/// The fields of an observation's record.
+#[derive(Default)]
+pub(super) struct Told {
+    pub(super) partition: Option<TopicIdPartition>,
+    pub(super) epoch: Option<i32>,
+    pub(super) offset: Option<i64>,
+    pub(super) text: String,
+}
+
+/// An observation in words. None for sends and polls, which are in the history.
+pub(super) fn told(obs: &Obs, names: &Names) -> Option<Told> {
+    let of = |partition: TopicIdPartition, epoch: Option<i32>, offset: Option<i64>, text: String| {
+        Some(Told { partition: Some(partition), epoch, offset, text })
+    };
+    let plain = |text: String| Some(Told { text, ..Told::default() });
+    let broker = |id: i32| names.of_broker(id);
+    match *obs {
+        Obs::LogOpened { log, start, kept } => {
+            of(log, None, Some(kept), format!("opens its log from {start}, known to {kept}"))
+        }
+        Obs::Appended { log, batch, .. } => {
+            of(log, Some(batch.epoch), Some(batch.last + 1), format!("appends {}..={}", batch.base, batch.last))
+        }
+        Obs::Truncated { log, end } => of(log, None, Some(end), format!("cuts its log to {end}")),
+        Obs::LogStart { log, start, .. } => of(log, None, Some(start), format!("begins its log at {start}")),
+        Obs::RecordsDeleted { partition, before, .. } => {
+            of(partition, None, Some(before), format!("deletes the records before {before}, as an admin asked"))
+        }
+        Obs::FolderSetAside { ref folder, .. } => plain(format!("sets {folder} aside")),
+        Obs::RecordsLost { log, from, records, ref why, .. } => {
+            of(log, None, Some(from), format!("has lost {records} records from offset {from} on ({why})"))
+        }
+        Obs::LogDeleted { log } => of(log, None, None, "deletes its log".into()),
+        Obs::BatchCleaned { .. } => None,
+        Obs::LogCleaned { log, from, to } => of(log, None, None, format!("compacts offsets {from} to {}", to - 1)),
+        Obs::RecoveredFromPoint { log, offset } => of(log, None, None, format!("recovers its log from {offset} on")),
+        Obs::SegmentRolled { log } => of(log, None, None, "begins a segment".into()),
+        Obs::CoordinatorLoaded { partition, epoch, groups, .. } => {
+            of(partition, Some(epoch), None, format!("coordinates {groups} groups in epoch {epoch}"))
+        }
+        Obs::CoordinatorUnloaded { partition, epoch } => {
+            of(partition, Some(epoch), None, format!("coordinates no longer in epoch {epoch}"))
+        }
+        Obs::GenerationStarted { ref group, generation, ref members, .. } => {
+            plain(format!("begins generation {generation} of group {group} with {}", counted(members.len())))
+        }
+        Obs::OffsetCommitted { ref group, ref topic, partition, offset, generation, .. } => plain(format!(
+            "commits offset {offset} of {topic}-{partition} for group {group} in generation {generation}"
+        )),
+        Obs::TransactionalOffset { ref group, ref topic, partition, offset, producer_id } => plain(format!(
+            "commits offset {offset} of {topic}-{partition} for group {group} in the transaction of producer {producer_id}"
+        )),
+        Obs::GroupExpired { ref group } => plain(format!("removes the empty group {group}")),
+        Obs::OffsetsExpired { ref group, ref topic, members } => plain(format!(
+            "lets the offsets of {topic} expire for group {group}, which has {}",
+            counted(members as usize)
+        )),
+        Obs::RebalanceStarted { ref group, generation } => {
+            plain(format!("ends generation {generation} of group {group} and waits for its members"))
+        }
+        Obs::RecordsUnread { log, from, ref why } => {
+            of(log, None, Some(from), format!("cannot load all from offset {from} on ({why})"))
+        }
+        Obs::StartRefused { ref why } => plain(format!("does not start ({why})")),
+        Obs::LogDirOffline { ref why } => plain(format!("takes its log directory offline ({why})")),
+        Obs::LeaderStarted { partition, epoch, end } => {
+            of(partition, Some(epoch), Some(end), format!("elected with log end {end}"))
+        }
+        Obs::FollowerStarted { partition, epoch, leader } => {
+            of(partition, Some(epoch), None, format!("follows {} in epoch {epoch}", broker(leader)))
+        }
+        Obs::HighWatermark { partition, value, .. } => {
+            of(partition, None, Some(value), format!("has high watermark {value}"))
+        }
+        Obs::FollowerTruncated { partition, end } => {
+            of(partition, None, Some(end), format!("cuts its log to {end} to agree with its leader"))
+        }
+        Obs::IsrProposed { partition, size, shrink } => {
+            let what = if shrink { "shrink" } else { "grow" };
+            of(partition, None, None, format!("asks for the ISR to {what} to {size}"))
+        }
+        Obs::DuplicateBatch { partition, base } => {
+            of(partition, None, None, format!("is sent the batch at offset {base} again, and answers with that offset"))
+        }
+        Obs::NotEnoughReplicas { partition } => of(partition, None, None, "refuses a write: too few in sync".into()),
+        Obs::PartitionCommitted { ref state, .. } => of(
+            state.partition,
+            Some(state.leader_epoch),
+            None,
+            format!("learns of leader {} and ISR {}", broker(state.leader), names.of_brokers(&state.isr)),
+        ),
+        Obs::Reassigned { partition, step, .. } => {
+            of(partition, None, None, format!("learns of a reassignment {}", format!("{step:?}").to_lowercase()))
+        }
+        Obs::TopicRemoved { .. } => plain("learns that a topic is gone".into()),
+        Obs::BrokerRegistered { broker: id, .. } => plain(format!("learns that {} is registered", broker(id))),
+        Obs::BrokerFenced { broker: id, .. } => plain(format!("learns that {} is fenced", broker(id))),
+        Obs::BrokerUnfenced { broker: id, .. } => plain(format!("learns that {} is unfenced", broker(id))),
+        Obs::BrokerUnregistered { broker: id, .. } => plain(format!("learns that {} is unregistered", broker(id))),
+        Obs::ControlledShutdown { broker: id, .. } => plain(format!("learns that {} shuts down", broker(id))),
+        Obs::ControllerActive { epoch } => {
+            Some(Told { epoch: Some(epoch), text: format!("is controller in epoch {epoch}"), ..Told::default() })
+        }
+        Obs::QuorumRoleChanged { role, epoch, .. } => {
+            let text = format!("is {} of the quorum in epoch {epoch}", format!("{role:?}").to_lowercase());
+            Some(Told { partition: Some(tribunal_common::METADATA_LOG), epoch: Some(epoch), offset: None, text })
+        }
+        Obs::VoteGranted { epoch, candidate, pre_vote } => {
+            let what = if pre_vote { "would vote" } else { "votes" };
+            let text = format!("{what} for {} in epoch {epoch}", broker(candidate));
+            Some(Told { partition: Some(tribunal_common::METADATA_LOG), epoch: Some(epoch), offset: None, text })
+        }
+        Obs::QuorumHighWatermark { value } => {
+            of(tribunal_common::METADATA_LOG, None, Some(value), format!("has metadata high watermark {value}"))
+        }
+        Obs::SnapshotTaken { end, epoch, .. } => {
+            of(tribunal_common::METADATA_LOG, Some(epoch), Some(end), format!("has a snapshot to {end}"))
+        }
+        Obs::SnapshotInstalled { end, epoch, .. } => {
+            of(tribunal_common::METADATA_LOG, Some(epoch), Some(end), format!("loads a snapshot to {end}"))
+        }
+        Obs::TransactionMoved { ref id, producer, state, .. } => {
+            let (producer_id, epoch) = producer;
+            let what = match state {
+                TransactionState::Initialized => format!("gives {id} the producer epoch {epoch}"),
+                TransactionState::Open => format!("has a transaction of {id} open"),
+                TransactionState::Committing => format!("decides to commit the transaction of {id}"),
+                TransactionState::Aborting => format!("decides to abort the transaction of {id}"),
+                TransactionState::Complete => format!("knows every marker of the transaction of {id}"),
+            };
+            plain(format!("{what} (producer {producer_id})"))
+        }
+        Obs::TransactionWritten { partition, producer: (producer_id, epoch), offsets, leader_epoch } => {
+            let text = format!("writes {}..={} of producer {producer_id} in epoch {epoch}", offsets.0, offsets.1);
+            of(partition, Some(leader_epoch), Some(offsets.0), text)
+        }
+        Obs::TransactionMarked { partition, producer, committed, offset, leader_epoch, coordinator_epoch } => {
+            let ends = if committed { "commits" } else { "aborts" };
+            let marker = format!("a marker at {offset}, of coordinator epoch {coordinator_epoch}");
+            let text = format!("{ends} the transaction of producer {} by {marker}", producer.0);
+            of(partition, Some(leader_epoch), Some(offset), text)
+        }
+        Obs::Client(ref client) => client_told(client),
+    }
+}
+
+fn counted(members: usize) -> String {
+    format!("{members} member{}", if members == 1 { "" } else { "s" })
+}
+
+fn client_told(client: &ClientObs) -> Option<Told> {
+    let of = |partition: TopicIdPartition, offset: Option<i64>, text: String| {
+        Some(Told { partition: Some(partition), epoch: None, offset, text })
+    };
+    match *client {
+        ClientObs::Send { .. } | ClientObs::Polled { .. } | ClientObs::Processed { .. } | ClientObs::Opened(_) => None,
+        ClientObs::Headers { .. } => None,
+        ClientObs::Outbox(ref outbox) => Some(Told { text: outbox_told(outbox)?.to_owned(), ..Told::default() }),
+        ClientObs::AttemptFailed { partition, offset, .. } => {
+            of(partition, Some(offset), format!("fails at offset {offset}"))
+        }
+        ClientObs::GivenUp { partition, offset, .. } => {
+            of(partition, Some(offset), format!("gives up offset {offset}"))
+        }
+        ClientObs::PartitionsAssigned { .. }
+        | ClientObs::PartitionsRevoked { .. }
+        | ClientObs::PartitionsLost { .. }
+        | ClientObs::OffsetCommitted { .. }
+        | ClientObs::OffsetFetched { .. } => Some(Told { text: member_told(client), ..Told::default() }),
+        ClientObs::Acknowledged { partition, offset, .. } => {
+            of(partition, Some(offset), format!("has offset {offset} acknowledged"))
+        }
+        ClientObs::Failed { id, error, .. } => {
+            let text = format!("gives up on record {id}: {}", ErrorCode::from_code(error).name());
+            Some(Told { text, ..Told::default() })
+        }
+        ClientObs::Retried { partition, error } => {
+            of(partition, None, format!("sends again after {}", ErrorCode::from_code(error).name()))
+        }
+        ClientObs::TransactionBegun { number } => {
+            Some(Told { text: format!("begins transaction {number}"), ..Told::default() })
+        }
+        ClientObs::TransactionEnded { number, outcome } => {
+            let ends = match outcome {
+                TransactionOutcome::Committed => "committed",
+                TransactionOutcome::Aborted => "aborted",
+            };
+            Some(Told { text: format!("has transaction {number} {ends}"), ..Told::default() })
+        }
+        ClientObs::Schema(ref schema) => Some(Told { text: schema_told(schema), ..Told::default() }),
+        ClientObs::Assigned { partition, offset } => of(partition, Some(offset), format!("reads from {offset}")),
+        ClientObs::Reset { partition, offset, .. } => of(partition, Some(offset), format!("continues at {offset}")),
+    }
+}
+
+/// The sentence for a step of an application with an outbox. None for what it finds at the end.
+fn outbox_told(outbox: &OutboxObs) -> Option<&'static str> {
+    match outbox {
+        OutboxObs::Opened => Some("opens its database"),
+        OutboxObs::Accepted { .. } => Some("accepts a message"),
+        OutboxObs::Reported(_) => Some("reports a message that has failed"),
+        OutboxObs::Drained => Some("has nothing more to send"),
+        OutboxObs::Booked(_) | OutboxObs::Left { .. } => None,
+    }
+}
+
+/// The sentence for an answer of a schema registry.
+fn schema_told(schema: &SchemaObs) -> String {
+    match schema {
+        SchemaObs::Registered { subject, version, id, .. } => {
+            format!("has a schema registered as version {version} of {subject}, id {id}")
+        }
+        SchemaObs::Latest { subject, version, id, .. } => {
+            format!("is told that {subject} is at version {version}, id {id}")
+        }
+        SchemaObs::Read { id, schema: Some(_) } => format!("reads the schema of id {id}"),
+        SchemaObs::Read { id, schema: None } => format!("is told that there is no id {id}"),
+        SchemaObs::PassedOn => "has the leader's answer to a change".to_owned(),
+        SchemaObs::Deleted { subject } => format!("has versions of {subject} deleted"),
+    }
+}
+
+/// The sentence for an observation of a group's member.
+fn member_told(client: &ClientObs) -> String {
+    let list = |partitions: &[(Str, i32)]| {
+        let list: Vec<String> = partitions.iter().map(|(topic, partition)| format!("{topic}/{partition}")).collect();
+        if list.is_empty() { "nothing".to_owned() } else { list.join(", ") }
+    };
+    match client {
+        ClientObs::PartitionsAssigned { group, generation, partitions, .. } => {
+            format!("takes {} in generation {generation} of {group}", list(partitions))
+        }
+        ClientObs::PartitionsRevoked { group, generation, partitions, .. } => {
+            format!("gives up {} of generation {generation} of {group}", list(partitions))
+        }
+        ClientObs::PartitionsLost { group, generation, partitions, .. } => {
+            format!("has lost {} of generation {generation} of {group}", list(partitions))
+        }
+        ClientObs::OffsetCommitted { group, generation, topic, partition, offset } => {
+            format!("has offset {offset} of {topic}/{partition} committed in generation {generation} of {group}")
+        }
+        ClientObs::OffsetFetched { group, generation, topic, partition, offset } => {
+            format!("is told offset {offset} of {topic}/{partition} in generation {generation} of {group}")
+        }
+        _ => String::new(),
+    }
+}
