@@ -55,7 +55,12 @@ impl Names {
 
     /// The id of the topic with this name. `None` if it is not known.
     pub fn id_of(&self, topic: &str) -> Option<Uuid> {
-        self.topics.iter().find(|(_, name)| *name == topic).map(|(id, _)| *id)
+        self.ids_of(topic).next()
+    }
+
+    /// The ids of all topics that have had this name.
+    pub(crate) fn ids_of(&self, topic: &str) -> impl Iterator<Item = Uuid> {
+        self.topics.iter().filter(move |(_, name)| *name == topic).map(|(id, _)| *id)
     }
 
     /// The partition, as `orders/0`.

@@ -290,8 +290,11 @@ impl Transactions {
         }
         let ended = Some(before).filter(|before| state == TransactionState::Complete && before.is_ending())?;
         for (topic, partition) in &ended.partitions {
-            let Some(topic) = names.id_of(topic) else { continue };
-            let place = TopicIdPartition { topic, partition: *partition };
+            // A deleted topic gets no marker.
+            let mut places = names.ids_of(topic).map(|topic| TopicIdPartition { topic, partition: *partition });
+            let Some(place) = places.find(|id| truth.partition(*id).is_none_or(|known| !known.removed)) else {
+                continue;
+            };
             let open = self.ledgers.get(&place).and_then(|ledger| ledger.open(producer_id));
             // Records of a later epoch belong to the next transaction.
             if let Some((first, _)) = open.filter(|(_, opened)| *opened <= epoch && !truth.is_rebased(place)) {

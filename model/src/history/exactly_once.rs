@@ -2,8 +2,10 @@
 //!
 //! Judged on what the auditor reads at the end. Values are counted, so an input that is there twice has two outputs. Nothing is
 //! judged if committed records were lost, such as by an unclean election: inputs, outputs or outcomes may be among them.
+//!
+//! An input that retention or compaction may have deleted is left out. Where outputs may have been deleted, only a surplus counts.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use tribunal_contract::Time;
@@ -22,6 +24,8 @@ pub struct Pipeline {
     pub from: Vec<Uuid>,
     /// The topic that it writes.
     pub to: Uuid,
+    /// Whether it begins at the earliest offsets. Otherwise it may leave out inputs.
+    pub reads_all: bool,
 }
 
 /// The value that the pipeline `name` writes for an input value.
@@ -32,37 +36,48 @@ pub fn processed(name: &str, value: &[u8]) -> Bytes {
 /// For each value of a topic, how often the auditor has read it, and where it did so first.
 type Read = BTreeMap<(Uuid, Bytes), (u64, PartitionRef, i64)>;
 
+/// The values of each topic of which a record may have been deleted.
+type Gone<'a> = BTreeSet<(Uuid, &'a [u8])>;
+
 pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let Some(auditor) = promises.auditor.filter(|_| !promises.pipelines.is_empty()) else { return };
     if analysis.has_lost_any() {
         return;
     }
-    let mut read = Read::new();
+    let (mut read, mut seen) = (Read::new(), BTreeSet::new());
     let mut at = Default::default();
     for op in analysis.history.ops().iter().filter(|op| op.node == auditor) {
         if let OpKind::Polled { partition, offset, value, .. } = op.kind
             && let Some(value) = analysis.history.values().get(value)
+            && seen.insert((partition, offset))
         {
             let topic = analysis.history.partition(partition).topic;
             read.entry((topic, value.clone())).or_insert((0, partition, offset)).0 += 1;
             at = op.at;
         }
     }
+    let gone = analysis.known.iter().filter(|(partition, offset, _)| analysis.is_deleted(*partition, *offset));
+    let gone: Gone<'_> = gone
+        .filter_map(|(partition, _, value)| {
+            Some((analysis.history.partition(*partition).topic, &analysis.history.values().get(*value)?[..]))
+        })
+        .collect();
     for pipeline in &promises.pipelines {
+        let has_all_outputs = pipeline.reads_all && is_whole(analysis, promises, pipeline.to);
         let mut wrong = 0_u64;
         let mut first = None;
         for ((topic, value), (inputs, partition, offset)) in &read {
-            if !pipeline.from.contains(topic) {
+            if !pipeline.from.contains(topic) || gone.contains(&(*topic, value)) {
                 continue;
             }
             let outputs = read.get(&(pipeline.to, processed(&pipeline.name, value))).map_or(0, |(count, ..)| *count);
-            if outputs != *inputs {
+            if outputs > *inputs || outputs < *inputs && has_all_outputs {
                 wrong += 1;
                 first.get_or_insert((*partition, *offset, *inputs, outputs));
             }
         }
         let Some((partition, offset, inputs, outputs)) = first else {
-            violations.extend(invented(analysis, pipeline, &read, at));
+            violations.extend(invented(analysis, pipeline, &read, &gone, at));
             continue;
         };
         let times = |count: u64| if count == 1 { "once".to_owned() } else { format!("{count} times") };
@@ -80,12 +95,23 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
     }
 }
 
+/// Whether a topic still has every record that was written to it.
+fn is_whole(analysis: &Analysis, promises: &Promises, topic: Uuid) -> bool {
+    let mut partitions = analysis.history.places.iter().filter(|(id, _)| id.topic == topic);
+    !promises.compacted.contains_key(&topic)
+        && !promises.renewed.contains(&topic)
+        && !partitions.any(|(_, partition)| analysis.is_below_start(*partition, 0))
+}
+
 /// The first output of a pipeline that has no input. Others may write to its topic too.
-fn invented(analysis: &Analysis, pipeline: &Pipeline, read: &Read, at: Time) -> Option<Violation> {
+fn invented(analysis: &Analysis, pipeline: &Pipeline, read: &Read, gone: &Gone<'_>, at: Time) -> Option<Violation> {
     let has_no_input = |output: &Bytes| {
         let input = output.strip_prefix(pipeline.name.as_bytes()).and_then(|rest| rest.strip_prefix(b"("));
         let Some(input) = input.and_then(|rest| rest.strip_suffix(b")")) else { return false };
-        !pipeline.from.iter().any(|topic| read.contains_key(&(*topic, output.slice_ref(input))))
+        !pipeline
+            .from
+            .iter()
+            .any(|topic| read.contains_key(&(*topic, output.slice_ref(input))) || gone.contains(&(*topic, input)))
     };
     let (_, &(_, partition, offset)) =
         read.iter().find(|((topic, value), _)| *topic == pipeline.to && has_no_input(value))?;

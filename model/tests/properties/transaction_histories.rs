@@ -293,7 +293,7 @@ fn committed_records_must_be_read_and_aborted_ones_need_not() {
 
 #[test]
 fn a_pipeline_makes_one_record_of_each() {
-    let pipeline = Pipeline { name: "billing".into(), from: vec![ORDERS.topic], to: BILLS.topic };
+    let pipeline = Pipeline { name: "billing".into(), from: vec![ORDERS.topic], to: BILLS.topic, reads_all: true };
     let promises =
         Promises { final_polls: true, auditor: Some(NodeId(READER)), pipelines: vec![pipeline], ..Promises::default() };
     let run = |outputs: &[&str]| {

@@ -7,7 +7,7 @@ use tribunal_contract::Span;
 use super::keys::{Context, Keys, Value, Visitor};
 use super::listener::Listener;
 use super::units::{SpanRange, quote, read_str, word_value};
-use super::workload::From;
+use super::workload::{From, Isolation};
 
 /// The members of a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +40,8 @@ pub struct Group {
     pub listener: Option<Listener>,
     /// The topic to which members write a record for each that they read; none if they write nothing.
     pub to: Option<String>,
+    /// `isolation.level`. Without it, members read only committed records if they commit by transactions.
+    pub isolation: Option<Isolation>,
     /// `auto.commit.interval.ms`.
     pub commit_interval: Span,
     /// How long the application works on a record.
@@ -129,6 +131,7 @@ impl Default for Group {
             commit: Commit::After,
             listener: None,
             to: None,
+            isolation: None,
             commit_interval: Span::from_secs(1),
             processing: SpanRange { min: Span::ZERO, max: Span::ZERO },
             from: From::Earliest,
@@ -188,6 +191,11 @@ impl Keys for Group {
             "to",
             "Topic to which members write a record for each that they read, with commit \"transaction\".",
             &mut self.to,
+        );
+        v.key(
+            "isolation",
+            "\"read-uncommitted\" or \"read-committed\"; without it the second one only with commit \"transaction\".",
+            &mut self.isolation,
         );
         v.key(
             "commit_interval",

@@ -133,3 +133,20 @@ word_value! {
         "registry" => Kind::Registry,
     };
 }
+
+impl Workload {
+    /// A compacted topic that the records of `topic` reach: that topic itself, or one to which pipelines pass their keys on.
+    pub fn compacted_end<'a>(all: &[Workload], topics: &'a [crate::Topic], topic: &str) -> Option<&'a str> {
+        let mut reached = vec![topic];
+        while let Some(next) = all.iter().find_map(|workload| match workload {
+            Workload::Group(group) if group.topics.iter().any(|from| reached.contains(&from.as_str())) => {
+                group.to.as_deref().filter(|to| !reached.contains(to))
+            }
+            _ => None,
+        }) {
+            reached.push(next);
+        }
+        let end = topics.iter().find(|known| known.cleanup.compacts() && reached.contains(&known.name.as_str()))?;
+        Some(&end.name)
+    }
+}

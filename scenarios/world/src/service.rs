@@ -171,9 +171,14 @@ pub(super) fn promise(promises: &mut Promises, plan: &Plan, nodes: &ClientNodes<
         let in_order = producer.acks == Acks::All
             && producer.transactional_id.is_none()
             && (producer.is_idempotent() || producer.max_in_flight == 1);
+        // Keys move when partitions are added.
+        let grows = |topic: &Topic| {
+            topic.name == producer.topic && crate::build::partitions_at_end(plan, topic) > topic.partitions
+        };
+        let is_keyed = producer.partitioner == Partitioner::Key && !plan.topics.iter().any(grows);
         for &node in own.by_ref().take(producer.clients as usize) {
             promises.ordered.extend(in_order.then_some(node));
-            promises.keyed.extend((producer.partitioner == Partitioner::Key).then_some(node));
+            promises.keyed.extend(is_keyed.then_some(node));
         }
     }
     let mut own = nodes.consumers.iter();

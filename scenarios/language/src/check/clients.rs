@@ -18,6 +18,15 @@ pub(super) fn check_producer(cx: &mut Context, setup: &Setup<'_>, path: &str, pr
         let key = if cx.has(&at(key)) { at(key) } else { at("idempotent") };
         cx.error_at(&key, why, "or set idempotent = false");
     }
+    // A producer survives the refusal of its own records. A pipeline would try them for ever.
+    if producer.record_keys == crate::RecordKeys::None
+        && producer.file.is_none()
+        && let Some(end) = crate::Workload::compacted_end(setup.workloads, setup.topics, &producer.topic)
+        && end != producer.topic
+    {
+        let message = format!("a group passes these records on to `{end}`, which is compacted and needs keys");
+        cx.error_at(&at("topic"), message, "give this producer `keys`");
+    }
     let lasts = producer.lasts.unwrap_or_default();
     positive(cx, &at("for"), lasts);
     let end = producer.start.0.saturating_add(lasts.0);

@@ -262,7 +262,9 @@ fn member_app(plan: &Plan, group: &Group, number: u32, brokers: &[NodeId]) -> Me
     client.max_poll_interval = group.max_poll_interval;
     client.auto_commit = (group.commit == Commit::Auto).then_some(group.commit_interval);
     client.consumer.offset_reset = offset_reset(group.from);
-    if group.commit == Commit::Transaction {
+    if let Some(level) = group.isolation {
+        client.consumer.isolation = isolation(level);
+    } else if group.commit == Commit::Transaction {
         client.consumer.isolation = Isolation::ReadCommitted;
     }
     client.consumer.max_wait = group.fetch_max_wait;

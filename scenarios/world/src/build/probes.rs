@@ -44,7 +44,7 @@ pub(crate) fn prober(plan: &Plan) -> ProducerAppConfig {
 pub(crate) fn probe(plan: &Plan, n: u64, (topic, partition): (Str, i32)) -> DueRecord {
     let values = Values { client: Str::from_static("probe"), number: u32::from(u16::MAX), format: ValueFormat::Text };
     // A compacted topic refuses records without key.
-    let keyed = plan.topics.iter().any(|known| known.name == topic.as_str() && known.cleanup.compacts());
+    let keyed = Workload::compacted_end(&plan.workloads, &plan.topics, &topic).is_some();
     let record = ProducerRecord {
         topic,
         partition: Some(partition),

@@ -189,7 +189,9 @@ impl Run<'_> {
 
     /// Reports a transaction that hangs in one of these partitions.
     fn find_hanging(&mut self, among: impl Fn(TopicIdPartition) -> bool) {
-        if let Some(detail) = self.kernel.judge().transactions.hanging(among, &self.names) {
+        let court = self.kernel.judge();
+        if let Some(detail) = court.transactions.hanging(|id| among(id) && !court.gone.contains(&id.topic), &self.names)
+        {
             let (property, at) = (Property::HangingTransaction, self.kernel.now());
             self.extra.push(Violation { property, partition: None, at, node: None, detail, cause: Vec::new() });
         }

@@ -205,27 +205,14 @@ const CYCLES: [Property; 8] = [
     Property::G2Item,
 ];
 
-/// The groups that write a record for each that they read. Records that retention deletes have no counterpart.
+/// The groups that write a record for each that they read.
 fn pipelines(plan: &Plan, ids: &BTreeMap<Str, Uuid>) -> Vec<Pipeline> {
-    let keeps = |name: &String| {
-        plan.topics.iter().any(|topic| {
-            topic.name == *name
-                && !topic.unclean_election
-                && !topic.cleanup.compacts()
-                && topic.retention_ms.is_none()
-                && topic.retention_bytes.is_none()
-        })
-    };
-    let deletes = plan.faults.iter().any(|fault| match &fault.action {
-        Action::DeleteRecords(_) => true,
-        Action::AlterTopic(alter) => alter.retention_ms.is_some() || alter.retention_bytes.is_some(),
-        _ => false,
-    });
     let pipeline = |workload: &Workload| match workload {
         Workload::Group(group) => {
-            let to = group.to.as_ref().filter(|to| !deletes && keeps(to) && group.topics.iter().all(keeps))?;
+            let to = group.to.as_ref()?;
             let from = group.topics.iter().filter_map(|topic| ids.get(topic.as_str()).copied()).collect();
-            Some(Pipeline { name: group.group.clone(), from, to: *ids.get(to.as_str())? })
+            let reads_all = group.from == tribunal_language::From::Earliest;
+            Some(Pipeline { name: group.group.clone(), from, reads_all, to: *ids.get(to.as_str())? })
         }
         _ => None,
     };
