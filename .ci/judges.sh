@@ -6,12 +6,12 @@ foreign_judges() {
     tests/interop/run.sh
 }
 
-# Brokers are killed for longer under transactions of version 0, and programs stand in the dock under more scenarios.
+# Brokers are killed for longer under transactions of version 0.
 long_judges() {
-    tests/interop/run.sh transactions dock --long
+    tests/interop/run.sh transactions --long
 }
 
 # The judges judge Apache Kafka, which tests them.
 kafka_judged() {
-    tests/interop/run.sh clients producers groups transactions tools --against kafka
+    tests/interop/run.sh clients producers groups transactions compaction tools --against kafka
 }

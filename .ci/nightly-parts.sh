@@ -6,12 +6,15 @@ large_configurations() {
     "$release" check --nightly --out "$work/checks"
 }
 
-# Hunts with seeds that no night before had. HUNTED=A..B chooses others.
+# Hunts with seeds that no night before had. HUNTED="A..B C..D" chooses others, a hunt for each range.
 hunts() {
-    local first=$(($(date +%s) / 86400 * 100000))
-    local seeds=${HUNTED:-$first..$((first + 20000))}
-    covered="seeds $seeds"
-    "$release" hunt --seeds "$seeds" --check-refinement --no-report --no-shrink --out "$work/hunt"
+    local first=$(($(date +%s) / 86400 * 100000)) seeds status=0
+    local ranges=${HUNTED:-$first..$((first + 20000))}
+    covered="seeds $ranges"
+    for seeds in $ranges; do
+        "$release" hunt --seeds "$seeds" --check-refinement --no-report --no-shrink --out "$work/hunt-$seeds" || status=1
+    done
+    return "$status"
 }
 
 # Draws cases for the tests of properties that no night before had, ten times as many where a test does not fix their number.

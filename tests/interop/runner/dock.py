@@ -1,6 +1,7 @@
 """Programs in Python, Java and Node, each a producer and a member of a group, under scenarios of the catalog. What they saw
 must agree with the verdict of `serve --scenario`, and with the history that a replay reads off the frames."""
 
+import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -24,6 +25,8 @@ SCENARIOS = [
 CLIENTS = ["confluent-kafka", "kafka-clients", "kafkajs"]
 # Records a second of each producer, the length of a scenario, and the time that clients may take after it, in seconds.
 RATE, SECONDS, DRAIN = 60, 30, 130
+# Trials mostly wait, so several run side by side.
+AT_ONCE = 3
 
 
 class Docked(Tribunal):
@@ -99,7 +102,6 @@ def trial(name, values, folder):
     print(f"dock: {name}: {faults} faults; programs, verdict and replay agree on {len(acknowledged)} records", flush=True)
 
 
-def judge(folder, scenarios):
-    """Runs the first so many scenarios."""
-    for name, values in zip(SCENARIOS[:scenarios], itertools.cycle(["hash", "all", "none"])):
-        trial(name, values, folder / name)
+def judge(folder):
+    with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
+        list(pool.map(trial, SCENARIOS, itertools.cycle(["hash", "all", "none"]), [folder / name for name in SCENARIOS]))

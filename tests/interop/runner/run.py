@@ -12,6 +12,7 @@ from pathlib import Path
 
 import applications
 import clients
+import compaction
 import dock
 import durability
 import files
@@ -37,9 +38,8 @@ RANDOM = 300
 CUTTING, CUTS = 100, 1_000
 # How long brokers are killed under transactions, in seconds.
 TORMENT = 120
-# The same with `transaction.version` 0, and the number of scenarios in the dock. `--long` is for a night.
-SHORT = {"torment": 30, "scenarios": 1}
-LONG = {"torment": TORMENT, "scenarios": 10}
+# The same with `transaction.version` 0, without `--long`.
+SHORT_TORMENT = 30
 # The groups by client, with the group protocol.
 GROUPS = [("kcat", "classic"), ("confluent-kafka", "classic"), ("kafka-python", "classic"), ("aiokafka", "classic"),
           ("kafkajs", "classic"), ("kafka-clients", "classic"), ("franz-go", "classic"), ("confluent-kafka", "consumer"),
@@ -70,8 +70,8 @@ def frames(program, *arguments):
 class Judges:
     """Each method is a judge. Judges that need Apache Kafka share one."""
 
-    def __init__(self, against, seed, folder, times):
-        self.against, self.seed, self.folder, self.times = against, seed, folder, times
+    def __init__(self, against, seed, folder, torment):
+        self.against, self.seed, self.folder, self.torment = against, seed, folder, torment
 
     @functools.cached_property
     def kafka(self):
@@ -125,6 +125,10 @@ class Judges:
         with self.trio(self.folder / "groups/brokers") as cluster:
             groups.judge(cluster, [1, 2, 3], self.folder / "groups", GROUPS)
 
+    def compaction(self):
+        with self.trio(self.folder / "compaction", compaction.BROKER) as cluster:
+            compaction.judge(cluster.bootstrap)
+
     def producers(self):
         folder, told = self.folder / "producers", free_ports(3)
         if self.against == "kafka":
@@ -140,7 +144,7 @@ class Judges:
         if self.against != "kafka":
             # With this level Java and franz-go add their partitions themselves, as the other clients always do.
             with self.trio(self.folder / "version-0/brokers", {"transaction.version": 0}) as cluster:
-                transactions.judge(cluster, [1, 2, 3], self.folder / "version-0", self.times["torment"], 0)
+                transactions.judge(cluster, [1, 2, 3], self.folder / "version-0", self.torment, 0)
         # Leaders that ask the coordinator first let no transaction hang (KIP-890).
         trusting = ("transaction.partition.verification.enable", "false")
         folder = self.folder / "hanging"
@@ -166,7 +170,7 @@ class Judges:
         applications.judge(self.folder / "applications")
 
     def dock(self):
-        dock.judge(self.folder / "dock", self.times["scenarios"])
+        dock.judge(self.folder / "dock")
 
     def registry(self):
         folder = self.folder / "registry"
@@ -193,8 +197,8 @@ class Judges:
 
 
 NAMES = [
-    "clients", "readme", "answers", "files", "hostile", "producers", "groups", "transactions", "registry", "registries",
-    "helpers", "tools", "screens", "applications", "dock", "durability",
+    "clients", "readme", "answers", "files", "hostile", "producers", "groups", "transactions", "compaction", "registry",
+    "registries", "helpers", "tools", "screens", "applications", "dock", "durability",
 ]
 # They take long, and run only if they are named.
 MORE = ["suites", "rskafka"]
@@ -204,19 +208,19 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("judges", nargs="*", metavar="JUDGE", help=f"of {', '.join(NAMES)} [default: all of these], {', '.join(MORE)}")
     parser.add_argument("--against", choices=["tribunal", "kafka"], default="tribunal",
-                        help="have `clients`, `producers`, `groups`, `transactions` and `tools` judge Apache Kafka itself "
-                             "instead, to try the judge")
+                        help="have `clients`, `producers`, `groups`, `transactions`, `compaction` and `tools` judge Apache "
+                             "Kafka itself instead, to try the judge")
     parser.add_argument("--seed", type=int, default=1, metavar="N",
                         help="determines the random requests of `answers` and `registries` [default: 1]")
     parser.add_argument("--long", action="store_true",
-                        help="run `transactions` and `dock` for longer")
+                        help="run `transactions` for longer")
     args = parser.parse_args()
     unknown = set(args.judges) - set(NAMES + MORE)
     if unknown:
         parser.error(f"no judge is called {', '.join(sorted(unknown))}; there are {', '.join(NAMES + MORE)}")
     end_in_order()
     folder = Path(tempfile.mkdtemp(prefix="tribunal-interop-"))
-    judges = Judges(args.against, args.seed, folder, LONG if args.long else SHORT)
+    judges = Judges(args.against, args.seed, folder, TORMENT if args.long else SHORT_TORMENT)
 
     def run(name):
         started = time.monotonic()
