@@ -22,6 +22,7 @@
 //! This crate knows the reports of brokers and clients, and nothing of the world: the same properties judge the
 //! simulator, the checker and the server.
 
+mod acknowledged;
 mod cycle;
 mod digest;
 mod groups;
@@ -40,6 +41,7 @@ mod transactions;
 mod truth;
 mod violation;
 
+pub use acknowledged::Acknowledgements;
 pub use cycle::CycleStep;
 pub use groups::{GroupPromise, Groups};
 pub use history::{

@@ -240,7 +240,7 @@ impl Group {
     }
 
     /// The topics that members subscribe to. `None` if they cannot be read, or if the members are not consumers.
-    pub(crate) fn subscribed(&self) -> Option<BTreeSet<Str>> {
+    pub fn subscribed(&self) -> Option<BTreeSet<Str>> {
         if !self.of_consumers() {
             return None;
         }

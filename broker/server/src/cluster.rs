@@ -161,6 +161,7 @@ impl Cluster {
             network: Arc::default(),
             witness: config.witness,
         };
+        cluster.network.has_others.store(!config.elsewhere.is_empty(), Ordering::Relaxed);
         let mut starts = Vec::new();
         for (member, (listener, port)) in config.members.into_iter().zip(listeners) {
             let identity = identities.remove(&member.id).expect("every member's folder is claimed");
@@ -301,6 +302,7 @@ impl Cluster {
                     return Err(StartError::Ended { broker: broker.id, reason });
                 }
             }
+            self.network.has_others.store(self.brokers > 1, Ordering::Relaxed);
             Ok(())
         };
         match tokio::time::timeout(within, waited).await {
@@ -405,7 +407,7 @@ impl Cluster {
     /// Ends every broker at once. Their logs are not closed, so this is for data that nobody needs any more.
     pub fn drop_all(mut self) {
         for seat in &self.seats {
-            seat.host.release();
+            seat.host.heal();
             if let Some(running) = &seat.running {
                 running.die(Death::Killed);
             }

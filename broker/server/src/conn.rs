@@ -2,6 +2,8 @@
 
 use std::io;
 use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -15,7 +17,7 @@ use tribunal_protocol::{
 
 use crate::budget::{Budget, Share};
 use crate::core::Core;
-use crate::faults::{End, Instead, Verdict, Wire};
+use crate::faults::{End, Instead, RequestFault, Verdict, Wire};
 use crate::link::{Call, Link};
 use crate::peers::{Callers, lane_of};
 
@@ -67,8 +69,15 @@ pub(crate) async fn serve_inbound(core: Rc<Core>, callers: Rc<Callers>, stream: 
     let link = Rc::new(Link::new(callers.client_id(Lane(0))));
     // As Kafka writes an address without a name.
     let host = stream.peer_addr().map(|address| format!("/{}", address.ip().to_canonical())).unwrap_or_default();
-    let mut inbound =
-        Inbound { core: &core, callers: &callers, link: &link, host, conn: None, unstable: limits.unstable };
+    let mut inbound = Inbound {
+        core: &core,
+        callers: &callers,
+        link: &link,
+        host,
+        conn: None,
+        early: None,
+        unstable: limits.unstable,
+    };
     let share = callers.unfinished.share();
     let mut wire = Wire::accepted(&callers.network, callers.me.0 as i32, &stream);
     let ended = run(&link, &stream, limits, share, &mut wire, &mut inbound).await;
@@ -133,8 +142,12 @@ pub(crate) async fn serve_outbound(core: Rc<Core>, callers: Rc<Callers>, peer: N
 trait Handler {
     /// Whether the next frame may be handled now.
     fn accepts(&self) -> bool;
+    /// A frame that was put off. It comes before all others.
+    fn put_off(&mut self) -> Option<Bytes> {
+        None
+    }
     /// Handles a frame.
-    fn frame(&mut self, frame: Bytes, wire: &Wire) -> Result<(), Ended>;
+    fn frame(&mut self, frame: Bytes, wire: &mut Wire) -> Result<(), Ended>;
 }
 
 struct Inbound<'a> {
@@ -145,6 +158,8 @@ struct Inbound<'a> {
     host: String,
     /// The connection's id. `None` before the first request, which tells who the peer is.
     conn: Option<ConnId>,
+    /// The first request of a client, while it waits for the broker to start.
+    early: Option<Bytes>,
     /// Whether versions that may still change are served.
     unstable: bool,
 }
@@ -154,7 +169,12 @@ impl Handler for Inbound<'_> {
         self.link.accepts_request()
     }
 
-    fn frame(&mut self, frame: Bytes, wire: &Wire) -> Result<(), Ended> {
+    fn put_off(&mut self) -> Option<Bytes> {
+        self.early.take()
+    }
+
+    fn frame(&mut self, frame: Bytes, wire: &mut Wire) -> Result<(), Ended> {
+        let first = (self.conn.is_none() && frame.len() <= FIRST_READ).then(|| frame.clone());
         let (header, mut body) = match decode_request_with(frame, self.unstable) {
             Ok(request) => request,
             Err(error) => {
@@ -179,9 +199,12 @@ impl Handler for Inbound<'_> {
             return Err(Ended::Protocol("a request that only brokers may send"));
         }
         // While the broker starts, its metadata may be old or empty, and a client would be told that its topics do not
-        // exist. The client retries, or turns to another broker.
+        // exist. It turns to another broker, or waits if there is none.
         if lane_of(conn).is_none() && self.core.is_starting() {
-            return Err(Ended::Protocol("a client connected before this broker serves"));
+            let first = first.filter(|_| !self.callers.network.has_others.load(Ordering::Relaxed));
+            self.early = Some(first.ok_or(Ended::Protocol("a client connected before this broker serves"))?);
+            self.wait_for_start();
+            return Ok(());
         }
         if let Some(vault) = self.callers.vault.as_ref().filter(|_| lane_of(conn).is_none()) {
             self.link.reveal_from(vault);
@@ -212,8 +235,23 @@ impl Handler for Inbound<'_> {
 }
 
 impl Inbound<'_> {
+    /// Holds the connection until the broker serves. A broker that was killed must first outlast its old session, and
+    /// kafka-python gives up on a broker that accepts connections and closes them.
+    fn wait_for_start(&self) {
+        let session = self.core.look(|broker| broker.config().session_timeout);
+        let (started, link) = (self.core.started(), self.link.clone());
+        link.hold(true);
+        tokio::task::spawn_local(async move {
+            // After that time the connection is closed.
+            let _ = tokio::time::timeout(2 * Duration::from_nanos(session.as_nanos()), started).await;
+            link.hold(false);
+        });
+    }
+
     /// Lets a fault happen to a request.
-    fn strike(&self, conn: ConnId, Verdict { delay, dropped, instead }: Verdict, answered: bool, msg: Message) {
+    fn strike(&self, conn: ConnId, (verdict, fault): (Verdict, Arc<RequestFault>), answered: bool, msg: Message) {
+        self.core.note_strike(&verdict.strike(conn, &msg));
+        let Verdict { delay, dropped, instead } = verdict;
         let peer = conn.initiator;
         match instead {
             Some(Instead::Answer(body)) if dropped && answered => {
@@ -232,9 +270,10 @@ impl Inbound<'_> {
             return self.core.step(Event::Msg { conn, peer, msg });
         }
         self.link.hold(true);
-        let (core, link) = (self.core.clone(), self.link.clone());
+        let (core, link, network) = (self.core.clone(), self.link.clone(), self.callers.network.clone());
         tokio::task::spawn_local(async move {
-            tokio::time::sleep(delay).await;
+            // The request goes on after its delay, or when the fault is healed.
+            let _ = tokio::time::timeout(delay, network.accepted(&fault)).await;
             link.hold(false);
             if core.has(conn) {
                 core.step(Event::Msg { conn, peer, msg });
@@ -254,7 +293,7 @@ impl Handler for Outbound<'_> {
         !self.link.is_closed()
     }
 
-    fn frame(&mut self, frame: Bytes, _: &Wire) -> Result<(), Ended> {
+    fn frame(&mut self, frame: Bytes, _: &mut Wire) -> Result<(), Ended> {
         let Some(Call { correlation_id, api, version }) = self.link.answered() else {
             return Err(Ended::Protocol("an answer without a request"));
         };
@@ -295,6 +334,10 @@ async fn run(
                 whole_waits = true;
                 break;
             }
+            if let Some(frame) = handler.put_off() {
+                handler.frame(frame, wire)?;
+                continue;
+            }
             match wire.next_frame(&mut frames)? {
                 Some(frame) => handler.frame(frame, wire)?,
                 None => break,
@@ -304,8 +347,9 @@ async fn run(
             return Err(Ended::Protocol("too many incomplete requests at once"));
         }
         let sends = wire.sends();
-        let sent = if sends { link.flush(stream)? } else { 0 };
+        let sent = link.flush(stream, sends)?;
         if sent > 0 {
+            wire.sent(sent);
             share.moves(sent);
             moved = Instant::now();
             if whole_waits && handler.accepts() {
@@ -317,7 +361,7 @@ async fn run(
         }
         // While a request is served, only a limited amount is read ahead.
         let reads = !link.is_closed() && (!whole_waits || frames.received().len() < READ_AHEAD) && wire.receives();
-        let interest = match (reads, sends && !link.is_empty()) {
+        let interest = match (reads, sends > 0 && !link.is_empty()) {
             (true, true) => Some(Interest::READABLE | Interest::WRITABLE),
             (true, false) => Some(Interest::READABLE),
             (false, true) => Some(Interest::WRITABLE),

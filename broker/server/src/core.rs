@@ -18,6 +18,7 @@ use tribunal_core::{Broker, BrokerConfig, BrokerInput, Obs};
 use tribunal_host::{Files, Host, Timers, wall_clock};
 use tribunal_protocol::{Message, Str};
 
+use crate::faults::Strike;
 use crate::link::Link;
 use crate::recording::{Answers, Recorder, Storage};
 use crate::watching;
@@ -134,6 +135,16 @@ impl Core {
         }
     }
 
+    /// Notes what a fault does to a request, for the judge and the recording.
+    pub(crate) fn note_strike(&self, strike: &Strike) {
+        let process = &mut self.state.borrow_mut().process;
+        process.struck(strike);
+        process.finish_step(true);
+        if process.recorder.as_mut().is_some_and(|recorder| !recorder.strike(wall_clock(), strike)) {
+            process.stop_recording();
+        }
+    }
+
     /// Notes an open connection. Messages that the machine sends on `conn` go to `link`.
     pub(crate) fn up(&self, conn: ConnId, peer: NodeId, inbound: bool, link: Rc<Link>) {
         self.state.borrow_mut().process.connected(conn, link);
@@ -197,6 +208,12 @@ impl Core {
         *self.state.borrow().stage.borrow() == Stage::Starting
     }
 
+    /// Completes once the broker is part of the cluster, or has ended.
+    pub(crate) fn started(&self) -> impl Future<Output = ()> + use<> {
+        let mut stage = self.state.borrow().stage.subscribe();
+        async move { drop(stage.wait_for(|stage| *stage > Stage::Starting).await) }
+    }
+
     /// All open connections.
     pub(crate) fn links(&self) -> Vec<Rc<Link>> {
         self.state.borrow().process.world.links.values().cloned().collect()
@@ -253,6 +270,13 @@ impl Process {
         self.recorder = None;
         self.world.answers = None;
         self.disk.stop_recording();
+    }
+
+    /// Notes a fault of a request. An answer that the client does not get acknowledges nothing.
+    pub(crate) fn struck(&mut self, strike: &Strike) {
+        if let Some(reporter) = self.world.reporter.as_mut().filter(|_| strike.arrives && strike.unanswered) {
+            reporter.unanswered = Some(strike.conn);
+        }
     }
 
     /// Notes an open connection.

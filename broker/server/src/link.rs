@@ -182,15 +182,17 @@ impl Link {
         self.state.borrow_mut().calls.pop_front()
     }
 
-    /// Writes as much as the socket accepts. Returns the number of bytes.
-    pub(crate) fn flush(&self, stream: &TcpStream) -> io::Result<usize> {
+    /// Writes as much as the socket accepts, up to `most` bytes. Returns the number of bytes.
+    pub(crate) fn flush(&self, stream: &TcpStream, most: usize) -> io::Result<usize> {
         let mut state = self.state.borrow_mut();
         let mut written = 0;
-        while !state.out.is_empty() {
+        while !state.out.is_empty() && written < most {
             let mut pieces = [IoSlice::new(&[]); MAX_PIECES];
             let count = state.out.len().min(MAX_PIECES);
+            let mut left = most - written;
             for (piece, bytes) in pieces.iter_mut().zip(&state.out) {
-                *piece = IoSlice::new(bytes);
+                *piece = IoSlice::new(&bytes[..bytes.len().min(left)]);
+                left -= piece.len();
             }
             match stream.try_write_vectored(&pieces[..count]) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),

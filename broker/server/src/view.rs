@@ -79,6 +79,8 @@ pub struct GroupView {
     pub state: String,
     /// The members: member id and client id.
     pub members: Vec<(String, String)>,
+    /// The topics that they subscribe to.
+    pub topics: Vec<String>,
     /// The committed offsets, by topic and partition.
     pub offsets: Vec<(String, i32, i64)>,
 }
@@ -157,6 +159,7 @@ fn groups(broker: &Broker) -> Vec<GroupView> {
                 group: id.to_string(),
                 state: group.state.name().to_owned(),
                 members: members.collect(),
+                topics: group.subscribed().iter().flatten().map(ToString::to_string).collect(),
                 offsets: offsets.collect(),
             };
             found.insert(id.to_string(), view);
@@ -166,7 +169,8 @@ fn groups(broker: &Broker) -> Vec<GroupView> {
             let offsets = found.remove(&**id).map(|group| group.offsets).unwrap_or_default();
             let members = group.members.iter().map(|(id, member)| (id.to_string(), member.client_id.to_string()));
             let state = group.phase().name().to_owned();
-            let view = GroupView { group: id.to_string(), state, members: members.collect(), offsets };
+            let topics = group.subscribed().iter().map(ToString::to_string).collect();
+            let view = GroupView { group: id.to_string(), state, members: members.collect(), topics, offsets };
             found.insert(id.to_string(), view);
         }
     }

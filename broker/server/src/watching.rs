@@ -78,7 +78,7 @@ impl Lines {
                         partition,
                         epoch,
                         from = end,
-                        "leads after an unclean election: records from this offset on, and different ones below it, are lost"
+                        "leads after an unclean election: if there were records from this offset on, or different ones below it, they are lost"
                     );
                 }
                 _ => {}

@@ -61,6 +61,13 @@ pub enum Report {
         /// The client id of the caller, if the event is an accepted connection. Empty otherwise.
         caller: Str,
     },
+    /// A fault has struck a client's request. Only replays report it.
+    Struck {
+        /// The time.
+        at: Time,
+        /// The request, and what became of it.
+        strike: Box<crate::faults::Strike>,
+    },
     /// A broker has sent messages at the event that was reported last. Only replays report it.
     Sent {
         /// The broker's id.
@@ -100,6 +107,8 @@ pub(crate) struct Reporter {
     named: BTreeSet<Uuid>,
     /// The requests of clients that wait for their acknowledgement.
     produces: HashMap<ConnId, Produce>,
+    /// The connection of the next event, if that is a request whose answer a fault takes away.
+    pub(crate) unanswered: Option<ConnId>,
     /// What the present step acknowledges.
     acknowledged: Vec<(Str, Acknowledged)>,
     /// The messages of the present step. `None` if messages are not reported.
@@ -123,6 +132,7 @@ impl Reporter {
             seen: Vec::new(),
             named: BTreeSet::new(),
             produces: HashMap::new(),
+            unanswered: None,
             acknowledged: Vec::new(),
             sent: with_messages.then(Vec::new),
         }
@@ -135,8 +145,10 @@ impl Reporter {
 
     /// Notes an event before the machine handles it.
     pub(crate) fn hear(&mut self, event: &Event<Message, BrokerInput>) {
+        let unanswered = self.unanswered.take();
         if let Event::Msg { conn, msg: Message::Request { body: RequestBody::Produce(request), .. }, .. } = event
             && request.acks != 0
+            && unanswered != Some(*conn)
         {
             self.asked(*conn, request);
         }

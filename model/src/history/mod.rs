@@ -191,15 +191,6 @@ impl History {
         self.ops.push(Op { at, node, kind });
     }
 
-    /// Adds observations that clients reported at `at`, as [`History::record`] does. It is faster in a long history.
-    pub fn record_all(&mut self, at: Time, all: &[(NodeId, ClientObs)]) {
-        self.values.expect(all.iter().filter_map(|(_, obs)| match obs {
-            ClientObs::Send { value, .. } => value.as_ref(),
-            _ => None,
-        }));
-        all.iter().for_each(|(node, obs)| self.record(at, *node, obs));
-    }
-
     /// The key and value of a poll. Most records are polled several times, and are then compared and not hashed again.
     fn polled(
         &mut self,

@@ -4,9 +4,6 @@ use bytes::Bytes;
 
 use crate::digest;
 
-/// The number of slots from which on the table is larger than a processor's own cache.
-const UNCACHED: usize = 1 << 18;
-
 /// Index of a key or value of a history. Two references are equal exactly if the bytes are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ValueRef(u32);
@@ -42,15 +39,6 @@ impl Values {
         self.all.push(value.clone());
         self.slots[slot] = (digest, self.all.len() as u32);
         ValueRef(self.all.len() as u32 - 1)
-    }
-
-    /// Brings the slots of these values into the processor's cache. In this loop the reads of memory overlap, and in
-    /// [`Values::add`] they do not.
-    pub(super) fn expect<'v>(&self, values: impl Iterator<Item = &'v Bytes>) {
-        if self.slots.len() >= UNCACHED {
-            let slots: Vec<usize> = values.map(|value| self.slot(digest::bytes(0, value) as u32)).collect();
-            core::hint::black_box(slots.into_iter().fold(0, |all, slot| all | self.slots[slot].1));
-        }
     }
 
     fn slot(&self, digest: u32) -> usize {

@@ -15,6 +15,7 @@ use tribunal_world::creatable_topic;
 
 use crate::dock::{Dock, Task, real};
 use crate::errands::Errand;
+use crate::ledger::ARMED;
 use crate::links::between;
 use crate::undo::Undo;
 
@@ -27,6 +28,12 @@ impl Dock {
     /// # Errors
     /// If it concerns nobody at this moment, or would take the last whole copy of a record.
     pub(crate) fn act(&mut self, action: &Action, subject: Option<i32>, chance: u64) -> Result<String, String> {
+        let done = self.apply(action, subject, chance)?;
+        action.targets().into_iter().filter_map(Target::app).for_each(|id| self.ledger.awaits_client(id));
+        Ok(done)
+    }
+
+    fn apply(&mut self, action: &Action, subject: Option<i32>, chance: u64) -> Result<String, String> {
         self.finish_restart();
         let name = action.name();
         let meant = |dock: &Dock, target: &Target| {
@@ -50,6 +57,11 @@ impl Dock {
                     host.jump(clock.offset.0);
                     host.drift(clock.drift_ppm, wall_clock());
                 }
+                self.begin(
+                    done(&brokers),
+                    each(&brokers, |id| Undo::SetClock(id, clock.offset.0, clock.drift_ppm)),
+                    None,
+                );
                 Ok(done(&brokers))
             }
             Action::Crash { what, restart } => {
@@ -100,7 +112,7 @@ impl Dock {
                     self.failing.insert(broker);
                     self.cluster.host(broker).into_iter().for_each(|host| host.leave_free(Some(what.free)));
                 }
-                self.begin(done(&brokers), each(&brokers, Undo::Free), Some(*lasts));
+                self.begin(done(&brokers), each(&brokers, |id| Undo::Free(id, what.free)), Some(*lasts));
                 Ok(done(&brokers))
             }
             Action::Partition { what, heal } => self.sever(what, *heal, subject, chance),
@@ -116,13 +128,16 @@ impl Dock {
             }
             Action::RecreateTopic(again) => {
                 let topic = self.plan.topics.iter().find(|topic| topic.name == again.topic);
-                let topic = creatable_topic(topic.ok_or_else(|| format!("there is no topic {}", again.topic))?);
+                let unknown =
+                    || format!("{} needs a [[topic]] in the scenario, which says how to make it", again.topic);
+                let topic = creatable_topic(topic.ok_or_else(unknown)?);
                 self.run_errand(name, Errand::Recreate(topic));
                 Ok(format!("{name} {}", again.topic))
             }
             Action::Request(request) => {
                 let fault = Arc::new(request_fault(request)?);
                 self.cluster.network().refuse(fault.clone());
+                self.ledger.awaits_request(fault.clone());
                 let effect = match fault.effect {
                     Effect::Close { .. } => "close",
                     Effect::Delay(_) => "delay",
@@ -137,7 +152,7 @@ impl Dock {
                     // The dock may have closed meanwhile.
                     let _ = news.send(strikes);
                 });
-                Ok(format!("{what} is armed"))
+                Ok(format!("{what}{ARMED}"))
             }
             Action::Reset(reset) => {
                 let [a, b] = self.pair(&reset.between, subject, chance)?;
@@ -177,14 +192,14 @@ impl Dock {
                 let brokers = meant(self, &what.broker)?;
                 let hosts = brokers.iter().filter_map(|id| self.cluster.host(*id));
                 hosts.for_each(|host| host.slow_cpu(real(what.event)));
-                self.begin(done(&brokers), each(&brokers, Undo::HealCpu), Some(*lasts));
+                self.begin(done(&brokers), each(&brokers, |id| Undo::HealCpu(id, real(what.event))), Some(*lasts));
                 Ok(done(&brokers))
             }
             Action::SlowDisk { what, lasts } => {
                 let brokers = meant(self, &what.broker)?;
                 let hosts = brokers.iter().filter_map(|id| self.cluster.host(*id));
                 hosts.for_each(|host| host.slow_disk(what.factor));
-                self.begin(done(&brokers), each(&brokers, Undo::HealDisk), Some(*lasts));
+                self.begin(done(&brokers), each(&brokers, |id| Undo::HealDisk(id, what.factor)), Some(*lasts));
                 Ok(done(&brokers))
             }
             Action::SlowLink { what, lasts } => {
@@ -194,7 +209,7 @@ impl Dock {
                 let links = between(&a, &b);
                 links.iter().for_each(|&(from, to)| self.cluster.network().slow(from, to, Some(slowness)));
                 let what = format!("{name} between {} and {}", ends(&what.between[0], &a), ends(&what.between[1], &b));
-                self.begin(what.clone(), vec![Undo::Hasten(links)], Some(*lasts));
+                self.begin(what.clone(), vec![Undo::Hasten(links, slowness)], Some(*lasts));
                 Ok(what)
             }
             Action::StallDisk { what, lasts } => {
@@ -293,7 +308,7 @@ impl Dock {
 }
 
 /// The end of a fault at each of these brokers.
-fn each(brokers: &[i32], undo: fn(i32) -> Undo) -> Vec<Undo> {
+fn each(brokers: &[i32], undo: impl Fn(i32) -> Undo) -> Vec<Undo> {
     brokers.iter().copied().map(undo).collect()
 }
 

@@ -10,7 +10,7 @@ use tribunal_contract::Span;
 use tribunal_host::wall_clock;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Stop, Trigger};
-use tribunal_reports::FaultRecord;
+use tribunal_model::Property;
 use tribunal_server::faults::End;
 use tribunal_server::{Cluster, Death};
 use tribunal_sim::stable_hash;
@@ -19,6 +19,7 @@ use crate::atlas::Atlas;
 use crate::console::{Ask, Asks, Console};
 use crate::errands::Errand;
 use crate::judge::Judges;
+use crate::ledger::Ledger;
 use crate::undo::Undo;
 use crate::{Script, Verdict};
 
@@ -96,7 +97,8 @@ pub struct Dock {
     /// Those of them that had nobody to strike, in sentences.
     missed: Vec<String>,
     /// The faults that had somebody to strike, planned or by the console.
-    faults: Vec<FaultRecord>,
+    pub(crate) ledger: Ledger,
+    unjudged: Vec<Property>,
     pub(crate) atlas: Atlas,
     /// The brokers that the file leaves down for good.
     pub(crate) buried: BTreeSet<i32>,
@@ -128,7 +130,8 @@ impl Dock {
             count: 0,
             struck: BTreeSet::new(),
             missed: Vec::new(),
-            faults: Vec::new(),
+            ledger: Ledger::default(),
+            unjudged: script.unjudged(),
             atlas: Atlas::default(),
             buried: BTreeSet::new(),
             failing: BTreeSet::new(),
@@ -234,25 +237,16 @@ impl Dock {
 
     /// Notes that a fault has struck. `what` is the name of the action and then its targets, and `by` its origin.
     pub(crate) fn strikes(&mut self, what: &str, by: &str) {
-        let (kind, targets) = what.split_once(' ').unwrap_or((what, ""));
         let text = format!("{what}{by}");
+        self.ledger.begin(what, text.clone());
         self.say(&text);
-        self.faults.push(FaultRecord {
-            fault: self.faults.len() as u32,
-            kind: kind.to_owned(),
-            began_s: unix_seconds(),
-            ended_s: None,
-            nodes: vec![targets.to_owned()],
-            spared: Vec::new(),
-            text,
-        });
     }
 
-    /// Notes when a fault ends. One that waits for a request has no length.
-    fn note_end(&mut self, place: usize, undo: &[Undo]) {
-        if let Some(fault) = self.faults.get_mut(place).filter(|_| !matches!(undo, [Undo::Accept(_)])) {
-            fault.ended_s = Some(unix_seconds());
-        }
+    /// Adds the faults to the recording, if there is one.
+    fn record_faults(&self) -> std::io::Result<()> {
+        self.cluster
+            .recording()
+            .map_or(Ok(()), |recording| self.ledger.write(recording.folder(), self.cluster.network()))
     }
 
     /// Stops a broker that runs.
@@ -285,7 +279,7 @@ impl Dock {
     pub(crate) fn begin(&mut self, what: String, undo: Vec<Undo>, lasts: Option<Span>) -> u64 {
         self.count += 1;
         let fault = self.count;
-        self.active.insert(fault, Active { what, undo, place: self.faults.len() });
+        self.active.insert(fault, Active { what, undo, place: self.ledger.next() });
         if let Some(lasts) = lasts {
             self.schedule(Instant::now() + real(lasts), Task::End(fault));
         }
@@ -295,8 +289,11 @@ impl Dock {
     /// Ends a fault. Returns false if there is none with this number.
     pub(crate) fn end(&mut self, fault: u64) -> bool {
         let Some(Active { what, undo, place }) = self.active.remove(&fault) else { return false };
-        self.note_end(place, &undo);
-        undo.into_iter().for_each(|undo| self.undo(undo));
+        self.ledger.end(place);
+        for ended in undo {
+            self.undo(ended.clone());
+            self.active.values().flat_map(|active| &active.undo).for_each(|other| other.outlive(&ended, &self.cluster));
+        }
         self.say(&format!("over: {what}"));
         true
     }
@@ -320,7 +317,8 @@ impl Dock {
             if let Some(host) = self.cluster.host(broker) {
                 host.heal();
             }
-            if !self.cluster.is_up(broker) && !self.buried.contains(&broker) {
+            // One that is still leaving starts again too.
+            if !self.buried.contains(&broker) {
                 self.undo(Undo::Start(broker));
             }
         }
@@ -345,6 +343,8 @@ impl Dock {
 
     pub(crate) fn say(&mut self, what: &str) {
         let line = format!("{:8.3} s  {what}", self.zero.elapsed().as_secs_f64());
+        // The process may be killed at any time. An error is told at the end, if it lasts.
+        let _ = self.record_faults();
         (self.say)(&line);
         self.events.truncate(EVENTS - 1);
         self.events.push_front(line);
@@ -368,9 +368,11 @@ impl Dock {
             self.heal();
             late = self.await_in_sync(real(within)).await;
         }
-        for active in self.active.clone().values() {
-            self.note_end(active.place, &active.undo);
+        self.active.values().for_each(|active| self.ledger.end(active.place));
+        if let Err(error) = self.record_faults() {
+            self.say(&format!("the report will lack faults, because they cannot be recorded: {error}"));
         }
+        let faults = self.ledger.struck(self.cluster.network()).len();
         let killed = if keeps_data {
             self.cluster.network().heal();
             self.cluster.addresses().for_each(|(id, _)| self.cluster.host(id).into_iter().for_each(|host| host.heal()));
@@ -379,8 +381,8 @@ impl Dock {
             self.cluster.drop_all();
             Vec::new()
         };
-        let (expect, faults) = (&self.plan.expect, self.faults);
-        self.judges.finish(|judge| Verdict { faults, unstruck, killed, ..Verdict::of(judge, expect, late) })
+        let (expect, unjudged) = (&self.plan.expect, self.unjudged);
+        self.judges.finish(|judge| Verdict { faults, unjudged, unstruck, killed, ..Verdict::of(judge, expect, late) })
     }
 
     /// The faults without an effect so far, in sentences.
@@ -390,12 +392,11 @@ impl Dock {
             let (name, line) = (fault.action.name(), fault.line);
             format!("the fault `{name}` of line {line} never struck: the run ended before its trigger came true")
         });
-        let unmet = self.active.values().filter(|active| active.undo.iter().any(Undo::is_unmet));
         self.missed
             .iter()
             .cloned()
             .chain(waiting)
-            .chain(unmet.map(|active| format!("`{}` met no request that it is about", active.what)))
+            .chain(self.ledger.unmet(self.cluster.network()).into_values())
             .collect()
     }
 
@@ -410,10 +411,6 @@ impl Dock {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
-}
-
-fn unix_seconds() -> f64 {
-    wall_clock().0 as f64 / 1e9
 }
 
 async fn asked(asks: Option<&mut Asks>) -> Option<Ask> {

@@ -8,15 +8,14 @@ use std::thread::JoinHandle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tribunal_common::{ClientObs, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{ConnId, NodeId, Time};
-use tribunal_language::plan::Plan;
 use tribunal_language::{Condition, Target, Trigger};
-use tribunal_model::{Groups, Invariants, ModelConfig, Names, Reached, Transactions, Violation};
+use tribunal_model::{Acknowledgements, Groups, Invariants, ModelConfig, Names, Reached, Transactions, Violation};
 use tribunal_protocol::{Message, Str, Uuid};
 use tribunal_reports::{ReportError, RunFolder, VerdictRecord};
 use tribunal_server::{Acknowledged, Report, Witness};
 use tribunal_world::{Fired, Scene, Triggers};
 
-use crate::transcript::{Origin, Transcript};
+use crate::transcript::{OF_ANY_PROGRAM, Origin, Transcript};
 use crate::{Script, Verdict};
 
 /// The number of reports that may wait for the judge. Then the brokers wait.
@@ -33,6 +32,8 @@ pub(crate) struct Judge {
     invariants: Invariants,
     groups: Groups,
     transactions: Transactions,
+    /// `None` unless the file names `lost-write`: brokers promise nothing to a program that sends with `acks=1`.
+    acknowledgements: Option<Acknowledgements>,
     triggers: Triggers,
     /// The targets that the conditions' `of` means, by fault.
     of: Vec<(usize, Target)>,
@@ -79,7 +80,7 @@ impl Judges {
     pub fn new(script: &Script) -> std::io::Result<(Judges, Witness)> {
         let (witness, reports) = sync_channel(WAITING);
         let (fire, fired) = unbounded_channel();
-        let judge = Arc::new(Mutex::new(Judge::new(&script.plan, script.judged)));
+        let judge = Arc::new(Mutex::new(Judge::new(script)));
         let shared = judge.clone();
         let thread =
             std::thread::Builder::new().name("judge".into()).spawn(move || judge_all(&reports, &shared, &fire))?;
@@ -111,7 +112,9 @@ impl Judges {
         into: Option<(&RunFolder, Origin)>,
     ) -> Result<(Verdict, Option<VerdictRecord>), ReportError> {
         self.finish(|judge| {
-            let verdict = Verdict { missing: Vec::new(), ..Verdict::of(judge, &script.plan.expect, None) };
+            let mut unjudged = script.unjudged();
+            unjudged.retain(|property| !OF_ANY_PROGRAM.contains(property));
+            let verdict = Verdict { missing: Vec::new(), unjudged, ..Verdict::of(judge, &script.plan.expect, None) };
             let into = judge.transcript.as_ref().zip(into);
             let record = into.map(|(transcript, (folder, origin))| transcript.write(judge, script, origin, folder));
             Ok((verdict, record.transpose()?))
@@ -143,7 +146,8 @@ fn judge_all(reports: &Receiver<Report>, judge: &Mutex<Judge>, fire: &UnboundedS
 }
 
 impl Judge {
-    fn new(plan: &Plan, judges: bool) -> Judge {
+    fn new(script: &Script) -> Judge {
+        let (plan, judges) = (&script.plan, script.judged);
         let voters = plan.cluster.controller_ids().map(|id| id as i32).collect();
         let of = plan.faults.iter().enumerate().filter_map(|(index, fault)| match &fault.trigger {
             Trigger::When(Condition::Observed { of: Some(of), .. }) => Some((index, of.clone())),
@@ -154,6 +158,7 @@ impl Judge {
             invariants: Invariants::new(ModelConfig { voters, acks_all: vec![CLIENTS], names: names(Time(0)) }),
             groups: Groups::of_strangers(),
             transactions: Transactions::default(),
+            acknowledgements: script.names_lost_write().then(Acknowledgements::default),
             triggers: Triggers::new(plan),
             of: of.collect(),
             partitions: BTreeMap::new(),
@@ -227,6 +232,11 @@ impl Judge {
                     transcript.heard((at, NodeId(broker as u32)), &event, &caller, &self.topics);
                 }
             }
+            Report::Struck { at, strike } => {
+                if let Some(transcript) = &mut self.transcript {
+                    transcript.strike(at, *strike, &self.topics);
+                }
+            }
             Report::Sent { broker, messages } => {
                 messages.iter().for_each(|sent| self.sent(NodeId(broker as u32), sent))
             }
@@ -239,18 +249,27 @@ impl Judge {
     /// Holds the records that a message gives a consumer against the logs.
     fn sent(&mut self, broker: NodeId, message: &(ConnId, Message)) {
         let Some(transcript) = &mut self.transcript else { return };
-        let (learned, at) = (transcript.sent(broker, message, &self.topics), transcript.now());
-        if let Some((reader, _)) = learned.first().filter(|(node, _)| transcript.read_committed().contains(node)) {
-            self.transactions.add_reader(*reader);
-        }
-        for (reader, polled) in learned.into_iter().filter(|(_, obs)| matches!(obs, ClientObs::Polled { .. })) {
-            self.check(at, reader, &Obs::Client(polled));
-        }
+        transcript.sent(broker, message, &self.topics, |at, reader, committed, polled| {
+            if !self.judges {
+                return;
+            }
+            let obs = Obs::Client(polled);
+            self.violations.extend(self.invariants.observe(at, reader, &obs).err().map(|violation| *violation));
+            if committed {
+                let truth = self.invariants.truth();
+                self.transactions.add_reader(reader);
+                let isolated = self.transactions.observe(at, reader, &obs, truth.names(), truth);
+                self.violations.extend(isolated.err().map(|violation| *violation));
+            }
+        });
     }
 
     fn acknowledged(&mut self, told: &Acknowledged) {
         let partition = TopicIdPartition { topic: told.topic, partition: told.partition };
         let last = told.base + told.count - 1;
+        if let Some(all) = &mut self.acknowledgements {
+            all.note(told.at, NodeId(told.broker as u32), partition, last, self.invariants.truth());
+        }
         // The last record is committed only if the others are.
         let obs = |offset| Obs::Client(ClientObs::Acknowledged { id: 0, partition, offset });
         if told.all
@@ -365,6 +384,7 @@ impl Judge {
             let last = self.invariants.finish();
             self.violations.extend(last);
             let truth = self.invariants.truth();
+            self.violations.extend(self.acknowledgements.iter().flat_map(|all| all.lost(truth)));
             let found = self.transcript.iter().flat_map(|transcript| transcript.validate(truth.names(), Some(truth)));
             // A request that names its topic may have reached the topic's successor.
             let names = truth.names();

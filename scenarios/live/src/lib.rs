@@ -14,6 +14,7 @@
 //! |---|---|
 //! | the file, and what a real process cannot do | `script.rs` |
 //! | triggers, tasks and the order of things | `dock.rs` |
+//! | which faults have struck, and when | `ledger.rs` |
 //! | the effect of each action, and its end | `actions.rs`, `links.rs`, `undo.rs` |
 //! | requests of an administrator | `errands.rs` |
 //! | restarts for a recording that keeps its end | `rotation.rs` |
@@ -32,6 +33,7 @@ mod console;
 mod dock;
 mod errands;
 mod judge;
+mod ledger;
 mod links;
 mod roles;
 mod rotation;
@@ -43,6 +45,7 @@ mod verdict;
 pub use console::Console;
 pub use dock::Dock;
 pub use judge::Judges;
+pub use ledger::FAULTS;
 pub use script::Script;
 pub use transcript::Origin;
 pub use verdict::Verdict;

@@ -44,8 +44,12 @@ impl Dock {
     /// Whether no fault keeps a broker from working, and all that run serve and are in sync. Brokers that are down for good
     /// do not count.
     fn is_well(&self) -> bool {
-        let is_mild =
-            |undo: &Undo| matches!(undo, Undo::Accept(_) | Undo::Hasten(_) | Undo::HealCpu(_) | Undo::HealDisk(_));
+        let is_mild = |undo: &Undo| {
+            matches!(
+                undo,
+                Undo::Accept(_) | Undo::Hasten(..) | Undo::HealCpu(..) | Undo::HealDisk(..) | Undo::SetClock(..)
+            )
+        };
         let (up, down): (BTreeSet<i32>, _) =
             self.cluster.addresses().map(|(id, _)| id).partition(|id| self.cluster.is_up(*id));
         self.active.values().flat_map(|active| &active.undo).all(is_mild)

@@ -11,9 +11,9 @@ use tribunal_language::{
     Action, Condition, Diagnostic, Diagnostics, DiskLoss, FaultKind, Places, Scenario, ScenarioFault, Source, Target,
     Trigger, Workload,
 };
-use tribunal_model::PropertyKind;
+use tribunal_model::{Property, PropertyKind};
 use tribunal_protocol::{ApiKey, Str};
-use tribunal_server::faults::{can_refuse, can_throttle};
+use tribunal_server::faults::{can_refuse, can_throttle, names_groups, names_partitions, names_whole_topics};
 use tribunal_server::{ClusterConfig, Member};
 use tribunal_world::broker_config;
 
@@ -143,6 +143,25 @@ impl Script {
         })
     }
 
+    /// What the file itself forbids, without the language's defaults.
+    fn never(&self) -> &[Property] {
+        if self.places.has("expect.never") { &self.plan.expect.never } else { &[] }
+    }
+
+    pub(crate) fn names_lost_write(&self) -> bool {
+        self.never().iter().chain(&self.plan.expect.must).any(|property| *property == Property::LostWrite)
+    }
+
+    /// What the file forbids and only the reports of clients could show.
+    pub(crate) fn unjudged(&self) -> Vec<Property> {
+        let needs_clients = |property: &Property| !property.always_on() || property.kind() == PropertyKind::Validation;
+        self.never()
+            .iter()
+            .copied()
+            .filter(|property| needs_clients(property) && *property != Property::LostWrite)
+            .collect()
+    }
+
     /// Applies the cluster of the file to the configuration of the brokers.
     pub fn configure(&self, config: &mut ClusterConfig, bugs: &[Bug]) {
         let cluster = &self.plan.cluster;
@@ -219,6 +238,15 @@ fn action_mistake(places: &Places, path: &str, action: &Action) -> Option<Diagno
                 let label = format!("brokers serve versions {} to {}", range.min, range.max);
                 return Some(places.mistake(&at("version"), format!("no client can send this {}", api.name()), label));
             }
+            let unnamed = [
+                ("group", request.group.is_some() && !names_groups(api)),
+                ("topic", request.topic.is_some() && !names_partitions(api) && !names_whole_topics(api)),
+                ("partition", request.partition.is_some() && !names_partitions(api)),
+            ];
+            if let Some((key, _)) = unnamed.into_iter().find(|(_, is_unnamed)| *is_unnamed) {
+                let message = format!("{} cannot be chosen by `{key}`", api.name());
+                return Some(places.mistake(&at(key), message, "leave it out, or choose by `client_id`"));
+            }
             let impossible = (request.error.is_some() && !can_refuse(api)).then_some("error");
             let impossible = impossible.or((request.throttle.is_some() && !can_throttle(api)).then_some("throttle"));
             impossible.map(|key| {
@@ -237,7 +265,7 @@ fn action_mistake(places: &Places, path: &str, action: &Action) -> Option<Diagno
 fn expectation_mistakes(scenario: &Scenario, places: &Places) -> Vec<Diagnostic> {
     let mut wrong = Vec::new();
     for (place, property) in scenario.expect.must.iter().enumerate() {
-        if property.kind() != PropertyKind::Invariant {
+        if property.kind() != PropertyKind::Invariant && *property != Property::LostWrite {
             let message = format!("a live cluster cannot show `{property}`");
             let label = "it is judged by what simulated clients saw";
             wrong.push(places.mistake(&format!("expect.must[{place}]"), message, label));
@@ -262,19 +290,6 @@ fn left_out(scenario: &Scenario, places: &Places) -> Vec<String> {
     let clients: u32 = scenario.workloads.iter().map(Workload::clients).sum();
     if clients > 0 {
         all.push(format!("the file's {clients} simulated clients: the clients are those that connect"));
-    }
-    let validations: Vec<&str> = match places.has("expect.never") {
-        true => scenario
-            .expect
-            .never
-            .iter()
-            .filter(|name| !name.always_on() || name.kind() == PropertyKind::Validation)
-            .map(|name| name.name())
-            .collect(),
-        false => Vec::new(),
-    };
-    if !validations.is_empty() {
-        all.push(format!("{}: judged by what simulated clients saw", validations.join(", ")));
     }
     let progress = ["produce_within", "consume_within", "group_within"];
     for key in progress.into_iter().filter(|key| places.has(&format!("expect.eventually.{key}"))) {

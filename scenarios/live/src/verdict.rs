@@ -1,7 +1,7 @@
 //! What a live run has shown, against what its file expects.
 
 use tribunal_language::Expect;
-use tribunal_reports::FaultRecord;
+use tribunal_model::Property;
 use tribunal_world::run::counts;
 
 use crate::judge::Judge;
@@ -17,8 +17,10 @@ pub struct Verdict {
     pub allowed: usize,
     /// What the file requires and the run did not show, in sentences.
     pub missing: Vec<String>,
-    /// The faults that have struck. Their times are seconds since the Unix epoch.
-    pub faults: Vec<FaultRecord>,
+    /// The properties that the file forbids and that need simulated clients.
+    pub unjudged: Vec<Property>,
+    /// The number of faults that have struck.
+    pub faults: usize,
     /// The planned faults that had no effect, each with the reason, in sentences.
     pub unstruck: Vec<String>,
     /// The brokers that had to be killed at the end.
@@ -58,6 +60,12 @@ impl Verdict {
             }
         }
         verdict
+    }
+
+    /// A line that names what the file forbids and nobody has judged, if there is any.
+    pub fn caveat(&self) -> Option<String> {
+        let names: Vec<&str> = self.unjudged.iter().map(|property| property.name()).collect();
+        (!names.is_empty()).then(|| format!("not judged for real clients: {}", names.join(", ")))
     }
 
     /// Whether every promise held and everything was seen that had to be.

@@ -203,7 +203,7 @@ impl ConsumerGroup {
     }
 
     /// The names of all topics that members subscribe to.
-    pub(crate) fn subscribed(&self) -> BTreeSet<&Str> {
+    pub fn subscribed(&self) -> BTreeSet<&Str> {
         let by_name = self.members.values().flat_map(|member| &member.topics);
         by_name.chain(self.patterns.values().flat_map(|matched| &matched.topics)).collect()
     }

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | a broker's machine: its process, processor, clock and disk | `Host` of `tribunal_host` |
 //! | links between brokers, and between clients and brokers | `network.rs`, `wire.rs` |
-//! | requests of clients that are refused, delayed, throttled or cut off | `requests.rs`, `refusal.rs` |
+//! | requests of clients that are refused, delayed, throttled or cut off | `requests.rs`, `selectors.rs`, `refusal.rs` |
 //!
 //! A cluster without faults pays little: each event loads an atomic, and a connection that waits for its socket also waits
 //! for changes of the network.
@@ -14,11 +14,13 @@
 mod network;
 mod refusal;
 mod requests;
+mod selectors;
 mod wire;
 
 pub use network::{End, Network, Slowness};
 pub use refusal::{can_refuse, can_throttle};
-pub use requests::{Effect, RequestFault};
+pub use requests::{Effect, RequestFault, Strike};
+pub use selectors::{names_groups, names_partitions, names_whole_topics};
 pub use tribunal_host::{DiskOperation, Host};
 
 pub(crate) use refusal::throttle;

@@ -1,6 +1,7 @@
 //! The links between brokers, and between clients and brokers.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -9,6 +10,9 @@ use tribunal_host::lock;
 
 use super::RequestFault;
 use crate::Traffic;
+
+/// The number of client ids that are remembered.
+const REMEMBERED: usize = 1 << 16;
 
 /// An end of a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -74,13 +78,23 @@ pub struct Network {
     /// The local ports of connections that brokers have opened. An accepted connection is a broker's if its remote port
     /// is one of them, which is known before its first byte has arrived.
     dialled: Mutex<HashMap<u16, i32>>,
+    /// Whether a client that reaches a starting broker may find another one that serves.
+    pub(crate) has_others: AtomicBool,
+    /// The clients that have sent a request, up to [`REMEMBERED`].
+    clients: Mutex<HashSet<End>>,
     /// The requests of clients, once somebody has asked for them.
     pub(crate) traffic: OnceLock<Arc<Traffic>>,
 }
 
 impl Default for Network {
     fn default() -> Network {
-        Network { links: watch::Sender::new(Arc::default()), dialled: Mutex::default(), traffic: OnceLock::new() }
+        Network {
+            links: watch::Sender::new(Arc::default()),
+            dialled: Mutex::default(),
+            clients: Mutex::default(),
+            has_others: AtomicBool::default(),
+            traffic: OnceLock::new(),
+        }
     }
 }
 
@@ -88,6 +102,25 @@ impl Network {
     /// The requests of clients since the first call. Before it nothing is counted.
     pub fn traffic(&self) -> &Traffic {
         self.traffic.get_or_init(Arc::default)
+    }
+
+    /// Whether it is certain that no client with this `client.id` has sent a request.
+    pub fn never_heard(&self, id: &str) -> bool {
+        let clients = lock(&self.clients);
+        clients.len() < REMEMBERED && !clients.contains(&End::client(id.as_bytes()))
+    }
+
+    pub(crate) fn hears(&self, client: End) {
+        let mut clients = lock(&self.clients);
+        if clients.len() < REMEMBERED {
+            clients.insert(client);
+        }
+    }
+
+    /// Waits until a fault of requests is removed.
+    pub(crate) async fn accepted(&self, fault: &Arc<RequestFault>) {
+        // The sender is `self`, so it lives.
+        let _ = self.watch().wait_for(|links| !links.requests.iter().any(|other| Arc::ptr_eq(other, fault))).await;
     }
 
     /// Cuts a direction. What is on its way arrives when the last cut has ended, as with TCP.

@@ -1,12 +1,16 @@
 //! Faults of single requests: an error, a delay, a lost connection, a throttle.
 
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use tribunal_protocol::{ApiKey, ErrorCode, RequestBody, ResponseBody, Str, Uuid};
+use tribunal_contract::{ConnId, Span, Time};
+use tribunal_host::{lock, wall_clock};
+use tribunal_protocol::{ApiKey, ErrorCode, Message, RequestBody, ResponseBody, Str, Uuid};
 
 use super::refusal::refuse;
+use super::selectors::{groups, partitions, whole_topics};
 
 /// What happens to a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +58,23 @@ pub struct RequestFault {
     pub matched: AtomicU64,
     /// Notified when the first request is struck.
     pub begun: Notify,
+    /// The time of the first strike, and that at which the last one ends.
+    pub period: Mutex<Option<(Time, Time)>>,
+}
+
+/// What a fault has done to a request. The broker does not learn of it, so a recording keeps it for the client's history.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Strike {
+    /// The client's connection.
+    pub conn: ConnId,
+    /// Whether the broker gets the request, at once or later.
+    pub arrives: bool,
+    /// Whether the client gets no answer of the broker's.
+    pub unanswered: bool,
+    /// The answer that it gets in that case. Without one its connection is closed.
+    pub answer: Option<Message>,
+    /// The request.
+    pub request: Message,
 }
 
 /// What a connection does with a request.
@@ -65,6 +86,20 @@ pub(crate) struct Verdict {
     pub(crate) dropped: bool,
     /// What takes the place of the answer.
     pub(crate) instead: Option<Instead>,
+}
+
+impl Verdict {
+    /// The same for a recording.
+    pub(crate) fn strike(&self, conn: ConnId, request: &Message) -> Strike {
+        let answer = match &self.instead {
+            Some(Instead::Answer(body)) => {
+                Some(Message::Response { version: request.version(), body: (**body).clone() })
+            }
+            _ => None,
+        };
+        let unanswered = matches!(self.instead, Some(Instead::Answer(_) | Instead::Close));
+        Strike { conn, arrives: !self.dropped, unanswered, answer, request: request.clone() }
+    }
 }
 
 /// What takes the place of an answer.
@@ -93,6 +128,7 @@ impl RequestFault {
             effect,
             matched: AtomicU64::new(0),
             begun: Notify::new(),
+            period: Mutex::default(),
         }
     }
 
@@ -101,9 +137,9 @@ impl RequestFault {
         self.matched.load(Ordering::Relaxed).saturating_sub(self.nth - 1).min(self.times)
     }
 
-    /// Whether it will strike no further request.
+    /// Whether it will strike no further request, and holds none back.
     pub fn is_over(&self) -> bool {
-        self.struck() >= self.times
+        self.struck() >= self.times && lock(&self.period).is_some_and(|(_, end)| end <= wall_clock())
     }
 
     /// Whether it strikes this request, which counts as an occurrence if it matches.
@@ -133,8 +169,8 @@ impl RequestFault {
         if self.topic.is_none() && self.partition.is_none() {
             return true;
         }
-        topics(body).into_iter().any(|(topic, id, partitions)| {
-            let topic = if topic.is_empty() { name(id) } else { Some(topic.clone()) };
+        partitions(body).into_iter().chain(whole_topics(body)).any(|(topic, id, partitions)| {
+            let topic = if topic.is_empty() { name(id) } else { Some(topic) };
             self.topic.as_deref().is_none_or(|wanted| topic.is_some_and(|topic| *topic == *wanted))
                 && self.partition.is_none_or(|wanted| partitions.contains(&wanted))
         })
@@ -151,6 +187,9 @@ impl RequestFault {
         if !self.strikes(client_id, version, body, name) {
             return None;
         }
+        let (now, mut period) = (wall_clock(), lock(&self.period));
+        let held = if let Effect::Delay(delay) = self.effect { delay.as_nanos() as u64 } else { 0 };
+        period.get_or_insert((now, now)).1 = now + Span::from_nanos(held);
         Some(match self.effect {
             Effect::Close { applied } => {
                 Verdict { dropped: !applied, instead: Some(Instead::Close), ..Verdict::default() }
@@ -166,75 +205,6 @@ impl RequestFault {
                 Verdict { instead: Some(Instead::Throttle(millis)), ..Verdict::default() }
             }
         })
-    }
-}
-
-/// The groups and transactional ids that a request is about.
-fn groups(body: &RequestBody) -> Vec<&Str> {
-    match body {
-        RequestBody::AddOffsetsToTxn(request) => vec![&request.group_id, &request.transactional_id],
-        RequestBody::AddPartitionsToTxn(request) => {
-            let ids = request.transactions.iter().map(|transaction| &transaction.transactional_id);
-            ids.chain([&request.v3_and_below_transactional_id]).collect()
-        }
-        RequestBody::ConsumerGroupHeartbeat(request) => vec![&request.group_id],
-        RequestBody::EndTxn(request) => vec![&request.transactional_id],
-        RequestBody::FindCoordinator(request) => request.coordinator_keys.iter().chain([&request.key]).collect(),
-        RequestBody::Heartbeat(request) => vec![&request.group_id],
-        RequestBody::InitProducerId(request) => request.transactional_id.iter().collect(),
-        RequestBody::JoinGroup(request) => vec![&request.group_id],
-        RequestBody::LeaveGroup(request) => vec![&request.group_id],
-        RequestBody::OffsetCommit(request) => vec![&request.group_id],
-        RequestBody::OffsetFetch(request) => {
-            request.groups.iter().map(|group| &group.group_id).chain([&request.group_id]).collect()
-        }
-        RequestBody::Produce(request) => request.transactional_id.iter().collect(),
-        RequestBody::SyncGroup(request) => vec![&request.group_id],
-        RequestBody::TxnOffsetCommit(request) => vec![&request.group_id, &request.transactional_id],
-        _ => Vec::new(),
-    }
-}
-
-/// The topics of a request by name or id, with their partitions. A topic has no name if the version has ids.
-fn topics(body: &RequestBody) -> Vec<(&Str, Uuid, Vec<i32>)> {
-    /// Topics that have names only.
-    macro_rules! named {
-        ($topics:expr, $name:ident, $partitions:ident, $index:expr) => {{
-            let topics = $topics.iter();
-            topics
-                .map(|topic| (&topic.$name, Uuid::default(), topic.$partitions.iter().map($index).collect()))
-                .collect()
-        }};
-    }
-    match body {
-        RequestBody::AddPartitionsToTxn(request) => {
-            let newer = request.transactions.iter().flat_map(|transaction| &transaction.topics);
-            let topics = newer.chain(&request.v3_and_below_topics);
-            topics.map(|topic| (&topic.name, Uuid::default(), topic.partitions.clone())).collect()
-        }
-        RequestBody::DeleteRecords(request) => named!(request.topics, name, partitions, |p| p.partition_index),
-        RequestBody::Fetch(request) => {
-            let partitions = |topic: &tribunal_protocol::messages::fetch_request::FetchTopic| {
-                topic.partitions.iter().map(|partition| partition.partition).collect()
-            };
-            request.topics.iter().map(|topic| (&topic.topic, topic.topic_id, partitions(topic))).collect()
-        }
-        RequestBody::ListOffsets(request) => named!(request.topics, name, partitions, |p| p.partition_index),
-        RequestBody::Metadata(request) => {
-            let named =
-                request.topics.iter().flatten().filter_map(|topic| Some((topic.name.as_ref()?, topic.topic_id)));
-            named.map(|(name, id)| (name, id, Vec::new())).collect()
-        }
-        RequestBody::OffsetCommit(request) => named!(request.topics, name, partitions, |p| p.partition_index),
-        RequestBody::OffsetForLeaderEpoch(request) => named!(request.topics, topic, partitions, |p| p.partition),
-        RequestBody::Produce(request) => {
-            let partitions = |topic: &tribunal_protocol::messages::produce_request::TopicProduceData| {
-                topic.partition_data.iter().map(|partition| partition.index).collect()
-            };
-            request.topic_data.iter().map(|topic| (&topic.name, topic.topic_id, partitions(topic))).collect()
-        }
-        RequestBody::TxnOffsetCommit(request) => named!(request.topics, name, partitions, |p| p.partition_index),
-        _ => Vec::new(),
     }
 }
 

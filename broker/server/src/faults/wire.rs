@@ -11,19 +11,21 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tribunal_protocol::{DecodeError, Frames, RequestBody, Str, Uuid};
 
-use super::Verdict;
 use super::network::{End, Links, Network, Slowness};
+use super::selectors::Session;
+use super::{RequestFault, Verdict};
 
 /// The faults of one connection.
 ///
 /// Both directions between two brokers end at a connection of this process, so each side only withholds what it
-/// receives. The other side of a client's connection is out of reach. So answers are withheld where they are written,
-/// and their latency is added to that of the requests. Bandwidth counts for what a broker receives.
+/// receives. The other side of a client's connection is out of reach. So answers are withheld and paced where they are written,
+/// and their latency is added to that of the requests.
 pub(crate) struct Wire {
     me: End,
     peer: End,
     /// The port of the peer, while it is not known whether the peer is a broker.
-    unknown: Option<(Arc<Network>, u16)>,
+    unknown: Option<u16>,
+    network: Arc<Network>,
     /// The single client at the other side, once its first request has named it. The faults of all clients apply too.
     client: Option<End>,
     changes: watch::Receiver<Arc<Links>>,
@@ -34,17 +36,22 @@ pub(crate) struct Wire {
     held: VecDeque<(Instant, Bytes)>,
     /// The size of these frames, in bytes.
     held_bytes: usize,
+    /// The time until which the last write to a client takes up its bandwidth.
+    busy: Option<Instant>,
+    session: Session,
 }
 
 /// The maximum number of bytes on their way, unless a single frame is larger. Beyond it nothing more is read, as on a link
 /// whose window is full.
 const WINDOW: usize = 1 << 20;
+/// The number of writes a second to a client whose bandwidth is limited.
+const PACE: u64 = 20;
 
 impl Wire {
     /// A connection that `me` has accepted.
     pub(crate) fn accepted(network: &Arc<Network>, me: i32, stream: &TcpStream) -> Wire {
         let port = stream.peer_addr().map_or(0, |address| address.port());
-        Wire::new(network, me, End::Clients, Some((network.clone(), port)))
+        Wire::new(network, me, End::Clients, Some(port))
     }
 
     /// A connection that `me` has opened to another broker.
@@ -52,12 +59,25 @@ impl Wire {
         Wire::new(network, me, End::Broker(peer), None)
     }
 
-    fn new(network: &Arc<Network>, me: i32, peer: End, unknown: Option<(Arc<Network>, u16)>) -> Wire {
+    fn new(network: &Arc<Network>, me: i32, peer: End, unknown: Option<u16>) -> Wire {
         let mut changes = network.watch();
         let links = changes.borrow_and_update().clone();
         let me = End::Broker(me);
         let resets = links.resets(me, peer);
-        Wire { me, peer, unknown, client: None, changes, links, resets, held: VecDeque::new(), held_bytes: 0 }
+        Wire {
+            me,
+            peer,
+            unknown,
+            client: None,
+            changes,
+            links,
+            resets,
+            held: VecDeque::new(),
+            held_bytes: 0,
+            network: network.clone(),
+            busy: None,
+            session: Session::default(),
+        }
     }
 
     /// Takes note of changes of the network.
@@ -88,6 +108,7 @@ impl Wire {
         let client = End::client(id);
         self.resets += self.links.resets(self.me, client);
         self.client = Some(client);
+        self.network.hears(client);
     }
 
     /// Whether the requests of a single client are held back. Its first one is read before it is known whose it is.
@@ -100,8 +121,8 @@ impl Wire {
     pub(crate) fn lets_read(&mut self) -> bool {
         // A cut may have come first.
         self.refresh();
-        if let Some((network, port)) = self.unknown.take() {
-            self.peer = network.caller(port);
+        if let Some(port) = self.unknown.take() {
+            self.peer = self.network.caller(port);
             self.resets = self.links.resets(self.me, self.peer);
         }
         self.receives()
@@ -113,9 +134,28 @@ impl Wire {
             || (self.held_bytes < WINDOW && self.peers().all(|peer| self.links.passes(peer, self.me)))
     }
 
-    /// Whether data may be written.
-    pub(crate) fn sends(&self) -> bool {
-        self.peer != End::Clients || self.peers().all(|peer| self.links.passes(self.me, peer))
+    /// The bandwidth towards a client, in bytes a second.
+    fn bandwidth(&self) -> Option<u64> {
+        let slowness = self.peers().find_map(|peer| self.links.slowness(self.me, peer));
+        slowness.filter(|_| self.peer == End::Clients)?.bandwidth
+    }
+
+    /// The number of bytes that may be written now.
+    pub(crate) fn sends(&mut self) -> usize {
+        let bandwidth = self.bandwidth();
+        self.busy.take_if(|until| bandwidth.is_none() || *until <= Instant::now());
+        let is_cut = self.peer == End::Clients && !self.peers().all(|peer| self.links.passes(self.me, peer));
+        if is_cut || self.busy.is_some() {
+            0
+        } else {
+            bandwidth.map_or(usize::MAX, |bytes| (bytes / PACE).max(1) as usize)
+        }
+    }
+
+    /// Notes that so many bytes were written.
+    pub(crate) fn sent(&mut self, bytes: usize) {
+        let takes = |bandwidth: u64| Duration::from_secs_f64(bytes as f64 / bandwidth.max(1) as f64);
+        self.busy = self.bandwidth().map(|bandwidth| Instant::now() + takes(bandwidth));
     }
 
     /// Takes in the frames that the socket has. While the link is slow, each arrives after its own latency.
@@ -126,7 +166,9 @@ impl Wire {
         let there = self.peers().find_map(|peer| self.links.slowness(peer, self.me));
         let back =
             self.peers().find_map(|peer| self.links.slowness(self.me, peer)).filter(|_| self.peer == End::Clients);
-        if there.or(back).is_none() && self.held.is_empty() {
+        if there.or(back).is_none() {
+            // The fault has ended, so its frames arrive.
+            self.held.iter_mut().for_each(|(due, _)| *due = Instant::now());
             return Ok(());
         }
         while let Some(frame) = frames.next_frame()? {
@@ -154,22 +196,28 @@ impl Wire {
         Ok(arrived)
     }
 
-    /// What happens to a client's request, if a fault strikes it. `name` gives the names of topics.
+    /// What happens to a client's request, and the fault that strikes it. `name` gives the names of topics.
     pub(crate) fn judge(
-        &self,
+        &mut self,
         client_id: Option<&Str>,
         version: i16,
         body: &RequestBody,
         name: &dyn Fn(Uuid) -> Option<Str>,
-    ) -> Option<Verdict> {
-        self.links.requests.iter().find_map(|fault| fault.judge(client_id, version, body, name))
+    ) -> Option<(Verdict, Arc<RequestFault>)> {
+        if let RequestBody::Fetch(fetch) = body {
+            self.session.note(fetch);
+        }
+        self.links.requests.iter().filter(|fault| fault.api == body.api_key()).find_map(|fault| {
+            let in_full = self.session.in_full(body);
+            Some((fault.judge(client_id, version, in_full.as_ref().unwrap_or(body), name)?, fault.clone()))
+        })
     }
 
-    /// Waits until the network changes or, if one is awaited, a message arrives.
+    /// Waits until the network changes, more may be written or, if one is awaited, a message arrives.
     pub(crate) async fn changed(&mut self, awaits: bool) {
         let due = self.held.front().map(|(due, _)| *due).filter(|_| awaits && !self.is_client_cut());
         let arrives = async {
-            match due {
+            match due.into_iter().chain(self.busy).min() {
                 Some(due) => tokio::time::sleep_until(due).await,
                 None => std::future::pending().await,
             }

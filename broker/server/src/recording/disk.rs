@@ -12,6 +12,7 @@ use tribunal_contract::{Disk, DiskError, FileId, SyncOp};
 use tribunal_host::Files;
 
 use super::answers::Answers;
+use super::originals::Originals;
 
 /// The files of a broker. Recorded, they also have a tape; in a replay there is only the tape.
 pub(crate) struct Storage {
@@ -25,6 +26,8 @@ pub(super) struct Tape {
     /// The files that the recording knows, by name. A name without an entry belongs to a file from before.
     names: BTreeMap<String, File>,
     open: HashMap<FileId, File>,
+    /// `None` while the disk is recorded.
+    originals: Option<Originals>,
 }
 
 type File = Rc<RefCell<Contents>>;
@@ -54,6 +57,8 @@ impl Contents {
 
     fn read(&self, position: u64, len: usize) -> Bytes {
         let first = self.pieces.partition_point(|(start, piece)| start + piece.len() as u64 <= position);
+        let end = self.pieces.last().map_or(0, |(start, piece)| start + piece.len() as u64);
+        let len = len.min(end.saturating_sub(position) as usize);
         let mut found = BytesMut::new();
         for (start, piece) in &self.pieces[first..] {
             let piece = piece.slice(position.saturating_sub(*start) as usize..);
@@ -61,6 +66,7 @@ impl Contents {
             if found.is_empty() && piece.len() >= missing {
                 return piece.slice(..missing);
             }
+            found.reserve(missing);
             found.extend_from_slice(&piece[..piece.len().min(missing)]);
             if found.len() == len {
                 break;
@@ -71,8 +77,8 @@ impl Contents {
 }
 
 impl Tape {
-    pub(super) fn new(answers: Answers) -> Tape {
-        Tape { answers, names: BTreeMap::new(), open: HashMap::new() }
+    pub(super) fn new(answers: Answers, originals: Option<Originals>) -> Tape {
+        Tape { answers, names: BTreeMap::new(), open: HashMap::new(), originals }
     }
 
     /// Takes the names of a file, or of a folder with everything in it.
@@ -92,7 +98,7 @@ impl Storage {
 
     /// Files that are recorded from now on.
     pub(crate) fn recorded(files: Files) -> Storage {
-        Storage { files: Some(files), tape: Some(Tape::new(Answers::recorded())) }
+        Storage { files: Some(files), tape: Some(Tape::new(Answers::recorded(), None)) }
     }
 
     /// Forgets the recording.
@@ -172,11 +178,13 @@ impl Disk for Storage {
 
     fn append(&mut self, file: FileId, data: Bytes) -> Result<u64, DiskError> {
         let appended = self.ask("append", &(file, &data), |files| files.append(file, data.clone()));
-        let replays = self.files.is_none();
-        self.learn(file, |known| match appended {
-            Ok(position) if replays && !data.is_empty() => known.pieces.push((position, data)),
-            Ok(_) => {}
-            Err(_) => known.doubt(),
+        let originals = self.tape.as_ref().and_then(|tape| tape.originals.clone());
+        self.learn(file, |known| match (appended, originals) {
+            (Ok(position), Some(originals)) => {
+                originals.split(data, |at, piece| known.pieces.push((position + at as u64, piece)));
+            }
+            (Ok(_), None) => {}
+            (Err(_), _) => known.doubt(),
         });
         appended
     }

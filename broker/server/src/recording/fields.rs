@@ -271,6 +271,20 @@ impl Field for Message {
     }
 }
 
+impl Field for crate::faults::Strike {
+    fn put(&self, out: &mut BytesMut) {
+        let mut answer = BytesMut::new();
+        self.answer.put(&mut answer);
+        ((self.conn, answer.freeze()), (self.arrives, self.unanswered)).put(out);
+        self.request.put(out);
+    }
+
+    fn take(from: &mut Bytes) -> Option<Self> {
+        let ((conn, mut answer), (arrives, unanswered)) = Field::take(from)?;
+        Some(Self { conn, arrives, unanswered, answer: Field::take(&mut answer)?, request: Field::take(from)? })
+    }
+}
+
 /// The message comes last, because it takes all bytes that are left.
 impl Field for Event<Message, BrokerInput> {
     fn put(&self, out: &mut BytesMut) {

@@ -10,7 +10,7 @@
 //! Both checks depend on all earlier entries, so nothing can be changed, left out or put in without notice.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
@@ -23,7 +23,7 @@ use super::answers::Digest;
 use super::{Damage, RecordingError};
 
 /// The format of the file. It changes with the meaning of any byte.
-const FORMAT: &str = "4";
+const FORMAT: &str = "5";
 /// The words that every recording begins with, of any format and version.
 const MARK: &str = "tribunal recording, format ";
 /// The length of an entry without its contents.
@@ -171,27 +171,30 @@ fn write_all(shared: &Shared, mut file: File) -> io::Result<()> {
 /// Reads a file.
 #[derive(Debug)]
 pub(super) struct Entries {
-    file: BufReader<File>,
+    file: Bytes,
     path: PathBuf,
     chain: Chain,
     /// The position of the next entry, in bytes.
-    at: u64,
-    len: u64,
+    at: usize,
+}
+
+/// The bytes that a file has now. They stay in the system's page cache, so a recording may be larger than the memory.
+#[allow(unsafe_code, reason = "no library can promise that nobody changes a mapped file")]
+fn map(path: &Path) -> io::Result<Bytes> {
+    // SAFETY: `Writer` creates each file anew and only appends to it, and a rotation only removes names. The guide tells users
+    // not to change a recording while it is replayed.
+    Ok(Bytes::from_owner(unsafe { memmap2::Mmap::map(&File::open(path)?) }?))
 }
 
 impl Entries {
     pub(super) fn open(path: &Path) -> Result<Entries, RecordingError> {
-        let unreadable = |error| RecordingError::Unreadable { path: path.to_owned(), error };
-        let file = File::open(path).map_err(unreadable)?;
-        let len = file.metadata().map_err(unreadable)?.len();
-        let mut file = BufReader::with_capacity(1 << 20, file);
-        let mut line = Vec::new();
-        file.by_ref().take(200).read_until(b'\n', &mut line).map_err(unreadable)?;
-        let line = String::from_utf8_lossy(&line);
+        let file = map(path).map_err(|error| RecordingError::Unreadable { path: path.to_owned(), error })?;
+        let line = file[..file.len().min(200)].split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
+        let line = String::from_utf8_lossy(line).into_owned();
         match line.strip_prefix(MARK) {
             None => Err(RecordingError::Foreign { path: path.to_owned() }),
             Some(_) if line == first_line() => {
-                Ok(Entries { file, path: path.to_owned(), chain: Chain::new(&line), at: line.len() as u64, len })
+                Ok(Entries { file, path: path.to_owned(), chain: Chain::new(&line), at: line.len() })
             }
             Some(theirs) => {
                 let by = theirs.trim_end().split_once("by ").map_or("another tribunal", |(_, by)| by).to_owned();
@@ -202,56 +205,25 @@ impl Entries {
 
     /// The next entry. `None` at the end of the file, which may be within an entry.
     pub(super) fn next(&mut self) -> Result<Option<Bytes>, RecordingError> {
-        let left = self.len - self.at;
-        let mut head = [0; HEAD];
-        if left < HEAD as u64 {
+        let left = &self.file[self.at..];
+        let Some((&[l0, l1, l2, l3, h0, h1, c0, c1, c2, c3], rest)) = left.split_first_chunk::<HEAD>() else {
             return Ok(None);
-        }
-        self.read(&mut head)?;
-        let [l0, l1, l2, l3, h0, h1, c0, c1, c2, c3] = head;
+        };
         let len = u32::from_le_bytes([l0, l1, l2, l3]);
         if self.chain.of_length(len) != u16::from_le_bytes([h0, h1]) {
             // A machine that lost its power may leave zeros at the end.
-            return if head == [0; HEAD] && self.is_zero()? { Ok(None) } else { Err(self.damaged()) };
+            return if left.iter().all(|byte| *byte == 0) { Ok(None) } else { Err(self.damaged()) };
         }
-        if left < HEAD as u64 + u64::from(len) {
-            return Ok(None);
-        }
-        let mut contents = vec![0; len as usize];
-        self.read(&mut contents)?;
-        if self.chain.add(&contents) != u32::from_le_bytes([c0, c1, c2, c3]) {
+        let Some(contents) = rest.get(..len as usize) else { return Ok(None) };
+        if self.chain.add(contents) != u32::from_le_bytes([c0, c1, c2, c3]) {
             return Err(self.damaged());
         }
-        self.at += HEAD as u64 + u64::from(len);
-        Ok(Some(contents.into()))
-    }
-
-    /// Whether the rest of the file is zeros.
-    fn is_zero(&mut self) -> Result<bool, RecordingError> {
-        loop {
-            let rest = match self.file.fill_buf() {
-                Ok(rest) => rest,
-                Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                Err(error) => return Err(self.unreadable(error)),
-            };
-            if rest.is_empty() || rest.iter().any(|byte| *byte != 0) {
-                return Ok(rest.is_empty());
-            }
-            let len = rest.len();
-            self.file.consume(len);
-        }
-    }
-
-    fn read(&mut self, to: &mut [u8]) -> Result<(), RecordingError> {
-        self.file.read_exact(to).map_err(|error| self.unreadable(error))
-    }
-
-    fn unreadable(&self, error: io::Error) -> RecordingError {
-        RecordingError::Unreadable { path: self.path.clone(), error }
+        self.at += HEAD + contents.len();
+        Ok(Some(self.file.slice_ref(contents)))
     }
 
     /// The error for an entry that is not as it was written.
     pub(super) fn damaged(&self) -> RecordingError {
-        RecordingError::Damaged(Damage { path: self.path.clone(), at: self.at, after: None })
+        RecordingError::Damaged(Damage { path: self.path.clone(), at: self.at as u64, after: None })
     }
 }

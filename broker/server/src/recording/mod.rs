@@ -11,7 +11,7 @@
 //! | recordings that drop their beginning | `parts.rs` |
 //! | values as bytes | `fields.rs`, `config.rs` |
 //! | the effects of a machine, and the answers to them | `answers.rs`, `disk.rs` |
-//! | running the machines again | `replay.rs` |
+//! | running the machines again, without copies of the records | `replay.rs`, `originals.rs` |
 //! | recordings without the payloads of records | `vault.rs` |
 //!
 //! Events of all brokers have numbers in one order, in which a cause is before its effects.
@@ -22,6 +22,7 @@ mod disk;
 mod error;
 mod fields;
 mod file;
+mod originals;
 mod parts;
 mod recorder;
 mod relay;
@@ -66,6 +67,8 @@ mod kind {
     pub(super) const END: u8 = 3;
     /// The end of the recording, at its limit.
     pub(super) const LIMIT: u8 = 4;
+    /// A request that a fault has struck.
+    pub(super) const STRIKE: u8 = 5;
 }
 
 /// A recording of the brokers of this process.

@@ -12,6 +12,7 @@ use super::fields::Field;
 use super::file::Writer;
 use super::parts::Share;
 use super::{Answers, Moment, Recording, Storage, hash, kind};
+use crate::faults::Strike;
 
 /// Records the process of one broker.
 #[derive(Debug)]
@@ -144,6 +145,14 @@ impl Recorder {
         };
         self.recording.grow(&self.share, bytes);
         true
+    }
+
+    /// Notes what a fault does to a request. Returns false if the recording has ended.
+    pub(crate) fn strike(&mut self, at: Time, strike: &Strike) -> bool {
+        let Some(moment) = self.next(at) else { return self.writer.is_none() };
+        self.begin_entry(kind::STRIKE, moment);
+        strike.put(&mut self.head);
+        self.write([&[]; 3])
     }
 
     /// Notes the end of the process.

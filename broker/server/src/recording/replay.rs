@@ -13,10 +13,12 @@ use super::answers::Answers;
 use super::disk::{Storage, Tape};
 use super::fields::Field;
 use super::file::Entries;
+use super::originals::Originals;
 use super::parts::Beginning;
 use super::relay::UnderWay;
 use super::{Damage, Difference, Moment, RecordingError, files_of, hash, kind};
 use crate::core::Process;
+use crate::faults::Strike;
 use crate::link::Link;
 use crate::witness::{Report, Witness};
 
@@ -65,6 +67,7 @@ pub enum Ending {
 struct Player {
     path: PathBuf,
     entries: Entries,
+    originals: Originals,
     cfg: BrokerConfig,
     part: u32,
     /// Whether its disk had no metadata.
@@ -82,6 +85,7 @@ enum Next {
     Unknown,
     Start(Moment),
     Event(Recorded),
+    Strike(Moment, Box<Strike>),
     End {
         moment: Moment,
         power_lost: bool,
@@ -118,9 +122,9 @@ impl Replay {
             return Err(RecordingError::Missing { folder: folder.to_owned() });
         }
         let beginning = Beginning::read(folder)?;
-        let (mut players, mut empty) = (Vec::new(), None);
+        let (mut players, mut empty, originals) = (Vec::new(), None, Originals::default());
         for path in files {
-            match Player::open(&path)? {
+            match Player::open(&path, originals.clone())? {
                 Some(player) if player.part < beginning.part => {}
                 Some(player) => players.push(player),
                 None => empty = Some(path),
@@ -219,6 +223,14 @@ impl Replay {
                         }
                     };
                 }
+                Next::Strike(_, strike) => {
+                    player.last = moment;
+                    player.process.iter_mut().for_each(|process| process.struck(&strike));
+                    if let Some(witness) = &self.witness {
+                        // Without a judge nobody needs the reports.
+                        let _ = witness.send(Report::Struck { at: moment.at, strike });
+                    }
+                }
                 Next::Start(_) => player.start(self.witness.as_ref(), self.told.contains(&broker)),
                 Next::End { power_lost, .. } => {
                     player.next = Next::Over;
@@ -252,7 +264,9 @@ impl Next {
     fn moment(&self) -> Option<Moment> {
         match self {
             Next::Event(recorded) => Some(recorded.moment),
-            Next::Start(moment) | Next::End { moment, .. } | Next::Limit(moment) => Some(*moment),
+            Next::Start(moment) | Next::Strike(moment, _) | Next::End { moment, .. } | Next::Limit(moment) => {
+                Some(*moment)
+            }
             Next::Cut => Some(Moment::default()),
             Next::Unknown | Next::Over => None,
         }
@@ -261,7 +275,7 @@ impl Next {
 
 impl Player {
     /// Opens a file. `None` if it ends before its broker has started.
-    fn open(path: &Path) -> Result<Option<Player>, RecordingError> {
+    fn open(path: &Path, originals: Originals) -> Result<Option<Player>, RecordingError> {
         let mut entries = Entries::open(path)?;
         let Some(mut start) = entries.next()? else { return Ok(None) };
         let read = (|| {
@@ -271,7 +285,7 @@ impl Player {
         })();
         let (last, (part, is_new), cfg) = read.ok_or_else(|| entries.damaged())?;
         let (path, next) = (path.to_owned(), Next::Start(last));
-        Ok(Some(Player { path, entries, cfg, part, is_new, process: None, hash: 0, last, next }))
+        Ok(Some(Player { path, entries, originals, cfg, part, is_new, process: None, hash: 0, last, next }))
     }
 
     /// Reads the next entry, if that has not been done.
@@ -305,6 +319,7 @@ impl Player {
                 Next::Event(Recorded { moment, clock, panicked: kind == kind::PANIC, hash, event, read, told: entry })
             }
             kind::END => Next::End { moment, power_lost: bool::take(&mut entry)? },
+            kind::STRIKE => Next::Strike(moment, Box::new(Field::take(&mut entry)?)),
             kind::LIMIT => Next::Limit(moment),
             _ => return None,
         })
@@ -316,7 +331,7 @@ impl Player {
             // Without a judge nobody needs the reports.
             let _ = witness.send(Report::Started { broker: self.cfg.node_id, is_new: self.is_new });
         }
-        let storage = Storage::replayed(Tape::new(Answers::replayed(tell)));
+        let storage = Storage::replayed(Tape::new(Answers::replayed(tell), Some(self.originals.clone())));
         self.process = Some(Process::replayed(self.cfg.clone(), storage, Answers::replayed(tell), witness.cloned()));
     }
 
@@ -341,6 +356,7 @@ impl Player {
                 process.connected(*conn, Rc::new(link));
                 caller = name;
             }
+            Event::Msg { msg, .. } => self.originals.note(msg),
             Event::Down { conn, .. } => {
                 process.disconnected(*conn);
             }

@@ -83,6 +83,26 @@ fn deleted_records_stay_deleted_when_the_broker_is_killed() {
     block_on(cluster.shut_down());
 }
 
+#[test]
+fn a_client_waits_while_a_killed_broker_outlasts_its_session() {
+    let (folder, copy) = (tempdir().unwrap(), tempdir().unwrap());
+    let cluster = start_with(1, folder.path(), quick);
+    let mut client = Client::connect(first(&cluster));
+    client.create("orders", 1, 1);
+    client.leader("orders", 0);
+    killed(folder.path(), copy.path());
+    block_on(cluster.shut_down());
+
+    let mut config = ClusterConfig::local(1, "127.0.0.1:0".parse().unwrap(), copy.path()).unwrap();
+    quick(&mut config);
+    config.settings.session_timeout = Span::from_secs(5);
+    let cluster = tribunal_server::Cluster::start(config).unwrap();
+    let mut client = Client::connect(first(&cluster));
+    assert!(!cluster.serves(1));
+    assert_eq!(client.leader("orders", 0), first(&cluster));
+    block_on(cluster.shut_down());
+}
+
 /// The lines of the log of this process's brokers, at WARN and above.
 #[derive(Clone, Default)]
 struct Lines(Arc<Mutex<Vec<u8>>>);

@@ -120,7 +120,7 @@ pub(crate) struct ReplayArgs {
     #[arg(long = "drop-fault", value_name = "N", value_parser = parse_count, help_heading = "Selection")]
     pub(crate) drop_faults: Vec<NonZeroUsize>,
     /// End the run at a time after the workload's zero, such as 4.2s, or at the number of an event, as `diff` prints it;
-    /// the times of a recording count from its start
+    /// a recording counts times from its start, and events as --log prints them
     #[arg(long, value_name = "T|EVENT", value_parser = parse_until, help_heading = "Running")]
     pub(crate) until: Option<Until>,
     /// Print what a broker did, event by event: broker2, or broker2=trace; may be given several times

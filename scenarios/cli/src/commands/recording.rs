@@ -8,7 +8,7 @@ use std::time::Instant;
 use serde::Serialize;
 use tribunal_common::Bug;
 use tribunal_contract::Span;
-use tribunal_live::{Judges, Origin, Script, Verdict};
+use tribunal_live::{FAULTS, Judges, Origin, Script};
 use tribunal_reports::causal::ChainStep;
 use tribunal_reports::{FaultRecord, ReportError, ReportOptions, RunFolder, write_report};
 use tribunal_server::recording::{Ending, Keep, Recording, RecordingError, Replay, Step, Values};
@@ -20,16 +20,19 @@ use super::{Exit, complain, json, print, say_error};
 
 /// The copy of the scenario that the brokers were served with. It says which violations are expected.
 const SCENARIO: &str = "scenario.toml";
-/// The faults that struck the brokers, which the brokers do not know of.
-const FAULTS: &str = "faults.json";
 const NOT_JUDGED: &str = "not judged: the cluster had data before the recording, or brokers elsewhere";
 const ROTATED: &str = "not judged: the recording has dropped its beginning";
 /// The length of a line of `--log`. Messages may have megabytes of records.
 const LINE: usize = 400;
 
-/// Whether a folder has a recording.
-pub(super) fn is_in(folder: &Path) -> bool {
-    Replay::is_in(folder)
+/// The recording in a folder, or the one that a run's folder was made of, with the hash of that run.
+pub(super) fn behind(folder: &Path) -> Option<(PathBuf, Option<String>)> {
+    if Replay::is_in(folder) {
+        return Some((folder.to_owned(), None));
+    }
+    let verdict = RunFolder::open(folder).and_then(|run| run.read_verdict()).ok()?;
+    let is_of_recording = verdict.seed.is_empty() && !folder.join("plan.toml").exists();
+    is_of_recording.then(|| (verdict.path.into(), Some(verdict.trace_hash)))
 }
 
 /// Begins to record.
@@ -51,15 +54,7 @@ pub(super) fn begin(folder: &Path, args: &ServeArgs) -> Result<Arc<Recording>, R
     Ok(recording)
 }
 
-/// Adds the faults of a run to its recording, for the report.
-pub(super) fn keep_faults(folder: &Path, verdict: &Verdict) {
-    let (path, text) = (folder.join(FAULTS), serde_json::to_vec(&verdict.faults).expect("faults are plain data"));
-    if let Err(error) = fs::write(&path, text) {
-        eprintln!("warning: cannot write {}: {error}; the report will show no faults", path.display());
-    }
-}
-
-/// The faults of a recording. There are none without a scenario or a console, or if `serve` was killed.
+/// The faults of a recording. There are none without a scenario or a console.
 fn faults(folder: &Path) -> Result<Vec<FaultRecord>, ReportError> {
     let path = folder.join(FAULTS);
     let Ok(text) = fs::read(&path) else { return Ok(Vec::new()) };
@@ -109,8 +104,8 @@ struct Violation {
     detail: String,
 }
 
-/// Runs the machines of a recording again.
-pub(super) fn replay(args: &ReplayArgs) -> Exit {
+/// Runs the machines of a recording again. A whole replay must have `hash`, if that is given.
+pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit {
     let (how, output) = (&args.how, args.how.output);
     let changes = args.seed.is_some() || !args.drop_faults.is_empty() || !how.bugs.is_empty();
     if changes || how.check_determinism || how.check_refinement {
@@ -119,7 +114,13 @@ pub(super) fn replay(args: &ReplayArgs) -> Exit {
     }
     // The folder of a long recording is large, so it is written only for a report or where it is asked for.
     let out = how.out.clone().or_else(|| (!how.no_report).then(usual_out));
-    match run(&Asked { what: &args.what, until: args.until, logs: &args.logs, out, report: !how.no_report }) {
+    match run(&Asked { what, until: args.until, logs: &args.logs, out, report: !how.no_report }) {
+        Ok((replayed, _)) if args.until.is_none() && hash.is_some_and(|hash| !hash.ends_with(&replayed.hash)) => {
+            let (run, recording) = (args.what.display(), what.display());
+            let why = format!("{run} was made of another recording than {recording} is now, or with --until");
+            say_error(format!("{why}; name the recording itself"), output);
+            Exit::NotReproduced
+        }
         Ok((replayed, took)) => {
             let exit = if replayed.violations.is_empty() { Exit::AllHeld } else { Exit::Violation };
             match output.message_format {
@@ -137,7 +138,7 @@ pub(super) fn replay(args: &ReplayArgs) -> Exit {
 /// # Errors
 /// The exit code, if the recording cannot be replayed. The reason has been said.
 pub(super) fn as_run(what: &Path, output: OutputArgs) -> Result<PathBuf, Exit> {
-    if !is_in(what) {
+    if !Replay::is_in(what) {
         return Ok(what.to_owned());
     }
     let asked = Asked { what, until: None, logs: &[], out: Some(usual_out()), report: false };
@@ -193,7 +194,6 @@ impl Unseen {
 }
 
 fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
-    crate::allocator::prepare_for_bulk();
     let logs: Vec<i32> = args.logs.iter().map(|id| *id as i32).collect();
     // The first look is for who was there, which the judge has to know.
     let seen = Replay::open(args.what, None, &[])?;
@@ -257,6 +257,7 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
     let folder = args.out.as_ref().map(|out| RunFolder::create(&RunFolder::path_of(out, &origin.name, hash)));
     let folder = folder.transpose()?;
     let (verdict, record) = judges.conclude(&script, folder.as_ref().map(|folder| (folder, origin)))?;
+    verdict.caveat().iter().for_each(|what| eprintln!("warning: {what}"));
     let report = folder.as_ref().filter(|_| args.report).map(|folder| write_report(folder, ReportOptions::default()));
     let replayed = Replayed {
         events,
@@ -291,7 +292,7 @@ fn text(replayed: &Replayed, took: f64) -> String {
     let Replayed { events, brokers, seconds, hash, cut, judged, violations, chain, report, .. } = replayed;
     let brokers = if *brokers == 1 { "1 broker".to_owned() } else { format!("{brokers} brokers") };
     let mut text = format!(
-        "replayed {events} events of {brokers}, {seconds:.1} s, in {took:.1} s: the same effects, hash {hash}\n"
+        "replayed {events} events of {brokers}, {seconds:.1} s, in {took:.2} s: the same effects, hash {hash}\n"
     );
     text.extend(cut.iter().map(|why| format!("it ends there: {why}\n")));
     text.extend(violations.iter().map(|broken| format!("VIOLATION {}: {}\n", broken.property, broken.detail)));

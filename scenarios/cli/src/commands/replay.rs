@@ -12,8 +12,8 @@ use super::{Exit, all, check, complain, diff, print, recording, say_error, selec
 
 pub(super) fn replay(args: &ReplayArgs, world: Option<&dyn World>) -> Exit {
     let output = args.how.output;
-    if recording::is_in(&args.what) {
-        return recording::replay(args);
+    if let Some((folder, hash)) = recording::behind(&args.what) {
+        return recording::replay(&folder, hash.as_deref(), args);
     }
     match select::script(&args.what) {
         Ok(Some(_)) if args.until.is_some() || !args.logs.is_empty() => {

@@ -80,7 +80,9 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
     let script = script.or_else(|| {
         let is_new = config.elsewhere.is_empty() && !config.members.iter().any(|member| member.folder.exists());
         let restarts = args.console.is_some() || args.record_keep == RecordKeep::Last;
-        restarts.then(|| Script::blank(config.members.len() as u32, is_new))
+        let mut blank = restarts.then(|| Script::blank(config.members.len() as u32, is_new))?;
+        blank.plan.cluster.racks = config.members.iter().flat_map(|member| &member.rack).map(Str::to_string).collect();
+        Some(blank)
     });
     config.restarts = script.is_some();
     if let Some(folder) = &args.record {

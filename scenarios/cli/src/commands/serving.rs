@@ -217,9 +217,6 @@ async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exi
         match served {
             Served::Docked(dock) => {
                 let verdict = dock.close(keeps_data).await;
-                if let Some(folder) = &args.record {
-                    super::recording::keep_faults(folder, &verdict);
-                }
                 (verdict.killed.clone(), Some(verdict))
             }
             Served::Plain(cluster) if keeps_data => (cluster.shut_down().await, None),
@@ -248,8 +245,9 @@ fn judge(verdict: &Verdict, exit: Exit) -> Exit {
         eprintln!("VIOLATION {property}: {sentence}");
     }
     verdict.missing.iter().for_each(|what| eprintln!("MISSING {what}"));
-    verdict.unstruck.iter().for_each(|what| eprintln!("{what}"));
-    let struck = verdict.faults.len();
+    verdict.unstruck.iter().for_each(|what| eprintln!("warning: {what}"));
+    verdict.caveat().iter().for_each(|what| eprintln!("warning: {what}"));
+    let struck = verdict.faults;
     let faults = if struck == 1 { "1 fault".to_owned() } else { format!("{struck} faults") };
     let allowed = if verdict.allowed > 0 { format!(", {} allowed violations", verdict.allowed) } else { String::new() };
     let (word, held, exit) = match exit {

@@ -35,7 +35,7 @@ restart_after = "500ms"
 sometimes = ["record-acknowledged", "leader-elected", "isr-shrunk"]
 "#;
 
-fn serve(folder: &Path, scenario: &str, arguments: &[&str]) -> Command {
+pub(super) fn serve(folder: &Path, scenario: &str, arguments: &[&str]) -> Command {
     fs::write(folder.join("scenario.toml"), scenario).unwrap();
     let mut command = Command::new(TRIBUNAL);
     command.args(["serve", "--listen", "127.0.0.1:0", "--scenario", "scenario.toml"]).args(arguments);
@@ -81,7 +81,7 @@ impl Served {
 }
 
 /// The value after `name=` in the line that says `serve` is ready.
-fn said<'a>(line: &'a str, name: &str) -> &'a str {
+pub(super) fn said<'a>(line: &'a str, name: &str) -> &'a str {
     let (_, rest) = line.split_once(&format!("{name}=")).unwrap_or_else(|| panic!("no {name} in `{line}`"));
     rest.split_once(", ").map_or(rest, |(value, _)| value)
 }
@@ -164,11 +164,15 @@ fn the_command_and_the_promises_decide_the_exit_code() {
     let quiet = "name = \"quiet\"\n[cluster]\nbrokers = 1\n";
     let missing = format!("{quiet}[expect]\nsometimes = [\"isr-shrunk\"]\n");
     let nobody = format!("{quiet}[[fault]]\nat = \"0s\"\npause = {{ broker = \"coordinator:nobody\" }}\n");
+    let typo = format!("{quiet}[[fault]]\nat = \"0s\"\npartition = {{ isolate = \"app:typo\" }}\n");
+    let unjudged = format!("{quiet}[expect]\nnever = [\"unseen\"]\n");
     let same = "test -n \"$TRIBUNAL_BOOTSTRAP\" && test \"$TRIBUNAL_BOOTSTRAP\" = \"$KAFKA_BOOTSTRAP_SERVERS\"";
     for (scenario, command, code, says) in [
         (quiet, same, 0, "PASS"),
         (quiet, "exit 3", 110, "the command has failed: exit status: 3"),
         (&nobody, "sleep 1", 0, "struck nobody: `coordinator:nobody` means no broker"),
+        (&typo, "sleep 1", 0, "give a client the client.id `typo`\nPASS 0 faults"),
+        (&unjudged, "true", 0, "not judged for real clients: unseen"),
         (&missing, "true", 100, "MISSING `isr-shrunk` did not happen"),
     ] {
         let output = serve(&folder, scenario, &["--", "sh", "-c", command]).output().unwrap();
@@ -188,6 +192,7 @@ fn what_real_brokers_cannot_do_is_refused_with_its_line() {
         ("crash = { broker = \"any\", disk = \"old\" }", "an old disk is for simulated runs"),
         ("pause = { broker = \"client producer 0\" }", "there is no producer 0"),
         ("request = { api = \"Produce\" }", "a request to which nothing happens"),
+        ("request = { api = \"Fetch\", group = \"g\", close = true }", "Fetch cannot be chosen by `group`"),
         ("request = { api = \"Prodce\", close = true }", "did you mean `Produce`?"),
         ("request = { api = \"ApiVersions\", error = \"NOT_CONTROLLER\" }", "`error` is not possible for ApiVersions"),
         ("request = { api = \"Produce\", version = 99, close = true }", "brokers serve versions 3 to 13"),
@@ -203,7 +208,7 @@ fn what_real_brokers_cannot_do_is_refused_with_its_line() {
 }
 
 /// Sends a request to the console. Returns the status and the JSON of the answer.
-fn ask(console: &str, method: &str, path: &str, headers: &str, body: &str) -> (u16, Value) {
+pub(super) fn ask(console: &str, method: &str, path: &str, headers: &str, body: &str) -> (u16, Value) {
     let address = console.trim_start_matches("http://").trim_end_matches('/');
     let mut stream = TcpStream::connect(address).unwrap();
     let length = body.len();

@@ -4,9 +4,12 @@
 mod checks;
 mod cycles;
 mod dock;
+mod explanations;
 mod hunts;
 mod idle_faults;
+mod live_faults;
 mod newcomer;
+mod pipelines;
 mod processes;
 mod recordings;
 mod serve;

@@ -124,6 +124,7 @@ public final class Tribunal implements BeforeAllCallback, AfterTestExecutionCall
         if (process.waitFor() != 0) {
             throw ended();
         }
+        Files.readAllLines(report).stream().filter(line -> line.startsWith("warning: ")).forEach(System.err::println);
         if (failed) {
             Files.writeString(report, state, StandardOpenOption.APPEND);
             System.err.println("report of the brokers: " + report);

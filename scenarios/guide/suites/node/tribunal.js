@@ -84,6 +84,7 @@ class Cluster {
     const state = failed && this.process.exitCode === null && (await this.state());
     this.process.stdin.end();
     if ((await this.ended) !== 0) throw await this.failure();
+    this.said().match(/^warning: .*/gm)?.forEach((line) => this.test.diagnostic(line));
     if (!failed) return this.forget();
     fs.appendFileSync(this.report, JSON.stringify(state, null, 1));
     this.test.diagnostic(`report of the brokers: ${this.report}`);

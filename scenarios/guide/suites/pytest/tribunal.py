@@ -13,6 +13,7 @@ import re
 import subprocess
 import tempfile
 import time
+import warnings
 from http.client import HTTPConnection
 from urllib.parse import quote
 
@@ -80,6 +81,8 @@ class Cluster:
         self.process.stdin.close()
         if self.process.wait():
             raise self._ended()
+        for line in re.findall("^warning: (.*)", self._said(), re.MULTILINE):
+            warnings.warn(line, stacklevel=2)
         if not failed:
             os.unlink(self.report)
             return

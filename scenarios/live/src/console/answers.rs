@@ -7,7 +7,7 @@ use tribunal_language::{Source, Trigger};
 use super::state::{Fault, Recorded, Requests};
 use super::{Ask, Facts, State};
 use crate::Script;
-use crate::dock::Dock;
+use crate::dock::{Dock, Task};
 
 /// The time in which a broker must say what it knows. A paused one does not answer at all.
 const LOOK_WITHIN: Duration = Duration::from_millis(200);
@@ -58,6 +58,7 @@ impl Dock {
                 Recorded { folder: recording.folder().display().to_string(), events, bytes, full: recording.is_full() }
             }),
             faults: self.active.iter().map(|(&id, active)| Fault { id, what: active.what.clone() }).collect(),
+            restarting: self.tasks.values().any(|task| matches!(task, Task::Start(_) | Task::Stop { .. })),
             violations: judge
                 .violations
                 .iter()
@@ -90,6 +91,7 @@ impl Dock {
             None => "this is no fault".to_owned(),
         })?;
         match &script.plan.faults[..] {
+            [fault] if fault.after.0 > 0 => Err("a fault of the console strikes at once: leave out `after`".to_owned()),
             [fault] if matches!(fault.trigger, Trigger::At(at) if at.0 == 0) => {
                 let chance = rand::random();
                 self.act(&fault.action, None, chance)

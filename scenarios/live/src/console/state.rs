@@ -1,6 +1,6 @@
 //! What the console shows, as one value.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use tribunal_protocol::ErrorCode;
@@ -18,6 +18,8 @@ pub(crate) struct State {
     pub(crate) recording: Option<Recorded>,
     /// The faults that have begun and not ended.
     pub(crate) faults: Vec<Fault>,
+    /// Whether a `rolling_restart` or a `restart_loop` has steps left.
+    pub(crate) restarting: bool,
     /// The promises that broke, in sentences.
     pub(crate) violations: Vec<String>,
     /// What happened last, the newest first.
@@ -131,6 +133,8 @@ pub(crate) struct Facts {
     pub(crate) requests: Vec<Requests>,
     pub(crate) recording: Option<Recorded>,
     pub(crate) faults: Vec<Fault>,
+    /// Whether a `rolling_restart` or a `restart_loop` has steps left.
+    pub(crate) restarting: bool,
     pub(crate) violations: Vec<String>,
     pub(crate) events: Vec<String>,
 }
@@ -190,7 +194,21 @@ impl State {
                 offset: *offset,
                 lag: end(topic, *partition).map_or(-1, |end| (end - offset).max(0)),
             });
-            let offsets: Vec<Committed> = offsets.collect();
+            let mut offsets: Vec<Committed> = offsets.collect();
+            let known: BTreeSet<(&String, i32)> =
+                group.offsets.iter().map(|(topic, index, _)| (topic, *index)).collect();
+            let read: BTreeSet<&String> = known.iter().map(|(topic, _)| *topic).chain(&group.topics).collect();
+            for Topic { name, partitions } in topics.iter().filter(|topic| read.contains(&topic.name)) {
+                // A partition without a commit is unread from its log start on.
+                offsets.extend(partitions.iter().filter(|one| !known.contains(&(name, one.partition))).map(|one| {
+                    Committed {
+                        topic: name.clone(),
+                        partition: one.partition,
+                        offset: -1,
+                        lag: if one.high_watermark < 0 { -1 } else { one.high_watermark - one.log_start },
+                    }
+                }));
+            }
             Group {
                 group: group.group.clone(),
                 state: group.state.clone(),
@@ -211,6 +229,7 @@ impl State {
             requests: facts.requests,
             recording: facts.recording,
             faults: facts.faults,
+            restarting: facts.restarting,
             violations: facts.violations,
             events: facts.events,
         }
@@ -247,7 +266,7 @@ pub(super) mod tests {
 
     use super::*;
 
-    /// Two brokers. Broker 2 leads `orders/0` with 10 records, of which the group `payments` has 7.
+    /// Two brokers. Broker 2 leads `orders/0` with 10 records, of which the group `payments` has 7, and `shipping` none.
     pub(crate) fn state() -> State {
         let partition = PartitionView { index: 0, leader: 2, leader_epoch: 4, replicas: vec![1, 2], isr: vec![2] };
         let topics = |offset| View {
@@ -269,12 +288,19 @@ pub(super) mod tests {
             group: "payments".into(),
             state: "Stable".into(),
             members: vec![("m-1".into(), "app".into())],
+            topics: vec!["orders".into()],
             offsets: vec![("orders".into(), 0, 7)],
         };
         let stale = GroupView { offsets: vec![("orders".into(), 0, 4)], ..group.clone() };
+        let idle = GroupView { group: "shipping".into(), offsets: Vec::new(), ..group.clone() };
         let one = View { broker: 1, controller_epoch: Some(3), groups: vec![stale], ..View::default() };
-        let two =
-            View { broker: 2, replicas: vec![replica], groups: vec![group], controller_epoch: Some(5), ..topics(8) };
+        let two = View {
+            broker: 2,
+            replicas: vec![replica],
+            groups: vec![group, idle],
+            controller_epoch: Some(5),
+            ..topics(8)
+        };
         let brokers = vec![(1, "127.0.0.1:1".to_owned(), true), (2, "127.0.0.1:2".to_owned(), true)];
         State::new(Facts { brokers, ..Facts::default() }, &[one, two])
     }
@@ -287,6 +313,6 @@ pub(super) mod tests {
         assert_eq!(serving, [(false, false), (true, true)]);
         assert_eq!(state.partition("orders/0").map(|partition| partition.high_watermark), Some(10));
         assert_eq!(state.partition("orders/1"), None);
-        assert_eq!((state.groups.len(), state.groups[0].lag), (1, 3));
+        assert_eq!((state.groups.len(), state.groups[0].lag), (2, 3));
     }
 }

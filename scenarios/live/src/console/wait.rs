@@ -13,7 +13,7 @@ pub(crate) enum Condition {
     Lag(String, i64),
     /// A partition's high watermark is at least so high.
     HighWatermark(String, i64),
-    /// No fault is left.
+    /// No fault is left, and every broker runs.
     Quiet,
     /// A broker serves.
     Serves(i32),
@@ -69,7 +69,9 @@ impl Condition {
             Condition::HighWatermark(name, least) => {
                 state.partition(name).is_some_and(|partition| partition.high_watermark >= *least)
             }
-            Condition::Quiet => state.faults.is_empty(),
+            Condition::Quiet => {
+                state.faults.is_empty() && !state.restarting && state.brokers.iter().all(|broker| broker.up)
+            }
             Condition::Serves(broker) => state.brokers.iter().any(|known| known.id == *broker && known.serves),
         }
     }
@@ -94,6 +96,8 @@ mod tests {
             ("high-watermark orders/0 11", false),
             ("lag payments 3", true),
             ("lag payments 2", false),
+            ("lag shipping 8", true),
+            ("lag shipping 7", false),
             ("lag billing 9", false),
         ] {
             assert_eq!(text.parse::<Condition>().unwrap().holds(&state), holds, "{text}");

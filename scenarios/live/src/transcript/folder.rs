@@ -28,7 +28,7 @@ pub struct Origin {
     pub hash: u64,
     /// The ids of the planted bugs.
     pub bugs: Vec<String>,
-    /// The faults, as in [`crate::Verdict::faults`].
+    /// The faults, with their times in seconds since the Unix epoch.
     pub faults: Vec<FaultRecord>,
     /// Remarks, one sentence each.
     pub notes: Vec<String>,
@@ -44,7 +44,7 @@ impl Transcript {
         folder: &RunFolder,
     ) -> Result<VerdictRecord, ReportError> {
         let (names, zero) = (judge.names(), judge.zero.unwrap_or_default());
-        let (history, trace) = (&self.history, Some(&self.wires.trace));
+        let (history, trace) = (self.history(), Some(&self.wires.trace));
         let filmed = Filmed { history, trace, names, zero, violations: &judge.violations, seen_at: &judge.seen_at };
         let told = self.footage.write(folder, filmed)?;
         let end_s = self.now().since(zero).as_secs_f64();

@@ -6,11 +6,13 @@
 //! | events and messages as a trace | `wires.rs` |
 //! | sends, read off Produce and EndTxn | `sends.rs` |
 //! | polls, read off Fetch | `polls.rs` |
+//! | both as a history, of batches or of records | `acts.rs` |
 //! | the folder of the run | `folder.rs` |
 //!
 //! Everything is seen from the brokers: a send begins when its first request arrives, and a record is polled when the answer
 //! with it leaves. The time that a client spends without a broker is not in it.
 
+mod acts;
 mod cast;
 mod folder;
 mod polls;
@@ -19,6 +21,7 @@ mod sends;
 mod tests;
 mod wires;
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
@@ -26,12 +29,26 @@ use tribunal_contract::{ConnId, Event, NodeId, Time};
 use tribunal_core::BrokerInput;
 use tribunal_model::{History, Names, Promises, Property, Truth, Violation};
 use tribunal_protocol::{Message, RequestBody, ResponseBody, Str, Uuid};
+use tribunal_server::faults::Strike;
 use tribunal_sim::stable_hash;
 use tribunal_sim::trace::TraceKind;
 use tribunal_world::Footage;
 
+use acts::{Act, Acts, Contents};
 use cast::Cast;
 pub use folder::Origin;
+
+/// The validations that hold for any program. The others assume a workload: `lost-write`, for one, that consumers read
+/// everything.
+pub(crate) const OF_ANY_PROGRAM: [Property; 7] = [
+    Property::AbortedRead,
+    Property::Duplicate,
+    Property::InconsistentOffsets,
+    Property::IntNonmonotonicPoll,
+    Property::IntPollSkip,
+    Property::NonmonotonicPoll,
+    Property::PollSkip,
+];
 
 /// The transcript of a replay.
 #[derive(Default)]
@@ -40,7 +57,13 @@ pub(crate) struct Transcript {
     wires: wires::Wires,
     sends: sends::Sends,
     polls: polls::Polls,
-    history: History,
+    /// The connections whose next request is in the history already, because a fault has struck it.
+    struck: BTreeSet<ConnId>,
+    /// What a fault gives the client of a connection in the place of the next answer. `None` is the end of the connection.
+    instead: BTreeMap<ConnId, Option<Message>>,
+    acts: Acts,
+    /// The history with every record, once the replay is over and somebody has needed it.
+    history: OnceCell<History>,
     footage: Footage,
     /// The partitions that a cleaner has worked on.
     compacted: BTreeSet<TopicIdPartition>,
@@ -55,7 +78,8 @@ struct Exchange<'a> {
     client: NodeId,
     cast: &'a mut Cast,
     topics: &'a BTreeMap<String, Uuid>,
-    done: Vec<(NodeId, ClientObs)>,
+    contents: &'a mut Contents,
+    done: Vec<(NodeId, Act)>,
 }
 
 impl Exchange<'_> {
@@ -88,26 +112,63 @@ impl Transcript {
         self.wires.now = self.wires.now.max(at);
         self.wires.heard(broker, event, caller, &mut self.cast);
         match event {
-            Event::Msg { conn, msg, .. } => drop(self.read(*conn, msg, topics)),
+            Event::Msg { conn, .. } if self.struck.remove(conn) => {}
+            Event::Msg { conn, msg, .. } => self.read(*conn, msg, topics),
             Event::Down { conn, .. } => self.hang_up(|other| other == *conn),
             _ => {}
         }
     }
 
-    /// Takes in a message of a broker. Returns what clients learn from it.
+    /// Takes in a request that a fault has struck.
+    pub(crate) fn strike(&mut self, at: Time, strike: Strike, topics: &BTreeMap<String, Uuid>) {
+        let Strike { conn, arrives, unanswered, answer, request } = strike;
+        if arrives {
+            self.wires.now = self.wires.now.max(at);
+            self.read(conn, &request, topics);
+            self.struck.insert(conn);
+            self.instead.extend(unanswered.then_some((conn, answer)));
+        } else {
+            let event = Event::Msg { conn, peer: conn.initiator, msg: request };
+            self.heard((at, conn.acceptor), &event, &Str::default(), topics);
+            self.leaves(conn.acceptor, conn, answer.as_ref(), topics);
+        }
+    }
+
+    /// A message leaves a broker. Without one the connection is closed.
+    fn leaves(&mut self, broker: NodeId, conn: ConnId, msg: Option<&Message>, topics: &BTreeMap<String, Uuid>) {
+        let Some(msg) = msg else { return self.hang_up(|other| other == conn) };
+        self.wires.sent(broker, conn, msg);
+        self.read(conn, msg, topics);
+    }
+
+    /// Takes in a message of a broker. Calls `polled` with each record that it gives a consumer: the time, the consumer,
+    /// whether that reads only committed records, and the poll.
     pub(crate) fn sent(
         &mut self,
         broker: NodeId,
         (conn, msg): &(ConnId, Message),
         topics: &BTreeMap<String, Uuid>,
-    ) -> Vec<(NodeId, ClientObs)> {
-        self.wires.sent(broker, *conn, msg);
-        self.read(*conn, msg, topics)
+        mut polled: impl FnMut(Time, NodeId, bool, ClientObs),
+    ) {
+        let known = self.acts.all.len();
+        let instead = self.instead.remove(conn);
+        self.leaves(broker, *conn, instead.as_ref().map_or(Some(msg), Option::as_ref), topics);
+        for (at, client, act) in &self.acts.all[known..] {
+            let committed = self.read_committed().contains(client);
+            self.acts.polled(act, |obs| polled(*at, *client, committed, obs));
+        }
     }
 
-    fn read(&mut self, conn: ConnId, msg: &Message, topics: &BTreeMap<String, Uuid>) -> Vec<(NodeId, ClientObs)> {
-        let Some(client) = self.wires.client(conn) else { return Vec::new() };
-        let mut cx = Exchange { conn, client, cast: &mut self.cast, topics, done: Vec::new() };
+    fn read(&mut self, conn: ConnId, msg: &Message, topics: &BTreeMap<String, Uuid>) {
+        let Some(client) = self.wires.client(conn) else { return };
+        let mut cx = Exchange {
+            conn,
+            client,
+            cast: &mut self.cast,
+            topics,
+            contents: &mut self.acts.contents,
+            done: Vec::new(),
+        };
         match msg {
             Message::Request { body: RequestBody::Produce(request), .. } => self.sends.produce(request, &mut cx),
             Message::Response { body: ResponseBody::Produce(answer), .. } => self.sends.produced(answer, &mut cx),
@@ -117,12 +178,23 @@ impl Transcript {
             Message::Response { body: ResponseBody::Fetch(answer), .. } => self.polls.fetched(answer, &mut cx),
             _ => {}
         }
-        self.history.record_all(self.wires.now, &cx.done);
-        cx.done
+        let done = cx.done;
+        self.note(done);
     }
 
     fn hang_up(&mut self, is_gone: impl Fn(ConnId) -> bool) {
-        self.history.record_all(self.wires.now, &self.sends.hang_up(is_gone));
+        self.struck.retain(|conn| !is_gone(*conn));
+        self.instead.retain(|conn, _| !is_gone(*conn));
+        let done = self.sends.hang_up(is_gone);
+        self.note(done);
+    }
+
+    fn note(&mut self, done: Vec<(NodeId, Act)>) {
+        self.acts.all.extend(done.into_iter().map(|(client, act)| (self.wires.now, client, act)));
+    }
+
+    fn history(&self) -> &History {
+        self.history.get_or_init(|| self.acts.by_record())
     }
 
     /// Takes in the end of a broker's process.
@@ -152,19 +224,32 @@ impl Transcript {
         &self.polls.read_committed
     }
 
-    /// Judges the history by the validations that hold for any program. The others assume a workload: `lost-write`, for
-    /// one, that consumers read everything.
-    pub(crate) fn validate(&self, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
+    fn promises(&self) -> Promises {
         let read_committed = self.read_committed().clone();
-        let promises = Promises { idempotent: self.sends.idempotent(), read_committed, ..Promises::default() };
-        let mut violations = self.history.judge(&promises, names, truth).violations;
+        Promises { idempotent: self.sends.idempotent(), read_committed, ..Promises::default() }
+    }
+
+    /// Judges the history by the validations that hold for any program.
+    pub(crate) fn validate(&self, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
+        if self.batches_hold() { Vec::new() } else { self.validate_records(names, truth) }
+    }
+
+    /// Whether the batches hold without any excuse. Their records then hold too.
+    fn batches_hold(&self) -> bool {
+        self.acts.by_batch().is_some_and(|history| {
+            let found = history.judge(&self.promises(), &Names::default(), None);
+            found.duplicates == 0 && !found.violations.iter().any(|one| OF_ANY_PROGRAM.contains(&one.property))
+        })
+    }
+
+    fn validate_records(&self, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
+        let mut violations = self.history().judge(&self.promises(), names, truth).violations;
         violations.retain(|violation| {
             let is_in = |set: &BTreeSet<_>| violation.partition.is_some_and(|partition| set.contains(&partition));
             match violation.property {
-                Property::AbortedRead | Property::IntNonmonotonicPoll | Property::NonmonotonicPoll => true,
                 Property::Duplicate | Property::InconsistentOffsets => !is_in(&self.sends.weak),
                 Property::IntPollSkip | Property::PollSkip => !is_in(&self.sends.weak) && !is_in(&self.compacted),
-                _ => false,
+                other => OF_ANY_PROGRAM.contains(&other),
             }
         });
         violations

@@ -6,10 +6,11 @@ use tribunal_common::{ClientObs, TopicIdPartition};
 use tribunal_contract::{ConnId, NodeId};
 use tribunal_protocol::messages::fetch_request::FetchRequest;
 use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
-use tribunal_records::{Batches, ControlType, Record};
+use tribunal_records::{Batch, Batches, ControlType};
 use tribunal_reports::Role;
 
 use super::Exchange;
+use super::acts::Act;
 
 type Offsets = BTreeMap<TopicIdPartition, i64>;
 
@@ -50,13 +51,14 @@ impl Polls {
             for data in topic.partitions.iter().filter(|data| data.error_code == 0) {
                 let partition = cx.partition(&topic.topic, topic.topic_id, data.partition_index);
                 let Some((&partition, &from)) = partition.and_then(|id| offsets.get_key_value(&id)) else { continue };
-                let (records, next) = visible(data, from, self.read_committed.contains(&consumer));
+                let (batches, next) = visible(data, from, self.read_committed.contains(&consumer));
                 if self.positions.insert((consumer, partition), next) != Some(from) {
-                    cx.done.push((consumer, ClientObs::Assigned { partition, offset: from }));
+                    cx.done.push((consumer, Act::Other(ClientObs::Assigned { partition, offset: from })));
                 }
-                cx.done.extend(records.into_iter().map(|Record { offset, timestamp, key, value, .. }| {
-                    (consumer, ClientObs::Polled { partition, offset, timestamp, key, value })
-                }));
+                for batch in batches {
+                    let (base, contents) = (batch.header.base_offset, cx.contents.add(batch));
+                    cx.done.push((consumer, Act::Polled { partition, contents, base, from }));
+                }
             }
         }
         if response.session_id != 0 {
@@ -65,9 +67,9 @@ impl Polls {
     }
 }
 
-/// The records of an answer from the fetch offset on, and the next fetch offset. A reader of committed records leaves out
+/// The batches of an answer from the fetch offset on, and the next fetch offset. A reader of committed records leaves out
 /// the transactions that the answer lists as aborted, each up to its marker (KIP-98).
-fn visible(data: &PartitionData, from: i64, committed: bool) -> (Vec<Record>, i64) {
+fn visible(data: &PartitionData, from: i64, committed: bool) -> (Vec<Batch>, i64) {
     let aborted = data.aborted_transactions.iter().flatten().filter(|_| committed);
     let mut aborted: BTreeSet<(i64, i64)> = aborted.map(|one| (one.producer_id, one.first_offset)).collect();
     let (mut found, mut next) = (Vec::new(), from);
@@ -75,13 +77,13 @@ fn visible(data: &PartitionData, from: i64, committed: bool) -> (Vec<Record>, i6
         let header = batch.header;
         next = header.next_offset();
         let begun = (header.producer_id, i64::MIN)..(header.producer_id, next);
-        let mut records = batch.decompressed_records().into_iter().flatten().map_while(Result::ok);
         if header.attributes.is_control() {
+            let mut records = batch.decompressed_records().into_iter().flatten().map_while(Result::ok);
             if records.next().and_then(|marker| ControlType::from_key(&marker.key?)) == Some(ControlType::Abort) {
                 aborted.extract_if(begun, |_| true).for_each(drop);
             }
         } else if !header.attributes.is_transactional() || aborted.range(begun).next().is_none() {
-            found.extend(records.filter(|record| record.offset >= from));
+            found.extend((next > from).then_some(batch));
         }
     }
     (found, next)

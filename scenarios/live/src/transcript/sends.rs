@@ -4,7 +4,6 @@
 //! producer cannot be told from a new send.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
 use tribunal_common::{ClientObs, TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{ConnId, NodeId};
@@ -13,15 +12,14 @@ use tribunal_protocol::messages::end_txn_request::EndTxnRequest;
 use tribunal_protocol::messages::end_txn_response::EndTxnResponse;
 use tribunal_protocol::messages::produce_request::ProduceRequest;
 use tribunal_protocol::messages::produce_response::ProduceResponse;
-use tribunal_records::{Batch, BatchHeader, Record};
+use tribunal_records::{Batch, BatchHeader};
 use tribunal_reports::Role;
 
 use super::Exchange;
+use super::acts::Act;
 
 #[derive(Default)]
 pub(super) struct Sends {
-    /// The number of records so far.
-    records: u64,
     batches: Vec<Sent>,
     /// The places in `batches` of those with sequence numbers, by partition, producer id, first number and checksum.
     numbered: BTreeMap<(TopicIdPartition, i64, i32, u32), usize>,
@@ -38,7 +36,8 @@ pub(super) struct Sends {
 struct Sent {
     node: NodeId,
     partition: TopicIdPartition,
-    ids: Range<u64>,
+    /// Its place among all sends.
+    send: usize,
     is_numbered: bool,
     /// The base offset of the last acknowledgement.
     base: Option<i64>,
@@ -86,17 +85,9 @@ impl Sends {
             }
             node = self.producer(header, cx);
         }
-        let first = self.records;
-        if let Ok(mut records) = batch.decompressed_records() {
-            // A record has at least seven bytes, whatever its batch claims.
-            cx.done.reserve((header.records_count.max(0) as usize).min(batch.bytes.len() / 7));
-            while let Some(Ok(Record { key, value, .. })) = records.next() {
-                cx.done.push((node, ClientObs::Send { id: self.records, partition, key, value }));
-                self.records += 1;
-            }
-        }
+        cx.done.push((node, Act::Sent { partition, contents: cx.contents.add(batch.clone()) }));
         let is_numbered = header.is_idempotent();
-        self.batches.push(Sent { node, partition, ids: first..self.records, is_numbered, base: None });
+        self.batches.push(Sent { node, partition, send: next, is_numbered, base: None });
         next
     }
 
@@ -113,10 +104,10 @@ impl Sends {
         if header.producer_epoch < producer.last.0 {
             // The records of a fenced instance are no part of its successor's transaction.
             let zombie = cx.cast.part(producer.node, "(fenced)");
-            cx.done.push((zombie, ClientObs::TransactionBegun { number: 0 }));
+            cx.done.push((zombie, Act::Other(ClientObs::TransactionBegun { number: 0 })));
             return zombie;
         }
-        cx.done.push((producer.node, ClientObs::TransactionBegun { number: producer.transactions }));
+        cx.done.push((producer.node, Act::Other(ClientObs::TransactionBegun { number: producer.transactions })));
         (producer.transactions, producer.last) = (producer.transactions + 1, (header.producer_epoch, true));
         producer.node
     }
@@ -137,7 +128,7 @@ impl Sends {
     }
 
     /// Ends the requests of connections that are gone.
-    pub(super) fn hang_up(&mut self, is_gone: impl Fn(ConnId) -> bool) -> Vec<(NodeId, ClientObs)> {
+    pub(super) fn hang_up(&mut self, is_gone: impl Fn(ConnId) -> bool) -> Vec<(NodeId, Act)> {
         let mut done = Vec::new();
         for place in self.waiting.extract_if(.., |conn, _| is_gone(*conn)).flat_map(|(_, places)| places) {
             self.batches[place].fail(ErrorCode::NetworkException, &mut done);
@@ -158,29 +149,25 @@ impl Sends {
         let producer = self.producers.get_mut(&id).filter(|one| one.last.1 && one.transactions == number + 1);
         if let Some(producer) = producer.filter(|_| response.error_code == 0) {
             producer.last.1 = false;
-            cx.done.push((producer.node, ClientObs::TransactionEnded { number, outcome }));
+            cx.done.push((producer.node, Act::Other(ClientObs::TransactionEnded { number, outcome })));
         }
     }
 }
 
 impl Sent {
     /// A second acknowledgement counts only if it names other offsets: then the batch is a duplicate.
-    fn acknowledge(&mut self, base: i64, done: &mut Vec<(NodeId, ClientObs)>) {
+    fn acknowledge(&mut self, base: i64, done: &mut Vec<(NodeId, Act)>) {
         if self.base.replace(base) != Some(base) {
-            done.extend(self.ids.clone().zip(base..).map(|(id, offset)| {
-                let offset = if base < 0 { -1 } else { offset };
-                (self.node, ClientObs::Acknowledged { id, partition: self.partition, offset })
-            }));
+            done.push((self.node, Act::Acknowledged { send: self.send, partition: self.partition, base }));
         }
     }
 
-    /// No failure is definite, because the program may send the same value again.
-    fn fail(&self, code: ErrorCode, done: &mut Vec<(NodeId, ClientObs)>) {
+    fn fail(&self, code: ErrorCode, done: &mut Vec<(NodeId, Act)>) {
         let error = code.code();
         if self.is_numbered && (code.is_retriable() || code == ErrorCode::OutOfOrderSequenceNumber) {
-            done.push((self.node, ClientObs::Retried { partition: self.partition, error }));
+            done.push((self.node, Act::Other(ClientObs::Retried { partition: self.partition, error })));
         } else if self.base.is_none() {
-            done.extend(self.ids.clone().map(|id| (self.node, ClientObs::Failed { id, error, definite: false })));
+            done.push((self.node, Act::Failed { send: self.send, error }));
         }
     }
 }

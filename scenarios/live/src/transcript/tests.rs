@@ -1,5 +1,6 @@
 //! Conversations of a client with a broker that is right, and with one that is not.
 
+use proptest::prelude::*;
 use tribunal_common::lanes;
 use tribunal_protocol::Bytes;
 use tribunal_protocol::messages::end_txn_request::EndTxnRequest;
@@ -38,12 +39,20 @@ impl Talk {
     fn call(&mut self, version: i16, request: impl Into<RequestBody>, answer: impl Into<ResponseBody>) {
         let msg = Message::Request { version, body: request.into() };
         self.hear(&Event::Msg { conn: CONN, peer: CONN.initiator, msg });
-        self.transcript.sent(BROKER, &(CONN, Message::Response { version, body: answer.into() }), &BTreeMap::new());
+        self.transcript.sent(
+            BROKER,
+            &(CONN, Message::Response { version, body: answer.into() }),
+            &BTreeMap::new(),
+            |_, _, _, _| (),
+        );
     }
 
+    /// A batch with a record for each letter.
     fn batch(&self, value: &str, base_offset: i64) -> Option<Bytes> {
         let mut builder = BatchBuilder::new(BatchOptions { base_offset, ..self.options });
-        builder.append(0, None, Some(value.as_bytes()), &[]);
+        for letter in value.bytes() {
+            builder.append(0, None, Some(&[letter]), &[]);
+        }
         Some(builder.build())
     }
 
@@ -108,4 +117,51 @@ fn an_answer_lists_the_aborted_transactions_in_it() {
     let listed = [AbortedTransaction { producer_id: 7, ..Default::default() }];
     assert_eq!(aborted().fetch(0, ("a", 0), &listed).broken(), []);
     assert_eq!(aborted().fetch(0, ("a", 0), &[]).broken(), [Property::AbortedRead]);
+}
+
+#[test]
+fn whole_batches_need_no_history_of_their_records() {
+    let written = || Talk::new(BatchOptions::default()).produce("abc", 0).produce("de", 3);
+    assert!(written().fetch(1, ("abc", 0), &[]).fetch(3, ("de", 3), &[]).transcript.batches_hold());
+    // A cleaner has removed the last record.
+    assert_eq!(written().fetch(0, ("ab", 0), &[]).broken(), []);
+    assert_eq!(written().produce("fg", 4).broken(), [Property::InconsistentOffsets]);
+    let again = Talk::new(idempotent()).produce("abc", 0).fetch(3, ("c", 3), &[]);
+    assert_eq!(again.broken(), [Property::Duplicate]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(3_000))]
+
+    /// The broker is right but for a few slips: another offset, another batch, a part of a batch.
+    #[test]
+    fn records_hold_wherever_their_batches_do(
+        writes in prop::collection::vec(("[a-h]{1,3}", 0..4_u8, slip()), 1..5),
+        reads in prop::collection::vec((slip(), slip(), slip(), 0..12_usize), 0..5),
+    ) {
+        let (mut talk, mut log, mut end) = (Talk::new(idempotent()), Vec::new(), 2);
+        for (value, kind, slip) in &writes {
+            talk.options = [BatchOptions::default(), idempotent()][usize::from(*kind > 0)];
+            talk.options.transactional = *kind > 1;
+            talk = talk.produce(value, end + slip);
+            if *kind > 1 {
+                let request = EndTxnRequest { producer_id: 7, committed: *kind == 2, ..Default::default() };
+                talk.call(4, request, EndTxnResponse::default());
+            }
+            log.push((talk.options, value.as_str(), end));
+            end += value.len() as i64;
+        }
+        for (turn, (sought, other, moved, kept)) in (0..).zip(reads) {
+            let at = |place: i64| log[place.rem_euclid(log.len() as i64) as usize];
+            let (options, value, base) = at(turn + other);
+            talk.options = options;
+            talk = talk.fetch(at(turn).2 + sought, (&value[..value.len().min(kept + 1)], base + moved), &[]);
+        }
+        let names = Names::default();
+        prop_assert_eq!(talk.transcript.validate(&names, None), talk.transcript.validate_records(&names, None));
+    }
+}
+
+fn slip() -> impl Strategy<Value = i64> {
+    prop_oneof![6 => Just(0), 1 => -2..=2_i64]
 }

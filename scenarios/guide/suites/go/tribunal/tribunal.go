@@ -121,6 +121,9 @@ func (c *Cluster) stop() {
 	}
 	c.stdin.Close()
 	<-c.ended
+	for _, line := range regexp.MustCompile(`(?m)^warning: .*`).FindAllString(c.said(), -1) {
+		c.t.Log(line)
+	}
 	if c.process.ProcessState.ExitCode() != 0 {
 		c.t.Error(c.failure())
 	} else if !c.t.Failed() {
