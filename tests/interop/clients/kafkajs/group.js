@@ -9,11 +9,23 @@ const RETRY = { retries: 1_000_000, initialRetryTime: 100, maxRetryTime: 500 };
 
 const event = (kind, fields) => console.log(JSON.stringify({ at: Date.now() / 1000, event: kind, ...fields }));
 
+// The library does not retry its first requests if their broker dies, and on a busy machine a fault may come that early.
+async function insist(begin) {
+  for (;;) {
+    try {
+      return await begin();
+    } catch (error) {
+      if (!error.retriable) throw error;
+      await new Promise((resolve) => setTimeout(resolve, RETRY.initialRetryTime));
+    }
+  }
+}
+
 // The records of a partition that are due together are one request, and the next one waits for its answer. The library may
 // reorder requests; and if one of several brokers fails, it also repeats what is on its way to the others, as new records.
 async function load(kafka, args) {
   const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 1, retry: RETRY });
-  await producer.connect();
+  await insist(() => producer.connect());
   const partitions = args.partitions.split(',').map(Number);
   const [rate, count] = [Number(args.rate), Number(args.rate) * Number(args.seconds)];
   const start = Date.now();
@@ -92,7 +104,7 @@ async function member(kafka, args) {
     await consumer.connect();
     await consumer.run({ autoCommit: false, eachBatch });
   };
-  await consumer.subscribe({ topics: [args.topic], fromBeginning: true });
+  await insist(() => consumer.subscribe({ topics: [args.topic], fromBeginning: true }));
   await start();
   process.on('SIGTERM', async () => {
     await consumer.stop();
