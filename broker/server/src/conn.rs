@@ -122,7 +122,7 @@ pub(crate) async fn serve_outbound(core: Rc<Core>, callers: Rc<Callers>, peer: N
     // suffers.
     let _ = stream.set_nodelay(true);
     let port = stream.local_addr().map_or(0, |address| address.port());
-    callers.network.dialled(port, me);
+    callers.network.dialled(port, End::Broker(them), me);
     let conn = callers.outgoing(peer, lane);
     let link = Rc::new(Link::new(callers.client_id(lane)));
     core.up(conn, peer, false, link.clone());
@@ -134,7 +134,7 @@ pub(crate) async fn serve_outbound(core: Rc<Core>, callers: Rc<Callers>, peer: N
     if let Err(Ended::Decode(error)) = run(&link, &stream, limits, answers.share(), &mut wire, &mut outbound).await {
         tracing::warn!(?peer, "cannot read a broker's answer: {error}");
     }
-    callers.network.hung_up(port);
+    callers.network.hung_up(port, End::Broker(them));
     core.down(conn, peer);
 }
 

@@ -76,8 +76,9 @@ impl Links {
 pub struct Network {
     links: watch::Sender<Arc<Links>>,
     /// The local ports of connections that brokers have opened. An accepted connection is a broker's if its remote port
-    /// is one of them, which is known before its first byte has arrived.
-    dialled: Mutex<HashMap<u16, i32>>,
+    /// is one of them, which is known before its first byte has arrived. Each comes with the broker that was called, because
+    /// the system may give a client the same port for a connection to another one.
+    dialled: Mutex<HashMap<(u16, End), i32>>,
     /// Whether a client that reaches a starting broker may find another one that serves.
     pub(crate) has_others: AtomicBool,
     /// The clients that have sent a request, up to [`REMEMBERED`].
@@ -189,18 +190,18 @@ impl Network {
     }
 
     /// Notes that a broker has opened a connection from this local port.
-    pub(crate) fn dialled(&self, port: u16, broker: i32) {
-        lock(&self.dialled).insert(port, broker);
+    pub(crate) fn dialled(&self, port: u16, to: End, broker: i32) {
+        lock(&self.dialled).insert((port, to), broker);
     }
 
     /// Notes that the connection from this local port has ended.
-    pub(crate) fn hung_up(&self, port: u16) {
-        lock(&self.dialled).remove(&port);
+    pub(crate) fn hung_up(&self, port: u16, to: End) {
+        lock(&self.dialled).remove(&(port, to));
     }
 
     /// The end that has opened the connection from this port.
-    pub(crate) fn caller(&self, port: u16) -> End {
-        lock(&self.dialled).get(&port).map_or(End::Clients, |&broker| End::Broker(broker))
+    pub(crate) fn caller(&self, port: u16, to: End) -> End {
+        lock(&self.dialled).get(&(port, to)).map_or(End::Clients, |&broker| End::Broker(broker))
     }
 }
 
@@ -221,6 +222,13 @@ mod tests {
         assert!(network.watch().borrow().passes(one, two));
         network.uncut(one, two);
         assert!(network.watch().borrow().passes(one, two), "an end without a cut changes nothing");
+    }
+
+    #[test]
+    fn a_client_with_the_port_of_a_broker_is_a_client() {
+        let (network, one, two) = (Network::default(), End::Broker(1), End::Broker(2));
+        network.dialled(40_000, one, 3);
+        assert_eq!([network.caller(40_000, one), network.caller(40_000, two)], [End::Broker(3), End::Clients]);
     }
 
     #[test]

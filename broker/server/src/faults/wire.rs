@@ -122,7 +122,7 @@ impl Wire {
         // A cut may have come first.
         self.refresh();
         if let Some(port) = self.unknown.take() {
-            self.peer = self.network.caller(port);
+            self.peer = self.network.caller(port, self.me);
             self.resets = self.links.resets(self.me, self.peer);
         }
         self.receives()
