@@ -38,11 +38,14 @@ impl Faults {
         self.revive_all(kernel);
     }
 
-    /// Lets brokers that stay down by the plan return, if a deleted topic cannot be made again without them. A broker that was
-    /// still shutting down when the topic was deleted is such a one.
+    /// Lets brokers that stay down by the plan return, if a deleted topic cannot be made again without them, or a topic cannot
+    /// grow. A broker that was still shutting down when the topic was deleted is such a one, and so is an unregistered one.
     pub(super) fn raise_for_topics(&mut self, plan: &Plan) {
-        let lacks =
-            |action: &Action| matches!(action, Action::RecreateTopic(what) if !self.has_brokers_for(plan, &what.topic));
+        let lacks = |action: &Action| match action {
+            Action::AlterTopic(what) => what.partitions.is_some() && !self.has_brokers_for(plan, &what.topic),
+            Action::RecreateTopic(what) => !self.has_brokers_for(plan, &what.topic),
+            _ => false,
+        };
         if plan.faults.iter().any(|fault| lacks(&fault.action)) {
             self.buried.extract_if(.., |node| self.brokers.contains(node)).for_each(|node| self.atlas.rise(node));
         }

@@ -13,6 +13,9 @@
 //! if the subject has got a version since. Its writer notices that when it reads back, and decides again. Compaction knows
 //! nothing of this and would keep the later record, so a registry that has seen such a record writes once more what counts.
 //!
+//! **Lag.** A registry that is behind the cleaner may meet the loser of such a race without its winner. The repair is in the
+//! topic by then, so after a gap in the offsets the registry answers and decides nothing until it is at the high watermark.
+//!
 //! It does not know HTTP: `tribunal-registry-server` does.
 
 mod peer;
@@ -101,6 +104,8 @@ pub struct Registry {
     bugs: Bugs,
     /// The offset after the last record that the state has.
     next: i64,
+    /// Whether compaction has removed records that the registry had not read, and it has not reached the end since.
+    is_overtaken: bool,
     stage: Stage,
     /// Whether the timer of the next repair is set.
     repairs_later: bool,
@@ -167,6 +172,7 @@ impl Registry {
             state: State::with_bugs(bugs),
             bugs,
             next: 0,
+            is_overtaken: false,
             stage: Stage::Marking(None),
             repairs_later: false,
             takes_over: false,
@@ -189,7 +195,7 @@ impl Registry {
 
     /// Whether the registry has read the topic and answers.
     pub fn is_ready(&self) -> bool {
-        matches!(self.stage, Stage::Ready | Stage::Writing(_))
+        matches!(self.stage, Stage::Ready | Stage::Writing(_)) && !self.is_overtaken
     }
 
     /// The state, as far as the topic is read.
@@ -240,6 +246,13 @@ impl Registry {
         }
     }
 
+    /// Answers the questions that have waited for the state, if it is there.
+    fn answer_questions(&mut self) {
+        if self.is_ready() {
+            self.waiting.questions().into_iter().for_each(|input| self.take(input));
+        }
+    }
+
     fn remark(&mut self, remark: Remark) {
         if self.remarks.len() < MAX_REMARKS {
             self.remarks.push_back(remark);
@@ -266,13 +279,18 @@ impl Registry {
         while let Some(delivery) = self.producer.next_delivery() {
             self.delivered(&delivery, io);
         }
+        if self.is_overtaken {
+            if !self.consumer.is_at_end(0) {
+                return;
+            }
+            self.is_overtaken = false;
+            self.answer_questions();
+        }
         loop {
             match &self.stage {
                 Stage::Loading(end) if self.next > *end => {
                     self.stage = Stage::Ready;
-                    for input in self.waiting.questions() {
-                        self.take(input);
-                    }
+                    self.answer_questions();
                 }
                 Stage::Writing(writing) if writing.pending == 0 => {
                     let is_read = writing.offsets.is_none_or(|(_, last)| self.next > last);
@@ -299,6 +317,7 @@ impl Registry {
             if record.offset < self.next {
                 return self.rewind(record.offset, io);
             }
+            self.is_overtaken |= record.offset > self.next;
             self.next = record.offset + 1;
             let place = Place { offset: record.offset, timestamp: record.timestamp, basis: basis(&record.headers) };
             let taken = Change::decode(record.key.as_deref(), record.value.as_deref())
@@ -315,8 +334,8 @@ impl Registry {
         match self.consumer.position(0) {
             Some(position) if position < self.next => self.rewind(position, io),
             // Compaction may have removed the last records.
-            Some(position) => self.next = self.next.max(position),
-            None => {}
+            Some(position) if position > self.next => (self.next, self.is_overtaken) = (position, true),
+            _ => {}
         }
         self.repair_later(io);
     }
@@ -332,7 +351,7 @@ impl Registry {
     fn repair<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
         self.repairs_later = false;
         match self.stage {
-            Stage::Ready if self.state.needs_repairs() => self.write_unasked(Vec::new(), io),
+            Stage::Ready if self.state.needs_repairs() && !self.is_overtaken => self.write_unasked(Vec::new(), io),
             _ => self.repair_later(io),
         }
     }

@@ -261,12 +261,11 @@ impl AdminApp {
         &self.former
     }
 
-    /// Whether a topic is to be recreated, or is deleted and not there again.
-    pub fn recreates(&self) -> bool {
-        let is_part = |body: &RequestBody| {
-            matches!(body, RequestBody::DeleteTopics(_) | RequestBody::CreateTopics(_) | RequestBody::Metadata(_))
-        };
-        self.commands.iter().any(|(_, body)| is_part(body))
+    /// Whether partitions are still to be created: those that a topic gets, or those of a topic that is recreated.
+    pub fn creates_partitions(&self) -> bool {
+        use RequestBody::{CreatePartitions, CreateTopics, DeleteTopics, Metadata};
+        let mut requests = self.commands.iter();
+        requests.any(|(_, body)| matches!(body, CreatePartitions(_) | CreateTopics(_) | DeleteTopics(_) | Metadata(_)))
     }
 
     /// Whether a request to unregister `broker` is under way or queued. The admin repeats it until it has an answer, so

@@ -248,12 +248,13 @@ impl Run<'_> {
         }
     }
 
-    /// Lets the admin make every topic again that it has deleted.
+    /// Lets the admin make every topic again that it has deleted, and add the partitions that it was asked for.
     fn await_topics(&mut self) {
         let limit = self.kernel.now() + FINAL_LIMIT;
-        let recreates = |run: &Self| matches!(run.kernel.machine(ADMIN), Some(Node::Admin(admin)) if admin.recreates());
+        let creates =
+            |run: &Self| matches!(run.kernel.machine(ADMIN), Some(Node::Admin(admin)) if admin.creates_partitions());
         let mut turn = 0_u64;
-        while recreates(self) && self.kernel.now() < limit && self.kernel.stop().is_none() && !self.is_cut_short() {
+        while creates(self) && self.kernel.now() < limit && self.kernel.stop().is_none() && !self.is_cut_short() {
             turn += 1;
             // A broker that was shutting down stops only now, and the admin may need it.
             if turn.is_multiple_of(OPERATOR) {
