@@ -80,7 +80,7 @@ fn first_of(db: &Transaction<'_>, topic: &str, key: &[u8], limit: usize, now: Ti
             continue;
         }
         if free.is_empty() {
-            let sql = "UPDATE outbox SET free_at = ?3, owner = NULL
+            let sql = "UPDATE outbox SET free_at = ?3, owner = ''
                        WHERE topic = ?1 AND key = ?2 AND status <> 'failed' AND status = 'pending' AND free_at <= ?4";
             db.prepare_cached(sql)?.execute(params![topic, key, free_at, now.as_millis()])?;
         }

@@ -13,7 +13,7 @@ use crate::{Lease, Outbox, Outcome, Retries, Stored};
 /// The settings of a poller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PollerConfig {
-    /// The name of the instance. It differs from that of every other one.
+    /// The name of the instance. It is not empty, and differs from that of every other one.
     pub instance: String,
     /// The most messages that are claimed at a time.
     pub batch: usize,
@@ -63,9 +63,10 @@ impl Poller {
     /// A poller without messages.
     ///
     /// # Panics
-    /// If the lease is not longer than a delivery may take: nothing would ever be sent.
+    /// If the lease is not longer than a delivery may take: nothing would ever be sent. If the instance has no name.
     pub fn new(config: PollerConfig) -> Poller {
         assert!(config.lease > config.delivery_timeout, "a lease must be longer than the delivery timeout");
+        assert!(!config.instance.is_empty(), "an instance must have a name");
         Poller { config, sent: BTreeMap::new(), waiting: BTreeMap::new(), settled: Vec::new(), until: Time(0) }
     }
 

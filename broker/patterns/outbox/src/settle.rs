@@ -7,7 +7,7 @@ use tribunal_patterns::BackOff;
 use crate::Outbox;
 
 /// The rows that a claim has put off because of an earlier message with their key. An index has the same condition.
-const PUT_OFF: &str = "status = 'pending' AND owner IS NULL AND attempts = 0 AND free_at > 0";
+const PUT_OFF: &str = "status = 'pending' AND owner = ''";
 
 /// How often a message is sent again, and what follows the last attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +43,7 @@ impl Outbox<'_> {
         now: Time,
     ) -> rusqlite::Result<()> {
         let db = self.db.transaction_with_behavior(TransactionBehavior::Immediate)?;
-        let any = format!("SELECT EXISTS (SELECT 1 FROM outbox INDEXED BY outbox_put_off WHERE {PUT_OFF})");
+        let any = format!("SELECT EXISTS (SELECT 1 FROM outbox INDEXED BY outbox_behind WHERE {PUT_OFF})");
         let is_any_put_off: bool = db.prepare_cached(&any)?.query_row([], |row| row.get(0))?;
         for (id, outcome) in outcomes {
             match outcome {
@@ -104,7 +104,7 @@ pub(crate) fn back_off(
 /// Frees the messages that a claim has put off because of this one.
 fn follow_up(db: &Transaction<'_>, id: i64) -> rusqlite::Result<()> {
     let sql = format!(
-        "UPDATE outbox INDEXED BY outbox_put_off SET free_at = 0 WHERE {PUT_OFF} AND id > ?1
+        "UPDATE outbox INDEXED BY outbox_behind SET free_at = 0, owner = NULL WHERE {PUT_OFF} AND id > ?1
          AND topic = (SELECT topic FROM outbox WHERE id = ?1) AND key = (SELECT key FROM outbox WHERE id = ?1)"
     );
     db.prepare_cached(&sql)?.execute([id])?;

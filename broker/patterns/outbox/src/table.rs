@@ -16,7 +16,7 @@ const BUSY: Duration = Duration::from_secs(5);
 
 /// A row is `pending` until it is sent. After the last attempt it is `failed`; or `stopped`, if later messages with its key
 /// have to wait for it. `free_at` is when it may be claimed, in milliseconds since the Unix epoch: after a back-off, after
-/// the lease of an instance that has claimed it, or after a message before it.
+/// the lease of an instance that has claimed it, or after a message before it. In the last case `owner` is empty.
 const SCHEMA: &str = "
     CREATE TABLE IF NOT EXISTS outbox (
         id INTEGER PRIMARY KEY AUTOINCREMENT,
@@ -35,8 +35,7 @@ const SCHEMA: &str = "
     );
     CREATE INDEX IF NOT EXISTS outbox_free ON outbox (free_at, id) WHERE status = 'pending';
     CREATE INDEX IF NOT EXISTS outbox_order ON outbox (topic, key, id) WHERE status <> 'failed';
-    CREATE INDEX IF NOT EXISTS outbox_put_off ON outbox (topic, key)
-        WHERE status = 'pending' AND owner IS NULL AND attempts = 0 AND free_at > 0;
+    CREATE INDEX IF NOT EXISTS outbox_behind ON outbox (topic, key) WHERE status = 'pending' AND owner = '';
     CREATE INDEX IF NOT EXISTS outbox_failed ON outbox (id) WHERE status <> 'pending' AND noted = 0;
 ";
 
@@ -169,7 +168,8 @@ impl<'c> Outbox<'c> {
         let db = self.db.transaction()?;
         // The messages behind it need not wait any longer.
         db.execute(
-            "UPDATE outbox SET free_at = 0 WHERE status <> 'failed' AND status = 'pending' AND owner IS NULL
+            "UPDATE outbox SET free_at = 0, owner = NULL
+             WHERE status <> 'failed' AND status = 'pending' AND ifnull(owner, '') = ''
              AND free_at > 0 AND (topic, key) = (SELECT topic, key FROM outbox WHERE id = ?1 AND status = 'stopped')",
             [id],
         )?;

@@ -91,6 +91,20 @@ fn a_failed_message_is_sent_again_after_its_back_off_and_reported_after_its_last
 }
 
 #[test]
+fn kept_messages_do_not_wait_for_the_lease_of_those_that_are_sent() {
+    let (mut db, mut first, now) = (memory(), poller("a", false), START + Span::from_secs(1));
+    for n in 0..8 {
+        Outbox::of(&mut db).keep(&record(1, &n.to_string()), "RequestTimedOut", &retries(false), START).unwrap();
+    }
+    let mut next = first.turn(&mut db, now).unwrap().send.pop();
+    assert!(poller("b", false).turn(&mut db, now).unwrap().send.is_empty());
+    while let Some(message) = next {
+        next = first.delivered(message.id, Ok(()), now);
+    }
+    assert_eq!(values(&first.turn(&mut db, now).unwrap().send), ["7"]);
+}
+
+#[test]
 fn messages_behind_one_that_stops_its_key_wait_until_it_is_resolved() {
     for discards in [false, true] {
         let mut db = memory();
