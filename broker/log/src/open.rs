@@ -126,6 +126,10 @@ impl Log {
             log.truncate_fully_and_start_at(checkpoints.log_start_offset.max(0), disk)?;
         }
         log.recover_producers(checkpoints.clean, disk)?;
+        // Whoever has removed indexes may have removed those of aborted transactions too, and nothing else would tell.
+        if checkpoints.clean && whole.contains(&false) {
+            log.rebuild_aborted(disk)?;
+        }
         log.epochs.truncate_from_end(log.end_offset);
         log.epochs.truncate_from_start(log.start_offset);
         log.delete_records_before(checkpoints.log_start_offset);

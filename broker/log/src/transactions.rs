@@ -70,6 +70,10 @@ impl Aborted {
         let mut entries = Vec::new();
         for base in names.iter().filter_map(|name| names::txn_index(name)).filter(|&base| has_segment(segments, base)) {
             let bytes = read_file(&segment_file(dir, base, TXN_INDEX), disk)?.unwrap_or_default();
+            // A segment without aborted transactions has no file.
+            if bytes.is_empty() {
+                return Ok(None);
+            }
             entries.extend(bytes.chunks(ENTRY_LEN).map(AbortedTransaction::decode));
         }
         Ok(entries.into_iter().collect::<Option<_>>().map(|entries| Aborted { entries, unsynced: Vec::new() }))
@@ -115,7 +119,7 @@ impl AbortedTransaction {
             last_offset: field(18)?,
             last_stable_offset: field(26)?,
         };
-        let is_sound = version == VERSION && (0..=entry.last_offset).contains(&entry.first_offset);
+        let is_sound = version == VERSION && (0..entry.last_offset).contains(&entry.first_offset);
         is_sound.then_some(entry)
     }
 }

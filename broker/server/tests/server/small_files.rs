@@ -4,6 +4,8 @@
 //! remedy. No acknowledged record is lost without a report. The table names the cases in which Kafka 4.1 decides
 //! differently.
 
+mod payments;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -49,11 +51,19 @@ const TABLE: &[(&str, &[Damage], Outcome)] = &[
     ("replication-offset-checkpoint", &ALL, Serves),
     ("recovery-point-offset-checkpoint", &ALL, Serves),
     ("log-start-offset-checkpoint", &ALL, Serves),
+    ("cleaner-offset-checkpoint", &ALL, Serves),
     // Only its existence counts, as in Kafka.
     (".kafka_cleanshutdown", &ALL, Serves),
     ("orders-0/leader-epoch-checkpoint", &ALL, Serves),
     ("orders-0/00000000000000000000.index", &ALL, Serves),
     ("orders-0/00000000000000000000.timeindex", &ALL, Serves),
+    ("payments-0/newest.snapshot", &ALL, Serves),
+    // After an orderly shutdown, a log without these files is taken for one that needs none, as in Kafka.
+    ("payments-0/every.snapshot", &[Empty, Cut, Nuls, Garbage, Folder], Serves),
+    ("payments-0/every.txnindex", &[Empty, Cut, Nuls, Garbage, Folder], Serves),
+    ("payments-0/every.index payments-0/every.txnindex", &ALL, Serves),
+    // Kafka has no such file.
+    ("payments-0/recovery-point", &ALL, Serves),
     // A folder without an owner is a stray in Kafka, too.
     ("orders-0/partition.metadata", &ALL, SetsAside),
     ("orders-0/00000000000000000000.log", &[Folder], Refuses(&["00000000000000000000.log", "restore the file"])),
@@ -93,6 +103,8 @@ fn quick(config: &mut ClusterConfig) {
     config.settings.session_timeout = Span::from_millis(1_000);
     config.settings.heartbeat_interval = Span::from_millis(200);
     config.settings.snapshot_every = 5;
+    config.settings.topic.segment_bytes = payments::SEGMENT;
+    config.settings.transactions.verify = false;
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -125,6 +137,7 @@ fn data() -> Data {
     for value in VALUES {
         client.produce_at_last("orders", &[value]);
     }
+    payments::write(&mut client);
     // This repeats until the metadata log has dropped some of its records.
     let metadata = closed.path().join("broker-1/__cluster_metadata-0");
     let mut more = 0;
@@ -217,6 +230,7 @@ fn serves(cluster: &Cluster, folder: &Path, outcome: Outcome) -> Result<(), Stri
     if values != expected {
         return Err(format!("it serves {values:?}, not {expected:?}"));
     }
+    payments::check(&mut client)?;
     let kept = || {
         let names = fs::read_dir(folder.join("broker-1")).unwrap().map(|entry| entry.unwrap().file_name());
         names
@@ -267,7 +281,8 @@ fn every_small_file_in_every_state_is_rebuilt_or_refused() {
             for &kind in *damages {
                 let folder = fresh(from);
                 let run = move || {
-                    meant(&folder.path().join("broker-1"), file).iter().for_each(|path| damage(path, kind));
+                    let paths = file.split(' ').flat_map(|file| meant(&folder.path().join("broker-1"), file));
+                    paths.for_each(|path| damage(&path, kind));
                     check(folder.path(), *outcome)
                 };
                 cases.push((format!("{stop}, {file}, {kind:?}"), Box::new(run)));
