@@ -25,7 +25,7 @@ struct Due {
 struct Outside {
     leader_epoch: i32,
     since: Time,
-    /// The time for which it held everything below the high watermark, at the looks since then.
+    /// The time for which it held everything below the high watermark and the start of the epoch, at the looks since then.
     held: Span,
     /// Its log end, and since when that has been the same while the leader had more.
     end: i64,
@@ -260,7 +260,9 @@ impl Followers {
         if outside.leader_epoch != state.leader_epoch || calm > outside.since {
             *outside = new;
         }
-        if end >= served {
+        // An earlier leader may have committed all that this one began with, so a follower needs that too (KAFKA-7128).
+        let reign = partition.reigns.iter().rfind(|reign| reign.epoch == state.leader_epoch);
+        if end >= served && reign.is_none_or(|reign| end >= reign.end) {
             outside.held = outside.held + limits.look;
         }
         if end != outside.end || end >= last {

@@ -286,6 +286,10 @@ pub(super) fn make_right(scenario: &mut Scenario) {
     });
     let last = ends.max().unwrap_or(Span::ZERO);
     scenario.duration = Span::from_millis(last.as_millis() + 1_500).max(Span::from_secs(4));
+    // A neighbour may have lost the faults that came after the start of the last member.
+    if let Some(start) = groups::last_start(scenario).filter(|start| *start >= scenario.duration) {
+        scenario.duration = start + Span::from_millis(1_500);
+    }
     for workload in &mut scenario.workloads {
         if let Workload::Producer(producer) = workload {
             producer.lasts = Some(scenario.duration - producer.start);
@@ -371,6 +375,15 @@ mod tests {
     #[test]
     fn whatever_is_drawn_together_is_a_valid_file() {
         for scenario in (0..3_000).map(|seed| draw(seed, "drawn")) {
+            written(&scenario, "drawn.toml").unwrap_or_else(|wrong| panic!("{wrong}\n{}", scenario.to_toml()));
+        }
+    }
+
+    #[test]
+    fn a_scenario_that_has_lost_its_faults_is_a_valid_file() {
+        for mut scenario in (0..300).map(|seed| draw(seed, "drawn")) {
+            scenario.faults.clear();
+            make_right(&mut scenario);
             written(&scenario, "drawn.toml").unwrap_or_else(|wrong| panic!("{wrong}\n{}", scenario.to_toml()));
         }
     }

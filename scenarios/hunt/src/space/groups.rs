@@ -121,6 +121,11 @@ pub(super) fn shorten_retention(seed: u64, scenario: &mut Scenario) {
     }
 }
 
+/// The time at which the last member of all groups starts.
+pub(super) fn last_start(scenario: &Scenario) -> Option<Span> {
+    groups_of(scenario).map(|group| group.start + group.start_apart.times(u64::from(group.members) - 1)).max()
+}
+
 fn groups_of(scenario: &Scenario) -> impl Iterator<Item = &Group> {
     scenario.workloads.iter().filter_map(|workload| match workload {
         Workload::Group(group) => Some(group),
