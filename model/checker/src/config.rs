@@ -132,6 +132,8 @@ struct File {
     until: Option<Spanned<Until>>,
     #[serde(default)]
     nightly: bool,
+    #[serde(default)]
+    without: Option<Spanned<String>>,
     budgets: BTreeMap<Spanned<String>, Spanned<Allowed>>,
     #[serde(default)]
     cluster: Cluster,
@@ -236,6 +238,12 @@ impl CheckConfig {
                 error(name.span(), format!("`{}` is no observation: see `list observations`", name.get_ref()), known)
             })
         };
+        let guard = |name: &Spanned<String>| {
+            Guard::ALL.iter().copied().find(|guard| guard.name() == name.get_ref()).ok_or_else(|| {
+                let known = Guard::ALL.iter().map(|guard| guard.name().to_owned()).collect();
+                error(name.span(), format!("unknown guard `{}`", name.get_ref()), known)
+            })
+        };
         let classes = (0..64).filter(|class| budget_of(*class).is_some_and(|budget| named.contains(&budget)));
         Ok(CheckConfig {
             name: std::path::Path::new(name).file_stem().unwrap_or_default().to_string_lossy().into_owned(),
@@ -256,7 +264,7 @@ impl CheckConfig {
             liveness_every: file.expect.liveness_every,
             nightly: file.nightly,
             bugs: Vec::new(),
-            without: None,
+            without: file.without.as_ref().map(guard).transpose()?,
         })
     }
 
@@ -382,8 +390,12 @@ shipped![
     "quorum-3-check",
     "quorum-3-power-loss",
     "quorum-3-lost-vote",
+    "quorum-2-epochs",
     "replica",
     "replica-lookup",
+    "replica-lookup-elections",
+    "replica-isr-overtaken",
+    "replica-isr-repeated",
     "replica-reset",
     "replica-power-loss",
     "replica-failed-sync",

@@ -5,29 +5,61 @@
 
 use std::sync::Arc;
 
-use tribunal_checker::config::Machines;
+use tribunal_checker::config::{Clients, Machines};
 use tribunal_checker::{CheckConfig, Order, Search, Stopped, World, shipped};
 use tribunal_common::Guard;
 
 use super::{BenchError, Figure};
 
+/// A guard with an argument is looked for only in configurations up to this many states, which take seconds.
+const SMALL: u64 = 150_000;
+
 /// Reports for every guard the first configuration that notices its absence, the smallest configurations first. Those
-/// that are searched only nightly are left out.
+/// that are searched only nightly are left out. Fails if none notices a guard that has no argument.
 pub(super) fn measure(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
     let mut configs = shipped().map_err(|wrong| BenchError::Failed(wrong.to_string()))?;
-    configs.retain(|config| !config.nightly);
+    configs.retain(|config| !config.nightly && config.clients == Clients::None);
     configs.sort_by_key(|config| config.states);
+    let mut missed = Vec::new();
     for &guard in Guard::ALL {
         let machines = if guard.is_of_quorum() { Machines::Quorum } else { Machines::Replicas };
-        let able: Vec<_> = configs.iter().filter(|config| config.machines == machines).collect();
+        let most = argument(guard).map_or(u64::MAX, |_| SMALL);
+        let able: Vec<_> = configs.iter().filter(|one| one.machines == machines && one.states <= Some(most)).collect();
         let noticed = able.iter().find_map(|config| notices(config, guard).map(|how| (config, how)));
-        let (name, unit, value) = match noticed {
-            Some((config, (how, states))) => (format!("{} in {}: {how}", guard.name(), config.name), "states", states),
-            None => (format!("{}: NOT NOTICED, {}", guard.name(), guard.about()), "configurations", able.len() as u64),
+        let (name, tried) = (guard.name(), able.len() as u64);
+        let (name, unit, value) = match (noticed, argument(guard)) {
+            (Some((config, (how, states))), _) => (format!("{name} in {}: {how}", config.name), "states", states),
+            (None, Some(why)) => (format!("{name}: not noticed, because {why}"), "configurations", tried),
+            (None, None) => {
+                missed.push(name);
+                (format!("{name}: NOT NOTICED, {}", guard.about()), "configurations", tried)
+            }
         };
         tell(&Figure::new(name, unit, vec![value as f64], None));
     }
-    Ok(())
+    match missed.is_empty() {
+        true => Ok(()),
+        false => Err(BenchError::Failed(format!("no configuration exercises {}: add one", missed.join(", ")))),
+    }
+}
+
+/// Why no configuration can notice that only this guard is off.
+fn argument(guard: Guard) -> Option<&'static str> {
+    Some(match guard {
+        Guard::NewQuorumFetch => {
+            "a voter fetches only from the leader of its epoch, whose own epoch is durable and no lower"
+        }
+        Guard::AnswerOfOldLeader => "every new leader has a new leader epoch, which answer-of-old-epoch compares",
+        Guard::AnswerForOldEnd | Guard::AnswerInOldPhase => {
+            "a partition has one request at a time, and within a leader epoch only its outcome moves the log end or the phase"
+        }
+        Guard::IsrOfOldEpoch => "every new leader epoch has a new partition epoch, which isr-of-old-version compares",
+        Guard::AlterOfOldBroker => {
+            "a broker loses its leaderships before it registers again, so alter-partition-of-old-leader refuses as well. \
+             Only two processes with one id at a time could differ, and the checker has none"
+        }
+        _ => return None,
+    })
 }
 
 /// How a configuration notices that the guard is off, and the number of states that it then has or that were searched.

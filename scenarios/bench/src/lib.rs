@@ -75,6 +75,8 @@ pub enum Bench {
     Idle,
     /// Brokers behind real sockets, in comparison with Apache Kafka's.
     Serve,
+    /// The part of that in which a leader is killed.
+    Failover,
     /// Starts and shutdowns of real brokers.
     Start,
     /// The schema registry, in comparison with Apicurio's.
@@ -147,7 +149,8 @@ pub fn measure(
             kernel::idle(rounds, tell);
             runs::idle(rounds, world, tell)
         }
-        Bench::Serve => serve::side_by_side(tell),
+        Bench::Serve => serve::side_by_side(&[], tell),
+        Bench::Failover => serve::side_by_side(&["failover".to_owned()], tell),
         Bench::Start => serve::ours(serve::START_DRIVER, rounds, tell),
         Bench::Registry => registry::measure(rounds, options.references, tell),
     }

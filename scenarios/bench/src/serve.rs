@@ -32,8 +32,9 @@ struct Pair {
 }
 
 /// Measures this program's own brokers and Apache Kafka's with the same clients. Reports each figure and their ratio.
-pub(super) fn side_by_side(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
-    for pair in drive::<Pair>(DRIVER, &[], &[PYTHON, KAFKA])? {
+/// `parts` names parts of the driver; none means all.
+pub(super) fn side_by_side(parts: &[String], tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
+    for pair in drive::<Pair>(DRIVER, parts, &[PYTHON, KAFKA])? {
         tell(&Figure::new(format!("{}, ours", pair.name), unit(&pair.unit), vec![pair.ours], pair.ours_goal));
         tell(&Figure::new(format!("{}, Kafka 4.1.1", pair.name), unit(&pair.unit), vec![pair.kafka], None));
         tell(&Figure::new(format!("{}, ours/Kafka", pair.name), "x", vec![pair.ours / pair.kafka], pair.ratio_goal));

@@ -375,6 +375,8 @@ pub(crate) enum Benched {
     Idle,
     /// Brokers behind real sockets, compared with Apache Kafka 4.1.1, once; needs tests/interop/install.sh
     Serve,
+    /// A short part of `serve`: the silence after a leader is killed; in `all` left out
+    Failover,
     /// Starts and shutdowns of real brokers with 1,000 partitions, and with a log of 10 GiB; in `all` left out
     Start,
     /// The schema registry: registrations and lookups a second; in `all` left out

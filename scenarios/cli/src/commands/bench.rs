@@ -56,6 +56,7 @@ pub(super) fn bench(args: &BenchArgs, world: Option<&dyn World>) -> Exit {
         Benched::Scenario => &[Bench::Scenario],
         Benched::Idle => &[Bench::Idle],
         Benched::Serve => &[Bench::Serve],
+        Benched::Failover => &[Bench::Failover],
         Benched::Start => &[Bench::Start],
         #[cfg(feature = "registry")]
         Benched::Registry => &[Bench::Registry],
