@@ -77,7 +77,7 @@ impl Groups {
         }
     }
 
-    /// Ends the replay: the members' sessions begin, and a group that is too large rebalances.
+    /// Ends the replay: the members' sessions begin, and a group that is too large or was just downgraded rebalances.
     pub fn loaded(&mut self, cx: Context<'_>, out: &mut Out) {
         for (id, group) in &self.consumers {
             let timeout = cx.timing(id).session_timeout_ms;
@@ -96,7 +96,8 @@ impl Groups {
             for member in group.members.values() {
                 heard_of(&id, member, out);
             }
-            if usize::try_from(cx.cfg.max_size).is_ok_and(|max| group.members.len() > max) {
+            let is_downgraded = group.leader.is_none() && !group.members.is_empty();
+            if is_downgraded || usize::try_from(cx.cfg.max_size).is_ok_and(|max| group.members.len() > max) {
                 self.prepare(&id, cx, out);
             }
         }

@@ -164,6 +164,9 @@ impl Draft<'_> {
             group.add(joined, &Str::from_static(wire::TYPE));
         }
         group.protocol = group.select_protocol();
+        // No member has made this assignment, and it lacks the partitions of those that leave. A coordinator that loads a
+        // group without a leader knows that its rebalance is still due.
+        group.leader = None;
         let value = group.to_record(&assignment);
         for record in self.next.tombstones(&self.id) {
             self.write(record);
