@@ -45,7 +45,8 @@ impl Scene for World<'_> {
 
     fn high_watermark(&self, node: NodeId, partition: TopicIdPartition) -> Option<i64> {
         let Some(Node::Broker(broker)) = self.0.machine(node) else { return None };
-        Some(broker.replicas()?.get(partition)?.high_watermark)
+        // A log directory stays offline after its fault has ended. no-needless-stop asks whether it had a reason.
+        Some(broker.replicas().filter(|replicas| !replicas.is_offline())?.get(partition)?.high_watermark)
     }
 
     fn min_insync(&self, node: NodeId, partition: TopicIdPartition) -> Option<i32> {

@@ -103,7 +103,7 @@ fn quick(config: &mut ClusterConfig) {
     config.settings.session_timeout = Span::from_millis(1_000);
     config.settings.heartbeat_interval = Span::from_millis(200);
     config.settings.snapshot_every = 5;
-    config.settings.topic.segment_bytes = payments::SEGMENT;
+    config.settings.log.segment_bytes = payments::SEGMENT;
     config.settings.transactions.verify = false;
 }
 
