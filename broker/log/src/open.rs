@@ -169,6 +169,12 @@ fn segments_on_disk<D: Disk>(dir: &str, log_start: i64, disk: &mut D) -> Result<
     }
     // A power loss may have undone the renaming of older segments but not that of a newer one.
     let deleted = entries.iter().filter_map(|(_, e)| if let Entry::Deleted(base) = e { *base } else { None }).max();
+    // It may also have undone the creation of the segment after them. Then only the newest one knows where the log ends.
+    if let Some(newest) = deleted.filter(|newest| bases.last() < Some(newest)) {
+        let path = names::segment_file(dir, newest, names::LOG);
+        disk.rename(&format!("{path}.{}", names::DELETED), &path).map_err(LogError::disk("restore a segment"))?;
+        return segments_on_disk(dir, log_start, disk);
+    }
     let gone = bases.iter().enumerate().take_while(|&(i, &base)| {
         deleted.is_some_and(|d| base <= d) || bases.get(i + 1).is_some_and(|&next| next <= log_start)
     });
