@@ -66,9 +66,11 @@ foreign_suites() {
     tests/interop/run.sh suites rskafka
 }
 
-# A tenth of a sample of mutants, another one each night. MUTANTS=K/N chooses the part.
+# A tenth of a sample of mutants, another one each night. MUTANTS=K/N chooses the part. Only 1/1 is held against the goals.
+readonly CARGO_MUTANTS=27.1.0
 mutants() {
-    cargo mutants --version >/dev/null 2>&1 || cargo install --quiet --locked --debug cargo-mutants
+    cargo mutants --version 2>/dev/null | grep -q " $CARGO_MUTANTS$" ||
+        cargo install --quiet --locked --debug "cargo-mutants@$CARGO_MUTANTS" || return 1
     local day=$(($(date +%s) / 86400))
     local which=${MUTANTS:-$((day % 10 + 1))/10}
     covered="part $which of 300 mutants"

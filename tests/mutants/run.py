@@ -2,79 +2,102 @@
 """Breaks the brokers in a seeded sample of places, and asks who notices.
 
 `cargo mutants` lists the places: a function that returns something else, a comparison that is turned round. Each mutant is
-tried against the tests of its crate, then the catalog, then a hunt. A survivor must stand in survivors.toml, with the
-argument why it changes nothing that anybody could see; any other fails the run.
+tried against one seed of every scenario of the catalog, then a hunt, then the tests of its crate, until one of them notices.
+A survivor must stand in survivors.toml with its argument; any other fails the run.
 
     tests/mutants/run.py --sample 300 --seed 1 --part 2/10 --out target/mutants
 
-It works in a copy of the checkout, so nothing here changes. Results are appended to OUT/results.jsonl, and mutants that have
-one already are left out, so a run that was stopped goes on.
+It works in a copy of the checkout, so nothing here changes. OUT/results.jsonl has each verdict with the hash of the programs
+that gave it. So a run that was stopped goes on, and after a new test only tests run again.
 """
 
 import argparse
+import functools
 import hashlib
 import json
 import os
 import subprocess
 import sys
 import tomllib
+import zlib
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+
+sys.dont_write_bytecode = True
+import judges  # noqa: E402
+import switches  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 REPO = HERE.parent.parent
-CRATES = ["log", "quorum", "controller", "replica", "client", "core"]
-# A mutant may loop for ever. These limits, in seconds, are far beyond what a correct broker needs.
-BUILD, TESTS, CATALOG, HUNT = 3_600, 1_200, 1_200, 300
+PACKAGES = [f"--package=tribunal-{crate}" for crate in ("log", "quorum", "controller", "replica", "client", "core")]
+JUDGES = ("catalog", "hunt", "tests")
+# The share of a whole sample that must be noticed, and the share of those that needs no test.
+NOTICED, WITHOUT_TESTS = 0.9, 0.7
 
 
-def mutants(sample, seed):
-    """The sample: the mutants whose names have the smallest hashes under the seed."""
-    command = ["cargo", "mutants", "--list", "--json", "--diff", "--colors=never"]
-    for crate in CRATES:
-        command += ["--package", f"tribunal-{crate}"]
-    listed = subprocess.run(command, cwd=REPO, check=True, capture_output=True, text=True).stdout
-    rank = lambda mutant: hashlib.sha256(f"{seed} {mutant['name']}".encode()).digest()
-    return sorted(json.loads(listed), key=rank)[:sample]
+def output(*command):
+    return subprocess.run(command, cwd=REPO, check=True, stdout=subprocess.PIPE, text=True).stdout
 
 
-def ends_badly(command, limit, **options):
-    """Whether a command fails or does not end in time."""
-    try:
-        done = subprocess.run(command, timeout=limit, check=False, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                              stdin=subprocess.DEVNULL, **options)
-        return done.returncode != 0
-    except subprocess.TimeoutExpired:
-        return True
+def ranked(seed):
+    """All mutants, in the order of the seed. A key has no line number, so an edit elsewhere leaves the sample as it is."""
+    mutants, seen = json.loads(output("cargo", "mutants", "--list", "--json", *PACKAGES)), Counter()
+    for mutant in mutants:
+        key = f"{mutant['file']}: {mutant['name'].split(': ', 1)[1]}"
+        seen[key] += 1
+        mutant["key"] = key if seen[key] == 1 else f"{key} ({seen[key]})"
+        mutant["id"] = zlib.crc32(mutant["key"].encode())
+    return sorted(mutants, key=lambda mutant: hashlib.sha256(f"{seed} {mutant['key']}".encode()).digest())
 
 
-def judges(copy, crate, seed):
-    """Who may notice a mutant, in order. The command line is built before the catalog."""
-    tribunal = copy / "target/debug/tribunal"
-    build = ["cargo", "build", "--quiet", "--locked", "--workspace", "--bin", "tribunal"]
-    yield "tests", lambda: ends_badly(["cargo", "test", "--quiet", "--locked", "--package", crate], BUILD + TESTS, cwd=copy)
-    if ends_badly(build, BUILD, cwd=copy):
-        yield "compiler", lambda: True
-    out = ["--out", copy / "target/run"]
-    yield "catalog", lambda: ends_badly([tribunal, "run", "--profile", "ci", *out], CATALOG, cwd=copy)
-    hunt = [tribunal, "hunt", "--seeds", f"{seed * 100_000}..{(seed + 1) * 100_000}", "--budget", "20s", "--fail-fast", "--no-shrink"]
-    yield "hunt", lambda: ends_badly([*hunt, *out, "--regressions", copy / "target/finds"], HUNT, cwd=copy)
+def sample(args):
+    """Writes the copy with the first mutants that compile behind a switch, and returns them."""
+    paths = output("git", "ls-files", "--cached", "--others", "--exclude-standard").splitlines()
+    sources = {path: (REPO / path).read_bytes() for path in paths if (REPO / path).is_file()}
+    # Some do not compile.
+    drawn = ranked(args.seed)[:args.sample * 3 // 2 + 10]
+    left_out = {one["id"]: switches.UNSWITCHABLE for one in drawn if not switches.body(sources[one["file"]].decode(), one)}
+    while True:
+        fit = [one for one in drawn if one["id"] not in left_out]
+        refused = switches.refused(args.out / "draft", PACKAGES, switches.plant(sources, args.out / "draft", fit))
+        if not refused:
+            break
+        left_out |= refused
+    fit = fit[:args.sample]
+    reasons = Counter(left_out[one["id"]] for one in drawn[:drawn.index(fit[-1])] if one["id"] in left_out)
+    print(f"{len(fit)} mutants; left out: {dict(reasons)}", flush=True)
+    switches.plant(sources, args.out / "copy", fit)
+    return fit
 
 
-def judge(mutant, copy, args):
-    """Everybody who notices the mutant, or with --first only the first."""
-    # The header of the diff names no second file, so the file is named here.
-    subprocess.run(["patch", "--quiet", mutant["file"]], cwd=copy, input=mutant["diff"], text=True, check=True)
-    try:
-        noticed = []
-        for name, notices in judges(copy, mutant["package"], args.seed):
-            if notices():
-                noticed.append(name)
-                if args.first or name == "compiler":
-                    break
-        return noticed
-    finally:
-        subprocess.run(["git", "checkout", "--quiet", "--", "."], cwd=copy, check=True)
+def verdicts(mutants, args):
+    """The judge that notices each mutant first, or None."""
+    trials, results = judges.build(args.out / "copy", PACKAGES), args.out / "results.jsonl"
+    results.touch()
+    known = {(line["mutant"], line["judge"], line["programs"]): line["how"] for line in map(json.loads, results.open())}
+
+    @functools.cache
+    def programs(judge, package):
+        paths = {command[0] for of, among, command, _ in trials.values() if of == judge and among in (None, package)}
+        return hashlib.sha256(b"".join(Path(path).read_bytes() for path in sorted(paths))).hexdigest()[:16]
+
+    def verdict(mutant):
+        for judge in JUDGES:
+            key = (mutant["key"], judge, programs(judge, mutant["package"]))
+            if key not in known:
+                known[key] = judges.notices(judge, mutant, trials, baselines)
+                with results.open("a") as log:
+                    log.write(json.dumps(dict(zip(("mutant", "judge", "programs"), key), how=known[key])) + "\n")
+            if known[key]:
+                print(f"{judge}\t{mutant['name']}\t{known[key]}\n", end="", flush=True)
+                return judge
+        print(f"NOBODY\t{mutant['name']}\n", end="", flush=True)
+        return None
+
+    with ThreadPoolExecutor(args.jobs) as pool:
+        baselines = dict(zip(trials, pool.map(judges.baseline, trials, trials.values())))
+        return list(pool.map(verdict, mutants))
 
 
 def main():
@@ -83,37 +106,23 @@ def main():
     parser.add_argument("--sample", type=int, default=300, metavar="N", help="number of mutants [default: 300]")
     parser.add_argument("--seed", type=int, default=1, metavar="N", help="chooses the sample [default: 1]")
     parser.add_argument("--part", default="1/1", metavar="K/N", help="only this part of the sample [default: 1/1]")
-    parser.add_argument("--first", action="store_true", help="end with the first who notices")
-    parser.add_argument("--out", type=Path, default=REPO / "target/mutants", metavar="DIR")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count(), metavar="N", help="mutants at a time [default: the cores]")
+    parser.add_argument("--out", type=lambda path: Path(path).resolve(), default=REPO / "target/mutants", metavar="DIR")
     args = parser.parse_args()
     part, parts = map(int, args.part.split("/"))
-    copy, results = args.out / "copy", args.out / "results.jsonl"
-    args.out.mkdir(parents=True, exist_ok=True)
-    if not copy.exists():
-        subprocess.run(["git", "clone", "--quiet", "--shared", REPO, copy], check=True)
-    subprocess.run(["git", "fetch", "--quiet", "origin", "HEAD"], cwd=copy, check=True)
-    subprocess.run(["git", "checkout", "--quiet", "--force", "FETCH_HEAD"], cwd=copy, check=True)
     os.environ.pop("CARGO_TARGET_DIR", None)
-    done = {}
-    if results.exists():
-        done = {line["name"]: line["noticed"] for line in map(json.loads, results.read_text().splitlines())}
-    mine = mutants(args.sample, args.seed)[part - 1::parts]
-    for mutant in mine:
-        name = mutant["name"]
-        if name not in done:
-            done[name] = judge(mutant, copy, args)
-            with open(results, "a", encoding="utf-8") as log:
-                print(json.dumps({"name": name, "noticed": done[name]}), file=log)
-        print(f"{', '.join(done[name]) or 'NOBODY'}: {name}", flush=True)
-    known = tomllib.loads((HERE / "survivors.toml").read_text())["survivor"]
-    # A line number changes with every edit above it.
-    place = lambda name: (name.split(":", 1)[0], name.split(": ", 1)[-1])
-    argued = {(one["file"], one["mutant"]) for one in known}
-    noticed = [done[mutant["name"]] for mutant in mine]
-    survivors = [mutant["name"] for mutant in mine if not done[mutant["name"]] and place(mutant["name"]) not in argued]
-    print(f"{sum(map(bool, noticed))} of {len(mine)} noticed: {dict(Counter(name for names in noticed for name in names))}")
-    if survivors:
-        sys.exit("nobody notices, and survivors.toml has no argument:\n" + "\n".join(survivors))
+    mine = sample(args)[part - 1::parts]
+    found = verdicts(mine, args)
+    count = Counter(found)
+    noticed = len(mine) - count[None]
+    print(f"{noticed} of {len(mine)} noticed: " + ", ".join(f"{judge} {count[judge]}" for judge in JUDGES))
+    argued = {one["mutant"] for one in tomllib.loads((HERE / "survivors.toml").read_text())["survivor"]}
+    wrong = [f"survivors.toml lacks {one['key']}" for one, judge in zip(mine, found) if not judge and one["key"] not in argued]
+    if parts == 1 and noticed < NOTICED * len(mine):
+        wrong.append(f"fewer than {NOTICED:.0%} are noticed")
+    if parts == 1 and noticed - count["tests"] < WITHOUT_TESTS * noticed:
+        wrong.append(f"the catalog and the hunt notice fewer than {WITHOUT_TESTS:.0%} of those")
+    sys.exit("\n".join(wrong) or None)
 
 
 if __name__ == "__main__":
