@@ -233,18 +233,19 @@ def terms(group):
                     ends = list(open_since)
             for partition in set(ends).intersection(open_since):
                 since = open_since.pop(partition)
-                found.append((partition, since, given_away(member, since, event["at"]), member))
+                found.append((partition, since, given_away(member, since, event), member))
             ends = []
         found += [(partition, since, float("inf"), member) for partition, since in open_since.items()]
     return sorted(found, key=lambda term: term[:2])
 
 
-def given_away(member, since, until):
+def given_away(member, since, end):
     """The end of a term, for the group. A member that reaches no coordinator for a session loses its partitions, and hears of it
-    only later. kafkajs sends to the old coordinator for so long."""
+    only later. kafkajs sends to the old coordinator for so long, and sends no heartbeats while a fetch fails."""
+    until = min(end["at"], end.get("heard", end["at"]) + SILENCE)
     heard, asked, fails = since, since, False
     for event in member.events:
-        if since <= event["at"] <= until:
+        if since <= event["at"] <= end["at"]:
             match event["event"]:
                 case "commit":
                     asked, fails = event["at"], True
@@ -259,7 +260,13 @@ def check_owners(group):
     for (partition, _, until, before), (other, since, _, after) in zip(owned, owned[1:]):
         if partition == other and since < until - group.lateness:
             raise Failed(f"{group.name}: {after.label} owned partition {partition} {until - since:.3f} s before {before.label} "
-                         "gave it up")
+                         f"gave it up\n{story(before, until)}\n{story(after, until)}")
+
+
+def story(member, at):
+    """What a member said and suffered within 20 s of a time, without its work. The files may be gone when somebody asks."""
+    near = (event for event in member.events if abs(event["at"] - at) < 20 and event["event"] not in ("read", "commit", "committed"))
+    return "\n".join(f"  {event['at'] - at:+7.3f} s {member.label} {event}" for event in near)
 
 
 def check_starts(group, killed):

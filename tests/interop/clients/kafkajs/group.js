@@ -1,5 +1,7 @@
 // The commands `load`, `member` and `transact` of clients/python/line.py.
 'use strict';
+const ConsumerGroup = require('kafkajs/src/consumer/consumerGroup');
+
 const SESSION_MS = 6_000;
 const HEARTBEAT_MS = 1_000;
 const TRANSACTION_MS = 10_000;
@@ -60,12 +62,20 @@ const consumerOf = (kafka, args) =>
 async function member(kafka, args) {
   const consumer = consumerOf(kafka, args);
   let owned = [];
+  let heard;
   const release = (kind) => {
     if (owned.length) {
-      event(kind, { partitions: owned });
+      event(kind, { partitions: owned, heard });
     }
     owned = [];
   };
+  // When the library stops or crashes, it leaves the group before it tells anybody.
+  const { leave } = ConsumerGroup.prototype;
+  ConsumerGroup.prototype.leave = function () {
+    release('lost');
+    return leave.call(this);
+  };
+  consumer.on(consumer.events.HEARTBEAT, ({ timestamp }) => (heard = timestamp / 1000));
   consumer.on(consumer.events.REBALANCING, () => release('revoked'));
   consumer.on(consumer.events.CRASH, ({ payload }) => {
     release('lost');
@@ -75,9 +85,10 @@ async function member(kafka, args) {
       start();
     }
   });
-  consumer.on(consumer.events.GROUP_JOIN, ({ payload }) => {
+  consumer.on(consumer.events.GROUP_JOIN, ({ payload, timestamp }) => {
     // The library does not say when the coordinator has forgotten the member.
     release('lost');
+    heard = timestamp / 1000;
     owned = payload.memberAssignment[args.topic] ?? [];
     event('assigned', { partitions: owned });
   });

@@ -19,7 +19,8 @@
 Keys, values and header values are base64, or null. Timestamps are milliseconds; null leaves them to the client.
 
 An event is a JSON object a line: {"at", "event", …}. `at` is in seconds since the epoch. The events are
-    assigned, revoked, lost   {"partitions": […]}: only the partitions that are gained or given up
+    assigned, revoked, lost   {"partitions": […]}: only the partitions that are gained or given up. A library that does not
+                              notice the end of its session adds "heard", the time of its last answered heartbeat
     read                      {"partition", "first", "last"}: offsets of records that follow each other
     commit                    {"offsets": {partition: offset}}: the request is about to be sent
     committed, failed         the outcome of the last commit; failed has "why"
