@@ -116,7 +116,7 @@ def main():
     count = Counter(found)
     noticed = len(mine) - count[None]
     print(f"{noticed} of {len(mine)} noticed: " + ", ".join(f"{judge} {count[judge]}" for judge in JUDGES))
-    argued = {one["mutant"] for one in tomllib.loads((HERE / "survivors.toml").read_text())["survivor"]}
+    argued = {one["mutant"] for one in tomllib.loads((HERE / "survivors.toml").read_text())["survivor"] if one["why"].strip()}
     wrong = [f"survivors.toml lacks {one['key']}" for one, judge in zip(mine, found) if not judge and one["key"] not in argued]
     if parts == 1 and noticed < NOTICED * len(mine):
         wrong.append(f"fewer than {NOTICED:.0%} are noticed")

@@ -93,6 +93,10 @@ def weave(text, mutants):
 def plant(sources, copy, mutants):
     """Writes the sources, bytes by path, to the copy, with the switches. Returns the ranges of `weave` by path."""
     ranges = {}
+    # A scenario or a test that the checkout has lost must notice nothing.
+    for old in (path for top in copy.glob("*") if top.name != "target" for path in top.rglob("*")):
+        if old.is_file() and str(old.relative_to(copy)) not in sources:
+            old.unlink()
     for path, data in sources.items():
         if here := [mutant for mutant in mutants if mutant["file"] == path]:
             data, ranges[path] = weave(data.decode(), here)

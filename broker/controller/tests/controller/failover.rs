@@ -1,9 +1,11 @@
+use std::collections::BTreeSet;
+
 use tribunal_common::Obs;
 use tribunal_controller::not_controller;
 use tribunal_protocol::messages::{
     AllocateProducerIdsRequest, BrokerHeartbeatRequest, CreateTopicsRequest, DeleteTopicsRequest, ElectLeadersRequest,
 };
-use tribunal_protocol::{ErrorCode, Message, RequestBody, ResponseBody, Str};
+use tribunal_protocol::{ApiKey, ErrorCode, Message, RequestBody, ResponseBody, Sampler, Str, versions};
 
 use crate::support::{Cluster, placed};
 
@@ -115,12 +117,27 @@ fn a_closed_connection_gets_no_answer() {
 
 #[test]
 fn other_nodes_refuse_the_controllers_requests() {
-    let elect = RequestBody::from(ElectLeadersRequest::default());
-    let heartbeat = RequestBody::from(BrokerHeartbeatRequest::default());
-    let metadata = RequestBody::from(tribunal_protocol::messages::MetadataRequest::default());
-    assert!(matches!(not_controller(2, &elect), Some(ResponseBody::ElectLeaders(reply)) if reply.error_code == 41));
-    assert!(
-        matches!(not_controller(1, &heartbeat), Some(ResponseBody::BrokerHeartbeat(reply)) if reply.error_code == 41)
-    );
-    assert_eq!(not_controller(12, &metadata), None);
+    use ApiKey::*;
+    let of_brokers = [AllocateProducerIds, AlterPartition, BrokerHeartbeat, BrokerRegistration];
+    let of_clients = [
+        AlterConfigs,
+        AlterPartitionReassignments,
+        CreatePartitions,
+        CreateTopics,
+        DeleteTopics,
+        ElectLeaders,
+        IncrementalAlterConfigs,
+        ListPartitionReassignments,
+        UnregisterBroker,
+    ];
+    let sampler = &mut Sampler::new(1);
+    for api in of_brokers.into_iter().chain(of_clients) {
+        let version = versions(api).max;
+        // Each API has its errors in other places, and a request without topics may get none.
+        let answers = [(); 10].map(|()| not_controller(version, &RequestBody::sample(api, version, sampler)).unwrap());
+        let text = format!("{answers:?}");
+        let codes = text.split(" error_code: ").skip(1).filter_map(|rest| rest.split([',', ' ']).next()?.parse().ok());
+        assert_eq!(codes.collect::<BTreeSet<i16>>(), [ErrorCode::NotController.code()].into(), "{api:?}");
+    }
+    assert_eq!(not_controller(12, &RequestBody::sample(Metadata, 12, sampler)), None);
 }

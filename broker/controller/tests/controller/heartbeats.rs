@@ -154,3 +154,14 @@ fn a_late_heartbeat_does_not_unfence_a_stopped_broker() {
     assert!(cluster.heartbeat(late).is_fenced);
     assert_eq!(cluster.partition(id).leader, -1);
 }
+
+#[test]
+fn a_broker_keeps_the_log_directories_that_have_not_failed() {
+    let mut cluster = Cluster::empty();
+    let [failed, sound] = [1, 2].map(crate::support::directory);
+    let mut request = cluster.registration(1, -1);
+    request.log_dirs = vec![failed, sound];
+    cluster.register(request).unwrap();
+    cluster.heartbeat(BrokerHeartbeatRequest { offline_log_dirs: vec![failed], ..cluster.heartbeat_of(1) });
+    assert_eq!(cluster.image().broker(1).unwrap().directories, [sound]);
+}

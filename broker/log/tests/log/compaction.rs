@@ -556,6 +556,40 @@ fn holes_that_kafka_has_left_cut_nothing() {
 }
 
 #[test]
+fn a_clean_restart_does_not_excuse_later_holes() {
+    let mut disk = TestDisk::default();
+    let mut log = distinct_keys(&mut disk);
+    assert!(clean(&mut log, at(0), &mut disk));
+    log.close(&mut disk);
+    let checkpoints = Checkpoints { cleaned: 11, clean: true, ..Checkpoints::default() };
+    Log::open(DIR, compacted(), checkpoints, &mut disk, |_| {}).unwrap().0.close(&mut disk);
+    assert_eq!(end_with_a_hole(false, &mut disk), 1);
+}
+
+#[test]
+fn holes_that_kafka_has_left_outlive_our_cleaner() {
+    let mut disk = TestDisk::default();
+    let log = distinct_keys(&mut disk);
+    disk.edit(&format!("{DIR}/{:020}.log", 1), Vec::clear);
+    log.close(&mut disk);
+    let checkpoints = Checkpoints { cleaned: 5, ..Checkpoints::default() };
+    let (mut log, _) = Log::open(DIR, compacted(), checkpoints, &mut disk, |_| {}).unwrap();
+    assert!(clean(&mut log, at(0), &mut disk));
+    assert_eq!(disk.contents(&format!("{DIR}/segments-are-contiguous")), None);
+    assert_eq!(reopen(log, &mut disk).end_offset(), 12);
+}
+
+#[test]
+fn retention_that_deletes_nothing_does_not_end_a_cleaning() {
+    let mut disk = TestDisk::default();
+    let mut log = distinct_keys(&mut disk);
+    sync(&mut log, &mut disk);
+    assert!(log.start_cleaning(at(0)));
+    assert_eq!(log.retain(Time(0), 12, &mut disk), Ok(0));
+    assert!(log.is_cleaning());
+}
+
+#[test]
 fn a_rotten_offset_does_not_pass_as_a_gap() {
     // The second batch of the first segment, and its last one.
     for rotten in [1, 3] {

@@ -46,6 +46,8 @@ fn the_epoch_checkpoint_is_kafkas_text() {
         ("0\n2\n0 0\n", Refusal::Line(4)),
         ("0\n1\n0 0\n1 5\n", Refusal::Line(4)),
         ("0\n2\n5 0\n3 9\n", Refusal::Line(4)),
+        ("0\n2\n3 0\n3 9\n", Refusal::Line(4)),
+        ("0\n2\n3 9\n5 9\n", Refusal::Line(4)),
         ("0\n1\nx 0\n", Refusal::Line(3)),
     ] {
         assert_eq!(EpochCache::decode(bad.as_bytes()), Err(why), "{bad:?}");
@@ -135,4 +137,23 @@ fn a_replaced_file_is_the_complete_old_or_new_one() {
             }
         }
     }
+}
+
+#[test]
+fn a_producer_snapshot_with_an_impossible_batch_is_refused_despite_its_checksum() {
+    let snapshot = |last_offset: i64, offset_delta: i32| {
+        // One entry, whose id, epoch and sequence number are 0, as are its timestamp and coordinator epoch.
+        let entries = [
+            &[0, 0, 0, 1][..],
+            &[0; 14],
+            &last_offset.to_be_bytes(),
+            &offset_delta.to_be_bytes(),
+            &[0; 12],
+            &[0xff; 8],
+        ]
+        .concat();
+        decode_snapshot(&[&[0, 1][..], &crc_fast::crc32_iscsi(&entries).to_be_bytes(), &entries].concat()).err()
+    };
+    assert_eq!([snapshot(4, 0), snapshot(4, 4)], [None; 2]);
+    assert_eq!([snapshot(4, -1), snapshot(4, 5)], [Some(SnapshotError::Entry); 2]);
 }

@@ -189,3 +189,30 @@ fn records_below_the_log_start_are_not_reported() {
     });
     assert_eq!(places.collect::<Vec<_>>(), [("snapshot", 5), ("opened", 5), ("appended", 5)]);
 }
+
+#[test]
+fn a_file_whose_name_only_resembles_a_snapshots_is_left_alone() {
+    for name in ["42-0000000009.checkpoint", "00000000000000000042-9.checkpoint", "backup.checkpoint"] {
+        let mut disk = follower().node.disk;
+        write(&mut disk, name, b"any");
+        assert_eq!(open(&mut disk, vec![0, 1, 2]).expect(name).log_end(), 3);
+    }
+}
+
+#[test]
+fn a_stored_leader_that_is_no_voter_is_named_to_nobody() {
+    let mut disk = MemDisk::default();
+    write(&mut disk, "quorum-state", b"{\"leaderId\":9,\"leaderEpoch\":7,\"votedId\":-1,\"data_version\":0}");
+    assert_eq!(open(&mut disk, vec![0, 1, 2]).expect("opens").leader(), None);
+}
+
+/// KIP-630.
+#[test]
+fn a_snapshot_has_the_timestamp_of_its_last_record() {
+    let mut alone = follower();
+    alone.happen(Happens::Snapshot);
+    alone.settle();
+    let file =
+        alone.node.disk.durable("__cluster_metadata-0/00000000000000000003-0000000005.checkpoint").expect("there");
+    assert_eq!(tribunal_records::validate(file).expect("a header").max_timestamp, 2);
+}

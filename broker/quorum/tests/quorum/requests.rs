@@ -172,6 +172,32 @@ fn a_peers_newest_connection_has_its_only_parked_fetch() {
     assert!(body.responses[0].partitions[0].records.as_ref().is_some_and(|r| !r.is_empty()));
 }
 
+/// KIP-1166.
+#[test]
+fn a_new_high_watermark_ends_only_the_waits_of_those_who_told_theirs() {
+    let (mut alone, epoch, end) = leader();
+    alone.ask_on(Alone::conn(1, 0), 18, fetch(1, epoch, (epoch, end), 0));
+    alone.happen(Happens::Append(vec![Bytes::from_static(b"x")]));
+    alone.settle();
+    for (observer, known) in [(7, i64::MAX), (8, end)] {
+        let mut request = fetch(observer, epoch, (epoch, end + 1), 500);
+        request.topics[0].partitions[0].high_watermark = known;
+        assert!(alone.ask_on(Alone::conn(observer as u32, 0), 18, request).is_empty(), "parked");
+    }
+    let sent = alone.ask_on(Alone::conn(1, 1), 18, fetch(1, epoch, (epoch, end + 1), 0));
+    assert_eq!([7, 8].map(|observer| answer_on(sent.clone(), Alone::conn(observer, 0)).is_some()), [false, true]);
+}
+
+#[test]
+fn an_old_fetch_names_the_metadata_topic() {
+    let (mut alone, epoch, end) = leader();
+    for (name, error) in [(TOPIC, ErrorCode::None), (Str::from("orders"), ErrorCode::InvalidRequest)] {
+        let mut request = FetchRequest { replica_id: 1, ..fetch(-1, epoch, (epoch, end), 0) };
+        (request.topics[0].topic, request.topics[0].topic_id) = (name, Default::default());
+        assert_eq!(fetch_error(&alone.ask(12, request)), error);
+    }
+}
+
 #[test]
 fn a_parked_fetch_dies_with_its_connection() {
     let (mut alone, epoch, end) = leader();
@@ -219,6 +245,33 @@ fn a_snapshot_that_ends_below_the_high_watermark_stops_the_follower() {
     assert_eq!(alone.node.quorum.as_ref().expect("up").log_end(), 3);
 }
 
+fn fetches_a_snapshot(alone: &mut Alone) -> bool {
+    alone.node.disk.list("__cluster_metadata-0").expect("there").iter().any(|name| name.ends_with(".part"))
+}
+
+#[test]
+fn a_snapshot_is_not_continued_in_another_epoch() {
+    let mut alone = follower();
+    fetched(&mut alone, |p| p.snapshot_id = fetch_response::SnapshotId { end_offset: 30, epoch: 5 });
+    assert!(fetches_a_snapshot(&mut alone));
+    alone.begin(2, 6);
+    assert!(!fetches_a_snapshot(&mut alone));
+}
+
+#[test]
+fn records_beside_half_a_snapshot_id_are_not_appended() {
+    let mut next = BatchBuilder::new(BatchOptions { base_offset: 3, partition_leader_epoch: 5, ..Default::default() });
+    next.append(0, None, Some(b"value"), &[]);
+    let next = next.build();
+    for (end_offset, epoch, end) in [(-1, -1, 4), (30, -1, 3), (-1, 5, 3)] {
+        let mut alone = follower();
+        fetched(&mut alone, |p| {
+            (p.records, p.snapshot_id) = (Some(next.clone()), fetch_response::SnapshotId { end_offset, epoch })
+        });
+        assert_eq!(alone.node.quorum.as_ref().expect("up").log_end(), end);
+    }
+}
+
 #[test]
 fn an_invalid_answer_of_the_leader_changes_nothing() {
     let mut alone = follower();
@@ -239,7 +292,7 @@ fn an_invalid_answer_of_the_leader_changes_nothing() {
         fetched(&mut alone, |p| change(p, hole.clone()));
         let view = alone.node.quorum.as_ref().expect("up").view();
         assert_eq!((view.log_end, view.high_watermark, view.leader, view.epoch), (3, 3, Some(1), 5));
-        assert_eq!(alone.halted, None);
+        assert_eq!((alone.halted, fetches_a_snapshot(&mut alone)), (None, false));
         // The follower asks again after a backoff.
         let backoff = alone.node.timers.keys().find(|id| id.class == timers::QUORUM_BACKOFF).copied();
         if let Some(backoff) = backoff {

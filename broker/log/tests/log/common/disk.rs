@@ -43,6 +43,8 @@ pub struct TestDisk {
     pub hold: Option<u8>,
     /// The number of reads so far.
     pub reads: usize,
+    /// The bytes that they have returned.
+    pub bytes_read: usize,
 }
 
 #[derive(Clone)]
@@ -218,7 +220,9 @@ impl Disk for TestDisk {
         self.reads += 1;
         let cached = &self.file(file)?.cached;
         let from = (position as usize).min(cached.len());
-        Ok(Bytes::copy_from_slice(&cached[from..from.saturating_add(len).min(cached.len())]))
+        let read = Bytes::copy_from_slice(&cached[from..from.saturating_add(len).min(cached.len())]);
+        self.bytes_read += read.len();
+        Ok(read)
     }
 
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
