@@ -6,6 +6,7 @@ use tribunal_common::{Answer, BrokerConfig};
 use tribunal_common::{Fx, Io, lanes, timers};
 use tribunal_contract::{ConnId, Disk, NodeId, TimerId};
 use tribunal_controller::not_controller;
+use tribunal_protocol::messages::DescribeQuorumResponse;
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody, Str};
 use tribunal_replica::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -76,7 +77,7 @@ impl Forwarder {
         io: &mut Io<'_, D, F>,
     ) -> Answer {
         if self.waiting.len() >= MAX_WAITING {
-            return not_controller(version, &body).map_or(Answer::Close, Answer::Now);
+            return unserved(version, &body).map_or(Answer::Close, Answer::Now);
         }
         self.waiting.push_back(Forwarded { from: From::Client(Some(conn)), version, body, attempts: 0 });
         self.send(controller, io);
@@ -178,7 +179,7 @@ impl Forwarder {
             return;
         }
         if let Some(given_up) = self.waiting.pop_front()
-            && let Some(refusal) = not_controller(given_up.version, &given_up.body)
+            && let Some(refusal) = unserved(given_up.version, &given_up.body)
         {
             self.answer(given_up.from, refusal, io);
         }
@@ -259,6 +260,16 @@ fn transactions_topic(cfg: &BrokerConfig) -> CreatableTopic {
     }
 }
 
+/// The answer to a request that has reached no controller. Without one, its connection would serve nothing more.
+fn unserved(version: i16, body: &RequestBody) -> Option<ResponseBody> {
+    match body {
+        RequestBody::DescribeQuorum(_) => {
+            Some(DescribeQuorumResponse { error_code: ErrorCode::RequestTimedOut.code(), ..Default::default() }.into())
+        }
+        _ => not_controller(version, body),
+    }
+}
+
 fn is_not_controller(body: &ResponseBody) -> bool {
     let code = ErrorCode::NotController.code();
     match body {
@@ -273,5 +284,27 @@ fn is_not_controller(body: &ResponseBody) -> bool {
         ResponseBody::ListPartitionReassignments(response) => response.error_code == code,
         ResponseBody::UnregisterBroker(response) => response.error_code == code,
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tribunal_protocol::{ApiKey, Sampler, versions};
+
+    use super::*;
+
+    #[test]
+    fn every_forwarded_request_has_a_refusal_and_that_of_an_old_controller_is_retried() {
+        let sampler = &mut Sampler::new(1);
+        for api in (0..i16::from(u8::MAX)).filter_map(|key| ApiKey::try_from(key).ok()) {
+            let version = versions(api).max;
+            // A request without topics may have no place for an error.
+            let requests = [(); 10].map(|()| RequestBody::sample(api, version, sampler));
+            if Forwarder::forwards(&requests[0]) {
+                assert!(unserved(version, &requests[0]).is_some(), "{api:?}");
+                let is_retried = |request| not_controller(version, request).is_none_or(|body| is_not_controller(&body));
+                assert!(requests.iter().any(is_retried), "{api:?}");
+            }
+        }
     }
 }

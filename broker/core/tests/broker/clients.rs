@@ -74,6 +74,17 @@ fn any_broker_describes_the_quorum() {
 }
 
 #[test]
+fn a_broker_without_a_quorum_says_that_it_cannot_describe_it() {
+    let mut cluster = Cluster::new(3, |_| {});
+    let left = cluster.controller() % 3 + 1;
+    (1..=3).filter(|id| *id != left).for_each(|id| cluster.kill(id));
+    let ResponseBody::DescribeQuorum(told) = cluster.ask(left, 2, DescribeQuorumRequest::default().into()) else {
+        panic!()
+    };
+    assert_eq!(told.error_code, ErrorCode::RequestTimedOut.code());
+}
+
+#[test]
 fn acknowledged_records_can_be_read_from_the_leader() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.create_topic(1, "orders", 3);
@@ -136,7 +147,7 @@ fn api_versions_lists_the_protocols_versions() {
 }
 
 #[test]
-fn transactions_have_no_coordinator() {
+fn a_transaction_has_no_coordinator_before_its_topic_exists() {
     let mut cluster = Cluster::new(3, |_| {});
     let coordinator_keys = vec![Str::from_static("transaction")];
     let request = FindCoordinatorRequest { key_type: 1, coordinator_keys, ..Default::default() };

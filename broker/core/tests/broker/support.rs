@@ -70,7 +70,8 @@ pub struct Cluster {
     nodes: Vec<Node>,
     adjust: fn(&mut BrokerConfig),
     starts: u32,
-    now: u64,
+    /// The time since the start, in nanoseconds.
+    pub now: u64,
     attempts: u32,
     open: Vec<ConnId>,
     /// The answers to clients by connection, in order.

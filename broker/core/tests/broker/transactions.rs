@@ -297,6 +297,14 @@ fn records_are_refused_unless_their_transaction_is_open_and_has_the_partition() 
 }
 
 #[test]
+fn the_first_records_of_a_transaction_wait_for_no_timer() {
+    let mut cluster = cluster();
+    let at = coordinator(&mut cluster, 1, ID, TRANSACTION);
+    let (producer, before) = (producer(&mut cluster, at), cluster.now);
+    assert_eq!((produce(&mut cluster, 13, producer, 0), cluster.now), (ErrorCode::None, before));
+}
+
+#[test]
 fn a_leader_adds_its_partition_to_the_transaction_of_a_newer_producer() {
     let mut cluster = cluster();
     let at = coordinator(&mut cluster, 1, ID, TRANSACTION);
