@@ -49,8 +49,12 @@ impl Groups {
         let group = self.groups.entry(id.clone()).or_insert_with(|| Group::new(cx.now_ms));
         if !has_room(group, &request, cx) {
             let member = request.member_id.clone();
+            let was_member = group.members.contains_key(&member);
             if !member.is_empty() {
                 self.remove_member(&id, &member, out);
+            }
+            if was_member {
+                self.after_removal(&id, cx, out);
             }
             refuse(ErrorCode::GroupMaxSizeReached, &Str::new(), out);
             return self.drop_if_idle(&id);
@@ -231,6 +235,8 @@ impl Groups {
         if let Some(ticket) = member.joining.take() {
             out.reply(ticket, Reply::Join(response));
         }
+        // Its session may have ended without effect while its request waited.
+        heard_of(id, member, out);
     }
 
     /// Handles a failure to write a static member's new id: the member is restored.

@@ -101,8 +101,9 @@ impl Groups {
                 answer_join(member, ErrorCode::RebalanceInProgress, out);
                 answer_sync(member, ErrorCode::RebalanceInProgress, out);
             }
-            for member in &group.pending {
-                out.cancel(Alarm::Session { group: draft.id.clone(), member: member.clone() });
+            // If the upgrade is refused, every rebalance would wait for an id that no longer expires.
+            for member in std::mem::take(&mut group.pending) {
+                out.cancel(Alarm::Session { group: draft.id.clone(), member });
             }
             out.cancel(Alarm::Join { group: draft.id.clone() });
             out.cancel(Alarm::Sync { group: draft.id.clone() });

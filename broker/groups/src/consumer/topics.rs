@@ -3,11 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
-use regex_lite::Regex;
+use regex_lite::{Regex, RegexBuilder};
 use tribunal_protocol::{Str, Uuid};
 use twox_hash::XxHash3_64;
 
 use crate::consumer::group::{ConsumerGroup, ConsumerMember};
+
+/// The size of a compiled regular expression, in bytes. The broker serves nothing else while it matches, which may take that
+/// size times the length of all names. It has room for a list of some 5,000 letters.
+const MAX_COMPILED: usize = 256 << 10;
 
 /// The cluster's topics, as groups need them.
 pub trait Topics: Debug {
@@ -21,7 +25,7 @@ pub trait Topics: Debug {
     fn names(&self) -> Box<dyn Iterator<Item = &Str> + '_>;
 }
 
-/// The regular expression that matches whole names. `None` if it is invalid.
+/// The regular expression that matches whole names. `None` if it is invalid or too large.
 ///
 /// Kafka uses RE2. Here Unicode's classes, such as `\pL`, are refused, and `\Q…\E` is translated. The other differences concern
 /// characters that no topic name has.
@@ -43,8 +47,9 @@ pub(crate) fn compile(pattern: &str) -> Option<Regex> {
     }
     text.push_str(rest);
     // `a)(b` would be valid only with what surrounds it.
-    Regex::new(&text).ok()?;
-    Regex::new(&format!("^(?:{text})$")).ok()
+    let build = |text: &str| RegexBuilder::new(text).size_limit(MAX_COMPILED).build().ok();
+    build(&text)?;
+    build(&format!("^(?:{text})$"))
 }
 
 /// The topics that match a regular expression.
@@ -123,7 +128,8 @@ mod tests {
         assert!(matches(r"\Qa.b\E-\d+", "a.b-12") && !matches(r"\Qa.b\E-\d+", "axb-12") && matches(r"\Qa.b", "a.b"));
         assert!(matches(r"(\Qa.b\E|t)", "a.b") && matches(r"\Qa\E+", "aa") && matches(r"\Qa\E?t", "t"));
         assert!(matches(r"[[:alpha:]]+", "abc"));
-        for invalid in ["a(", "[", "*", "a)(b", r"a)(\Qb\E", r"(?=a)", r"(a)\1"] {
+        assert!(matches(&("abcdefghijklmnopqrstuvwxy|".repeat(200) + "z"), "z") && matches("[a-z]{1,249}", "z"));
+        for invalid in ["((.?){1000}){50}x", "a(", "[", "*", "a)(b", r"a)(\Qb\E", r"(?=a)", r"(a)\1"] {
             assert!(compile(invalid).is_none(), "{invalid}");
         }
     }

@@ -104,6 +104,38 @@ fn a_returning_static_member_keeps_its_assignment() {
 }
 
 #[test]
+fn a_static_member_whose_return_outlasts_its_session_gets_another_one() {
+    let mut run = Run::new();
+    run.join(1, 5, "", Some("one"));
+    run.ring(Alarm::Join { group: GROUP.into() });
+    let Some(Reply::Join(joined)) = run.answer(1) else { panic!("no answer") };
+    run.sync(1, &joined.member_id, 1, &[]);
+    run.holds = true;
+    assert!(run.join(2, 9, "", Some("one")).is_none());
+    let session = Alarm::Session { group: GROUP.into(), member: run.group().members.keys().next().unwrap().clone() };
+    run.ring(session.clone());
+    run.commit_all();
+    run.ring(session);
+    assert_eq!(run.group().state, State::Empty);
+}
+
+#[test]
+fn a_member_that_is_removed_for_its_size_hands_over_its_partitions() {
+    let mut run = Run::new();
+    let (a, member_id) = run.stable_pair();
+    let protocols = vec![JoinGroupRequestProtocol { name: "range".into(), metadata: vec![0; 9 << 20].into() }];
+    let request = JoinGroupRequest {
+        group_id: GROUP.into(),
+        session_timeout_ms: 10_000,
+        member_id,
+        protocols,
+        ..Default::default()
+    };
+    run.step(|groups, cx, out| groups.join(ticket(2), 5, request, cx, out));
+    assert_eq!(run.heartbeat(&a, 1), ErrorCode::RebalanceInProgress.code());
+}
+
+#[test]
 fn a_refused_assignment_makes_every_member_join_again() {
     let mut run = Run::new();
     let (a, _) = run.stable_pair();

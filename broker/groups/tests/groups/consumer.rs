@@ -204,6 +204,18 @@ fn a_static_member_that_upgrades_its_group_gets_the_partitions_that_nobody_owned
 }
 
 #[test]
+fn a_refused_upgrade_leaves_no_pending_member_to_wait_for() {
+    let mut run = run(&[("t", 2)]);
+    settle(&mut run, &mut [Old::new(1)], &mut [], &["t"]);
+    let member = run.group().members.keys().next().unwrap().clone();
+    assert!(run.join(7, 5, "", None).is_some(), "it gets an id, and never returns");
+    run.refuses = Some(ErrorCode::CoordinatorNotAvailable);
+    assert_eq!(run.beat(&mut Consumer::new(2), &["t"]), ErrorCode::CoordinatorNotAvailable);
+    run.refuses = None;
+    assert!(run.join(1, 5, &member, None).is_some(), "the rebalance ends at once");
+}
+
+#[test]
 fn the_migration_policy_keeps_a_group_where_it_is() {
     let mut run = run(&[("t", 2)]);
     run.cfg.consumer.migration = MigrationPolicy::Disabled;
