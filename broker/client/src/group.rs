@@ -65,6 +65,10 @@ pub struct GroupConsumer {
     last_member: Str,
     /// The partitions that an eager member has revoked since its last assignment, for the sticky assignor.
     given_up: Vec<TopicPartition>,
+    /// The positions of revoked partitions, which may be committed until the application releases them.
+    revoked_at: commits::Offsets,
+    /// What the application has asked of owned partitions whose committed offsets are not known yet.
+    wishes: BTreeMap<TopicPartition, owned::Wish>,
     /// Whether an OffsetFetch is in flight.
     placing: bool,
     /// Whether the coordinator was lost, and no other has confirmed the generation since. The next one that is found may be a
@@ -139,6 +143,8 @@ impl GroupConsumer {
             last_generation: -1,
             last_member: Str::new(),
             given_up: Vec::new(),
+            revoked_at: BTreeMap::new(),
+            wishes: BTreeMap::new(),
             placing: false,
             unconfirmed: false,
             losses: 0,
@@ -225,6 +231,7 @@ impl GroupConsumer {
     pub fn release<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
         if self.must_release() {
             self.stage.release();
+            self.revoked_at.clear();
             self.set_busy(false, io);
             self.go_on(io);
         }
@@ -247,7 +254,8 @@ impl GroupConsumer {
         id
     }
 
-    /// Commits the positions after the records polled so far, like the auto commit.
+    /// Commits the positions after the records polled so far, like the auto commit. That includes revoked partitions
+    /// until they are released.
     pub fn commit_polled<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> CommitId {
         let id = self.commits.add(self.positions());
         self.go_on(io);
@@ -275,6 +283,7 @@ impl GroupConsumer {
 
     /// Reads the owned partitions again from their committed offsets, as after an aborted transaction.
     pub fn rewind<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+        self.revoked_at.clear();
         for source in self.owned.values_mut().filter_map(Option::take) {
             self.consumer.remove(source);
         }
@@ -294,11 +303,12 @@ impl GroupConsumer {
         self.go_on(io);
     }
 
-    /// Moves the position of an owned partition. Has no effect if the partition is not owned or its offset is not known
-    /// yet.
+    /// Moves the position of an owned partition. Has no effect if the partition is not owned.
     pub fn seek<F: Fx>(&mut self, partition: &TopicPartition, to: SeekTo, io: &mut ClientIo<'_, F>) {
         if let Some(source) = self.source(partition) {
             self.consumer.seek(source, to, io);
+        } else if let Some(wish) = self.wish(partition) {
+            wish.seek = Some(to);
         }
     }
 
@@ -306,6 +316,8 @@ impl GroupConsumer {
     pub fn pause(&mut self, partition: &TopicPartition) {
         if let Some(source) = self.source(partition) {
             self.consumer.pause(source);
+        } else if let Some(wish) = self.wish(partition) {
+            wish.pause = true;
         }
     }
 
@@ -314,6 +326,8 @@ impl GroupConsumer {
         if let Some(source) = self.source(partition) {
             self.consumer.resume(source);
             self.consumer.pump(io);
+        } else if let Some(wish) = self.wish(partition) {
+            wish.pause = false;
         }
     }
 

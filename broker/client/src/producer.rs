@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
 use tribunal_common::{ClientObs, Fx, Obs, TopicIdPartition, rare, timers};
-use tribunal_contract::{Event, Span, TimerId};
+use tribunal_contract::{Event, NodeId, Span, TimerId};
 use tribunal_protocol::{Message, RequestBody, Uuid};
 
 use crate::limits::{MAX_PARTITIONS, MAX_WAITING};
@@ -52,6 +52,8 @@ pub struct Producer {
     transactor: Option<Box<Transactor>>,
     /// The position in the list of brokers of the next one to ask for a coordinator.
     next_broker: u32,
+    /// The broker that is asked for coordinators, once a named one has kept failing. The brokers take turns.
+    informant: Option<NodeId>,
     /// The state of each topic, by topic number.
     topics: Vec<TopicState>,
     /// The queue of each partition, by slot.
@@ -119,6 +121,7 @@ impl Producer {
                 .clone()
                 .map(|id| Box::new(Transactor::new(id, config.transaction_timeout))),
             next_broker: 0,
+            informant: None,
             topics: Vec::new(),
             queues: Vec::new(),
             ready: VecDeque::new(),

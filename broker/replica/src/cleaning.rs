@@ -62,11 +62,26 @@ impl Replicas {
                 }
                 self.set_cleaner(PAUSE, io);
             }
-            // Segments may be too young, above the high watermark or too few.
+            // Segments may be too young, above the high watermark, not flushed or too few.
             None if self.iter().any(|partition| partition.log.has_dirty_segments()) => {
+                self.flush_dirty_segments(io);
                 self.set_cleaner(io.cfg.cleaner.backoff, io);
             }
             None => {}
+        }
+    }
+
+    /// Only flushed segments are compacted. One that was closed during a sync would wait for the next roll, which may
+    /// never come.
+    fn flush_dirty_segments<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+        for (at, partition) in (0..).zip(&mut self.partitions) {
+            if let Some(partition) = partition
+                && partition.log.has_dirty_segments()
+                && partition.log.segment_base_offsets().last() > Some(partition.log.flushed_offset())
+                && let Err(error) = start_sync(partition, at, io)
+            {
+                return self.fail(&error, io);
+            }
         }
     }
 
@@ -99,9 +114,10 @@ impl Replicas {
                     return self.fail(&error, io);
                 }
                 if !self.partitions[at as usize].as_ref().is_some_and(|partition| partition.log.is_syncing()) {
-                    self.set_cleaner(PAUSE, io);
+                    return self.set_cleaner(PAUSE, io);
                 }
-                return;
+                // The log may be truncated or deleted before that, and other logs still need the cleaner.
+                return io.fx.set_timer(CLEANER, io.cfg.cleaner.backoff, io.cfg.cleaner.backoff);
             }
             Ok(Cleaned::More | Cleaned::Done) => {}
             Err(LogError::Uncleanable { offset }) => {

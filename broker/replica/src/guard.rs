@@ -186,7 +186,12 @@ impl Replicas {
     pub fn lift_guard(&mut self, guarded: Guarded, producer: Beginner) {
         let Some(at) = self.index.get(&guarded.partition) else { return };
         let Some(partition) = self.partitions[*at as usize].as_mut() else { return };
-        if partition.guards.get(&producer.id).is_some_and(|expected| expected.guard == guarded.guard) {
+        // A newer epoch of the producer shares the guard, and may still be confirmed.
+        if partition
+            .guards
+            .get(&producer.id)
+            .is_some_and(|expected| (expected.guard, expected.epoch) == (guarded.guard, producer.epoch))
+        {
             partition.guards.remove(&producer.id);
         }
     }

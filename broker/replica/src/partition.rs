@@ -124,9 +124,10 @@ pub struct Partition {
 }
 
 impl Partition {
-    /// The last stable offset. Consumers with `isolation.level=read_committed` read below it (KIP-98).
+    /// The last stable offset. Consumers with `isolation.level=read_committed` read below it (KIP-98). It is not below the
+    /// log start, even if the beginning of an open transaction is deleted.
     pub fn last_stable_offset(&self) -> i64 {
-        self.log.last_stable_offset(self.high_watermark)
+        self.log.last_stable_offset(self.high_watermark).max(self.log.start_offset().min(self.high_watermark))
     }
 
     /// Notes that records could not be read. The cause may be rot, so the next recovery reads the whole log.

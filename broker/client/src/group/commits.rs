@@ -17,7 +17,7 @@ use crate::{ClientIo, versions};
 pub type CommitId = u32;
 
 /// The next offset of each partition, with the leader epoch of the last record before it.
-type Offsets = BTreeMap<TopicPartition, (i64, i32)>;
+pub(super) type Offsets = BTreeMap<TopicPartition, (i64, i32)>;
 
 /// Commits that were requested together, or while another one was in flight.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -71,7 +71,7 @@ impl GroupConsumer {
         let place = |(partition, source): (&TopicPartition, &Option<u32>)| {
             Some((partition.clone(), self.consumer.place((*source)?)?))
         };
-        self.owned.iter().filter_map(place).collect()
+        self.owned.iter().filter_map(place).chain(self.revoked_at.clone()).collect()
     }
 
     /// Commits the positions that have moved, if `enable.auto.commit` is on.

@@ -26,7 +26,7 @@ pub(crate) enum Stage {
     /// A JoinGroup is in flight.
     Joining,
     /// This member leads the generation, and waits for the topics' metadata before it assigns.
-    Leading { protocol: Str, members: Vec<Subscriber>, renewed: bool },
+    Leading { protocol: Str, members: Vec<Subscriber>, renewed: bool, skips: bool },
     /// A SyncGroup is due. The leader's contains the assignments.
     Sync { protocol: Str, assignments: Vec<(Str, Bytes)> },
     /// A SyncGroup is in flight.
@@ -136,6 +136,11 @@ impl GroupConsumer {
             self.give_up(lost, Change::Lost, io);
             (self.last_generation, self.given_up) = (-1, Vec::new());
         }
+        if self.closing && !self.owned.is_empty() {
+            // The revocation that was under way has taken only some partitions.
+            (self.stage, self.rejoin) = (Stage::Stable, true);
+            return self.go_on(io);
+        }
         if self.is_reconciled() && self.generation >= 0 && !self.closing {
             self.stage = Stage::Stable;
             self.set_auto_commit(io);
@@ -160,6 +165,7 @@ impl GroupConsumer {
 
     fn send_what_is_due<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
         if self.leaving.is_some()
+            && (!self.resting || matches!(self.coordinator, Coordinator::Known(_)))
             && let Some(node) = self.coordinator_ready(MAX_CALLS, io)
             && let Some(member) = self.leaving.take()
         {
@@ -240,13 +246,7 @@ impl GroupConsumer {
         let assignor = Assignor::from_name(&protocol).filter(|assignor| self.config.assignors.contains(assignor));
         let Some(assignor) = assignor else { return self.fail(ErrorCode::InconsistentGroupProtocol, io) };
         self.counts.clear();
-        if leads && response.skip_assignment {
-            // This member assigned before its restart, or another member did.
-            let topics: Vec<Str> = self.topics.iter().cloned().collect();
-            self.counts =
-                topics.into_iter().map(|topic| (topic.clone(), self.consumer.partition_count(&topic))).collect();
-        }
-        if !leads || response.skip_assignment {
+        if !leads {
             self.stage = Stage::Sync { protocol, assignments: Vec::new() };
             return;
         }
@@ -262,12 +262,13 @@ impl GroupConsumer {
             let instance = member.group_instance_id.map(|instance| instance.detach());
             assignor.subscriber(member.member_id.detach(), instance, subscription)
         });
-        self.stage = Stage::Leading { protocol, members: members.collect(), renewed: false };
+        self.stage =
+            Stage::Leading { protocol, members: members.collect(), renewed: false, skips: response.skip_assignment };
     }
 
     /// Assigns as leader, once it knows for each topic the number of partitions, or that the topic does not exist.
     fn assign_if_known(&mut self) {
-        let Stage::Leading { protocol, members, renewed } = &self.stage else { return };
+        let Stage::Leading { protocol, members, renewed, skips } = &self.stage else { return };
         let topics: BTreeSet<&Str> = members.iter().flat_map(|member| &member.topics).collect();
         let counts: BTreeMap<Str, u32> =
             topics.into_iter().map(|topic| (topic.clone(), self.consumer.partition_count(topic))).collect();
@@ -275,7 +276,8 @@ impl GroupConsumer {
             return self.consumer.want_metadata();
         }
         let assignor = Assignor::from_name(protocol).unwrap_or(Assignor::Range);
-        let assignment = assignor.assign(members, &counts);
+        // A static leader that has returned keeps the assignment, and only watches the topics of all members (KIP-814).
+        let assignment = if *skips { BTreeMap::new() } else { assignor.assign(members, &counts) };
         let assignments =
             assignment.into_iter().map(|(member, assigned)| (member, encode_assignment(&assigned))).collect();
         self.stage = Stage::Sync { protocol: protocol.clone(), assignments };
@@ -352,6 +354,7 @@ impl GroupConsumer {
         self.heartbeat_due = false;
         self.generation = -1;
         self.losses += 1;
+        self.revoked_at.clear();
         self.forget_assignment();
         if error != ErrorCode::IllegalGeneration && !self.is_reconciled() {
             self.member = Str::new();

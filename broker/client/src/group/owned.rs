@@ -12,7 +12,7 @@ use tribunal_protocol::messages::offset_fetch_response::OffsetFetchResponse;
 
 use crate::group::requests::GroupCall;
 use crate::group::{GroupConsumer, GroupEvent, TopicPartition};
-use crate::{ClientIo, Isolation, versions};
+use crate::{ClientIo, Isolation, SeekTo, versions};
 
 /// The kind of a change of ownership, for reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,7 +22,19 @@ pub(super) enum Change {
     Lost,
 }
 
+/// A seek or a pause that waits for the partition's committed offset. Applications ask for them as soon as it is assigned.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(super) struct Wish {
+    pub(super) seek: Option<SeekTo>,
+    pub(super) pause: bool,
+}
+
 impl GroupConsumer {
+    /// The wish for a partition. `None` if it is not owned.
+    pub(super) fn wish(&mut self, partition: &TopicPartition) -> Option<&mut Wish> {
+        self.owned.contains_key(partition).then(|| self.wishes.entry(partition.clone()).or_default())
+    }
+
     /// Adds partitions, which begin at their committed offsets.
     pub(super) fn take<F: Fx>(&mut self, new: Vec<TopicPartition>, io: &mut ClientIo<'_, F>) {
         self.owned.extend(new.iter().map(|partition| (partition.clone(), None)));
@@ -33,7 +45,10 @@ impl GroupConsumer {
     /// Removes partitions.
     pub(super) fn give_up<F: Fx>(&mut self, gone: Vec<TopicPartition>, change: Change, io: &mut ClientIo<'_, F>) {
         for partition in &gone {
+            self.wishes.remove(partition);
             if let Some(source) = self.owned.remove(partition).flatten() {
+                let place = self.consumer.place(source).filter(|_| change == Change::Revoked);
+                self.revoked_at.extend(place.map(|place| (partition.clone(), place)));
                 self.consumer.remove(source);
             }
         }
@@ -135,9 +150,17 @@ impl GroupConsumer {
                 let from =
                     (found.committed_offset >= 0).then_some((found.committed_offset, found.committed_leader_epoch));
                 let source = self.consumer.add(&partition.0, partition.1, from, io);
-                match source {
-                    Some(_) => drop(self.owned.insert(partition, source)),
-                    None => drop(self.owned.remove(&partition)),
+                let wish = self.wishes.remove(&partition).unwrap_or_default();
+                let Some(source) = source else {
+                    self.owned.remove(&partition);
+                    continue;
+                };
+                self.owned.insert(partition, Some(source));
+                if wish.pause {
+                    self.consumer.pause(source);
+                }
+                if let Some(to) = wish.seek {
+                    self.consumer.seek(source, to, io);
                 }
             }
         }

@@ -145,7 +145,10 @@ impl Producer {
         let is_current = self.metadata.id_partition(slot) == partition;
         let moved = is_current && self.metadata.hint(slot, leader.leader_id, leader.leader_epoch);
         let landed = self.landed(flying);
-        if error.is_error() && verdict::of(error) == (Verdict::Retry { refresh: true }) {
+        // A replaced leader that is cut off gets no transaction confirmed, and answers only these errors.
+        let is_unconfirmed = self.transactor.is_some()
+            && matches!(error, ErrorCode::ConcurrentTransactions | ErrorCode::NotEnoughReplicas);
+        if is_unconfirmed || error.is_error() && verdict::of(error) == (Verdict::Retry { refresh: true }) {
             self.refresh.want();
         }
         let Some((slot, batch)) = landed else { return self.settle(slot) };

@@ -174,3 +174,17 @@ fn names_are_those_of_kafka() {
     }
     assert_eq!(Assignor::from_name("uniform"), None);
 }
+
+/// KIP-341.
+#[test]
+fn the_claim_of_the_newest_generation_counts_in_any_order_of_members() {
+    for (newest, partition) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
+        let owned = vec![(topic(0), partition)];
+        let members = [0, 1].map(|n| Subscriber {
+            owned: owned.clone(),
+            generation: 4 + i32::from(n == newest),
+            ..member(n, [0])
+        });
+        assert_eq!(Assignor::Sticky.assign(&members, &[(topic(0), 2)].into())[&members[newest].id], owned);
+    }
+}

@@ -2,7 +2,8 @@
 
 use tribunal_client::{ConsumerConfig, OffsetReset, SeekTo};
 use tribunal_common::{ClientObs, TopicIdPartition};
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, Span};
+use tribunal_protocol::messages::FetchRequest;
 use tribunal_protocol::{ApiKey, ErrorCode, RequestBody, Uuid};
 
 use crate::world::brokers::TOPIC;
@@ -290,4 +291,60 @@ impl crate::world::Client for Lazy {
     ) {
         assert_eq!(self.0.consumer.handle(event, io), None);
     }
+}
+
+fn fetches(world: &World) -> impl Iterator<Item = &FetchRequest> {
+    world
+        .requests
+        .iter()
+        .filter_map(|(.., body)| if let RequestBody::Fetch(request) = body { Some(request) } else { None })
+}
+
+#[test]
+fn requests_carry_the_consumers_settings() {
+    for allow in [false, true] {
+        let mut world = World::new(Brokers::new(1, 1, 1), 1);
+        let mut config = ConsumerConfig {
+            max_wait: Span::from_millis(700),
+            min_bytes: 3,
+            max_bytes: 999,
+            ..config(1, OffsetReset::Earliest)
+        };
+        config.net.allow_auto_create = allow;
+        let mut client = ConsumerClient::new(config);
+        client.assign(&mut world, &[0]);
+        world.run(&mut client, 100);
+        let (.., RequestBody::Metadata(metadata)) = &world.requests[0] else { panic!() };
+        let fetch = fetches(&world).next().unwrap();
+        assert_eq!(
+            (metadata.allow_auto_topic_creation, fetch.max_wait_ms, fetch.min_bytes, fetch.max_bytes),
+            (allow, 700, 3, 999)
+        );
+    }
+}
+
+/// KIP-951.
+#[test]
+fn a_consumer_goes_to_the_leader_that_a_refusal_names_without_metadata() {
+    let (mut world, mut client) = set_up(2, 1, OffsetReset::Earliest);
+    client.assign(&mut world, &[0]);
+    world.run(&mut client, 100);
+    world.brokers.metadata_script.extend([Fault::DoAndStall; 10]);
+    world.brokers.script.push_back(Fault::Move(true));
+    world.run(&mut client, 40);
+    world.brokers.partitions[0].append_values(&["a"]);
+    world.run(&mut client, 60);
+    assert_eq!(client.values(0), ["a"]);
+}
+
+/// KIP-227.
+#[test]
+fn an_idle_consumer_stays_in_its_session_and_names_no_partition() {
+    let (mut world, mut client) = set_up(1, 20, OffsetReset::Earliest);
+    world.brokers.session_id = 77;
+    client.assign(&mut world, &(0..20).collect::<Vec<_>>());
+    world.run(&mut client, 1_000);
+    let sent: Vec<_> =
+        fetches(&world).map(|fetch| (fetch.session_id, fetch.session_epoch, fetch.topics.len())).collect();
+    assert_eq!([sent[0], sent[2], sent[10]], [(0, 0, 1), (77, 2, 0), (77, 10, 0)]);
 }

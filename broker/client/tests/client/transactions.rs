@@ -89,7 +89,73 @@ fn a_transaction_that_its_coordinator_has_refused_is_aborted_without_end_txn() {
     offset(&mut world, &mut client, "billing", 1).unwrap();
     let refused = TransactionError::Abortable(ErrorCode::GroupAuthorizationFailed);
     assert_eq!(events(&mut world, &mut client), [TransactionEvent::Failed(refused)]);
+    assert_eq!(client.producer.commit_transaction(&mut world.io()), Err(refused));
     client.producer.abort_transaction(&mut world.io()).unwrap();
     assert_eq!(events(&mut world, &mut client), [TransactionEvent::Aborted]);
     assert_eq!((world.count(ApiKey::AddOffsetsToTxn), world.count(ApiKey::EndTxn)), (2, 0));
+}
+
+#[test]
+fn a_transaction_that_has_only_offsets_is_ended_at_its_coordinator() {
+    for level in [0, 2] {
+        let (mut world, mut client) = begun(level);
+        offset(&mut world, &mut client, "billing", 1).unwrap();
+        client.producer.commit_transaction(&mut world.io()).unwrap();
+        assert_eq!(
+            (events(&mut world, &mut client), world.count(ApiKey::EndTxn)),
+            (vec![TransactionEvent::Committed], 1)
+        );
+    }
+}
+
+#[test]
+fn a_transaction_whose_records_never_left_is_aborted_at_the_coordinator_that_knows_it() {
+    let (mut world, mut client) = begun(0);
+    world.down.insert(NodeId(1));
+    world.reset(NodeId(1));
+    send_all(&mut world, &mut client, 1, &["a"]);
+    world.run(&mut client, 2_000);
+    client.producer.abort_transaction(&mut world.io()).unwrap();
+    assert_eq!(events(&mut world, &mut client), [TransactionEvent::Aborted]);
+    assert_eq!([ApiKey::AddPartitionsToTxn, ApiKey::Produce, ApiKey::EndTxn].map(|api| world.count(api)), [1, 0, 1]);
+}
+
+#[test]
+fn offsets_of_a_deleted_topic_fail_the_commit_and_let_the_abort_end() {
+    let (mut world, mut client) = begun(2);
+    world.brokers.script.extend([Fault::Refuse(ErrorCode::UnknownTopicOrPartition); 100]);
+    offset(&mut world, &mut client, "billing", 1).unwrap();
+    client.producer.commit_transaction(&mut world.io()).unwrap();
+    let deleted = TransactionError::Abortable(ErrorCode::UnknownTopicOrPartition);
+    assert_eq!(events(&mut world, &mut client), [TransactionEvent::Failed(deleted)]);
+    client.producer.abort_transaction(&mut world.io()).unwrap();
+    assert_eq!(events(&mut world, &mut client), [TransactionEvent::Aborted]);
+}
+
+#[test]
+fn every_broker_is_asked_about_a_coordinator_that_stays_busy() {
+    let (mut world, mut client) = begun(2);
+    offset(&mut world, &mut client, "billing", 0).unwrap();
+    send_all(&mut world, &mut client, 0, &["a"]);
+    world.run(&mut client, 500);
+    world.requests.clear();
+    world.brokers.script.extend([Fault::Refuse(ErrorCode::ConcurrentTransactions); 100]);
+    offset(&mut world, &mut client, "billing", 1).unwrap();
+    world.run(&mut client, 9_000);
+    let searches = world.requests.iter().filter(|(.., body)| body.api_key() == ApiKey::FindCoordinator);
+    assert_eq!(searches.map(|(_, node, _)| node.0).collect::<Vec<_>>(), [0, 1]);
+}
+
+#[test]
+fn a_leader_that_gets_no_transaction_confirmed_is_doubted() {
+    for error in [ErrorCode::ConcurrentTransactions, ErrorCode::NotEnoughReplicas] {
+        let (mut world, mut client) = begun(2);
+        send_all(&mut world, &mut client, 0, &["a"]);
+        world.run(&mut client, 500);
+        world.requests.clear();
+        world.brokers.script.push_back(Fault::Refuse(error));
+        send_all(&mut world, &mut client, 1, &["b"]);
+        world.run(&mut client, 500);
+        assert_eq!(world.count(ApiKey::Metadata), 1, "{error:?}");
+    }
 }

@@ -1,6 +1,6 @@
 //! Fetch: the answers to followers and consumers.
 
-use tribunal_common::TruncationMode;
+use tribunal_common::{TruncationMode, timers};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::fetch_request::FetchPartition;
 
@@ -99,4 +99,31 @@ fn a_broker_without_a_replica_cannot_fetch_as_follower() {
     let mut world = world();
     let told = world.fetch(1, 8, wanted(0, 1, -1));
     assert_eq!(told.error_code, ErrorCode::NotLeaderOrFollower.code());
+}
+
+/// Kafka sends no null there, and not every client reads one.
+#[test]
+fn a_refused_partition_has_empty_records() {
+    let refused = world().fetch(1, -1, wanted(7, 1, -1));
+    assert_eq!((refused.error_code, refused.records), (ErrorCode::OffsetOutOfRange.code(), Some(bytes::Bytes::new())));
+}
+
+#[test]
+fn a_followers_timeout_begins_after_the_wait_that_it_allows() {
+    let mut world = world();
+    let allowed = world.with(2, |_, io| io.cfg.replica_fetch_wait + io.cfg.request_timeout);
+    let calls = world.broker(2).fx.timers.iter().filter(|(timer, _)| timer.class == timers::FETCHER_CALL);
+    assert_eq!(calls.map(|(_, after)| *after).collect::<Vec<_>>(), [allowed]);
+}
+
+#[test]
+fn a_log_directory_is_described_with_the_size_of_each_replica() {
+    let mut world = world();
+    world.produce(1, -1, "a");
+    world.run();
+    let size = world.fetch(1, -1, wanted(0, 1, -1)).records.unwrap().len() as i64;
+    let all = tribunal_protocol::messages::DescribeLogDirsRequest { topics: None };
+    let described = world.with(1, |replicas, io| replicas.describe_log_dirs(all, io));
+    let partition = &described.results[0].topics[0].partitions[0];
+    assert_eq!((partition.partition_size, partition.offset_lag), (size, 0));
 }

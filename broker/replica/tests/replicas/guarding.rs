@@ -124,6 +124,36 @@ fn a_marker_ends_the_transaction_whose_confirmation_is_on_its_way() {
 }
 
 #[test]
+fn the_guard_of_the_next_transaction_does_not_confirm_the_last_one() {
+    let mut world = world();
+    let last = guard(&mut world, 0, 0, false).expect("guarded");
+    mark(&mut world, 0);
+    let next = guard(&mut world, 0, 1, false).expect("guarded");
+    assert_eq!(
+        [last, next].map(|one| confirm(&mut world, one, 0, false)),
+        [ErrorCode::InvalidTxnState, ErrorCode::None]
+    );
+}
+
+#[test]
+fn the_refusal_of_a_fenced_epoch_leaves_the_guard_of_the_newest_one() {
+    let mut world = world();
+    let [fenced, newest] = [0, 1].map(|epoch| guard(&mut world, epoch, 0, true).expect("guarded"));
+    let producer = tribunal_replica::Beginner { id: PRODUCER, epoch: 0, bumps: true };
+    world.with(1, |replicas, _| replicas.lift_guard(fenced, producer));
+    assert_eq!(confirm(&mut world, newest, 1, true), ErrorCode::None);
+}
+
+#[test]
+fn the_last_stable_offset_is_not_below_the_log_start() {
+    let mut world = world();
+    assert_eq!([0, 1, 2].map(|sequence| produce(&mut world, &[(PRODUCER, 0, sequence)])), [ErrorCode::None; 3]);
+    assert_eq!(world.replica(1).last_stable_offset(), 0);
+    world.delete_before(1, 2);
+    assert_eq!(world.replica(1).last_stable_offset(), 2);
+}
+
+#[test]
 fn a_marker_leaves_the_next_transaction_of_its_epoch_alone() {
     let mut world = world();
     guard(&mut world, 0, 0, true).expect("guarded");

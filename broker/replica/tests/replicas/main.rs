@@ -1,6 +1,7 @@
 //! The promises of replicas, tested with the test as network and controller.
 
 mod agreement;
+mod cleaning;
 mod closing;
 mod deleting;
 mod fetching;

@@ -8,7 +8,7 @@ use tribunal_protocol::messages::fetch_request::FetchPartition;
 use tribunal_protocol::{ErrorCode, Str};
 use tribunal_records::{Batch, BatchBuilder, BatchOptions, Compression, create_time};
 
-use super::support::World;
+use super::support::{PARTITION, World, batch_of, produce_request};
 
 fn world(min_isr: i32) -> World {
     World::new(3, min_isr, TruncationMode::Fetch)
@@ -239,5 +239,22 @@ fn every_replica_describes_producers() {
         let partition = &described.topics[0].partitions[0];
         let producers: Vec<i64> = partition.active_producers.iter().map(|producer| producer.producer_id).collect();
         assert_eq!((partition.error_code, producers), (0, vec![7]), "broker {id}");
+    }
+}
+
+/// KIP-110.
+#[test]
+fn an_old_request_may_have_every_codec_but_zstd() {
+    use tribunal_records::Compression::{Gzip, Lz4, None, Snappy, Zstd};
+    let mut world = World::new(1, 1, TruncationMode::Fetch);
+    for (version, codec) in
+        [6, 7].into_iter().flat_map(|version| [None, Gzip, Snappy, Lz4, Zstd].map(|codec| (version, codec)))
+    {
+        let batch = tribunal_records::Batch::validated(batch_of("a")).unwrap().compressed(codec);
+        let mut request = produce_request(PARTITION, 1, batch.bytes);
+        (request.topic_data[0].name, request.topic_data[0].topic_id) = ("orders".into(), Default::default());
+        let asked = world.ask(1, version, request.into());
+        let error = if (version, codec) == (6, Zstd) { ErrorCode::UnsupportedCompressionType } else { ErrorCode::None };
+        assert_eq!(world.produced(asked).unwrap().error_code, error.code(), "{codec:?} in version {version}");
     }
 }

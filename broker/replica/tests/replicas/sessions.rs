@@ -1,12 +1,12 @@
 //! Fetch sessions (KIP-227): the answers say of a partition only what is new.
 
-use tribunal_common::TruncationMode;
+use tribunal_common::{PartitionState, TopicIdPartition, TruncationMode};
 use tribunal_protocol::messages::FetchRequest;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 use tribunal_protocol::messages::fetch_response::FetchResponse;
-use tribunal_protocol::{ErrorCode, ResponseBody};
+use tribunal_protocol::{ErrorCode, ResponseBody, Uuid};
 
-use super::support::{PARTITION, World};
+use super::support::{PARTITION, World, settings};
 
 const VERSION: i16 = 17;
 
@@ -124,5 +124,66 @@ fn a_record_wakes_a_partition_that_was_read_to_its_end() {
         let Some(ResponseBody::Fetch(answer)) = world.answers.remove(&asked) else { panic!("no answer") };
         let data = &answer.responses[0].partitions[0];
         assert_eq!((data.high_watermark, data.records.as_ref().is_some_and(|records| !records.is_empty())), (2, true));
+    }
+}
+
+#[test]
+fn a_session_repeats_records_until_the_client_moves_on() {
+    let mut world = world();
+    let id = opened(&mut world);
+    for (epoch, topics) in [(1, from(0)), (2, vec![]), (3, vec![])] {
+        let answer = ask(&mut world, request(id, epoch, topics));
+        assert!(!answer.responses[0].partitions[0].records.as_ref().unwrap().is_empty());
+    }
+}
+
+#[test]
+fn a_record_ends_the_wait_of_a_session_over_several_topics() {
+    let mut world = world();
+    let mut topics = from(1);
+    for topic_id in [Uuid(5), Uuid(6)] {
+        let mut other = FetchTopic { topic_id, ..Default::default() };
+        let settings = tribunal_replica::TopicSettings { name: format!("other-{}", topic_id.0).into(), ..settings(1) };
+        world.with(1, |replicas, io| replicas.set_topic(topic_id, settings, io));
+        for partition in 0..3 {
+            other.partitions.push(FetchPartition { partition, fetch_offset: 2, ..topics[0].partitions[0].clone() });
+            let partition = TopicIdPartition { topic: topic_id, partition };
+            let state = PartitionState { partition, replicas: vec![1], isr: vec![1], ..world.state.clone() };
+            world.with(1, |replicas, io| replicas.apply(&state, io));
+            (0..2).for_each(|_| world.produce_to(1, partition));
+        }
+        topics.insert(0, other);
+    }
+    let parked = world.ask(1, VERSION, FetchRequest { max_wait_ms: 500, min_bytes: 1, ..request(0, 0, topics) }.into());
+    assert!(!world.answers.contains_key(&parked));
+    world.produce(1, -1, "b");
+    world.run();
+    assert!(world.answers.contains_key(&parked));
+}
+
+#[test]
+fn a_fetch_waits_for_its_minimum_of_bytes_only_if_it_may_wait() {
+    for (min_bytes, max_wait_ms, waits) in [(10, 500, false), (1_000, 500, true), (1_000, 0, false)] {
+        let mut world = world();
+        let asked = world.ask(1, VERSION, FetchRequest { min_bytes, max_wait_ms, ..request(0, 0, from(0)) }.into());
+        assert_eq!(!world.answers.contains_key(&asked), waits, "{min_bytes} bytes within {max_wait_ms} ms");
+    }
+}
+
+#[test]
+fn a_partition_for_which_an_answer_had_no_room_is_in_the_next_one() {
+    let mut world = world();
+    let partition = TopicIdPartition { partition: 1, ..PARTITION };
+    let state = PartitionState { partition, replicas: vec![1], isr: vec![1], ..world.state.clone() };
+    world.with(1, |replicas, io| replicas.apply(&state, io));
+    world.produce_to(1, partition);
+    let (id, mut both) = (opened(&mut world), from(0));
+    let second = FetchPartition { partition: 1, ..both[0].partitions[0].clone() };
+    both[0].partitions.push(second);
+    for (epoch, topics, served) in [(1, both, 0), (2, from(1), 1)] {
+        let answer = ask(&mut world, FetchRequest { max_bytes: 1, ..request(id, epoch, topics) });
+        let with_records =
+            answer.responses[0].partitions.iter().filter(|data| !data.records.as_ref().unwrap().is_empty());
+        assert_eq!(with_records.map(|data| data.partition_index).collect::<Vec<_>>(), [served]);
     }
 }

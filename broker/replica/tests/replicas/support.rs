@@ -351,9 +351,7 @@ impl World {
 
     /// Produces a batch of one record as a client.
     pub fn produce(&mut self, id: i32, acks: i16, value: &str) -> u32 {
-        let mut batch = BatchBuilder::new(BatchOptions::default());
-        batch.append(1, None, Some(value.as_bytes()), &[]);
-        self.produce_bytes(id, acks, batch.build())
+        self.produce_bytes(id, acks, batch_of(value))
     }
 
     /// Produces one batch of `count` records as a client.
@@ -367,10 +365,12 @@ impl World {
 
     /// Produces these bytes as a client.
     pub fn produce_bytes(&mut self, id: i32, acks: i16, records: Bytes) -> u32 {
-        let data = PartitionProduceData { index: 0, records: Some(records) };
-        let topic = TopicProduceData { topic_id: PARTITION.topic, partition_data: vec![data], ..Default::default() };
-        let request = ProduceRequest { acks, timeout_ms: 1_000, topic_data: vec![topic], ..Default::default() };
-        self.ask(id, PRODUCE_VERSION, request.into())
+        self.ask(id, PRODUCE_VERSION, produce_request(PARTITION, acks, records).into())
+    }
+
+    /// Produces a record to another partition.
+    pub fn produce_to(&mut self, id: i32, partition: TopicIdPartition) {
+        self.ask(id, PRODUCE_VERSION, produce_request(partition, 1, batch_of("other")).into());
     }
 
     /// The answer to a produce, if there is one yet.
@@ -561,12 +561,25 @@ impl Broker {
     }
 }
 
+/// A batch of one record.
+pub fn batch_of(value: &str) -> Bytes {
+    let mut batch = BatchBuilder::new(BatchOptions::default());
+    batch.append(1, None, Some(value.as_bytes()), &[]);
+    batch.build()
+}
+
+pub fn produce_request(to: TopicIdPartition, acks: i16, records: Bytes) -> ProduceRequest {
+    let data = PartitionProduceData { index: to.partition, records: Some(records) };
+    let topic = TopicProduceData { topic_id: to.topic, partition_data: vec![data], ..Default::default() };
+    ProduceRequest { acks, timeout_ms: 1_000, topic_data: vec![topic], ..Default::default() }
+}
+
 /// The epoch under which a broker is registered.
 pub fn epoch_of(id: i32) -> i64 {
     i64::from(id) * 100
 }
 
-fn settings(min_isr: i32) -> TopicSettings {
+pub fn settings(min_isr: i32) -> TopicSettings {
     TopicSettings {
         name: Str::from_static("orders"),
         min_insync_replicas: min_isr,

@@ -82,7 +82,11 @@ impl Producer {
         let (node, call) = match known {
             Coordinator::Known(node) if due != TransactionCall::Versions => (Some(node), due),
             _ => {
-                let node = reach_any(&self.config.net, &self.metadata, &mut self.links, &mut self.next_broker, io.fx);
+                let informant =
+                    self.informant.filter(|&node| matches!(self.links.readiness(node), Readiness::Up { .. }));
+                let node = informant.or_else(|| {
+                    reach_any(&self.config.net, &self.metadata, &mut self.links, &mut self.next_broker, io.fx)
+                });
                 let call =
                     if due == TransactionCall::Versions { due } else { TransactionCall::Find { group: of_group } };
                 (node, call)
@@ -285,11 +289,28 @@ impl Producer {
 
     fn transaction_refused<F: Fx>(&mut self, call: TransactionCall, error: ErrorCode, io: &mut ClientIo<'_, F>) {
         let Some(transactor) = &mut self.transactor else { return };
-        match verdict::of_request(error) {
+        let (base, max) = (self.config.net.retry_backoff, self.config.net.retry_backoff_max);
+        let has_waited_longest = backoff::bump(transactor.failures, base, max) == transactor.failures;
+        let verdict = match error {
+            // The topic is deleted, and neither a commit nor an abort would ever end.
+            ErrorCode::UnknownTopicOrPartition if has_waited_longest => Verdict::Abortable,
+            error => verdict::of_request(error),
+        };
+        match verdict {
             Verdict::Retry { find } => {
-                if find {
-                    // The request may have taken effect.
-                    transactor.started |= call.adds();
+                // The request may have taken effect.
+                transactor.started |= find && call.adds();
+                // A coordinator that is cut off from the cluster cannot write, and still names itself.
+                let cannot_write =
+                    call == TransactionCall::CommitOffsets && error == ErrorCode::CoordinatorNotAvailable;
+                if has_waited_longest || cannot_write {
+                    let brokers = self.metadata.brokers.iter().copied();
+                    self.informant = brokers.min_by_key(|&node| (Some(node) <= self.informant, node));
+                    if let Some(node) = self.informant {
+                        self.links.ready(io.fx, node, usize::MAX);
+                    }
+                }
+                if find || has_waited_longest {
                     let group = matches!(call, TransactionCall::CommitOffsets | TransactionCall::Find { group: true });
                     *(if group { &mut transactor.group } else { &mut transactor.coordinator }) = Coordinator::Unknown;
                 }

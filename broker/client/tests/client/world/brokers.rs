@@ -80,6 +80,8 @@ pub struct Brokers {
     pub unknown: bool,
     /// The level of the feature `transaction.version`.
     pub transaction_version: i16,
+    /// The id of every fetch session, or 0 for none. A session has no news after its first answer.
+    pub session_id: i32,
     rng: Rng,
     written: u64,
     /// The last producer id given out.
@@ -99,6 +101,7 @@ impl Brokers {
             unclean: false,
             unknown: false,
             transaction_version: 2,
+            session_id: 0,
             rng: Rng::new(seed ^ 0xb0b),
             producers: 0,
             written: 0,
@@ -302,12 +305,12 @@ impl Brokers {
 
     fn read(&mut self, broker: i32, request: &FetchRequest, fault: Option<Fault>) -> FetchResponse {
         let mut responses = Vec::new();
-        for topic in &request.topics {
+        for topic in request.topics.iter().filter(|_| request.session_id == 0) {
             let partitions = topic.partitions.iter().map(|asked| self.read_one(broker, topic.topic_id, asked, fault));
             let partitions = partitions.collect();
             responses.push(FetchableTopicResponse { topic_id: topic.topic_id, partitions, ..Default::default() });
         }
-        FetchResponse { responses, ..FetchResponse::default() }
+        FetchResponse { responses, session_id: self.session_id, ..FetchResponse::default() }
     }
 
     fn read_one(&mut self, broker: i32, topic: Uuid, asked: &FetchPartition, fault: Option<Fault>) -> PartitionData {

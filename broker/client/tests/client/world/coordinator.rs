@@ -3,6 +3,9 @@
 use tribunal_client::group::encode_assignment;
 use tribunal_protocol::messages::api_versions_response::FinalizedFeatureKey;
 use tribunal_protocol::messages::find_coordinator_response::Coordinator;
+use tribunal_protocol::messages::offset_fetch_response::{
+    OffsetFetchResponseGroup, OffsetFetchResponsePartitions, OffsetFetchResponseTopics,
+};
 use tribunal_protocol::messages::txn_offset_commit_response::{
     TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
 };
@@ -47,7 +50,13 @@ pub fn answer(request: &RequestBody, level: i16, fault: Option<Fault>) -> Respon
             SyncGroupResponse { assignment: encode_assignment(&[(topic(), 0)]), ..Default::default() }.into()
         }
         RequestBody::Heartbeat(_) => HeartbeatResponse { error_code, ..Default::default() }.into(),
-        RequestBody::OffsetFetch(_) => OffsetFetchResponse::default().into(),
+        RequestBody::OffsetFetch(request) => {
+            let partitions = vec![OffsetFetchResponsePartitions { committed_offset: 0, ..Default::default() }];
+            let topics = vec![OffsetFetchResponseTopics { name: topic(), partitions, ..Default::default() }];
+            let group =
+                OffsetFetchResponseGroup { group_id: request.groups[0].group_id.clone(), topics, error_code: 0 };
+            OffsetFetchResponse { groups: vec![group], ..Default::default() }.into()
+        }
         RequestBody::OffsetCommit(_) => OffsetCommitResponse::default().into(),
         other => panic!("a client does not ask {other:?}"),
     }
