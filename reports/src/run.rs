@@ -63,6 +63,8 @@ pub enum Role {
     Prober,
     /// A client that writes.
     Producer,
+    /// A broker's old machine, which runs on beside the one that has replaced it.
+    Zombie,
 }
 
 /// A topic of a run.

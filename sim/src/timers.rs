@@ -76,6 +76,17 @@ impl Timers {
         }
     }
 
+    /// Sets each timer of `from` for `to` as well.
+    pub(crate) fn copy(&mut self, queue: &mut Queue, now: u64, from: NodeId, to: NodeId) {
+        for place in 0..self.timers.len() {
+            let Timer { node, id, deadline, .. } = self.timers[place];
+            if node == from && deadline != NEVER {
+                let left = Span::from_nanos(deadline.saturating_sub(now));
+                self.set(queue, now, to, id, left, left);
+            }
+        }
+    }
+
     /// The node and timer that own a queue entry.
     pub(crate) fn owner(&self, place: u32) -> (NodeId, TimerId) {
         let timer = &self.timers[place as usize];

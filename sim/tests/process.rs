@@ -359,3 +359,21 @@ fn a_drifted_clock_keeps_its_gain_after_the_drift_ends() {
     lab.run(1_000);
     assert_eq!(ahead(&lab), 50_000_000);
 }
+
+#[test]
+fn a_fork_outlives_its_original_with_its_own_files_and_timers() {
+    let mut lab = Lab::new(1);
+    for told in [Do::Create("f"), Do::Append("f", b"x"), Do::Timer(0, 10, 10), Do::Timer(1, 50, 50)] {
+        lab.tell(0, told);
+    }
+    lab.run(5);
+    let copy = lab.kernel.fork(NODE, common::Probe);
+    lab.kernel.apply(Fault::Crash { node: NODE });
+    lab.run(15);
+    assert_eq!(timers(&mut lab), [], "the copy is paused");
+    lab.kernel.apply(Fault::Resume { node: copy });
+    lab.tell(copy.0, Do::Append("f", b"y"));
+    lab.run(100);
+    assert_eq!(timers(&mut lab), [(20_000, 0), (50_000, 1)]);
+    assert_eq!([NODE, copy].map(|node| lab.kernel.disk(node).contents("f").unwrap()), ["x", "xy"]);
+}

@@ -83,6 +83,17 @@ impl<'t> Story<'t> {
         index_of(self.trace, event)
     }
 
+    /// The request in whose handling an event happened: its API, its sender, and when it was sent, in simulated seconds since
+    /// the workload's zero. `None` if an answer, a timer or anything else has caused the event.
+    pub fn request_behind(&self, event: u64) -> Option<(&str, NodeId, f64)> {
+        let is_cause = |kind: TraceKind| kind.is_event() && !matches!(kind, TraceKind::Observed { .. });
+        let index = self.trace.events[..self.index_of(event)?].iter().rposition(|event| is_cause(event.kind))?;
+        let TraceKind::Delivered { conn, label, .. } = self.trace.events[index].kind else { return None };
+        let sent = &self.trace.events[self.graph.sent_at(index)?];
+        let api = self.trace.labels.get(usize::from(label))?;
+        (sent.node == conn.initiator).then(|| (api.as_str(), sent.node, self.seconds(sent.at.0)))
+    }
+
     /// The steps that lead to the violation and concern its partition, by time: acknowledgements, crashes, elections with
     /// their log end offsets, and last the act that broke the promise. A long chain keeps only its evidence and its first
     /// and last steps.

@@ -24,6 +24,7 @@ mod shape;
 mod static_members;
 mod transactions;
 mod unrest;
+mod zombies;
 
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
@@ -95,6 +96,7 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     groups::shorten_retention(seed, &mut scenario);
     recovery_points::rot(seed, &mut scenario);
     outboxes::add(seed, &mut scenario);
+    zombies::add(seed, &mut scenario);
     keep_topics(&mut scenario);
     scenario
 }

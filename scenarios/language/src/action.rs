@@ -144,7 +144,7 @@ pub enum Stop {
     PowerLoss,
 }
 
-/// `crash = { broker, power, disk, metadata, mid_step }`
+/// `crash = { broker, power, disk, metadata, mid_step, zombie }`
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Crash {
     /// The broker.
@@ -157,6 +157,8 @@ pub struct Crash {
     pub metadata: bool,
     /// Whether the process dies between two effects of one step.
     pub mid_step: bool,
+    /// Whether the old machine was only frozen, and goes on once another one has registered under its id.
+    pub zombie: bool,
 }
 
 /// `pause = { broker }`
@@ -291,7 +293,9 @@ macro_rules! defaults {
 pub(super) use {defaults, tables};
 
 defaults! {
-    Crash Crash { broker: Target::Any, power: Power::Kept, disk: DiskLoss::Kept, metadata: false, mid_step: false };
+    Crash Crash {
+        broker: Target::Any, power: Power::Kept, disk: DiskLoss::Kept, metadata: false, mid_step: false, zombie: false
+    };
     Pause Pause { broker: Target::Any };
     Shutdown Shutdown { broker: Target::Any };
     RestartLoop RestartLoop {
@@ -326,6 +330,11 @@ tables! {
             &mut this.metadata,
         );
         v.key("mid_step", "Whether the process dies between two effects of one step.", &mut this.mid_step);
+        v.key(
+            "zombie",
+            "Whether the old machine was only frozen, and goes on once another one has registered under its id.",
+            &mut this.zombie,
+        );
     };
     Pause, "a table such as { broker = \"controller\" }", |this, v| {
         v.required("broker", "The broker whose process is paused.", &mut this.broker);

@@ -227,6 +227,7 @@ fn action_mistake(places: &Places, path: &str, action: &Action) -> Option<Diagno
         Action::Corrupt(_) | Action::Decommission(_) | Action::Join(_) => {
             Some(simulator_only(places, &format!("{path}.{}", action.name()), &format!("`{}`", action.name())))
         }
+        Action::Crash { what, .. } if what.zombie => Some(simulator_only(places, &at("zombie"), "a zombie")),
         Action::Crash { what, .. } if what.disk == DiskLoss::Old => {
             Some(simulator_only(places, &at("disk"), "an old disk"))
         }

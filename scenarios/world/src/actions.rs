@@ -79,7 +79,7 @@ impl Faults {
                         self.log.done_to(&[node]);
                         kernel.apply(KernelFault::Crash { node });
                         self.restart_after(kernel, node, *restart, now);
-                    } else if self.crash(kernel, node, what, *restart, chance) {
+                    } else if self.crash(plan, kernel, node, what, *restart, chance) {
                         self.restart_after(kernel, node, *restart, now);
                     }
                 }
@@ -258,7 +258,15 @@ impl Faults {
     }
 
     /// Kills the process of a broker. Returns false if the atlas does not allow the damage.
-    fn crash(&mut self, kernel: &mut SimKernel, node: NodeId, crash: &Crash, restart: After, chance: u64) -> bool {
+    fn crash(
+        &mut self,
+        plan: &Plan,
+        kernel: &mut SimKernel,
+        node: NodeId,
+        crash: &Crash,
+        restart: After,
+        chance: u64,
+    ) -> bool {
         let power = crash.power == Power::Lost;
         let dies = restart == After::Never && !crash.mid_step;
         let may = self.may_lose(kernel, node, crash) && (!dies || self.atlas.allows(kernel, node, Damage::Death));
@@ -269,6 +277,9 @@ impl Faults {
             let effects = (chance >> 32) as u32 % MID_STEP_EFFECTS;
             self.atlas.strike(node, power || crash.disk != DiskLoss::Kept);
             return kernel.apply(KernelFault::CrashAfter { node, effects, power });
+        }
+        if crash.zombie {
+            self.freeze(plan, kernel, node);
         }
         kernel.apply(if power { KernelFault::PowerLoss { node } } else { KernelFault::Crash { node } });
         Faults::lose_disk(kernel, node, crash.disk, crash.metadata);

@@ -67,7 +67,7 @@ impl App {
         match &mut self.0 {
             Kind::Function(application) => application.step(now, event, disk, &mut OfClients(fx)),
             Kind::Machine { machine, incarnation } => {
-                let fx = DynEffects { fx: &mut Inner(fx), incarnation: *incarnation };
+                let fx = DynEffects { fx: &mut Inner(fx, None), incarnation: *incarnation };
                 machine.step(now, event, DynDisk(disk), fx);
             }
         }

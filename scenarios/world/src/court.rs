@@ -28,7 +28,7 @@ use crate::run::{EndsAt, How, counts};
 pub(super) struct Court {
     pub(super) invariants: Invariants,
     /// The abstract model, if the run is checked for refinement.
-    refinement: Option<Refinement>,
+    pub(super) refinement: Option<Refinement>,
     pub(super) history: History,
     /// Service during faults. None while it looks at the kernel.
     pub(super) service: Option<Service>,

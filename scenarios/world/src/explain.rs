@@ -1,11 +1,12 @@
 //! Finds what led to a violation in a recorded run.
 
 mod evidence;
+pub(super) mod snapshots;
 mod words;
 
 use tribunal_common::{ClientObs, Obs};
 use tribunal_contract::{NodeId, Time};
-use tribunal_model::{CauseStep, Names};
+use tribunal_model::{CauseStep, Names, Property};
 use tribunal_reports::causal::{ChainStep, Question, Story};
 use tribunal_reports::{ObservationRecord, ReportError, RunFolder};
 use tribunal_sim::trace::{Trace, TraceKind};
@@ -105,7 +106,19 @@ impl<'r> Observations<'r> {
             };
             told.event = event;
             told.chain = story.chain(&question);
+            self.name_fetches(&story, violation.property, &mut told.chain);
             told.signature.tuple = story.tuple(&question);
+        }
+    }
+
+    /// Adds the fetch that was counted to each growth of an ISR, and to a wrong high watermark. It may be a stale one.
+    fn name_fetches(&self, story: &Story<'_>, property: Property, chain: &mut [ChainStep]) {
+        for step in chain.iter_mut().filter(|step| {
+            step.kind == "isr-expanded" || step.kind == "act" && property == Property::ValidHighWatermark
+        }) {
+            if let Some(("Fetch", sender, sent_s)) = story.request_behind(step.event) {
+                step.text += &format!(" on a fetch that {} sent at {sent_s:.3}", self.names.of_node(sender));
+            }
         }
     }
 

@@ -43,6 +43,8 @@ pub(super) enum Task {
     Restart(NodeId),
     /// Stops a broker whose turn in a rolling restart has come, or that stops repeatedly.
     Stop { node: NodeId, stop: Stop, down: Span, truncation: Option<TruncationMode> },
+    /// Wakes a zombie once its successor has registered.
+    Wake(NodeId),
 }
 
 /// Overrides of the cluster's `truncation` by broker, from the broker's next start on. Shared with the code that makes
@@ -82,6 +84,8 @@ pub(super) struct Faults {
     pub(super) buried: Vec<NodeId>,
     /// Brokers that have not joined yet.
     pub(super) absent: BTreeSet<NodeId>,
+    /// The broker that each zombie was.
+    pub(super) zombies: BTreeMap<NodeId, NodeId>,
     pub(super) seed: u64,
     /// The number of faults that happened.
     pub(super) count: u64,
@@ -113,6 +117,7 @@ impl Faults {
             clocks: BTreeMap::new(),
             buried: Vec::new(),
             absent: plan.cluster.later_ids().map(NodeId).collect(),
+            zombies: BTreeMap::new(),
             seed: plan.seed,
             count: 0,
         }
@@ -176,6 +181,7 @@ impl Faults {
             Task::Bury(node) => self.bury(kernel, node),
             Task::Forget(node) => self.forget(kernel, node),
             Task::Flap { links, cut, every, until } => self.flap(kernel, links, !cut, every, until),
+            Task::Wake(zombie) => self.wake(kernel, zombie),
             Task::Restart(node) => self.restart(kernel, node),
             Task::Stop { node, stop, down, truncation } => {
                 if let Some(truncation) = truncation {

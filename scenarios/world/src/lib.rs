@@ -60,6 +60,7 @@ mod stand_in;
 mod targets;
 mod topic_actions;
 mod triggers;
+mod zombie;
 
 pub use build::{broker_config, creatable_topic};
 pub use cuts::shaped;

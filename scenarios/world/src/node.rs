@@ -10,6 +10,7 @@ use tribunal_protocol::Message;
 use tribunal_sim::{Digest, Wire, stable_hash};
 
 use super::app::{App, DynEffects};
+use super::zombie::Limits;
 use crate::Duty;
 use crate::apps::{
     AdminApp, AdminInput, ConsumerApp, ConsumerInput, MemberApp, MemberInput, ProducerApp, ProducerInput, RegistryApp,
@@ -37,6 +38,8 @@ pub enum Node {
     Registry(Box<RegistryApp>, u32),
     /// A function that stands in for a producer or a member.
     StandIn(App, Rc<Duty>),
+    /// The old machine of a broker that was replaced.
+    Zombie(Box<Broker>, Limits),
 }
 
 /// An input of a node.
@@ -102,21 +105,28 @@ impl Digest for Report {
     }
 }
 
-/// The effects of a node, as seen by the machine inside it. The wrapper types are transparent, so this costs nothing.
-pub(super) struct Inner<'a, F>(pub(super) &'a mut F);
+/// The effects of a node, as seen by the machine inside it. A zombie has limits; with a type of its own for them, the whole
+/// broker would be compiled once more.
+pub(super) struct Inner<'a, F>(pub(super) &'a mut F, pub(super) Option<&'a Limits>);
 
 impl<F: Effects<Packet, Report>> Effects<Message, Obs> for Inner<'_, F> {
     #[inline]
     fn send(&mut self, conn: ConnId, msg: Message) {
-        self.0.send(conn, Packet(Box::new(msg)));
+        if self.1.is_none_or(|limits| limits.may_send(conn, &msg)) {
+            self.0.send(conn, Packet(Box::new(msg)));
+        }
     }
     #[inline]
     fn close(&mut self, conn: ConnId) {
-        self.0.close(conn);
+        if self.1.is_none_or(|limits| limits.has(conn)) {
+            self.0.close(conn);
+        }
     }
     #[inline]
     fn connect(&mut self, peer: NodeId, lane: Lane) {
-        self.0.connect(peer, lane);
+        if self.1.is_none_or(|limits| limits.may_connect(lane)) {
+            self.0.connect(peer, lane);
+        }
     }
     #[inline]
     fn set_timer(&mut self, id: TimerId, min: Span, max: Span) {
@@ -128,7 +138,9 @@ impl<F: Effects<Packet, Report>> Effects<Message, Obs> for Inner<'_, F> {
     }
     #[inline]
     fn observe(&mut self, observation: Obs) {
-        self.0.observe(Report { obs: observation, client: None });
+        if self.1.is_none() {
+            self.0.observe(Report { obs: observation, client: None });
+        }
     }
     #[inline]
     fn choose(&mut self, n: u32) -> u32 {
@@ -166,7 +178,7 @@ impl Machine for Node {
             }
             return;
         }
-        let fx = &mut Inner(fx);
+        let fx = &mut Inner(fx, None);
         match self {
             Node::Admin(admin) => {
                 if let Some(event) = translate(event, |input| match input {
@@ -223,6 +235,11 @@ impl Machine for Node {
                     _ => None,
                 }) {
                     registry.step(now, event, disk, &mut DynEffects { fx, incarnation: *incarnation });
+                }
+            }
+            Node::Zombie(broker, limits) => {
+                if let Some(event) = translate(event, |_| None) {
+                    broker.step(now, event, disk, &mut Inner(&mut *fx.0, Some(limits)));
                 }
             }
         }

@@ -83,7 +83,7 @@ impl Machine for Actor {
         fx: &mut F,
     ) {
         if let Some(event) = translate(event, Some) {
-            self.0.step(now, event, disk, &mut Inner(fx));
+            self.0.step(now, event, disk, &mut Inner(fx, None));
         }
     }
 }

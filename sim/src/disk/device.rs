@@ -130,6 +130,19 @@ impl NodeDisk {
         }
     }
 
+    /// Another disk with the same files and open handles.
+    pub(crate) fn fork(&self) -> NodeDisk {
+        NodeDisk {
+            used: self.used,
+            names: self.names.clone(),
+            files: self.files.clone(),
+            unnamed: self.unnamed.clone(),
+            may_rot: self.may_rot,
+            handles: self.handles.clone(),
+            ..NodeDisk::new(self.seed.fork("fork"), self.config.clone())
+        }
+    }
+
     /// Takes a snapshot of all files as they are now. In the snapshot all data is durable.
     pub(crate) fn keep_snapshot(&mut self) {
         let (mut names, mut files) = (self.names.clone(), self.files.clone());

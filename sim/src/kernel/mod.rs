@@ -114,6 +114,21 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         starts
     }
 
+    /// Adds a node whose paused process is `machine`, with copies of the files, open handles, timers and clock of `original`.
+    /// [`Fault::Resume`](crate::Fault::Resume) lets it go on; it sees no start. Connections, syncs under way and faults stay
+    /// with the original.
+    pub fn fork(&mut self, original: NodeId, machine: M) -> NodeId {
+        let copy = self.add_node();
+        self.machines[copy.index()] = Some(machine);
+        self.disks[copy.index()] = self.disks[original.index()].fork();
+        let World { nodes, timers, queue, now, .. } = &mut self.world;
+        let clock = nodes[original.index()].reading(*now).wrapping_sub(*now);
+        let node = &mut nodes[copy.index()];
+        (node.mode, node.incarnation, node.clock) = (Mode::Paused, 1, clock);
+        timers.copy(queue, *now, original, copy);
+        copy
+    }
+
     /// Hands a command to `node` at the current time. The command is lost if the process is down.
     pub fn input(&mut self, node: NodeId, input: M::Input) {
         self.troubles.commanded(node, self.world.now);

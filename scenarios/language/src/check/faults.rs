@@ -141,6 +141,16 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
             if what.metadata && what.disk == DiskLoss::Kept {
                 cx.error_at(&at("metadata"), "no disk is lost", "needs disk = \"wiped\" or \"old\"");
             }
+            if what.zombie && what.disk == DiskLoss::Kept {
+                cx.error_at(&at("zombie"), "two machines cannot have one disk", "needs disk = \"wiped\" or \"old\"");
+            }
+            if what.zombie && *restart == After::Never {
+                cx.error_at(
+                    &at("zombie"),
+                    "no other machine takes the broker's place",
+                    "needs a time in `restart_after`",
+                );
+            }
             if what.mid_step && what.disk != DiskLoss::Kept {
                 let label = "`mid_step` needs disk = \"kept\"";
                 cx.error_at(&at("disk"), "the time of the process's death is not known in advance", label);

@@ -16,7 +16,7 @@ use tribunal_sim::Stop;
 use super::Run;
 use crate::build::{self, ADMIN};
 use crate::coverage::Coverage;
-use crate::explain::Observations;
+use crate::explain::{Observations, snapshots};
 use crate::node::Node;
 use crate::run::{Trial, Violation};
 use crate::service::{self, ClientNodes};
@@ -26,6 +26,9 @@ impl Run<'_> {
     /// Judges what needs the whole run, and writes the folder.
     pub(super) fn judge(mut self, folder: Option<&RunFolder>) -> Result<Trial, ReportError> {
         let now = self.kernel.now();
+        for (zombie, was) in &self.faults.zombies {
+            self.names.node(*zombie, &format!("old b{}", was.0));
+        }
         if let Some(Stop::Panic { node, message }) = self.kernel.stop() {
             let who = node.map_or_else(|| "the simulator".to_owned(), |node| self.names.of_node(node));
             let detail = format!("{who} panicked at {} s: {message}", self.names.seconds(now));
@@ -87,6 +90,9 @@ impl Run<'_> {
             });
             violations.extend(schemas.finish(now, registries, &self.names));
         }
+        for violation in &mut violations {
+            snapshots::compare(violation, &self.kernel, &self.faults.brokers, &self.names);
+        }
         let notes = unread_note(&judgement.deleted_unread, &self.names).into_iter().collect();
         violations.append(&mut self.extra);
         if self.is_cut_short() {
@@ -136,6 +142,7 @@ impl Run<'_> {
             ADMIN => Role::Admin,
             _ if node == self.prober => Role::Prober,
             _ if node == self.auditor => Role::Auditor,
+            _ if self.faults.zombies.contains_key(&node) => Role::Zombie,
             _ if node > self.auditor || self.producers.contains(&node) => Role::Producer,
             _ if self.consumers.contains(&node) => Role::Consumer,
             _ if self.groups.iter().any(|(_, members)| members.contains(&node)) => Role::Consumer,
@@ -160,7 +167,9 @@ impl Run<'_> {
             zero_ns: self.zero.0,
             healed_s: self.healed.map(|healed| records::seconds(healed, self.zero)),
             end_s: records::seconds(end, self.zero),
-            nodes: (0..=self.auditor.0 + self.faults.apps.len() as u32).map(node).collect(),
+            nodes: (0..=self.auditor.0 + (self.faults.apps.len() + self.faults.zombies.len()) as u32)
+                .map(node)
+                .collect(),
             read_committed: read_committed.iter().map(|node| self.names.of_node(*node)).collect(),
             topics: plan.topics.iter().map(topic).collect(),
             sometimes: plan.expect.sometimes.iter().map(|kind| kind.name().to_owned()).collect(),

@@ -1,0 +1,18 @@
+//! Old machines that run on beside those that have replaced them.
+
+use tribunal_language::{Action, After, DiskLoss, Fault, Scenario, ScenarioFault};
+
+use super::dice::Dice;
+
+/// The percentage of the lost disks whose machine was only frozen.
+const FROZEN: u64 = 50;
+
+/// Lets some of the brokers that return with another disk leave a zombie behind.
+pub(super) fn add(seed: u64, scenario: &mut Scenario) {
+    let mut dice = Dice::new(seed, "zombies");
+    for fault in &mut scenario.faults {
+        if let ScenarioFault::Once(Fault { action: Action::Crash { what, restart: After::Span(_) }, .. }) = fault {
+            what.zombie = what.disk != DiskLoss::Kept && dice.percent(FROZEN);
+        }
+    }
+}
