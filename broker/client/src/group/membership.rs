@@ -240,6 +240,12 @@ impl GroupConsumer {
     fn joined<F: Fx>(&mut self, response: JoinGroupResponse, io: &mut ClientIo<'_, F>) {
         self.failures = 0;
         self.member = response.member_id.detach();
+        // A static member stays in its group through a generation that it misses, in which others may get its partitions.
+        let has_missed_one =
+            self.config.instance.is_some() && response.generation_id.saturating_sub(self.generation) > 1;
+        if has_missed_one && !self.owned.is_empty() {
+            return self.lose_generation(ErrorCode::IllegalGeneration, io);
+        }
         self.generation = response.generation_id;
         let protocol = response.protocol_name.map(|name| name.detach()).unwrap_or_default();
         let leads = response.leader == self.member;
