@@ -33,15 +33,12 @@ impl Log {
         if start <= self.start_offset() {
             return Ok(false);
         }
-        if start < self.end_offset() {
-            // A different epoch means that the log was truncated and written again after the checkpoints.
-            let same = self.epoch_for_offset(start) == Some(first.epoch);
-            return Ok(same && self.delete_records_before(start));
-        }
-        if self.latest_epoch().is_some_and(|latest| latest > first.epoch) {
+        // A later epoch means that the log was truncated and written again after the checkpoints. An earlier one is usual: the
+        // log start may have risen once more, and compaction may have removed the first records of `first`.
+        if self.epoch_for_offset(start - 1) > Some(first.epoch) {
             return Ok(false);
         }
-        if start == self.end_offset() {
+        if start <= self.end_offset() {
             return Ok(self.delete_records_before(start));
         }
         self.truncate_fully_and_start_at(start, disk)?;

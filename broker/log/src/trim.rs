@@ -44,10 +44,11 @@ impl Log {
         let (position, end) =
             cut.map_or((active.size, offset), |(position, header)| (position, header.base_offset.min(offset)));
         let files = active.files;
+        // The indexes are valid only for the size that the segment has had.
+        let read = reopened.then(|| active.read_indexes(disk));
         active.size = position;
         (active.log_dirty, active.index_dirty, active.was_cut) = (true, true, true);
-        if reopened {
-            let read = active.read_indexes(disk);
+        if let Some(read) = read {
             *self.indexes = self.wrote("read an index", read)?.unwrap_or_default();
         }
         let done = disk.truncate(files.log, position);

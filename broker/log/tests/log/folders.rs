@@ -36,11 +36,35 @@ fn a_log_start_is_restored_as_far_as_the_folder_confirms_it() {
         disk.crash();
         let first = Log::first_epoch_on_disk(DIR, disk).unwrap();
         let mut log = open(false, disk);
-        let of_another_log = Some(EpochEntry { epoch: 2, start_offset: 9 });
-        assert_eq!(log.restore_start(checkpointed, of_another_log, disk), Ok(false));
+        let before_a_truncation = Some(EpochEntry { epoch: 0, start_offset: 9 });
+        assert_eq!(log.restore_start(checkpointed, before_a_truncation, disk), Ok(false));
         assert_eq!(log.restore_start(checkpointed, first, disk), Ok(restored > 0));
         assert_eq!(log.start_offset(), restored);
     }
+}
+
+#[test]
+fn a_written_log_start_outlives_a_later_one_in_another_epoch() {
+    let disk = &mut TestDisk::default();
+    let mut log = filled(disk);
+    fill(&mut log, 2, 5, disk);
+    log.delete_records_before(64);
+    sync(&mut log, disk);
+    disk.crash();
+    let first = Log::first_epoch_on_disk(DIR, disk).unwrap();
+    let mut log = open(false, disk);
+    assert_eq!((log.restore_start(9, first, disk), log.start_offset()), (Ok(true), 9));
+}
+
+#[test]
+fn a_closed_segment_that_is_truncated_keeps_the_rest_of_its_index() {
+    let disk = &mut TestDisk::default();
+    let mut log = filled(disk);
+    let index = |disk: &TestDisk| disk.contents(&format!("{DIR}/{:020}.index", 0)).unwrap();
+    let before = index(disk);
+    assert_eq!(log.truncate_to(10, disk), Ok(10));
+    let after = index(disk);
+    assert!((1..before.len()).contains(&after.len()) && before.starts_with(&after), "{after:?} of {before:?}");
 }
 
 #[test]
