@@ -28,7 +28,7 @@ tribunal_common::named! {
             CompactionKeepsMarkers = "compaction-keeps-markers", "Compaction removes the marker of a transaction only after every batch of the transaction (KAFKA-8351).";
             CompactionKeepsOffsets = "compaction-keeps-offsets", "Records that compaction keeps have their old offsets, leader epochs and order.";
             ConsistentRead = "consistent-read", "The record that consumers read at an offset never changes.";
-            DeletedAsAsked = "deleted-as-asked", "DeleteRecords moves a leader's log start to the requested offset and never beyond the high watermark, and a log start never goes back while its broker runs (KIP-107).";
+            DeletedAsAsked = "deleted-as-asked", "DeleteRecords moves a leader's log start to the requested offset and never beyond the high watermark, and a log start never goes back while its broker runs, nor at a restart once the broker has had the time to write it (KIP-107).";
             ElrHoldsHighWatermark = "elr-holds-high-watermark", "Every eligible leader replica holds everything below the true high watermark (KIP-966).";
             HighWatermarkNotBelowStart = "high-watermark-not-below-log-start", "A replica's high watermark is never below its log start offset.";
             HighWatermarkWithinLog = "high-watermark-within-log", "A replica's high watermark never exceeds its log end offset.";
@@ -100,7 +100,7 @@ tribunal_common::named! {
             MessageKept = "message-kept", "A message that an application with an outbox has accepted is acknowledged or in its table, where one that has failed for good is reported. A transactional outbox has a message if and only if it has the business row.";
             NonmonotonicPoll = "nonmonotonic-poll", "From one poll of a consumer to the next, offsets go back or repeat.";
             NonmonotonicSend = "nonmonotonic-send", "From one transaction of a producer to the next, or from one record to the next if its order is promised, offsets go back or repeat.";
-            OffsetLookup = "offset-lookup", "A consumer begins at the offset that its reset policy names: the log start, the log end, or the first record from a time on (KIP-79, KIP-207).";
+            OffsetLookup = "offset-lookup", "A consumer begins at the offset that its reset policy names: the log start, the log end, or the first record from a time on (KIP-79, KIP-207). At the end, leaders answer lookups by time as their files say.";
             OneSender = "one-sender", "No poller of an outbox sends a message while another one may still be delivering it, except right after a pause of their process.";
             PollSkip = "poll-skip", "From one poll of a consumer to the next, a record known to exist is skipped.";
             PrecommittedRead = "precommitted-read", "A transaction polls a record that it has sent itself.";
@@ -122,7 +122,9 @@ tribunal_common::named! {
             TransactionTimesOut = "transaction-times-out", "A coordinator that can write ends a transaction within a bound after its `transaction.timeout.ms` (KIP-98).";
         }
         Liveness {
+            AnswersAgree = "answers-agree", "At the end, brokers describe producers and sizes as their files have them, and partitions, settings and the quorum as they are.";
             AtMost = "at-most", "Nothing happens more often than the scenario says (`at_most`).";
+            FilesAgree = "files-agree", "At the end, the indexes of offsets, times and aborted transactions on an unharmed disk agree with the batches, and no file or handle is left behind.";
             HangingTransaction = "hanging-transaction", "After the cluster is healed, a transaction stays open that no coordinator knows, so the last stable offset no longer advances.";
             GroupStuck = "group-stuck", "After the cluster is healed, a group does not read its partitions to their ends within the bound (`group_within`).";
             StaticMemberFenced = "static-member-fenced", "A static member is told that it is replaced (FENCED_INSTANCE_ID) and ends, although no other process has its instance id.";

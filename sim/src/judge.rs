@@ -32,6 +32,12 @@ pub trait Judge<M: Machine> {
     /// Receives an observation that a machine made with `Effects::observe`, in the middle of its step.
     fn observe(&mut self, at: Time, node: NodeId, observation: &M::Obs);
 
+    /// Called before a machine gets a message.
+    #[inline]
+    fn delivered(&mut self, at: Time, message: &M::Msg) {
+        let _ = (at, message);
+    }
+
     /// Called after each event of `node` that made an observation. `machines` are in the state after that event.
     fn after_event(&mut self, at: Time, node: NodeId, machines: Machines<'_, M>) -> Result<(), Self::Violation> {
         let _ = (at, node, machines);

@@ -3,7 +3,7 @@
 mod common;
 
 use common::{Do, Lab, Saw};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{ConnId, Event, Lane, NodeId, Span, Time};
 use tribunal_sim::{Config, Fault, Lifecycle, Mode, Ran, Stop};
 
 const NODE: NodeId = NodeId(0);
@@ -376,4 +376,17 @@ fn a_fork_outlives_its_original_with_its_own_files_and_timers() {
     lab.run(100);
     assert_eq!(timers(&mut lab), [(20_000, 0), (50_000, 1)]);
     assert_eq!([NODE, copy].map(|node| lab.kernel.disk(node).contents("f").unwrap()), ["x", "xy"]);
+}
+
+#[test]
+fn a_question_is_answered_outside_the_trace() {
+    let mut lab = Lab::new(2);
+    lab.run(5);
+    let conn = ConnId { initiator: NodeId(1), acceptor: NODE, lane: Lane(0), attempt: u32::MAX };
+    let before = (lab.kernel.trace_hash(), lab.kernel.stats());
+    assert_eq!(lab.kernel.ask(conn, Event::Input(Do::Send(conn, 7))), Some(common::Number(7)));
+    assert_eq!(lab.kernel.ask(conn, Event::Input(Do::Close(conn))), None);
+    assert_eq!((lab.kernel.trace_hash(), lab.kernel.stats()), before);
+    lab.kernel.ask(conn, Event::Input(Do::Panic));
+    assert!(matches!(lab.kernel.stop(), Some(Stop::Panic { node: Some(NODE), .. })));
 }

@@ -2,7 +2,7 @@
 """Breaks the brokers in a seeded sample of places, and asks who notices.
 
 `cargo mutants` lists the places: a function that returns something else, a comparison that is turned round. Each mutant is
-tried against one seed of every scenario of the catalog, then a hunt, then the tests of its crate, until one of them notices.
+tried against the scenarios of the catalog, then a hunt, then the tests of its crate, until one of them notices.
 A survivor must stand in survivors.toml with its argument; any other fails the run.
 
     tests/mutants/run.py --sample 300 --seed 1 --part 2/10 --out target/mutants
@@ -20,7 +20,7 @@ import subprocess
 import sys
 import tomllib
 import zlib
-from collections import Counter
+from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -76,6 +76,9 @@ def verdicts(mutants, args):
     trials, results = judges.build(args.out / "copy", PACKAGES), args.out / "results.jsonl"
     results.touch()
     known = {(line["mutant"], line["judge"], line["programs"]): line["how"] for line in map(json.loads, results.open())}
+    earlier = defaultdict(set)
+    for (key, _, _), how in known.items():
+        earlier[key].add(how and how.split(": ")[0])
 
     @functools.cache
     def programs(judge, package):
@@ -86,7 +89,7 @@ def verdicts(mutants, args):
         for judge in JUDGES:
             key = (mutant["key"], judge, programs(judge, mutant["package"]))
             if key not in known:
-                known[key] = judges.notices(judge, mutant, trials, baselines)
+                known[key] = judges.notices(judge, mutant, trials, baselines, earlier[mutant["key"]])
                 with results.open("a") as log:
                     log.write(json.dumps(dict(zip(("mutant", "judge", "programs"), key), how=known[key])) + "\n")
             if known[key]:

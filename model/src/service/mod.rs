@@ -9,6 +9,7 @@
 mod brokers;
 mod clients;
 mod leaders;
+mod log_starts;
 mod replicas;
 mod retention;
 mod stops;
@@ -25,6 +26,7 @@ use crate::{Property, Truth, Violation};
 use brokers::Brokers;
 use clients::Clients;
 use leaders::Elections;
+use log_starts::LogStarts;
 use replicas::Followers;
 pub use retention::Kept;
 use stops::Stops;
@@ -68,6 +70,8 @@ pub struct Limits {
     pub in_sync: Span,
     /// A leader removes a follower that has joined the ISR and does not reach the end of the log.
     pub lag: Span,
+    /// A log start that has moved is durable.
+    pub log_start: Span,
     /// A quorum leader that hears no majority resigns.
     pub resign: Span,
     /// Old segments are deleted once they may be.
@@ -101,6 +105,7 @@ pub struct Service {
     clients: Clients,
     elections: Elections,
     followers: Followers,
+    log_starts: LogStarts,
     retention: retention::Retention,
     stops: Stops,
     timeouts: Timeouts,
@@ -126,6 +131,7 @@ impl Service {
             clients: Clients::default(),
             elections: Elections::default(),
             followers: Followers::default(),
+            log_starts: LogStarts::default(),
             retention: retention::Retention::default(),
             stops: Stops::default(),
             timeouts: Timeouts::default(),
@@ -146,6 +152,7 @@ impl Service {
     /// Takes in an observation that `node` reported at `at`, after the truth has.
     #[inline]
     pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, truth: &Truth) {
+        self.log_starts.observe(at, node, obs);
         match obs {
             Obs::Client(client) => self.clients.observe(at, node, client),
             Obs::PartitionCommitted { state, .. } => {
@@ -194,6 +201,7 @@ impl Service {
         self.followers.look(&look, &self.limits, &self.topics, &mut found);
         self.clients.look(&look, &self.limits, &self.topics, &mut found);
         self.retention.look(&look, &self.limits, &self.topics, &mut found);
+        self.log_starts.look(&look, &self.limits, &mut found);
         self.timeouts.look(&look, &self.limits, &mut found);
         found.retain(|violation| self.broken.insert((violation.property, violation.partition)));
         found

@@ -65,6 +65,7 @@ impl Cluster {
             fence: bound,
             high_watermark: bound,
             in_sync: bound,
+            log_start: bound,
             resign: bound,
             retention: bound,
             settle: Span::from_millis(5),
@@ -427,4 +428,28 @@ fn a_coordinator_ends_a_transaction_after_its_timeout() {
     let mut excused = open(2);
     excused.silences(3);
     excused.keeps();
+}
+
+#[test]
+fn a_log_start_survives_a_restart_once_there_was_time_to_write_it() {
+    let restarted = |seconds: u64, start: i64| {
+        let mut cluster = Cluster::new();
+        let tell = |cluster: &mut Cluster, obs| {
+            cluster.service.observe(Time(0), NodeId(2), &obs, cluster.trial.invariants.truth())
+        };
+        tell(&mut cluster, Obs::LogStart { log: ORDERS, start: 7, emptied: false });
+        assert_eq!(cluster.looks(seconds), []);
+        tell(&mut cluster, Obs::LogOpened { log: ORDERS, start, kept: 0 });
+        // What the leader says afterwards is no excuse.
+        let told = Obs::LogStart { log: ORDERS, start: 8, emptied: false };
+        cluster.service.observe(Time(1), NodeId(2), &told, cluster.trial.invariants.truth());
+        cluster
+    };
+    restarted(10, 7).keeps();
+    restarted(4, 0).keeps();
+    restarted(10, 0)
+        .breaks(Property::DeletedAsAsked, "orders/0: the log start of b2 goes back from 7 to 0 at a restart");
+    let mut wiped = restarted(10, 0);
+    wiped.world.harmed.insert(NodeId(2));
+    wiped.keeps();
 }

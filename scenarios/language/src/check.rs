@@ -274,6 +274,15 @@ fn expect(cx: &mut Context, setup: &Setup<'_>) {
             }
         }
     }
+    for (index, bound) in expect.at_most.iter().enumerate() {
+        let path = format!("expect.at_most[{index}]");
+        if cx.has(&format!("{path}.event")) == cx.has(&format!("{path}.request")) {
+            cx.error_at(&path, "a bound counts either an `event` or a `request`", "name one of the two");
+        }
+        if bound.until.is_some_and(|until| until <= bound.from.unwrap_or_default()) {
+            cx.error_at(&format!("{path}.until"), "nothing is counted", "`until` must be later than `from`");
+        }
+    }
     positive(cx, "expect.eventually.produce_within", expect.eventually.produce_within);
     positive(cx, "expect.eventually.consume_within", expect.eventually.consume_within);
 }

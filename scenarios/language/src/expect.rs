@@ -5,6 +5,7 @@ use toml::de::DeValue;
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
 use tribunal_model::Property;
+use tribunal_protocol::ApiKey;
 
 use super::action::{defaults, tables};
 use super::keys::{Context, Keys, Value, Visitor, read_inline, write_inline};
@@ -25,7 +26,7 @@ pub struct Expect {
     pub eventually: Eventually,
     /// Observations that at least one run over the seeds must reach.
     pub sometimes: Vec<ObsKind>,
-    /// How often an observation may occur in a run.
+    /// How often an observation or a request may occur in a run.
     pub at_most: Vec<AtMost>,
 }
 
@@ -38,18 +39,23 @@ pub struct AllowOn {
     pub properties: Vec<Property>,
 }
 
-/// `{ event = "quorum-leader-elected", count = 0 }`
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+/// `{ event = "quorum-leader-elected", count = 0 }` or `{ request = "Fetch", count = 100, from = "5s", until = "10s" }`
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct AtMost {
-    /// The observation.
-    pub event: ObsKind,
-    /// The maximum number of occurrences, from the workload's zero to the end of the run.
+    /// The observation that is counted, unless requests are.
+    pub event: Option<ObsKind>,
+    /// The API whose requests are counted when they reach a broker, from clients and from other brokers.
+    pub request: Option<ApiKey>,
+    /// The maximum number of occurrences.
     pub count: u64,
+    /// The time from which they count; none is the workload's zero.
+    pub from: Option<Span>,
+    /// The time from which they no longer count; none is the end of the run.
+    pub until: Option<Span>,
 }
 
 defaults! {
     AllowOn AllowOn { topic: String::new(), properties: Vec::new() };
-    AtMost AtMost { event: ObsKind::Appended, count: 0 };
 }
 
 tables! {
@@ -58,8 +64,11 @@ tables! {
         v.required("properties", "What may be broken on its partitions.", &mut this.properties);
     };
     AtMost, "a table such as { event = \"quorum-leader-elected\", count = 0 }", |this, v| {
-        v.required("event", "What happens; `tribunal list observations` has the names.", &mut this.event);
-        v.required("count", "How often it may, from the workload's zero to the end of the run.", &mut this.count);
+        v.key("event", "What happens; `tribunal list observations` has the names.", &mut this.event);
+        v.key("request", "Or an API, such as \"Fetch\": its requests that reach a broker, also from other brokers.", &mut this.request);
+        v.required("count", "How often it may.", &mut this.count);
+        v.key("from", "Time from which it is counted; the workload's zero if left out.", &mut this.from);
+        v.key("until", "Time until which it is counted; the end of the run if left out.", &mut this.until);
     };
 }
 
@@ -162,7 +171,11 @@ impl Keys for Expect {
         );
         v.key("eventually", "Progress that is required after healing.", &mut self.eventually);
         v.key("sometimes", "Observations that at least one run over the seeds must reach.", &mut self.sometimes);
-        v.key("at_most", "How often an observation may occur in a run, at most.", &mut self.at_most);
+        v.key(
+            "at_most",
+            "How often an `event` or a `request` may occur in a run, or `from` one time `until` another: its `count`.",
+            &mut self.at_most,
+        );
     }
 }
 

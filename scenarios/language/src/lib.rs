@@ -62,7 +62,7 @@ pub use diagnostic::{Diagnostic, DiagnosticRecord, Diagnostics};
 pub use disk_action::{
     Corrupt, Corruption, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, FullDisk, SlowDisk, StallDisk,
 };
-pub use expect::{AllowOn, Eventually, Expect, Milestone};
+pub use expect::{AllowOn, AtMost, Eventually, Expect, Milestone};
 pub use fault::{ACTIONS, Fault, ScenarioFault};
 pub use group::{Assignor, Commit, Group, Protocol};
 pub use listener::{Failures, Listener};

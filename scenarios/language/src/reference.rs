@@ -2,7 +2,7 @@
 
 use super::action::{Clock, Crash, Elect, Pause, RestartLoop, RollingRestart, Shutdown, SlowCpu};
 use super::disk_action::{Corrupt, DiskFault, FullDisk, SlowDisk, StallDisk};
-use super::expect::Eventually;
+use super::expect::{AtMost, Eventually};
 use super::fault::{ACTIONS, ScenarioFault};
 use super::keys::{Entry, Keys, Value, Visitor};
 use super::member_action::{Decommission, Join, Reassign, Unregister};
@@ -51,6 +51,7 @@ pub fn reference() -> String {
     section::<RecreateTopic>(&mut out, "recreate_topic = { … }");
     section::<RandomFaults>(&mut out, "random = { … }");
     section::<Eventually>(&mut out, "eventually = { … } of [expect]");
+    section::<AtMost>(&mut out, "at_most = [{ … }] of [expect]");
     out += TARGETS;
     out
 }

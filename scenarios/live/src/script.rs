@@ -272,6 +272,12 @@ fn expectation_mistakes(scenario: &Scenario, places: &Places) -> Vec<Diagnostic>
             wrong.push(places.mistake(&format!("expect.must[{place}]"), message, label));
         }
     }
+    for (place, bound) in scenario.expect.at_most.iter().enumerate() {
+        if bound.request.is_some() || bound.from.or(bound.until).is_some() {
+            let message = "a live cluster counts only events, over the whole run".to_owned();
+            wrong.push(places.mistake(&format!("expect.at_most[{place}]"), message, "this bound needs `tribunal run`"));
+        }
+    }
     for (place, kind) in scenario.expect.sometimes.iter().enumerate() {
         if OF_CLIENTS.contains(kind) {
             let message = format!("a live cluster cannot show `{}`", kind.name());

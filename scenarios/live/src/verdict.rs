@@ -52,10 +52,10 @@ impl Verdict {
             }
         }
         for limit in &expect.at_most {
-            let count = judge.reached.count(limit.event);
+            let Some(event) = limit.event else { continue };
+            let count = judge.reached.count(event);
             if count > limit.count {
-                let message =
-                    format!("`{}` happened {count} times, at most {} are allowed", limit.event.name(), limit.count);
+                let message = format!("`{}` happened {count} times, at most {} are allowed", event.name(), limit.count);
                 verdict.missing.push(message);
             }
         }

@@ -35,6 +35,11 @@
 //! damaged replicas must not reach that size. A dead broker cannot return stale data. It only counts as unreliable while
 //! it is in the ISR or eligible, and afterwards it is no replica at all.
 //!
+//! The ISR here is the one that ground truth has from the committed metadata. What a leader believes can spare a broker only a
+//! death, never other damage. A cluster cannot hide behind that ISR: `strong-isr`, `no-needless-shrink` and `follower-rejoins`
+//! judge it, and a replica that leaves too small an ISR still counts. Who holds a record is not asked: a leader that has
+//! acknowledged too early holds the only copy, and would be spared the damage that shows it.
+//!
 //! A replica is whole if it runs under its last registration and has no damage. A damaged replica is whole again once it
 //! has registered again and is back in the ISR: it has fetched what it had lost. Voters are not replaced (no KIP-853): the
 //! metadata log is not corrupted, and it loses no power after a failed sync.
@@ -49,7 +54,7 @@ use tribunal_language::plan::Plan;
 use tribunal_model::Scene;
 use tribunal_protocol::{Str, Uuid};
 
-use self::facts::{broker_epoch, in_sync, is_registered, known};
+use self::facts::{broker_epoch, in_sync, is_being_removed, is_registered, known};
 use super::build::ADMIN;
 use super::faults::SimKernel;
 use super::moves::Moves;
@@ -371,8 +376,10 @@ impl Atlas {
         }
         hit.iter().all(|&id| {
             let enough = dies || self.suspects_beside(kernel, node, id) + 1 < self.min_isr(kernel, id);
+            // With enough sound replicas, no change that the leader has asked for can leave the partition to damaged ones.
+            let counts = |&member: &NodeId| !dies || !is_being_removed(kernel, id, member);
             let others =
-                in_sync(kernel, id).into_iter().chain(self.eligible(kernel, id)).filter(|&other| other != node);
+                in_sync(kernel, id).filter(counts).chain(self.eligible(kernel, id)).filter(|&other| other != node);
             let whole = |other| self.is_whole(kernel, other, id) && (!dies || self.stays(kernel, other));
             enough && others.into_iter().any(whole)
         })

@@ -1,9 +1,10 @@
-//! Bounds on a run as a whole: replicas that must be in sync again, and the most occurrences of an event.
+//! Bounds on a run as a whole: replicas that must be in sync again, and the most occurrences of an event or a request.
 
-use tribunal_common::TopicIdPartition;
+use tribunal_common::{ObsKind, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::{Eventually, Expect};
+use tribunal_language::{AtMost, Eventually, Expect};
 use tribunal_model::{Names, Property, Violation};
+use tribunal_protocol::ApiKey;
 
 use super::court::Court;
 
@@ -33,13 +34,37 @@ pub(super) fn not_in_sync(
     Violation { property: Property::NoProgress, partition: Some(id), at, node: None, detail, cause: Vec::new() }
 }
 
-/// The violations for events that happened more often than the scenario allows.
-pub(super) fn exceeded(court: &Court, expect: &Expect, at: Time) -> Vec<Violation> {
-    let bounds = expect.at_most.iter().map(|bound| (bound, court.reached.count(bound.event)));
-    let over = bounds.filter(|(bound, count)| *count > bound.count);
-    over.map(|(bound, count)| {
-        let detail = format!("{} ×{count}, and at most ×{} is expected", bound.event.name(), bound.count);
-        Violation { property: Property::AtMost, partition: None, at, node: None, detail, cause: Vec::new() }
-    })
-    .collect()
+/// The bounds of `at_most`, each with its count so far.
+#[derive(Default)]
+pub(super) struct Counts {
+    zero: Time,
+    bounds: Vec<(AtMost, u64)>,
+}
+
+impl Counts {
+    /// Begins to count at the workload's zero.
+    pub(super) fn new(expect: &Expect, zero: Time) -> Counts {
+        Counts { zero, bounds: expect.at_most.iter().map(|bound| (bound.clone(), 0)).collect() }
+    }
+
+    /// Counts an occurrence for the bounds that `concerns` accepts.
+    #[inline]
+    pub(super) fn note(&mut self, at: Time, concerns: impl Fn(&AtMost) -> bool) {
+        for (bound, count) in &mut self.bounds {
+            let at = at.since(self.zero);
+            let is_within = bound.from.is_none_or(|from| from <= at) && bound.until.is_none_or(|until| at < until);
+            *count += u64::from(is_within && concerns(bound));
+        }
+    }
+
+    /// The violations for what happened more often than the scenario allows.
+    pub(super) fn exceeded(&self, at: Time) -> impl Iterator<Item = Violation> {
+        self.bounds.iter().filter(|(bound, count)| *count > bound.count).map(move |(bound, count)| {
+            let what = bound.event.map(ObsKind::name).or(bound.request.map(ApiKey::name)).unwrap_or_default();
+            let edges = [("from", bound.from), ("until", bound.until)].into_iter();
+            let when: String = edges.filter_map(|(word, time)| Some(format!(" {word} {:?}", time?))).collect();
+            let detail = format!("{what} ×{count}{when}, and at most ×{} is expected", bound.count);
+            Violation { property: Property::AtMost, partition: None, at, node: None, detail, cause: Vec::new() }
+        })
+    }
 }

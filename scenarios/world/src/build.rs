@@ -23,6 +23,8 @@ pub(super) use self::probes::{auditor, probe, prober};
 
 /// The node of the admin, which creates the topics.
 pub(super) const ADMIN: NodeId = NodeId(0);
+/// The time after which a broker writes a log start that has moved.
+pub(super) const LOG_START_INTERVAL: Span = Span::from_secs(2);
 
 /// The configuration of a client of a plan.
 #[derive(Clone, Debug)]
@@ -90,7 +92,7 @@ pub fn broker_config(cluster: &Cluster, seed: u64, bugs: &[Bug], id: u32, incarn
     cfg.fetch_sessions_from = cluster.fetch_sessions_from;
     // Kafka's default of one minute would outlast most runs.
     cfg.file_delete_delay = Span::from_secs(2);
-    cfg.log_start_interval = Span::from_secs(2);
+    cfg.log_start_interval = LOG_START_INTERVAL;
     cfg.retention_interval = cluster.retention_check;
     cfg.cleaner.backoff = cluster.cleaner_backoff;
     // Small logs are compacted in several steps too.

@@ -11,14 +11,15 @@ use tribunal_model::{
     GroupPromise, Groups, History, Invariants, ListenerPromise, Listeners, ModelConfig, Outboxes, Progress, Property,
     Reached, Refinement, Service, StaticMembers, Transactions, Violation,
 };
-use tribunal_protocol::{Str, Uuid};
+use tribunal_protocol::{Message, Str, Uuid};
 use tribunal_sim::{Judge, Lifecycle, Machines};
 
 use super::app::Watch;
 use super::app_clients::AppClients;
+use super::bounds::Counts;
 use super::coverage::{Coverage, Known};
 use super::eligible::Eligible;
-use super::node::{Node, Report};
+use super::node::{Node, Packet, Report};
 use super::records::Series;
 use super::schemas::Schemas;
 use super::triggers::{Scene, Triggers};
@@ -59,6 +60,7 @@ pub(super) struct Court {
     pub(super) schemas: Option<Box<Schemas>>,
     /// Counts from the workload's zero, because the warm-up says nothing about the scenario.
     pub(super) reached: Reached,
+    pub(super) counts: Counts,
     pub(super) progress: Vec<Progress>,
     pub(super) triggers: Triggers,
     /// The newest committed state of each partition that any broker has applied.
@@ -118,6 +120,7 @@ impl Court {
             unsettled: Vec::new(),
             schemas: plan.workloads.iter().any(|workload| matches!(workload, Workload::Registry(_))).then(Box::default),
             reached: Reached::new(),
+            counts: Counts::default(),
             progress: Vec::new(),
             triggers: Triggers::new(plan),
             partitions: BTreeMap::new(),
@@ -188,13 +191,19 @@ impl Court {
         self.transactions.judge_stable((at, node), id, committed, replica.last_stable_offset(), self.invariants.truth())
     }
 
+    #[inline]
+    fn count(&mut self, at: Time, obs: &Obs) {
+        let (kind, _) = self.reached.note(obs);
+        self.counts.note(at, |bound| bound.event == Some(kind));
+    }
+
     /// Notes that the ISR shrank without a request of the leader, because a broker was fenced.
-    fn note_shrink(&mut self, obs: &Obs, before: Option<&PartitionState>) {
+    fn note_shrink(&mut self, at: Time, obs: &Obs, before: Option<&PartitionState>) {
         if let (Obs::PartitionCommitted { state, .. }, Some(before)) = (obs, before)
             && before.isr.iter().any(|id| !state.isr.contains(id))
         {
             let size = state.isr.len() as u32;
-            self.reached.note(&Obs::IsrProposed { partition: state.partition, size, shrink: true });
+            self.count(at, &Obs::IsrProposed { partition: state.partition, size, shrink: true });
         }
     }
 
@@ -413,9 +422,9 @@ impl Judge<Node> for Court {
         };
         if self.open {
             if !is_again {
-                self.reached.note(obs);
+                self.count(at, obs);
             }
-            self.note_shrink(obs, before.as_ref());
+            self.note_shrink(at, obs, before.as_ref());
             if let Some(coverage) = &mut self.coverage {
                 let known =
                     Known { before: before.as_ref(), partitions: &self.partitions, truth: self.invariants.truth() };
@@ -427,6 +436,12 @@ impl Judge<Node> for Court {
         if let Some(series) = &mut self.series {
             series.observe(at, node, obs, &self.partitions);
         }
+    }
+
+    #[inline]
+    fn delivered(&mut self, at: Time, Packet(message): &Packet) {
+        self.counts
+            .note(at, |bound| matches!(**message, Message::Request { .. }) && bound.request == Some(message.api_key()));
     }
 
     fn after_event(&mut self, at: Time, node: NodeId, machines: Machines<'_, Node>) -> Result<(), Ended> {

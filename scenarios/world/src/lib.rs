@@ -9,7 +9,7 @@
 //! 3. *Liveness*: everything is healed except what the plan says stays broken, and every partition must serve again within
 //!    a bound.
 //! 4. *Final reads*: once all producers know the outcome of their records, an auditor reads every partition from the
-//!    beginning.
+//!    beginning. Then the files and the answers of the brokers are examined.
 //!
 //! | for | open |
 //! |---|---|
@@ -20,6 +20,7 @@
 //! | the schedule of faults: triggers, tasks, healing | `faults.rs`, `triggers.rs`, `healing.rs` |
 //! | the damage that Kafka does not promise to survive | `atlas.rs`, `eligible.rs` |
 //! | passing observations to the properties | `court.rs` |
+//! | the files and the answers of brokers at the end | `examination.rs` |
 //! | the judge of schema registries | `schemas.rs` |
 //! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/outcome.rs`, `run/tally.rs` |
 //! | replays of the checker's counterexamples | `counterexample.rs`, `script.rs` |
@@ -40,6 +41,7 @@ mod coverage;
 mod cuts;
 mod disk_faults;
 mod eligible;
+mod examination;
 mod explain;
 mod fault_log;
 mod faults;

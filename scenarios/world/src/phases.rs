@@ -20,8 +20,10 @@ use tribunal_sim::{Fault, Kernel, Ran};
 
 use self::machines::Machines;
 use super::app::{AppSpec, Extras};
+use super::bounds::Counts;
 use super::build::{self, ADMIN, ClientConfig};
 use super::court::Court;
+use super::examination::examine;
 use super::faults::{Faults, SimKernel};
 use super::node::Node;
 use super::service::{self, LOOK, World};
@@ -198,6 +200,9 @@ impl<'p> Run<'p> {
             self.safety();
             self.liveness();
         }
+        if self.audited {
+            self.extra.extend(examine(&mut self.kernel, self.plan, &self.faults.brokers, &self.names));
+        }
         self.judge(folder)
     }
 
@@ -266,6 +271,7 @@ impl<'p> Run<'p> {
         let court = self.kernel.judge_mut();
         court.invariants.set_names(self.names.clone());
         court.open = true;
+        court.counts = Counts::new(&self.plan.expect, self.zero);
         let faults = &self.faults;
         court.triggers.resolve(|partition| faults.partition(partition));
         for (index, fault) in self.plan.faults.iter().enumerate() {

@@ -105,6 +105,8 @@ fn limits(plan: &Plan) -> Limits {
         high_watermark: request_timeout.times(2) + replica_fetch_wait + messages.times(2),
         in_sync,
         lag: replica_lag + messages,
+        // A broker waits once more if a sync is under way.
+        log_start: crate::build::LOG_START_INTERVAL.times(2) + messages,
         resign: fetch_timeout.times(2) + messages,
         retention: plan.cluster.retention_check.times(2) + plan.cluster.clock_skew.times(2) + messages.times(2),
         // Heartbeats are answered after a commit, which may wait for a voter whose fetch was lost.

@@ -121,6 +121,22 @@ impl NodeDisk {
         self.names.paths()
     }
 
+    /// The paths of the files in a folder and below it, sorted.
+    pub fn paths_in(&self, dir: &str) -> impl Iterator<Item = &str> {
+        self.names.paths_in(dir)
+    }
+
+    /// Whether the process has a handle of the file at `path`.
+    pub fn is_open(&self, path: &str) -> bool {
+        self.names.get(path).is_some_and(|file| self.handles.contains(&Some(file)))
+    }
+
+    /// The number of open handles whose files were removed. A real disk does not get the space of those back.
+    pub fn removed_and_open(&self) -> usize {
+        let is_removed = |file: &&u32| !self.files[**file as usize].as_ref().is_some_and(|file| file.named);
+        self.handles.iter().flatten().filter(is_removed).count()
+    }
+
     /// The length of the file at `path`, and the length that survives every power loss.
     pub fn lengths(&self, path: &str) -> Option<(u64, u64)> {
         let file = self.files[self.names.get(path)? as usize].as_ref()?;

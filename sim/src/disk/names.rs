@@ -46,6 +46,11 @@ impl Names {
         self.now.keys().map(AsRef::as_ref)
     }
 
+    pub(super) fn paths_in(&self, dir: &str) -> impl Iterator<Item = &str> {
+        // '0' follows '/'.
+        self.now.range(Box::<str>::from(format!("{dir}/"))..format!("{dir}0").into()).map(|(path, _)| path.as_ref())
+    }
+
     pub(super) fn files(&self) -> impl Iterator<Item = u32> + '_ {
         self.now.values().copied()
     }

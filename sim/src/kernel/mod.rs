@@ -136,6 +136,21 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
             .schedule(self.world.now, KernelEvent::Event { node, event: Event::Input(input), trace: TraceKind::Input });
     }
 
+    /// Hands an event to the acceptor of `conn`, a connection that the network does not have. Returns the last message that the
+    /// machine sends on it in that step. Neither is in the trace or in the figures, and no time passes.
+    pub fn ask(&mut self, conn: ConnId, event: Event<M::Msg, M::Input>) -> Option<M::Msg> {
+        if self.stop.is_some() {
+            return None;
+        }
+        let stats = self.world.stats;
+        self.world.asked = Some((conn, None));
+        if let Err(payload) = catch_unwind(AssertUnwindSafe(|| self.step(conn.acceptor, event))) {
+            self.stop = Some(Stop::Panic { node: self.world.stepping, message: text_of(payload) });
+        }
+        self.world.stats = stats;
+        self.world.asked.take()?.1
+    }
+
     /// Makes `run_until` return `token` at `time`, or now if that time is past.
     pub fn at(&mut self, time: Time, token: u64) {
         self.world.schedule(time.0.max(self.world.now), KernelEvent::Token(token));
@@ -229,6 +244,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         let label = world.tracer.label(|| msg.label());
         world.tracer.emit(world.now, to, TraceKind::Delivered { conn, label, digest: msg.digest() });
         world.stats.delivered += 1;
+        self.judge.delivered(Time(world.now), &msg);
         self.step(to, Event::Msg { conn, peer, msg });
     }
 

@@ -47,6 +47,8 @@ pub(super) struct World<M: Machine> {
     pub(super) stats: Stats,
     /// The node whose step is under way, if any.
     pub(super) stepping: Option<NodeId>,
+    /// During `Kernel::ask`: its connection, and the answer.
+    pub(super) asked: Option<(ConnId, Option<M::Msg>)>,
 }
 
 impl<M: Machine<Msg: Wire>> World<M> {
@@ -61,6 +63,7 @@ impl<M: Machine<Msg: Wire>> World<M> {
             tracer: Tracer::new(config.record_trace),
             stats: Stats::default(),
             stepping: None,
+            asked: None,
             config,
         }
     }
@@ -110,12 +113,16 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Effects<M::Msg, M::Obs> fo
         if self.is_dead() {
             return;
         }
+        if let Some((_, answer)) = self.world.asked.as_mut().filter(|(asked, _)| *asked == conn) {
+            *answer = Some(msg);
+            return;
+        }
         self.world.tracer.sent(self.world.now, self.node, conn, || (msg.label(), msg.wire_size()));
         self.world.net.send(&mut self.world.queue, self.world.now, self.node, conn, msg);
     }
 
     fn close(&mut self, conn: ConnId) {
-        if self.is_dead() {
+        if self.is_dead() || self.world.asked.as_ref().is_some_and(|(asked, _)| *asked == conn) {
             return;
         }
         self.world.net.close(&mut self.world.queue, self.world.now, self.node, conn);

@@ -394,3 +394,16 @@ fn groups_are_checked() {
         assert!(found.contains(expected), "{target}: {found}");
     }
 }
+
+#[test]
+fn a_bound_counts_one_thing_for_some_time() {
+    for (keys, wrong) in [
+        ("from = \"1s\"", "either an `event` or a `request`"),
+        ("event = \"appended\", request = \"Fetch\"", "either an `event` or a `request`"),
+        ("request = \"Fech\"", "`Fetch`"),
+        ("request = \"Fetch\", from = \"2s\", until = \"2s\"", "`until` must be later than `from`"),
+    ] {
+        let said = one("[expect]", &format!("[expect]\nat_most = [{{ count = 1, {keys} }}]"));
+        assert!(said.starts_with("25:") && said.contains(wrong), "{said}");
+    }
+}

@@ -6,22 +6,18 @@ use tribunal_contract::NodeId;
 use crate::faults::SimKernel;
 use crate::node::Node;
 
-/// The members of the ISR on which all agree: the newest committed state, the leader's own view, and the change that
-/// the leader has asked for.
-pub(super) fn in_sync(kernel: &SimKernel, id: TopicIdPartition) -> Vec<NodeId> {
-    let Some(state) = kernel.judge().partitions.get(&id) else { return Vec::new() };
-    let leader = match u32::try_from(state.leader).ok().and_then(|leader| kernel.machine(NodeId(leader))) {
-        Some(Node::Broker(broker)) => broker.replicas().and_then(|replicas| replicas.get(id)),
-        _ => None,
-    };
-    let agreed = |member: &&i32| {
-        leader.is_none_or(|partition| {
-            let asked = partition.leading().and_then(|leading| leading.pending.as_ref());
-            partition.isr.contains(*member)
-                && asked.is_none_or(|pending| pending.members.iter().any(|(id, _)| id == *member))
-        })
-    };
-    state.isr.iter().filter(agreed).map(|&member| NodeId(member as u32)).collect()
+/// The members of the ISR in the newest committed state.
+pub(super) fn in_sync(kernel: &SimKernel, id: TopicIdPartition) -> impl Iterator<Item = NodeId> {
+    kernel.judge().partitions.get(&id).into_iter().flat_map(|state| &state.isr).map(|&member| NodeId(member as u32))
+}
+
+/// Whether the leader's own ISR lacks `member`, or the change that the leader has asked for.
+pub(super) fn is_being_removed(kernel: &SimKernel, id: TopicIdPartition, member: NodeId) -> bool {
+    let leader = kernel.judge().partitions.get(&id).and_then(|state| u32::try_from(state.leader).ok());
+    let Some(Node::Broker(broker)) = leader.and_then(|leader| kernel.machine(NodeId(leader))) else { return false };
+    let Some(partition) = broker.replicas().and_then(|replicas| replicas.get(id)) else { return false };
+    let (member, asked) = (member.0 as i32, partition.leading().and_then(|leading| leading.pending.as_ref()));
+    !partition.isr.contains(&member) || asked.is_some_and(|pending| pending.members.iter().all(|(id, _)| *id != member))
 }
 
 /// The part of the metadata log that a running voter has.

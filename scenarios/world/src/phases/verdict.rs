@@ -18,9 +18,9 @@ use crate::build::{self, ADMIN};
 use crate::coverage::Coverage;
 use crate::explain::{Observations, snapshots};
 use crate::node::Node;
+use crate::records;
 use crate::run::{Trial, Violation};
 use crate::service::{self, ClientNodes};
-use crate::{bounds, records};
 
 impl Run<'_> {
     /// Judges what needs the whole run, and writes the folder.
@@ -100,7 +100,7 @@ impl Run<'_> {
             let on_the_way = [PropertyKind::Invariant, PropertyKind::Service];
             violations.retain(|violation| on_the_way.contains(&violation.property.kind()));
         }
-        violations.extend(bounds::exceeded(self.kernel.judge(), &self.plan.expect, now));
+        violations.extend(self.kernel.judge().counts.exceeded(now));
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
         let observations = Observations::new(&self.kernel, &self.names, self.zero);
         if let Some(folder) = folder {

@@ -1,4 +1,4 @@
-//! A violation that is allowed on one topic still fails the run on another topic.
+//! Expectations that hold for a part of a run: for one topic, or for some time.
 
 use tribunal_language::plan::Plan;
 use tribunal_language::{Scenario, Source};
@@ -68,4 +68,30 @@ fn a_plan_keeps_violations_allowed_on_topics() {
     let plan = Plan::generate(&scenario(&format!("{{ topic = \"clicks\", {LOSSES} }}")), 0);
     let read = Plan::parse(Source::new("plan.toml", plan.to_toml())).unwrap_or_else(|wrong| panic!("{wrong}"));
     assert_eq!(read.expect, plan.expect);
+}
+
+#[test]
+fn a_bound_counts_events_or_requests_within_its_times() {
+    let text = r#"
+        name = "bounded"
+        duration = "5s"
+        topic = [{ name = "orders" }]
+        workload = [{ kind = "producer", topic = "orders", at = ["1s", "2s", "3s", "4s"] }]
+        [expect]
+        at_most = [
+            { request = "Produce", count = 1, from = "1500ms", until = "3500ms" },
+            { request = "Produce", count = 2, from = "1500ms", until = "3500ms" },
+            { event = "record-sent", count = 0, until = "1500ms" },
+        ]
+    "#;
+    let scenario = Scenario::parse(Source::new("bounded.toml", text)).unwrap_or_else(|wrong| panic!("{wrong}"));
+    let trial = KernelWorld.run(&Plan::generate(&scenario, 0), &How::default()).unwrap();
+    let said: Vec<_> = trial.violations.iter().map(|violation| &violation.detail).collect();
+    assert_eq!(
+        said,
+        [
+            "Produce ×2 from 1500ms until 3500ms, and at most ×1 is expected",
+            "record-sent ×1 until 1500ms, and at most ×0 is expected"
+        ]
+    );
 }

@@ -116,6 +116,10 @@ fn reading(property: Property) -> &'static str {
         P::G0 | P::G0Process | P::G0Realtime | P::G1c | P::G1cProcess | P::G1cRealtime | P::GSingle | P::G2Item => {
             "the message walks once around the cycle. Each step names a record; history.jsonl has who sent and who read it."
         }
+        P::AnswersAgree | P::FilesAgree => {
+            "the message names the broker and what differs. It is noticed at the end, so look for the last truncation, recovery\n\
+             or compaction of that replica: `tribunal replay FOLDER --log brokerN` prints them."
+        }
         P::AtMost => {
             "\"Reached\" lists how often each observation occurred; \"Space-time\" shows the first one too many."
         }

@@ -1,0 +1,129 @@
+//! What a broker says about a replica, compared with the replica's batches.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use tribunal_common::TopicIdPartition;
+use tribunal_protocol::messages::describe_log_dirs_request::{DescribableLogDirTopic, DescribeLogDirsRequest};
+use tribunal_protocol::messages::describe_producers_request::{DescribeProducersRequest, TopicRequest};
+use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use tribunal_protocol::{ErrorCode, ResponseBody, Str};
+
+use super::stored::Stored;
+use super::{Ask, Finding};
+
+/// The number of batches of a log whose times are looked up.
+const LOOKUPS: usize = 4;
+/// The timestamp of ListOffsets that asks for the newest record (KIP-734).
+const MAX_TIMESTAMP: i64 = -3;
+
+/// A replica that is examined.
+pub(super) struct Replica {
+    pub(super) id: TopicIdPartition,
+    pub(super) topic: Str,
+    pub(super) dir: String,
+    /// From the log start offset to the high watermark.
+    pub(super) readable: Range<i64>,
+    /// Whether it leads and knows what earlier leaders have committed (KIP-207).
+    pub(super) leads: bool,
+}
+
+/// A leader finds the first readable record from a time on, and the newest one (KIP-79, KIP-734).
+pub(super) fn lookups(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Finding {
+    if !replica.leads {
+        return Ok(());
+    }
+    let first = |time: i64, from: i64| {
+        let batches =
+            stored.batches().filter(|(.., header)| header.max_timestamp >= time && header.last_offset() >= from);
+        let mut records = batches.flat_map(|(segment, position, header)| segment.records(position, header));
+        records.find(|record| record.timestamp >= time && record.offset >= from).map(|record| record.offset)
+    };
+    let times: Vec<i64> = stored.batches().map(|(.., header)| header.max_timestamp.max(0)).collect();
+    let some = times.iter().rev().step_by(times.len().div_ceil(LOOKUPS).max(1));
+    let by_time = some.flat_map(|&time| [time, time.saturating_add(1)]).chain([0]);
+    // As in Kafka, a deleted record or an emptied batch may hide the newest record that is left.
+    let is_plain = |newest: &&i64| {
+        stored.batches().all(|(.., header)| header.max_timestamp < **newest || header.records_count > 0)
+    };
+    let newest = times.iter().max().filter(is_plain).and_then(|&time| first(time, 0));
+    let newest = newest.filter(|offset| *offset >= replica.readable.start).map(|offset| (MAX_TIMESTAMP, Some(offset)));
+    for (timestamp, right) in by_time.map(|time| (time, first(time, replica.readable.start))).chain(newest) {
+        let right = right.filter(|offset| replica.readable.contains(offset)).unwrap_or(-1);
+        let wanted = ListOffsetsPartition { partition_index: replica.id.partition, timestamp, ..Default::default() };
+        let topics = vec![ListOffsetsTopic { name: replica.topic.clone(), partitions: vec![wanted] }];
+        let answer = match ask(10, ListOffsetsRequest { replica_id: -1, topics, ..Default::default() }.into()) {
+            Some(ResponseBody::ListOffsets(answer)) => {
+                answer.topics.into_iter().flat_map(|topic| topic.partitions).next()
+            }
+            _ => None,
+        };
+        let said = match answer {
+            Some(answer) if answer.error_code != 0 => ErrorCode::from_code(answer.error_code).name().to_owned(),
+            Some(answer) if answer.offset == right => continue,
+            Some(answer) => format!("offset {}", answer.offset),
+            None => "nothing".to_owned(),
+        };
+        return Err(format!(
+            "answers ListOffsets for timestamp {timestamp} with {said}, and its log says offset {right}"
+        ));
+    }
+    Ok(())
+}
+
+/// A replica knows the last batch of each producer (KIP-664). Only those that have written since `recent` cannot have expired.
+pub(super) fn producers(replica: &Replica, stored: &Stored, recent: Option<i64>, ask: Ask<'_>) -> Finding {
+    let topics = vec![TopicRequest { name: replica.topic.clone(), partition_indexes: vec![replica.id.partition] }];
+    let answer = match ask(0, DescribeProducersRequest { topics }.into()) {
+        Some(ResponseBody::DescribeProducers(answer)) => {
+            answer.topics.into_iter().flat_map(|topic| topic.partitions).next()
+        }
+        _ => None,
+    };
+    let known = answer.ok_or("does not answer DescribeProducers")?.active_producers;
+    let mut last = BTreeMap::new();
+    for (.., header) in stored.batches().filter(|(.., header)| header.producer_id >= 0) {
+        last.insert(header.producer_id, header);
+    }
+    for (id, batch) in last.into_iter().filter(|(_, batch)| batch.base_offset >= replica.readable.start) {
+        let offset = batch.base_offset;
+        let Some(known) = known.iter().find(|known| known.producer_id == id) else {
+            match recent.is_some_and(|recent| batch.max_timestamp >= recent) {
+                true => return Err(format!("does not know producer {id}, whose last batch is at offset {offset}")),
+                false => continue,
+            }
+        };
+        let is_marker = batch.attributes.is_control();
+        let sequence = if is_marker { known.last_sequence } else { batch.last_sequence() };
+        let right = (i32::from(batch.producer_epoch), sequence, batch.attributes.is_transactional() && !is_marker);
+        let said = (known.producer_epoch, known.last_sequence, known.current_txn_start_offset >= 0);
+        if said != right {
+            let [said, right] = [said, right].map(|(epoch, sequence, open)| {
+                format!("epoch {epoch}, sequence {sequence} and {} open transaction", if open { "an" } else { "no" })
+            });
+            return Err(format!(
+                "describes producer {id} with {said}; its last batch, at offset {offset}, means {right}"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// The size of a replica is that of its segments, and only a replica that moves between folders lags (KIP-113).
+pub(super) fn size(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Finding {
+    let topic = DescribableLogDirTopic { topic: replica.topic.clone(), partitions: vec![replica.id.partition] };
+    let answer = match ask(4, DescribeLogDirsRequest { topics: Some(vec![topic]) }.into()) {
+        Some(ResponseBody::DescribeLogDirs(answer)) => {
+            answer.results.into_iter().flat_map(|dir| dir.topics).flat_map(|topic| topic.partitions).next()
+        }
+        _ => None,
+    };
+    let answer = answer.ok_or("leaves it out of DescribeLogDirs")?;
+    let right: i64 = stored.0.iter().map(|segment| segment.bytes.len() as i64).sum();
+    match (answer.partition_size, answer.offset_lag) {
+        (size, 0) if size == right => Ok(()),
+        (size, lag) => {
+            Err(format!("describes it with {size} bytes and a lag of {lag}, and its segments have {right} bytes"))
+        }
+    }
+}

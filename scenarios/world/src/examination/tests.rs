@@ -1,0 +1,229 @@
+//! For each comparison: files or answers that are right, and some that are not.
+
+use bytes::Bytes;
+use tribunal_common::PartitionState;
+use tribunal_contract::Disk;
+use tribunal_language::{Scenario, Source};
+use tribunal_protocol::Uuid;
+use tribunal_protocol::messages::{
+    DescribeQuorumResponse, describe_configs_response as configs, describe_log_dirs_response as dirs,
+    describe_producers_response as producers, describe_topic_partitions_response as pages,
+    list_offsets_response as offsets,
+};
+use tribunal_records::{BatchBuilder, BatchOptions, ControlType, control_key};
+use tribunal_sim::{DiskConfig, NodeDisk, Seed};
+
+use super::*;
+
+const ID: TopicIdPartition = TopicIdPartition { topic: Uuid(1), partition: 0 };
+/// The size of every batch here, in bytes.
+const SIZE: u32 = 72;
+
+/// A record of producer 7 in a transaction, or the marker that aborts it.
+fn batch(offset: i64, time: i64, control: bool) -> Bytes {
+    let (base_offset, base_sequence) = (offset, offset as i32);
+    let options = BatchOptions {
+        base_offset,
+        base_sequence,
+        control,
+        transactional: true,
+        producer_id: 7,
+        producer_epoch: 2,
+        ..Default::default()
+    };
+    let mut builder = BatchBuilder::new(options);
+    builder.append(time, Some(&control_key(ControlType::Abort)), None, &[]);
+    builder.build()
+}
+
+/// Numbers in Kafka's byte order, each after its length.
+fn entry(fields: &[(usize, u32)]) -> Vec<u8> {
+    fields.iter().flat_map(|&(length, number)| u64::from(number).to_be_bytes().into_iter().skip(8 - length)).collect()
+}
+
+/// Offsets 0 to 3 have the times 30, 10, 40 and 50. Offset 2 aborts, and offset 3 is in a second segment. `changed` replaces files.
+fn folder(changed: &[(i64, &str, Vec<u8>)]) -> Folder {
+    let files = [
+        (0, "log", [batch(0, 30, false), batch(1, 10, false), batch(2, 40, true)].concat()),
+        (0, "index", entry(&[(4, 2), (4, 2 * SIZE)])),
+        (0, "timeindex", entry(&[(8, 40), (4, 2)])),
+        (0, "txnindex", entry(&[(2, 0), (8, 7), (8, 0), (8, 2), (8, 3)])),
+        (3, "log", batch(3, 50, false).to_vec()),
+    ];
+    Folder(
+        files
+            .iter()
+            .chain(changed)
+            .map(|(base, kind, bytes)| (format!("{base:020}.{kind}"), bytes.clone().into()))
+            .collect(),
+    )
+}
+
+fn stored() -> Stored {
+    Stored::of(&folder(&[])).unwrap().unwrap()
+}
+
+fn replica() -> Replica {
+    Replica { id: ID, topic: "orders".into(), dir: String::new(), readable: 1..3, leads: true }
+}
+
+#[track_caller]
+fn says(finding: Finding, wrong: &str) {
+    assert!(finding.as_ref().is_err_and(|said| said.contains(wrong)), "{finding:?} does not say: {wrong}");
+}
+
+#[test]
+fn an_index_that_differs_from_its_segment_is_named() {
+    let judged = |folder: Folder| files::indexes(&folder, &Stored::of(&folder)?.unwrap(), SIZE);
+    assert_eq!(judged(folder(&[])), Ok(()));
+    for (base, kind, bytes, wrong) in [
+        (0, "index", Vec::new(), "0.index that lacks offset 2 at position 144"),
+        (0, "index", vec![0; 9], "ends within an entry"),
+        (3, "index", entry(&[(4, 1), (4, SIZE)]), "has offset 4 at position 72, where no such batch is"),
+        (9, "index", Vec::new(), "9.index without its segment"),
+        (0, "timeindex", entry(&[(8, 30), (4, 0)]), "lacks time 40 at offset 2"),
+        (3, "timeindex", entry(&[(8, 60), (4, 0)]), "has time 60 at offset 3"),
+        (0, "txnindex", Vec::new(), "lacks the transaction of producer 7 that is aborted at offset 2"),
+        (3, "txnindex", entry(&[(2, 0), (8, 7), (8, 3), (8, 4), (8, 5)]), "that no marker aborts at offset 4"),
+        (3, "log", batch(2, 50, false).to_vec(), "no batch from offset 3 on"),
+    ] {
+        says(judged(folder(&[(base, kind, bytes)])), wrong);
+    }
+}
+
+#[test]
+fn files_and_handles_that_should_be_gone_are_named() {
+    let mut disk = NodeDisk::new(Seed(0), DiskConfig::default());
+    let file = disk.create("orders-0/0.log.cut0").unwrap();
+    assert_eq!(files::leftovers(&disk), Ok(()));
+    disk.close(file);
+    says(files::leftovers(&disk), "has left orders-0/0.log.cut0 behind");
+    let file = disk.open("orders-0/0.log.cut0").unwrap();
+    disk.remove("orders-0").unwrap();
+    says(files::leftovers(&disk), "keeps removed files open: 1");
+    disk.close(file);
+    for n in 0..4 {
+        assert_eq!(files::leftovers(&disk), Ok(()));
+        disk.create(&format!("{n}.checkpoint")).unwrap();
+    }
+    says(files::leftovers(&disk), "keeps 4 snapshots");
+}
+
+#[test]
+fn a_lookup_finds_neither_deleted_nor_uncommitted_records() {
+    let judged = |readable: std::ops::Range<usize>| {
+        answers::lookups(&replica(), &stored(), &mut |_, request| {
+            let RequestBody::ListOffsets(request) = request else { return None };
+            let time = u64::try_from(request.topics[0].partitions[0].timestamp).unwrap_or(50);
+            let offset =
+                readable.clone().find(|&offset| [30, 10, 40, 50][offset] >= time).map_or(-1, |offset| offset as i64);
+            let partitions = vec![offsets::ListOffsetsPartitionResponse { offset, ..Default::default() }];
+            let topics = vec![offsets::ListOffsetsTopicResponse { partitions, ..Default::default() }];
+            Some(offsets::ListOffsetsResponse { topics, ..Default::default() }.into())
+        })
+    };
+    assert_eq!(judged(1..3), Ok(()));
+    says(judged(0..3), "for timestamp 10 with offset 0, and its log says offset 1");
+    says(judged(1..4), "for timestamp 50 with offset 3, and its log says offset -1");
+}
+
+#[test]
+fn a_producer_is_known_by_its_last_batch_unless_it_may_have_expired() {
+    let judged = |producer_id, last_sequence, current_txn_start_offset, recent| {
+        let state = producers::ProducerState {
+            producer_id,
+            producer_epoch: 2,
+            last_sequence,
+            current_txn_start_offset,
+            ..Default::default()
+        };
+        let partitions = vec![producers::PartitionResponse { active_producers: vec![state], ..Default::default() }];
+        let topics = vec![producers::TopicResponse { partitions, ..Default::default() }];
+        let answer = producers::DescribeProducersResponse { topics, ..Default::default() };
+        answers::producers(&replica(), &stored(), Some(recent), &mut |_, _| Some(answer.clone().into()))
+    };
+    assert_eq!([judged(7, 3, 3, 0), judged(8, 3, 3, 51)], [Ok(()), Ok(())]);
+    says(judged(8, 3, 3, 50), "does not know producer 7");
+    says(judged(7, 1, 3, 0), "with epoch 2, sequence 1 and an open transaction;");
+    says(judged(7, 3, -1, 0), "with epoch 2, sequence 3 and no open transaction;");
+}
+
+#[test]
+fn a_replica_has_the_size_of_its_segments() {
+    let judged = |batches: u32| {
+        let partitions =
+            vec![dirs::DescribeLogDirsPartition { partition_size: (batches * SIZE).into(), ..Default::default() }];
+        let topics = vec![dirs::DescribeLogDirsTopic { partitions, ..Default::default() }];
+        let results = vec![dirs::DescribeLogDirsResult { topics, ..Default::default() }];
+        let answer = dirs::DescribeLogDirsResponse { results, ..Default::default() };
+        answers::size(&replica(), &stored(), &mut |_, _| Some(answer.clone().into()))
+    };
+    assert_eq!(judged(4), Ok(()));
+    says(judged(3), "with 216 bytes and a lag of 0, and its segments have 288 bytes");
+}
+
+#[test]
+fn a_partition_is_described_once_and_as_it_was_committed() {
+    let [replicas, isr, elr] = Default::default();
+    let state = PartitionState {
+        partition: ID,
+        replicas,
+        isr,
+        elr,
+        leader: 1,
+        leader_epoch: -1,
+        partition_epoch: 0,
+        unclean: false,
+    };
+    let judged = |leaders: &[i32]| {
+        let partition =
+            |&leader_id| pages::DescribeTopicPartitionsResponsePartition { leader_id, ..Default::default() };
+        let partitions = leaders.iter().map(partition).collect();
+        let topics =
+            vec![pages::DescribeTopicPartitionsResponseTopic { topic_id: ID.topic, partitions, ..Default::default() }];
+        let answer = pages::DescribeTopicPartitionsResponse { topics, ..Default::default() };
+        descriptions::partitions(&[(ID, Some(state.clone()))].into(), &mut |_, _| Some(answer.clone().into()))
+    };
+    assert_eq!(judged(&[1]), Ok(()));
+    says(judged(&[2]), "as (2, -1, [], []), and not (1, -1, [], [])");
+    says(judged(&[1, 1]), "once too often");
+    says(judged(&[]), "leaves 1 of 1 partitions out");
+}
+
+#[test]
+fn settings_and_voters_are_those_of_the_plan() {
+    let text = r#"
+        name = "altered"
+        topic = [{ name = "orders", retention_ms = 5000 }]
+        workload = [{ kind = "producer", topic = "orders" }]
+        fault = [{ at = "1s", alter_topic = { topic = "orders", retention_ms = 7000 } }]
+    "#;
+    let plan = Plan::generate(
+        &Scenario::parse(Source::new("altered.toml", text)).unwrap_or_else(|wrong| panic!("{wrong}")),
+        0,
+    );
+    let judged = |retention: &str, config_type| {
+        let all = [
+            ("min.insync.replicas", "1"),
+            ("unclean.leader.election.enable", "false"),
+            ("node.id", "1"),
+            ("retention.ms", retention),
+        ];
+        let configs = all.map(|(name, value)| configs::DescribeConfigsResourceResult {
+            name: name.into(),
+            value: Some(value.into()),
+            config_type,
+            ..Default::default()
+        });
+        let results = vec![configs::DescribeConfigsResult { configs: configs.into(), ..Default::default() }];
+        let answer = configs::DescribeConfigsResponse { results, ..Default::default() };
+        descriptions::settings(&plan, NodeId(1), &mut |_, _| Some(answer.clone().into()))
+    };
+    assert_eq!([judged("5000", 2), judged("7000", 2)], [Ok(()), Ok(())]);
+    says(judged("6000", 2), "retention.ms of orders as 6000, and it was set to 5000");
+    says(judged("5000", 5), "as false, which is not of its type 5");
+    says(
+        descriptions::quorum(&plan, NodeId(1), &mut |_, _| Some(DescribeQuorumResponse::default().into())),
+        "and voters []",
+    );
+}
