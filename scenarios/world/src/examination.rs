@@ -72,8 +72,10 @@ pub(super) fn examine(kernel: &mut SimKernel, plan: &Plan, brokers: &[NodeId], n
         let recent = clocks_hold.then(|| kernel.clock(node).as_millis() - RECENT);
         // A harmed disk may hold anything.
         let replicas = if kernel.is_harmed(node) { Vec::new() } else { sample(broker, plan.seed) };
-        if !kernel.is_harmed(node) {
-            note(Property::FilesAgree, None, files::leftovers(kernel.disk(node)));
+        // A sync round closes its files when it is complete, also those that were removed meanwhile.
+        let syncs = broker.replicas().is_some_and(|all| all.iter().any(|replica| replica.log.is_syncing()));
+        if !kernel.is_harmed(node) && !syncs {
+            note(Property::FilesAgree, None, files::leftovers(kernel.disk(node), &replicas));
         }
         let conn = ConnId { initiator: ADMIN, acceptor: node, lane: lanes::CLIENT, attempt: u32::MAX };
         kernel.ask(conn, Event::Up { conn, peer: ADMIN, inbound: true });

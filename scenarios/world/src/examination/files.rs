@@ -7,6 +7,7 @@ use tribunal_records::ControlType;
 use tribunal_sim::NodeDisk;
 
 use super::Finding;
+use super::answers::Replica;
 use super::stored::{Folder, Segment, Stored};
 
 /// A quorum member keeps two snapshots, and removes the oldest once a third one is durable.
@@ -100,15 +101,16 @@ fn aborted(segment: &Segment, bytes: &[u8], open: &mut BTreeSet<i64>) -> Finding
     })
 }
 
-/// Looks for what takes space for ever: removed files that are still open, truncated segments and old snapshots.
-pub(super) fn leftovers(disk: &NodeDisk) -> Finding {
+/// Looks for what takes space for ever: removed files that are still open, old snapshots, and truncated segments of these
+/// replicas. Other folders may not have been recovered yet.
+pub(super) fn leftovers(disk: &NodeDisk, replicas: &[Replica]) -> Finding {
     if let count @ 1.. = disk.removed_and_open() {
         return Err(format!("keeps removed files open: {count}"));
     }
-    // A segment that is about to be removed is open, and a folder that was set aside stays as it is.
+    // A segment that is about to be removed is open.
     let is_cut = |path: &&str| path.rsplit_once('.').is_some_and(|(_, suffix)| suffix.starts_with("cut"));
-    let is_in_use = |path: &&str| !path.contains("-stray/") && !path.contains("-delete/");
-    if let Some(path) = disk.paths().filter(is_cut).filter(is_in_use).find(|path| !disk.is_open(path)) {
+    let paths = replicas.iter().flat_map(|replica| disk.paths_in(&replica.dir));
+    if let Some(path) = paths.filter(is_cut).find(|path| !disk.is_open(path)) {
         return Err(format!("has left {path} behind"));
     }
     match disk.paths().filter(|path| path.ends_with(".checkpoint")).count() {
