@@ -7,6 +7,7 @@
 //!
 //! The leader of a topic that was recreated knows no producer, and accepts any first sequence number from it (KIP-360).
 //! Records that were sent before it acknowledged the first one are therefore in any order, and only later ones are judged.
+//! As for `duplicate` and `send-order`, a batch does not count if a leader took it again because its log begins above the first one.
 
 use std::collections::BTreeMap;
 
@@ -21,6 +22,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
     let judged = |ack: &&Ack| {
         promises.ordered.contains(&ack.producer)
             && !analysis.has_lost(ack.partition)
+            && !analysis.was_taken_again(ack.partition, ack.offset)
             && known.get(&source(ack)).is_none_or(|known| ack.sent > *known)
     };
     let mut acks: Vec<&Ack> = analysis.acks.iter().filter(judged).collect();

@@ -238,6 +238,11 @@ impl Partition {
     /// The first offset that is missing before the batch and was not compacted.
     pub(crate) fn append_compacted(&mut self, node: NodeId, mark: &BatchMark) -> Result<bool, i64> {
         let log = &self.replica_mut(node).log;
+        // An empty mirror begins with its first batch, which may be a rewritten one too.
+        if log.is_empty() && mark.base < log.end() {
+            self.restart(node, mark.base);
+        }
+        let log = &self.replica_mut(node).log;
         let (end, whole) = (log.end(), mark.base == log.end() && !self.compaction.is_rewritten(mark));
         if whole || mark.base < end || mark.base < self.committed.log.base() {
             return Ok(false);

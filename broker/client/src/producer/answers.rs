@@ -181,6 +181,11 @@ impl Producer {
             let queue = &mut self.queues[slot as usize];
             let first = batch.first();
             let is_first = queue.batches.iter().all(|other| other.sequence.is_none() || other.first() > first);
+            // A broker that lags behind may refuse for the deleted topic, while the current one has the batch. With a new
+            // number it would have it twice.
+            if is_first && batch.maybe_appended && !is_doubtful && queue.sequences.is_new_log() {
+                return self.give_up(slot, batch, error, io);
+            }
             return match queue.sequences.out_of_order(first, is_first, batch.sequence.filter(|_| is_doubtful)) {
                 // Only the coordinator can begin another epoch, between two transactions.
                 OutOfOrder::Renumber if self.transactor.is_some() => self.give_up(slot, batch, error, io),

@@ -220,6 +220,11 @@ impl Sequences {
         if self.acknowledged == NO_SEQUENCE { 0 } else { after(self.acknowledged, 1) }
     }
 
+    /// Whether the topic seems to have been made again, and its new log has acknowledged nothing yet.
+    pub(crate) fn is_new_log(&self) -> bool {
+        self.is_new_log
+    }
+
     /// Whether there is a hole, or the numbers may restart.
     pub(crate) fn is_disturbed(&self) -> bool {
         self.restarting || self.is_new_log || self.hole != Hole::None
