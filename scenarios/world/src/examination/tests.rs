@@ -207,6 +207,7 @@ fn settings_and_voters_are_those_of_the_plan() {
         let all = [
             ("min.insync.replicas", "1"),
             ("unclean.leader.election.enable", "false"),
+            ("flush.messages", "9223372036854775807"),
             ("node.id", "1"),
             ("retention.ms", retention),
         ];
