@@ -85,11 +85,11 @@ found() {
     folder=$(field folder <<<"$line")
     read -ra command <<<"$(field replay <<<"$line")"
     status=0
-    "$release" "${command[@]:1}" --out "$work/replay" --message-format json >"$work/replay.jsonl" || status=$?
+    "$release" "${command[@]:1}" --no-report --out "$work/replay" --message-format json >"$work/replay.jsonl" || status=$?
     [[ $status -eq 100 ]] || { echo "$bug: ${command[*]}: exit code $status" && return 1; }
     again=$(grep '"type":"run"' "$work/replay.jsonl" | field trace_hash)
     [[ $again == "$hash" ]] || { echo "$bug: trace $hash, replayed $again" && return 1; }
-    "$release" run "$folder/plan.toml" --out "$work/without" >"$work/without.txt" ||
+    "$release" run "$folder/plan.toml" --no-report --out "$work/without" >"$work/without.txt" ||
         { cat "$work/without.txt" && echo "$bug: the plan fails without the bug too" && return 1; }
     printf '%-20s %s seed %s, trace %s, replayed\n' "$bug" "$(field scenario <<<"$line")" "$(field seed <<<"$line")" "$hash"
 }

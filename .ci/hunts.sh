@@ -2,7 +2,7 @@
 
 # The catalog holds, and each of its faults strikes in some run. So does the sweep over the steps of a commit.
 catalog_holds() {
-    "$release" run --profile ci --check-refinement --out "$work/catalog" | tee "$work/catalog.txt" || return 1
+    "$release" run --no-fail-fast --check-refinement --out "$work/catalog" | tee "$work/catalog.txt" || return 1
     ! grep -q '^warning' "$work/catalog.txt" || return 1
     "$release" sweep commit-survives-a-crash-at-each-step --out "$work/steps"
 }

@@ -2,13 +2,14 @@
 # Foreign judges: real clients with real brokers, our responses compared with Apache Kafka's, Kafka's own file reader, bad
 # input, and kills.
 
+# The judges that need only the `release` build, or the `debug` build too.
 foreign_judges() {
-    tests/interop/run.sh
+    tests/interop/run.sh --needing "$1"
 }
 
-# Brokers are killed for longer under transactions of version 0.
+# The judges that .ci/run gives less time.
 long_judges() {
-    tests/interop/run.sh transactions --long
+    tests/interop/run.sh hostile producers transactions --long
 }
 
 # The judges judge Apache Kafka, which tests them.

@@ -26,3 +26,8 @@ fetch() {
 release_build() {
     cargo build --release --locked
 }
+
+# The tests, the command line and the judges' programs. A second call waits for the first.
+debug_build() {
+    cargo build --workspace --all-targets --locked
+}

@@ -7,6 +7,4 @@ here=$(cd "$(dirname "$0")" && pwd)
 if [[ " $* " == *" suites "* ]]; then "$here/install-suites.sh" librdkafka; fi
 if [[ " $* " == *" rskafka "* ]]; then "$here/install-suites.sh" rskafka; fi
 if [[ -z "${TRIBUNAL:-}" ]]; then (cd "$here/../.." && cargo build --quiet --release --locked); fi
-# The judges' own programs are debug builds. With examples they have the features of the tests, and share their build.
-(cd "$here/../.." && cargo build --quiet --locked --workspace --bins --examples)
 exec "${INTEROP_HOME:-$here/../../target/interop}/python/bin/python" "$here/runner/run.py" "$@"

@@ -77,7 +77,7 @@ impl Metadata {
         }
         let number = self.topics.len() as u32;
         // The name is kept for the client's lifetime, so it must not share the memory of a frame.
-        let name = name.detach();
+        let name = name.clone();
         self.by_name.insert(name.clone(), number);
         let own_slot = self.new_slot(number, -1);
         self.topics.push(Topic {
@@ -188,7 +188,7 @@ impl Metadata {
                 && regex.is_match(name)
                 && self.topic_or_new(name).is_some()
             {
-                search.found.insert(name.detach());
+                search.found.insert(name.clone());
             }
         }
         self.search = Some(search);

@@ -100,6 +100,7 @@ impl Net {
     }
 
     /// The next message of this broker to itself. Call until it returns `None`.
+    #[inline]
     pub fn next_local(&mut self) -> Option<Local> {
         if let Some((lane, body)) = self.loopback.answers.pop_front() {
             return Some(Local::Answer(lane, body));
@@ -211,6 +212,7 @@ impl Net {
     }
 
     /// The next request that waited behind one that is now answered.
+    #[inline]
     pub fn next_ready(&mut self) -> Option<(ConnId, i16, RequestBody)> {
         while let Some(conn) = self.ready.pop() {
             let Some(incoming) = self.incoming.get_mut(&conn) else { continue };

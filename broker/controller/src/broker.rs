@@ -94,13 +94,13 @@ impl BrokerRegistration {
             return Err(ReplayError::InvalidRecord("broker id out of range"));
         }
         let endpoints = record.end_points.iter().map(|endpoint| Endpoint {
-            name: endpoint.name.detach(),
-            host: endpoint.host.detach(),
+            name: endpoint.name.clone(),
+            host: endpoint.host.clone(),
             port: endpoint.port,
             security_protocol: endpoint.security_protocol,
         });
         let features = record.features.iter().map(|feature| SupportedFeature {
-            name: feature.name.detach(),
+            name: feature.name.clone(),
             min: feature.min_supported_version,
             max: feature.max_supported_version,
         });
@@ -110,7 +110,7 @@ impl BrokerRegistration {
             incarnation: record.incarnation_id,
             endpoints: endpoints.collect(),
             features: features.collect(),
-            rack: record.rack.as_ref().map(Str::detach),
+            rack: record.rack.clone(),
             directories: record.log_dirs.clone(),
             fenced: record.fenced,
             in_controlled_shutdown: record.in_controlled_shutdown,

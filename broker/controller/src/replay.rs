@@ -8,7 +8,7 @@ use tribunal_protocol::messages::{
     BrokerRegistrationChangeRecord, ConfigRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord,
     TopicRecord,
 };
-use tribunal_protocol::{MetadataRecord, Str, Uuid};
+use tribunal_protocol::{MetadataRecord, Uuid};
 
 use crate::image::Content;
 use crate::{BrokerRegistration, ConfigResource, MetadataImage, NO_LEADER, PartitionRegistration, TopicImage};
@@ -163,7 +163,7 @@ impl Content {
                 }
                 match record.feature_level {
                     0 => self.features.remove(&record.name),
-                    level => self.features.insert(record.name.detach(), level),
+                    level => self.features.insert(record.name.clone(), level),
                 };
                 Ok(())
             }
@@ -254,7 +254,7 @@ impl Content {
         if self.topics.contains_key(&id) || self.names.contains_key(&record.name) {
             return Err(ReplayError::TopicExists(id));
         }
-        let name = record.name.detach();
+        let name = record.name.clone();
         self.names.insert(name.clone(), id);
         self.topics.insert(id, Arc::new(TopicImage { id, name, partitions: Default::default() }));
         changes(Change::TopicCreated(id));
@@ -306,12 +306,12 @@ impl Content {
     }
 
     fn set_config(&mut self, record: &ConfigRecord, changes: &mut impl FnMut(Change)) {
-        let resource = ConfigResource { kind: record.resource_type, name: record.resource_name.detach() };
+        let resource = ConfigResource { kind: record.resource_type, name: record.resource_name.clone() };
         let topic = if resource.kind == ConfigResource::TOPIC { self.names.get(&resource.name) } else { None };
         match &record.value {
             Some(value) => {
                 let settings = self.configs.entry(resource).or_default();
-                settings.insert(record.name.detach(), Str::detach(value));
+                settings.insert(record.name.clone(), value.clone());
             }
             None => {
                 if let Some(settings) = self.configs.get_mut(&resource) {

@@ -90,13 +90,13 @@ impl Machine for Broker {
     ) {
         let Broker { cfg, net, parts } = self;
         let mut io = Io { cfg, now, disk, fx, net };
-        match (event, parts) {
-            (Event::Start, parts) => match Parts::open(&mut io) {
+        match parts {
+            _ if matches!(event, Event::Start) => match Parts::open(&mut io) {
                 Ok(opened) => *parts = Some(Box::new(opened)),
                 Err(reason) => io.fx.halt(reason),
             },
-            (event, Some(parts)) => parts.handle(event, &mut io),
-            (_, None) => {}
+            Some(parts) => parts.handle(event, &mut io),
+            None => {}
         }
     }
 }

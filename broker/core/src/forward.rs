@@ -121,7 +121,7 @@ impl Forwarder {
                 OFFSETS_TOPIC => offsets_topic(io.cfg),
                 TRANSACTIONS_TOPIC => transactions_topic(io.cfg),
                 _ => CreatableTopic {
-                    name: name.detach(),
+                    name: name.clone(),
                     num_partitions: io.cfg.topic.num_partitions,
                     replication_factor: io.cfg.topic.replication_factor,
                     ..Default::default()

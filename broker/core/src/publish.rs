@@ -248,7 +248,7 @@ fn read_snapshot(end: i64, epoch: i32, content: Bytes) -> Option<MetadataImage> 
 
 fn settings(name: Str, config: &TopicConfig, may_have_gaps: bool) -> TopicSettings {
     TopicSettings {
-        name: name.detach(),
+        name: name.clone(),
         min_insync_replicas: config.min_insync_replicas,
         max_message_bytes: config.max_message_bytes,
         flush: config.flush,

@@ -83,7 +83,7 @@ impl Groups {
 
     /// Serves the part of DeleteGroups that concerns one group.
     pub fn delete(&mut self, ticket: Ticket, id: &Str, out: &mut Out) {
-        let id = id.detach();
+        let id = id.clone();
         let (group, consumers) = (self.groups.get(&id), self.consumers.get(&id));
         if group.is_none() && consumers.is_none() {
             return out.reply(ticket, Reply::Delete(ErrorCode::GroupIdNotFound));
@@ -116,7 +116,7 @@ impl Groups {
         missing: impl Fn(&Str, i32) -> Option<ErrorCode>,
         out: &mut Out,
     ) {
-        let id = request.group_id.detach();
+        let id = request.group_id.clone();
         let refuse = |error: ErrorCode, out: &mut Out| {
             let response = OffsetDeleteResponse { error_code: error.code(), ..OffsetDeleteResponse::default() };
             out.reply(ticket, Reply::OffsetDelete(response));
@@ -135,7 +135,7 @@ impl Groups {
         let of_consumers = consumers.map(|group| group.subscribes_to());
         let mut offsets = Vec::new();
         let topics = request.topics.iter().map(|topic| {
-            let name = topic.name.detach();
+            let name = topic.name.clone();
             let in_use = of_classic.as_ref().is_some_and(|reads| reads(&name))
                 || of_consumers.as_ref().is_some_and(|reads| reads(&name));
             let partitions = topic.partitions.iter().map(|partition| {

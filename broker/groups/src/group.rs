@@ -121,7 +121,7 @@ impl Group {
     /// Adds a member. The first one determines the protocol type and becomes leader.
     pub(crate) fn add(&mut self, member: Member, protocol_type: &Str) {
         if self.members.is_empty() {
-            self.protocol_type = Some(protocol_type.detach());
+            self.protocol_type = Some(protocol_type.clone());
         }
         if self.leader.is_none() {
             self.leader = Some(member.id.clone());

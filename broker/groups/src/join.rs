@@ -35,7 +35,7 @@ impl Groups {
             let response = JoinGroupResponse { error_code: error.code(), member_id, ..JoinGroupResponse::default() };
             out.reply(ticket, Reply::Join(response));
         };
-        let id = request.group_id.detach();
+        let id = request.group_id.clone();
         if id.is_empty() {
             return refuse(ErrorCode::InvalidGroupId, &request.member_id, out);
         }
@@ -91,7 +91,7 @@ impl Groups {
     /// Handles the JoinGroup of a member, or of a client that was given its member id.
     fn join_again(&mut self, ticket: Ticket, id: Str, request: JoinGroupRequest, cx: Context<'_>, out: &mut Out) {
         let Some(group) = self.groups.get_mut(&id) else { return };
-        let member_id = request.member_id.detach();
+        let member_id = request.member_id.clone();
         if group.pending.contains(&member_id) && request.group_instance_id.is_none() {
             return self.add_member(ticket, id, member_id, &request, cx, out);
         }
@@ -135,7 +135,7 @@ impl Groups {
         let Some(group) = self.groups.get_mut(&id) else { return };
         let member = Member {
             id: member_id.clone(),
-            instance: request.group_instance_id.as_ref().map(Str::detach),
+            instance: request.group_instance_id.clone(),
             client_id: Str::from(cx.caller.name),
             client_host: Str::from(cx.caller.host),
             session_timeout_ms: request.session_timeout_ms,

@@ -14,7 +14,7 @@ const BATCH_SINCE: i16 = 3;
 impl Groups {
     /// Serves LeaveGroup.
     pub fn leave(&mut self, ticket: Ticket, version: i16, request: LeaveGroupRequest, cx: Context<'_>, out: &mut Out) {
-        let id = request.group_id.detach();
+        let id = request.group_id.clone();
         if id.is_empty() {
             let error_code = ErrorCode::InvalidGroupId.code();
             return out.reply(ticket, Reply::Leave(LeaveGroupResponse { error_code, ..Default::default() }));
@@ -40,7 +40,7 @@ impl Groups {
             let known = instance.and_then(|instance| group.instances.get(instance));
             known.cloned().ok_or(ErrorCode::UnknownMemberId)?
         } else {
-            leaving.member_id.detach()
+            leaving.member_id.clone()
         };
         if group.pending.remove(&member) {
             out.cancel(Alarm::Session { group: id.clone(), member });

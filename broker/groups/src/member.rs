@@ -70,7 +70,7 @@ pub(crate) fn detached(protocols: &[JoinGroupRequestProtocol]) -> Vec<(Str, Byte
     let mut copied: Vec<(Str, Bytes)> = Vec::with_capacity(protocols.len());
     for protocol in protocols {
         if !copied.iter().any(|(name, _)| *name == protocol.name) {
-            copied.push((protocol.name.detach(), Bytes::copy_from_slice(&protocol.metadata)));
+            copied.push((protocol.name.clone(), Bytes::copy_from_slice(&protocol.metadata)));
         }
     }
     copied

@@ -49,7 +49,7 @@ impl Offset {
         Offset {
             offset: value.offset,
             leader_epoch: value.leader_epoch,
-            metadata: value.metadata.detach(),
+            metadata: value.metadata.clone(),
             committed_ms: value.commit_timestamp,
             expires_ms: value.expire_timestamp,
             topic_id: value.topic_id,
@@ -80,7 +80,7 @@ impl Groups {
         cx: Context<'_>,
         out: &mut Out,
     ) {
-        let id = request.group_id.detach();
+        let id = request.group_id.clone();
         if let Err(error) = self.may_commit(&id, version, &request, cx) {
             return out.reply(ticket, Reply::Commit(refuse_commit(&request, refused, error)));
         }
@@ -97,7 +97,7 @@ impl Groups {
         let mut offsets = Vec::new();
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in &request.topics {
-            let name = topic.name.detach();
+            let name = topic.name.clone();
             let mut partitions = Vec::with_capacity(topic.partitions.len());
             for partition in &topic.partitions {
                 let metadata = partition.committed_metadata.as_ref();
@@ -109,7 +109,7 @@ impl Groups {
                         let offset = Offset {
                             offset: partition.committed_offset,
                             leader_epoch: partition.committed_leader_epoch,
-                            metadata: metadata.map(Str::detach).unwrap_or_default(),
+                            metadata: metadata.cloned().unwrap_or_default(),
                             committed_ms: cx.now_ms,
                             expires_ms,
                             topic_id: topic.topic_id,
@@ -137,7 +137,7 @@ impl Groups {
             ticket: Some(ticket),
             group: id,
             generation: known.map_or(generation, |group| group.target_epoch),
-            member: request.member_id.detach(),
+            member: request.member_id.clone(),
             offsets,
             response,
         };

@@ -22,13 +22,13 @@ impl Groups {
     pub fn replay(&mut self, record: GroupRecord) -> bool {
         match record {
             GroupRecord::Offset(key, Some(value)) => {
-                let (group, topic) = (key.group.detach(), key.topic.detach());
+                let (group, topic) = (key.group.clone(), key.topic.clone());
                 self.supersede_all(&group, &topic, key.partition);
                 self.store(&group, &[(topic, key.partition, Offset::from_record(value))]);
             }
             GroupRecord::Offset(key, None) => self.unstore(&key.group, &[(key.topic, key.partition)], false),
             GroupRecord::Group(key, Some(value)) => {
-                let group = self.groups.entry(key.group.detach()).or_insert_with(|| Group::new(0));
+                let group = self.groups.entry(key.group.clone()).or_insert_with(|| Group::new(0));
                 restore(group, value);
             }
             GroupRecord::Group(key, None) => {
@@ -62,14 +62,14 @@ impl Groups {
         if matches!(record, GroupRecord::ConsumerGroup(_, None)) {
             return self.consumers.remove(id).is_some();
         }
-        Arc::make_mut(self.consumers.entry(id.detach()).or_default()).apply(record)
+        Arc::make_mut(self.consumers.entry(id.clone()).or_default()).apply(record)
     }
 
     /// Applies a record of a producer's transaction, which may still be open.
     pub fn replay_in_transaction(&mut self, producer_id: i64, record: GroupRecord) {
         match record {
             GroupRecord::Offset(key, Some(value)) => {
-                let (group, topic) = (key.group.detach(), key.topic.detach());
+                let (group, topic) = (key.group.clone(), key.topic.clone());
                 self.keep(producer_id, &group, &topic, key.partition, Offset::from_record(value));
             }
             // No coordinator writes these in a transaction.
@@ -106,12 +106,12 @@ impl Groups {
 
 /// Restores a group from its record.
 fn restore(group: &mut Group, value: GroupMetadataValue) {
-    let protocol = value.protocol.as_ref().map(Str::detach);
+    let protocol = value.protocol.clone();
     let member = |member: tribunal_protocol::messages::group_metadata_value::MemberMetadata| Member {
-        id: member.member_id.detach(),
-        instance: member.group_instance_id.as_ref().map(Str::detach),
-        client_id: member.client_id.detach(),
-        client_host: member.client_host.detach(),
+        id: member.member_id.clone(),
+        instance: member.group_instance_id.clone(),
+        client_id: member.client_id.clone(),
+        client_host: member.client_host.clone(),
         session_timeout_ms: member.session_timeout,
         // Version 0 has no rebalance timeout. The session timeout serves for both.
         rebalance_timeout_ms: if member.rebalance_timeout < 0 {
@@ -136,8 +136,8 @@ fn restore(group: &mut Group, value: GroupMetadataValue) {
         delay_left_ms: 0,
         state_since_ms: value.current_state_timestamp,
         generation: value.generation,
-        protocol_type: Some(value.protocol_type.detach()).filter(|kind| !kind.is_empty()),
-        leader: value.leader.as_ref().map(Str::detach).filter(|leader| members.contains_key(leader)),
+        protocol_type: Some(value.protocol_type.clone()).filter(|kind| !kind.is_empty()),
+        leader: value.leader.clone().filter(|leader| members.contains_key(leader)),
         instances: instances.collect(),
         pending: BTreeSet::new(),
         unsynced: BTreeSet::new(),

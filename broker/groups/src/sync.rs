@@ -27,7 +27,7 @@ impl Groups {
         if request.group_id.is_empty() {
             return Err(ErrorCode::InvalidGroupId);
         }
-        let id = request.group_id.detach();
+        let id = request.group_id.clone();
         let group = self.groups.get_mut(&id).ok_or(ErrorCode::UnknownMemberId)?;
         group.check_member(&request.member_id, request.group_instance_id.as_ref())?;
         if request.generation_id != group.generation {
@@ -59,7 +59,7 @@ impl Groups {
                 if leads {
                     let given = request.assignments.iter().filter(|given| group.members.contains_key(&given.member_id));
                     let mut assignment: BTreeMap<Str, Bytes> = given
-                        .map(|given| (given.member_id.detach(), Bytes::copy_from_slice(&given.assignment)))
+                        .map(|given| (given.member_id.clone(), Bytes::copy_from_slice(&given.assignment)))
                         .collect();
                     // By its members the assignment is told from that of another group with this id and generation.
                     for member in group.members.keys() {

@@ -42,14 +42,14 @@ impl Groups {
         cx: Context<'_>,
         out: &mut Out,
     ) {
-        let id = request.group_id.detach();
+        let id = request.group_id.clone();
         if let Err(error) = self.may_commit_in_transaction(&id, request, cx) {
             return out.reply(ticket, Reply::TransactionalCommit(refuse_all(request, refused, error)));
         }
         let mut offsets = Vec::new();
         let mut topics = Vec::with_capacity(request.topics.len());
         for topic in &request.topics {
-            let name = topic.name.detach();
+            let name = topic.name.clone();
             let mut partitions = Vec::with_capacity(topic.partitions.len());
             for partition in &topic.partitions {
                 let (index, metadata) = (partition.partition_index, partition.committed_metadata.as_ref());
@@ -61,7 +61,7 @@ impl Groups {
                         let offset = Offset {
                             offset: partition.committed_offset,
                             leader_epoch: partition.committed_leader_epoch,
-                            metadata: metadata.map(Str::detach).unwrap_or_default(),
+                            metadata: metadata.cloned().unwrap_or_default(),
                             committed_ms: cx.now_ms,
                             expires_ms: -1,
                             topic_id: Uuid::ZERO,

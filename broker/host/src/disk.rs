@@ -2,6 +2,9 @@
 //!
 //! Appends, reads and renames go to the page cache and return at once, on the core's thread. Syncs run on a thread of
 //! their own ([`crate::sync`]) and complete as events.
+//!
+//! An owner that works in turns ([`Files::in_turns`]) saves writes: the first append of a turn to a file is written at once, so
+//! a disk that is full or broken says so, and the small ones behind it are held for one more write.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -17,6 +20,11 @@ use tribunal_contract::{Disk, DiskError, FileId, SyncOp};
 use crate::host::{DiskOperation, Host};
 use crate::sync::{Job, Syncer};
 
+/// The largest append that is held, in bytes. Copying a larger one costs more than a call of the system.
+const SMALL: usize = 8 << 10;
+/// The most bytes that are held for all files together.
+const MOST_HELD: usize = 256 << 10;
+
 /// The files of one broker, below its folder.
 #[derive(Debug)]
 pub struct Files {
@@ -26,6 +34,12 @@ pub struct Files {
     syncer: Syncer,
     /// The machine with the disk, which may fail operations.
     host: Arc<Host>,
+    /// The number of the present turn. `None` if every append is written at once.
+    turn: Option<u64>,
+    /// The files with held appends, and the bytes of all those.
+    holding: (Vec<FileId>, usize),
+    /// The error at which held appends were lost. Every later change of a file fails with it.
+    lost: Option<DiskError>,
 }
 
 #[derive(Debug)]
@@ -35,17 +49,83 @@ struct Open {
     len: u64,
     /// The length that a power loss leaves at least: that of the last sync, or that at the opening.
     synced: Arc<AtomicU64>,
+    /// The turn of the last append.
+    turn: Option<u64>,
+    /// The end of the file, which `len` includes and the system does not have yet.
+    held: Vec<u8>,
+}
+
+impl Open {
+    /// The length of the file in the system.
+    fn written(&self) -> u64 {
+        self.len - self.held.len() as u64
+    }
+}
+
+impl Drop for Files {
+    fn drop(&mut self) {
+        // A process that ends keeps what it has appended. A failure is in the log.
+        let _ = self.write_held();
+    }
 }
 
 impl Files {
     /// The files below `root`. The folder exists, and no other process uses it.
     pub fn new(root: PathBuf, syncer: Syncer, host: Arc<Host>) -> Files {
-        Files { root, open: Vec::new(), free: Vec::new(), syncer, host }
+        Files {
+            root,
+            open: Vec::new(),
+            free: Vec::new(),
+            syncer,
+            host,
+            turn: None,
+            holding: (Vec::new(), 0),
+            lost: None,
+        }
+    }
+
+    /// Lets small appends be held. The owner must call [`Files::end_turn`] before anything leaves its process, and before it
+    /// waits while [`Files::is_due`].
+    pub fn in_turns(mut self) -> Files {
+        self.turn = Some(0);
+        self
+    }
+
+    /// Whether [`Files::end_turn`] has something to write or to report.
+    pub fn is_due(&self) -> bool {
+        !self.holding.0.is_empty() || self.lost.is_some()
+    }
+
+    /// Writes the held appends.
+    ///
+    /// # Errors
+    /// If any were lost, now or earlier. The machine takes them for written, so it must end without another message.
+    pub fn end_turn(&mut self) -> Result<(), DiskError> {
+        self.turn = self.turn.map(|turn| turn + 1);
+        self.write_held()
+    }
+
+    fn write_held(&mut self) -> Result<(), DiskError> {
+        self.holding.1 = 0;
+        for file in self.holding.0.drain(..) {
+            let Some(open) = &mut self.open[file.0 as usize] else { continue };
+            let position = open.written();
+            let written = open.file.write_all_at(&std::mem::take(&mut open.held), position);
+            self.lost = self.lost.or(written.map_err(failed("append to", Path::new("an open file"))).err());
+        }
+        self.lost.map_or(Ok(()), Err)
+    }
+
+    /// Precedes an operation that must not overtake held appends.
+    fn begin(&mut self, operation: DiskOperation, bytes: usize) -> Result<(), DiskError> {
+        self.write_held()?;
+        self.host.check(operation, bytes)
     }
 
     /// Cuts off what no sync has covered, as a power loss may. It is kinder than a real one: names and truncations stay,
     /// and so does what an earlier process has written.
     pub fn lose_power(&mut self) {
+        let _ = self.write_held();
         for open in self.open.iter().flatten() {
             let synced = open.synced.load(Ordering::Relaxed);
             if synced < open.len
@@ -61,7 +141,13 @@ impl Files {
     }
 
     fn add(&mut self, file: File, len: u64) -> FileId {
-        let open = Some(Open { file: Arc::new(file), len, synced: Arc::new(AtomicU64::new(len)) });
+        let open = Some(Open {
+            file: Arc::new(file),
+            len,
+            synced: Arc::new(AtomicU64::new(len)),
+            turn: None,
+            held: Vec::new(),
+        });
         match self.free.pop() {
             Some(slot) => {
                 self.open[slot as usize] = open;
@@ -81,7 +167,7 @@ impl Files {
 
 impl Disk for Files {
     fn open(&mut self, path: &str) -> Result<FileId, DiskError> {
-        self.host.check(DiskOperation::Open, 0)?;
+        self.begin(DiskOperation::Open, 0)?;
         let path = self.path(path);
         let file = OpenOptions::new().read(true).write(true).open(&path).map_err(failed("open", &path))?;
         let len = file.metadata().map_err(failed("stat", &path))?.len();
@@ -89,7 +175,7 @@ impl Disk for Files {
     }
 
     fn create(&mut self, path: &str) -> Result<FileId, DiskError> {
-        self.host.check(DiskOperation::Create, 0)?;
+        self.begin(DiskOperation::Create, 0)?;
         let path = self.path(path);
         // An existing file of that name is replaced and not emptied, so that handles to it keep its contents.
         match fs::remove_file(&path) {
@@ -118,8 +204,20 @@ impl Disk for Files {
 
     fn append(&mut self, file: FileId, data: Bytes) -> Result<u64, DiskError> {
         self.host.check(DiskOperation::Append, data.len())?;
+        let (turn, fits) = (self.turn, data.len() <= SMALL.min(MOST_HELD - self.holding.1) && self.lost.is_none());
         let open = self.get(file)?;
         let position = open.len;
+        let follows = std::mem::replace(&mut open.turn, turn).is_some_and(|last| Some(last) == turn);
+        if follows && fits {
+            let is_first = open.held.is_empty();
+            open.held.extend_from_slice(&data);
+            open.len += data.len() as u64;
+            self.holding.0.extend(is_first.then_some(file));
+            self.holding.1 += data.len();
+            return Ok(position);
+        }
+        self.write_held()?;
+        let open = self.get(file)?;
         match open.file.write_all_at(&data, position) {
             Ok(()) => {
                 open.len += data.len() as u64;
@@ -134,7 +232,7 @@ impl Disk for Files {
     }
 
     fn write(&mut self, file: FileId, position: u64, data: Bytes) -> Result<(), DiskError> {
-        self.host.check(DiskOperation::Append, data.len())?;
+        self.begin(DiskOperation::Append, data.len())?;
         let open = self.get(file)?;
         let written = open.file.write_all_at(&data, position);
         open.len = open.len.max(position + data.len() as u64);
@@ -148,6 +246,13 @@ impl Disk for Files {
         self.host.check(DiskOperation::Read, 0)?;
         let open = self.get(file)?;
         let len = len.min(open.len.saturating_sub(position) as usize);
+        if len > 0 && position + len as u64 > open.written() {
+            match position.checked_sub(open.written()) {
+                Some(at) => return Ok(Bytes::copy_from_slice(&open.held[at as usize..][..len])),
+                None => self.write_held()?,
+            }
+        }
+        let open = self.get(file)?;
         let mut buffer = Vec::with_capacity(len);
         while buffer.len() < len {
             let at = position + buffer.len() as u64;
@@ -164,7 +269,7 @@ impl Disk for Files {
     }
 
     fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
-        self.host.check(DiskOperation::Truncate, 0)?;
+        self.begin(DiskOperation::Truncate, 0)?;
         let open = self.get(file)?;
         open.file.set_len(len).map_err(failed("truncate", Path::new("an open file")))?;
         open.len = len;
@@ -173,7 +278,7 @@ impl Disk for Files {
     }
 
     fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.host.check(DiskOperation::Rename, 0)?;
+        self.begin(DiskOperation::Rename, 0)?;
         let (from, to) = (self.path(from), self.path(to));
         if from.is_file() && to.is_dir() {
             set_aside(&to)?;
@@ -182,7 +287,7 @@ impl Disk for Files {
     }
 
     fn remove(&mut self, path: &str) -> Result<(), DiskError> {
-        self.host.check(DiskOperation::Remove, 0)?;
+        self.begin(DiskOperation::Remove, 0)?;
         let path = self.path(path);
         let metadata = fs::symlink_metadata(&path).map_err(failed("remove", &path))?;
         let removed = if metadata.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
@@ -205,6 +310,8 @@ impl Disk for Files {
     }
 
     fn close(&mut self, file: FileId) {
+        // The end of the turn reports a failure.
+        let _ = self.write_held();
         if let Some(slot) = self.open.get_mut(file.0 as usize)
             && slot.take().is_some()
         {
@@ -213,7 +320,7 @@ impl Disk for Files {
     }
 
     fn sync(&mut self, file: FileId, op: SyncOp) {
-        let job = match self.get(file) {
+        let job = match self.write_held().and_then(|()| self.get(file)) {
             Ok(open) => Job::File { file: open.file.clone(), op, synced: Some((open.synced.clone(), open.len)) },
             Err(error) => Job::Failed(error, op),
         };
@@ -267,3 +374,6 @@ fn failed<'a>(what: &'static str, path: &'a Path) -> impl FnOnce(io::Error) -> D
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -23,7 +23,10 @@ pub(crate) use crate::clean::{CLEANED, SWAP};
 
 /// The path of a segment's file.
 pub(crate) fn segment_file(dir: &str, base_offset: i64, kind: &str) -> String {
-    format!("{dir}/{base_offset:020}.{kind}")
+    // `format!` pads digit by digit, which took a hundredth of a hunt.
+    const ZEROS: &str = "00000000000000000000";
+    let digits = base_offset.to_string();
+    [dir, "/", &ZEROS[digits.len()..], &digits, ".", kind].concat()
 }
 
 /// The parent folder of `dir`. The root is the empty path.

@@ -63,7 +63,7 @@ impl Origin {
         [names::DEAD_LETTER, names::RETRY_TOPIC].into_iter().find_map(|names| {
             let value = |name: &str| last(headers, &format!("{}{name}", names.original));
             Some(Origin {
-                topic: Str::from_utf8(value("topic")?.clone()).ok()?.detach(),
+                topic: Str::from_utf8(value("topic")?).ok()?,
                 partition: i32::from_be_bytes(value("partition")?[..].try_into().ok()?),
                 offset: long(value("offset")?)?,
                 timestamp: long(value("timestamp")?)?,

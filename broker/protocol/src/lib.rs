@@ -12,9 +12,8 @@
 //! | bounded decoding; writing and measuring | `src/read.rs`, `src/write.rs` |
 //! | records of the metadata log; of `__consumer_offsets`; of `__transaction_state` | `src/metadata_record.rs`, `src/group_record.rs`, `src/transaction_record.rs` |
 //!
-//! A decoder never panics and never allocates more than the size of its frame justifies: see [`Reader`]. Strings and
-//! bytes are slices of their frame, which stays in memory as long as any of them. So copy ([`Str::detach`]) what is
-//! stored for long.
+//! A decoder never panics and never allocates more than the size of its frame justifies: see [`Reader`]. Bytes are
+//! slices of their frame, which stays in memory as long as any of them. So copy what is stored for long.
 //!
 //! It does not know the contents of a record batch.
 

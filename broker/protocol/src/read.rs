@@ -10,7 +10,7 @@ use crate::write::Sink;
 
 /// The heap that decoding may allocate, as a multiple of the bytes that it reads.
 ///
-/// Checking the counts of arrays is not enough: a one-byte string becomes a handle of 32 bytes. The densest valid
+/// Checking the counts of arrays is not enough: a one-byte string becomes a value of 24 bytes. The densest valid
 /// messages (topic names of a few characters, old versions of structs that have grown since) stay below this limit or
 /// below [`HEAP_FLOOR`].
 pub const HEAP_PER_BYTE: usize = 8;
@@ -20,8 +20,8 @@ pub const HEAP_FLOOR: usize = 16 * 1024;
 
 /// Reads one frame, or a part of it.
 ///
-/// Nothing is copied: strings and bytes are slices of the input, and only arrays need heap. An array's count is checked
-/// against the remaining bytes. Before its elements are allocated, they are charged to a budget of [`HEAP_PER_BYTE`]
+/// Bytes are slices of the input, and only arrays and long strings need heap. An array's count is checked
+/// against the remaining bytes. Before anything is allocated, it is charged to a budget of [`HEAP_PER_BYTE`]
 /// times the size of the input, or [`HEAP_FLOOR`] if that is larger.
 #[derive(Clone, Debug)]
 pub struct Reader {
@@ -176,6 +176,12 @@ impl Reader {
         Ok(slice)
     }
 
+    /// Takes bytes from the heap budget.
+    fn charge(&mut self, bytes: usize, at: &'static str) -> Result<(), DecodeError> {
+        self.heap = self.heap.checked_sub(bytes).ok_or_else(|| self.error(at, DecodeErrorKind::HeapBudget))?;
+        Ok(())
+    }
+
     fn not_null<T>(&self, null: bool, at: &'static str, value: Option<T>) -> Result<Option<T>, DecodeError> {
         if value.is_none() && !null { Err(self.error(at, DecodeErrorKind::InvalidLength)) } else { Ok(value) }
     }
@@ -187,7 +193,11 @@ impl Reader {
     fn nullable_string(&mut self, compact: bool, at: &'static str) -> Result<Option<Str>, DecodeError> {
         let Some(len) = self.length::<2>(compact, at)? else { return Ok(None) };
         let bytes = self.slice(len, at)?;
-        match Str::from_utf8(bytes) {
+        if len > Str::INLINE {
+            // Two counts of references are before the text, and padding is behind it.
+            self.charge(len + 3 * size_of::<usize>(), at)?;
+        }
+        match Str::from_utf8(&bytes) {
             Ok(text) => Ok(Some(text)),
             Err(_) => Err(self.error(at, DecodeErrorKind::InvalidUtf8)),
         }
@@ -269,10 +279,7 @@ impl Reader {
         if count > self.remaining() / min {
             return Err(self.error(at, DecodeErrorKind::Truncated));
         }
-        match self.heap.checked_sub(count * size_of::<T>()) {
-            Some(left) => self.heap = left,
-            None => return Err(self.error(at, DecodeErrorKind::HeapBudget)),
-        }
+        self.charge(count * size_of::<T>(), at)?;
         let mut elements = Vec::with_capacity(count);
         for _ in 0..count {
             elements.push(read(self)?);

@@ -1,85 +1,81 @@
-//! Strings that are slices of the frame that contains them.
+//! The strings of messages.
 
 use core::borrow::Borrow;
 use core::fmt;
-use core::hash::{Hash, Hasher};
 use core::ops::Deref;
 
-use bytes::Bytes;
+use smol_str::SmolStr;
 
-/// Immutable UTF-8 text over [`Bytes`]. Cloning counts a reference, and decoding copies nothing.
+/// Immutable text that is cheap to clone: up to [`Str::INLINE`] bytes lie in the value itself, and longer texts are shared.
 ///
-/// A string keeps its whole frame in memory. [`Str::detach`] makes a copy without the frame. Equality, order and hash
-/// equal those of `str`, and are computed on the bytes. Access as `str` validates the bytes again, because this crate
-/// has no unsafe code. So hot paths compare and hash, and do not dereference.
-#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Str(Bytes);
+/// A decoded string is a copy, so it does not keep its frame in memory. Equality, order and hash are those of `str`.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Str(SmolStr);
 
 impl Str {
+    /// The length in bytes up to which a string needs no heap.
+    pub const INLINE: usize = 23;
+
     /// The empty string.
+    #[inline]
     pub const fn new() -> Str {
-        Str(Bytes::new())
+        // The literal "" has no valid address. The C library's memcmp with AVX-512 is many times slower for such an address,
+        // and requests that name topics by id have empty names.
+        const { Str(SmolStr::new_inline("")) }
     }
 
     /// A string that borrows only static text.
     pub const fn from_static(text: &'static str) -> Str {
-        Str(Bytes::from_static(text.as_bytes()))
+        Str(SmolStr::new_static(text))
     }
 
-    /// A string over UTF-8 bytes, not copied.
-    pub fn from_utf8(bytes: Bytes) -> Result<Str, core::str::Utf8Error> {
-        core::str::from_utf8(&bytes)?;
-        Ok(Str(bytes))
+    /// A copy of UTF-8 bytes.
+    pub fn from_utf8(bytes: &[u8]) -> Result<Str, core::str::Utf8Error> {
+        core::str::from_utf8(bytes).map(Str::from)
     }
 
-    /// A copy that does not share memory with the frame.
-    pub fn detach(&self) -> Str {
-        Str(Bytes::copy_from_slice(&self.0))
-    }
-
-    /// The text. Validates the bytes, see [`Str`].
+    /// The text.
+    #[inline]
     pub fn as_str(&self) -> &str {
-        core::str::from_utf8(&self.0).expect("every constructor checks for UTF-8")
+        self.0.as_str()
     }
 
     /// The bytes of the text.
+    #[inline]
     pub fn as_bytes(&self) -> &[u8] {
-        &self.0
+        self.as_str().as_bytes()
     }
 
     /// The length in bytes.
-    pub const fn len(&self) -> usize {
+    #[inline]
+    pub fn len(&self) -> usize {
         self.0.len()
     }
 
     /// Whether the length is 0.
-    pub const fn is_empty(&self) -> bool {
+    #[inline]
+    pub fn is_empty(&self) -> bool {
         self.0.is_empty()
-    }
-}
-
-impl Hash for Str {
-    // This equals the hash of `str`, as `Borrow<str>` demands. A test compares them.
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write(&self.0);
-        state.write_u8(0xff);
     }
 }
 
 impl Deref for Str {
     type Target = str;
+    #[inline]
     fn deref(&self) -> &str {
         self.as_str()
     }
 }
 
 impl AsRef<str> for Str {
+    #[inline]
     fn as_ref(&self) -> &str {
         self.as_str()
     }
 }
 
 impl Borrow<str> for Str {
+    #[inline]
     fn borrow(&self) -> &str {
         self.as_str()
     }
@@ -87,13 +83,13 @@ impl Borrow<str> for Str {
 
 impl From<&str> for Str {
     fn from(text: &str) -> Str {
-        Str(Bytes::copy_from_slice(text.as_bytes()))
+        Str(SmolStr::new(text))
     }
 }
 
 impl From<String> for Str {
     fn from(text: String) -> Str {
-        Str(Bytes::from(text.into_bytes()))
+        Str::from(text.as_str())
     }
 }
 
@@ -104,14 +100,16 @@ impl From<Str> for String {
 }
 
 impl PartialEq<str> for Str {
+    #[inline]
     fn eq(&self, other: &str) -> bool {
-        self.0 == other.as_bytes()
+        self.as_bytes() == other.as_bytes()
     }
 }
 
 impl PartialEq<&str> for Str {
+    #[inline]
     fn eq(&self, other: &&str) -> bool {
-        self.0 == other.as_bytes()
+        self.as_bytes() == other.as_bytes()
     }
 }
 

@@ -207,13 +207,14 @@ fn records_of_a_frame_are_slices_of_it() {
 }
 
 #[test]
-fn a_detached_string_releases_its_frame() {
-    let frame = Bytes::from(b"orders and much more".to_vec());
-    let name = Str::from_utf8(frame.slice(..6)).unwrap();
-    let detached = name.detach();
-    assert_eq!(detached, name);
-    drop(name);
-    assert!(frame.is_unique());
+fn a_decoded_string_does_not_keep_its_frame() {
+    for len in [1, Str::INLINE, Str::INLINE + 1] {
+        let request = FetchRequest { rack_id: "r".repeat(len).into(), ..Default::default() };
+        let frame = encoded(request.clone(), 12).unwrap();
+        let read = FetchRequest::decode(12, &mut Reader::new(frame.clone())).unwrap();
+        assert!(frame.is_unique());
+        assert_eq!(read, request);
+    }
 }
 
 #[test]

@@ -32,6 +32,7 @@ impl<'a> BatchHeaders<'a> {
 impl Iterator for BatchHeaders<'_> {
     type Item = Result<(usize, BatchHeader), BatchError>;
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         if self.failed {
             return None;

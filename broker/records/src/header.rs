@@ -93,6 +93,7 @@ pub enum BatchError {
 impl BatchHeader {
     /// Decodes the header at the start of `bytes`. Checks the fields that others depend on (length, format) and that
     /// the offsets do not overflow. [`validate`] checks the others.
+    #[inline]
     pub fn parse(bytes: &[u8]) -> Result<BatchHeader, BatchError> {
         let Some(h) = bytes.first_chunk::<HEADER_LEN>() else {
             return Err(BatchError::Incomplete { need: HEADER_LEN, have: bytes.len() });
@@ -239,6 +240,7 @@ pub(crate) fn crc32c(bytes: &[u8]) -> u32 {
     crc_fast::crc32_iscsi(bytes)
 }
 
+#[inline]
 fn field<const N: usize>(header: &[u8; HEADER_LEN], at: usize) -> [u8; N] {
     let mut out = [0; N];
     out.copy_from_slice(&header[at..at + N]);

@@ -315,6 +315,7 @@ fn aborted(partition: &Partition, from: i64, records: Option<&Bytes>) -> Vec<Abo
 }
 
 /// Decides the result of a fetch of one partition.
+#[inline(always)]
 fn serve(
     partition: &Partition,
     fetcher: Fetcher,
@@ -371,6 +372,7 @@ pub(crate) fn is_sound(records: &Bytes, from: i64, log: &Log) -> bool {
 }
 
 /// Refuses a request with another leader epoch than the partition's (KIP-320). An epoch of -1 asks for no check.
+#[inline]
 pub(crate) fn check_leader_epoch(partition: &Partition, current: i32, bugs: Bugs) -> Result<(), ErrorCode> {
     match current {
         -1 => Ok(()),
@@ -388,6 +390,7 @@ fn is_to_discard_all(partition: &Partition, wanted: &FetchPartition) -> bool {
 }
 
 /// The answer for a partition before anything is known of it: no records and unknown offsets.
+#[inline]
 pub(crate) fn nothing_of(wanted: &FetchPartition) -> PartitionData {
     PartitionData {
         partition_index: wanted.partition,

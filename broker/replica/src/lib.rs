@@ -22,6 +22,7 @@
 //! It does not know how metadata is replicated, and knows of other brokers only what the metadata says.
 
 mod admin;
+mod by_conn;
 mod checkpoints;
 mod cleaning;
 mod events;

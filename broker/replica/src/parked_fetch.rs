@@ -48,8 +48,7 @@ impl Replicas {
 
     /// The connection of the same peer and lane that has a parked fetch, if any.
     pub(crate) fn parked_on_lane(&self, conn: ConnId) -> Option<ConnId> {
-        let lane = ConnId { attempt: 0, ..conn }..=ConnId { attempt: u32::MAX, ..conn };
-        self.parked_fetches.range(lane).next().map(|(&parked, _)| parked)
+        self.parked_fetches.on_lane(conn)
     }
 
     /// Whether `conn` has a parked fetch in a session for which a change of this partition is no news. Such a fetch may name

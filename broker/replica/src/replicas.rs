@@ -7,6 +7,7 @@ use tribunal_contract::{ConnId, Disk, DiskError, SyncOp, TimerId};
 use tribunal_log::LogError;
 use tribunal_protocol::{ErrorCode, Str, Uuid};
 
+use crate::by_conn::ByConn;
 use crate::checkpoints::{Checkpoints, arm_retention};
 use crate::fetcher::Fetcher;
 use crate::folders::Folders;
@@ -45,8 +46,8 @@ pub struct Replicas {
     /// The fetchers, by the broker id of the leader.
     pub(crate) fetchers: BTreeMap<i32, Fetcher>,
     /// The parked fetches, boxed so that the map moves pointers and not whole requests.
-    pub(crate) parked_fetches: BTreeMap<ConnId, Box<ParkedFetch>>,
-    pub(crate) parked_produces: BTreeMap<ConnId, Box<ParkedProduce>>,
+    pub(crate) parked_fetches: ByConn<ParkedFetch>,
+    pub(crate) parked_produces: ByConn<ParkedProduce>,
     pub(crate) sessions: Sessions,
     pub(crate) follower_sessions: BTreeMap<ConnId, FollowerSession>,
     pub(crate) alter: AlterIsr,
@@ -84,8 +85,8 @@ impl Replicas {
             topics_version: 1,
             brokers: BTreeMap::new(),
             fetchers: BTreeMap::new(),
-            parked_fetches: BTreeMap::new(),
-            parked_produces: BTreeMap::new(),
+            parked_fetches: ByConn::new(),
+            parked_produces: ByConn::new(),
             sessions: Sessions::default(),
             follower_sessions: BTreeMap::new(),
             alter: AlterIsr::default(),

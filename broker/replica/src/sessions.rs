@@ -38,8 +38,8 @@ pub(crate) enum Session {
     Of { id: i32, next_epoch: i32 },
 }
 
-/// A partition as requests of every version name it: topic name, topic id, partition.
-type Key = (Str, Uuid, i32);
+/// A partition as requests of every version name it: partition, topic id, topic name. What is cheap to compare is first.
+type Key = (i32, Uuid, Str);
 
 /// A partition of a session, with the offsets that its client was last told.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -55,7 +55,7 @@ pub(crate) struct Cached {
 impl Cached {
     /// Adds this partition to a request. Consecutive partitions of one topic share an entry.
     pub(crate) fn name_in(&self, topics: &mut Vec<FetchTopic>) {
-        let Cached { key: (topic, topic_id, _), wanted, .. } = self;
+        let Cached { key: (_, topic_id, topic), wanted, .. } = self;
         match topics.last_mut() {
             Some(last) if last.topic == *topic && last.topic_id == *topic_id => last.partitions.push(wanted.clone()),
             _ => {
@@ -103,6 +103,14 @@ impl Open {
         self.places.insert(cached.key.clone(), place);
         self.partitions.insert(place, cached);
         self.awake.insert(place);
+    }
+
+    /// Moves a partition behind all others, and wakes it.
+    fn serve_last(&mut self, place: u64) {
+        self.awake.remove(&place);
+        if let Some(cached) = self.partitions.remove(&place) {
+            self.put(cached);
+        }
     }
 
     fn take(&mut self, key: &Key) -> Option<Cached> {
@@ -158,7 +166,7 @@ impl Sessions {
         let before = open.partitions.len();
         for topic in &request.topics {
             for wanted in &topic.partitions {
-                let key = (topic.topic.detach(), topic.topic_id, wanted.partition);
+                let key = (wanted.partition, topic.topic_id, topic.topic.clone());
                 let place = open.places.get(&key);
                 open.awake.extend(place);
                 match place.and_then(|place| open.partitions.get_mut(place)) {
@@ -176,7 +184,7 @@ impl Sessions {
         for topic in &request.forgotten_topics_data {
             for partition in &topic.partitions {
                 if let Some(at) =
-                    open.take(&(topic.topic.clone(), topic.topic_id, *partition)).and_then(|one| one.slept_at)
+                    open.take(&(*partition, topic.topic_id, topic.topic.clone())).and_then(|one| one.slept_at)
                 {
                     self.asleep.remove(&(at, id));
                 }
@@ -225,7 +233,7 @@ impl Sessions {
                 let mut replicas = replicas.iter().map(|at| at.filter(|_| may_sleep));
                 for topic in &mut response.responses {
                     topic.partitions.retain(|data| {
-                        let key = (topic.topic.clone(), topic.topic_id, data.partition_index);
+                        let key = (data.partition_index, topic.topic_id, topic.topic.clone());
                         let replica = replicas.next().flatten();
                         let Some(&place) = open.places.get(&key) else { return true };
                         let Some(cached) = open.partitions.get_mut(&place) else { return true };
@@ -236,10 +244,8 @@ impl Sessions {
                             open.awake.remove(&place);
                             self.asleep.insert((at, id), place);
                         }
-                        if has_records(data)
-                            && let Some(cached) = open.take(&key)
-                        {
-                            open.put(cached);
+                        if has_records(data) {
+                            open.serve_last(place);
                         }
                         told
                     });
@@ -304,7 +310,7 @@ impl Sessions {
         let answered = response.responses.iter().flat_map(|topic| &topic.partitions);
         let asked = request.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |wanted| (topic, wanted)));
         for ((topic, wanted), data) in asked.zip(answered) {
-            let key = (topic.topic.detach(), topic.topic_id, wanted.partition);
+            let key = (wanted.partition, topic.topic_id, topic.topic.clone());
             let mut cached = Cached { key, wanted: wanted.clone(), high_watermark: -1, log_start: -1, slept_at: None };
             cached.takes(data);
             open.put(cached);

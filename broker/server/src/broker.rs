@@ -220,10 +220,11 @@ async fn serve(
     };
     let callers = Rc::new(Callers::new(cfg.node_id, &peers, network, vault));
     let (dial, mut dialled) = unbounded_channel();
-    let files = Files::new(folder, syncer, host.clone());
+    let files = Files::new(folder, syncer, host.clone()).in_turns();
     let core = Rc::new(Core::new(cfg, files, dial, stage, controls, (host.clone(), witness, recorder)));
     tokio::task::spawn_local(accept(core.clone(), callers.clone(), listener, limits));
     tokio::task::spawn_local(keep_time(core.clone()));
+    tokio::task::spawn_local(end_turns(core.clone()));
     tokio::task::spawn_local(give_back(callers.clone(), give_memory_back));
     core.step(Event::Start);
     while core.halt_reason().is_none() {
@@ -284,6 +285,13 @@ async fn give_back(callers: Rc<Callers>, give_memory_back: fn()) {
         callers.unfinished.freed.notified().await;
         tokio::time::sleep(GIVE_BACK_PAUSE).await;
         give_memory_back();
+    }
+}
+
+/// Ends the turns in which nothing is sent. The task gets to run behind the connections that are ready.
+async fn end_turns(core: Rc<Core>) {
+    while core.end_turn() {
+        core.appended.notified().await;
     }
 }
 

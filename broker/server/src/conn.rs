@@ -80,7 +80,7 @@ pub(crate) async fn serve_inbound(core: Rc<Core>, callers: Rc<Callers>, stream: 
     };
     let share = callers.unfinished.share();
     let mut wire = Wire::accepted(&callers.network, callers.me.0 as i32, &stream);
-    let ended = run(&link, &stream, limits, share, &mut wire, &mut inbound).await;
+    let ended = run(&core, &link, &stream, limits, share, &mut wire, &mut inbound).await;
     let conn = inbound.conn;
     if let Err(ended) = ended {
         match ended {
@@ -131,7 +131,9 @@ pub(crate) async fn serve_outbound(core: Rc<Core>, callers: Rc<Callers>, peer: N
     let limits = Limits { max_frame: i32::MAX as usize, idle: Duration::MAX, unstable: false };
     let answers = Budget::new(usize::MAX);
     let mut wire = Wire::dialled(&callers.network, me, them);
-    if let Err(Ended::Decode(error)) = run(&link, &stream, limits, answers.share(), &mut wire, &mut outbound).await {
+    if let Err(Ended::Decode(error)) =
+        run(&core, &link, &stream, limits, answers.share(), &mut wire, &mut outbound).await
+    {
         tracing::warn!(?peer, "cannot read a broker's answer: {error}");
     }
     callers.network.hung_up(port, End::Broker(them));
@@ -309,6 +311,7 @@ impl Handler for Outbound<'_> {
 
 /// Reads and writes until the connection ends. `Ok` means that this side has closed it.
 async fn run(
+    core: &Core,
     link: &Link,
     stream: &TcpStream,
     limits: Limits,
@@ -345,6 +348,9 @@ async fn run(
         }
         if !share.hold(frames.received().len().saturating_sub(READ_AHEAD)) {
             return Err(Ended::Protocol("too many incomplete requests at once"));
+        }
+        if !link.is_empty() && !core.end_turn() {
+            return Ok(());
         }
         let sends = wire.sends();
         let sent = link.flush(stream, sends)?;

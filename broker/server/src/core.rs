@@ -40,6 +40,8 @@ pub(crate) struct Core {
     state: RefCell<State>,
     /// Notified when a timer was set that is due before the one that the timer task waits for.
     pub(crate) timers_changed: Notify,
+    /// Notified when appends wait for the end of the turn.
+    pub(crate) appended: Notify,
     /// Notified when the machine has ended.
     pub(crate) halted: Notify,
     /// The machine that this broker runs on.
@@ -98,6 +100,7 @@ impl Core {
         Core {
             state: RefCell::new(State { process, stage, controls }),
             timers_changed: Notify::new(),
+            appended: Notify::new(),
             halted: Notify::new(),
             host,
         }
@@ -118,13 +121,16 @@ impl Core {
         } else {
             process.step(clocks, event);
         }
-        let Process { broker, world, .. } = process;
+        let Process { broker, disk, world, .. } = process;
         if self.host.is_dead() {
             // The machine has taken the refused write for a failed disk. Nobody hears what it made of that.
             return world.links.values().for_each(|link| link.abort());
         }
         if world.halted.is_some() {
             self.halted.notify_one();
+        }
+        if disk.files().is_some_and(|files| files.is_due()) {
+            self.appended.notify_one();
         }
         if world.timers.next() < world.armed || world.armed.is_none() {
             self.timers_changed.notify_one();
@@ -133,6 +139,19 @@ impl Core {
         if *stage.borrow() < Stage::Together {
             watching::update(broker, stage);
         }
+    }
+
+    /// Writes the appends of this turn. Returns whether messages may leave: if appends were lost, an answer could acknowledge
+    /// them, and the broker ends as if it had crashed before them.
+    pub(crate) fn end_turn(&self) -> bool {
+        let Process { disk, world, .. } = &mut self.state.borrow_mut().process;
+        let written = disk.files().is_none_or(|files| files.end_turn().is_ok());
+        if !written {
+            world.halted = Some("the log directory has failed");
+            world.links.values().for_each(|link| link.abort());
+            self.halted.notify_one();
+        }
+        written
     }
 
     /// Notes what a fault does to a request, for the judge and the recording.

@@ -67,8 +67,7 @@ impl Link {
 
     /// Notes who is at the other end of an accepted connection. Only the first call counts.
     pub(crate) fn introduce(&self, client_id: Option<&Str>, host: String) {
-        // The copy does not keep the request in memory.
-        self.caller.get_or_init(|| (client_id.map(Str::detach).unwrap_or_default(), host));
+        self.caller.get_or_init(|| (client_id.cloned().unwrap_or_default(), host));
     }
 
     /// Lets answers have the payloads of records in the place of their stand-ins.

@@ -27,10 +27,10 @@ impl Transactions {
         cx: Context<'_>,
         out: &mut Out,
     ) {
-        let id = request.transactional_id.detach();
+        let id = request.transactional_id.clone();
         let partitions = || {
             request.topics.iter().flat_map(|topic| {
-                let name = topic.name.detach();
+                let name = topic.name.clone();
                 topic.partitions.iter().map(move |&partition| (name.clone(), partition))
             })
         };
@@ -66,7 +66,7 @@ impl Transactions {
         cx: Context<'_>,
         out: &mut Out,
     ) {
-        let id = request.transactional_id.detach();
+        let id = request.transactional_id.clone();
         let producer = (request.producer_id, request.producer_epoch);
         // Producers of transaction.version 2 do not send this request.
         self.add(&id, producer, BTreeSet::from([partition]), 0, Asker::Offsets(ticket, version), cx, out);

@@ -26,7 +26,7 @@ impl Transactions {
     /// Serves EndTxn. The answer leaves once the decision is committed. The markers are written after that.
     pub fn end(&mut self, ticket: Ticket, version: i16, request: &EndTxnRequest, cx: Context<'_>, out: &mut Out) {
         let asker = Asker::End(ticket, version);
-        let id = request.transactional_id.detach();
+        let id = request.transactional_id.clone();
         if id.is_empty() {
             return out.answer(asker, Err(ErrorCode::InvalidRequest));
         }

@@ -125,7 +125,7 @@ impl Entry {
     pub fn from_record(value: TransactionLogValue) -> Option<Entry> {
         let topics = value.transaction_partitions.unwrap_or_default();
         let partitions = topics.iter().flat_map(|topic| {
-            let name = topic.topic.detach();
+            let name = topic.topic.clone();
             topic.partition_ids.iter().map(move |&partition| (name.clone(), partition))
         });
         Some(Entry {

@@ -21,7 +21,7 @@ impl Transactions {
         out: &mut Out,
     ) {
         let asker = Asker::Init(ticket, version);
-        let id = request.transactional_id.as_ref().map(|id| id.detach()).unwrap_or_default();
+        let id = request.transactional_id.clone().unwrap_or_default();
         if let Err(error) = check(request, cx) {
             return out.answer(asker, Err(error));
         }

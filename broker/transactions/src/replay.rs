@@ -18,7 +18,7 @@ impl Transactions {
         };
         let Some(entry) = Entry::from_record(value) else { return false };
         let transaction = Transaction { entry, pending: None, unmarked: Default::default() };
-        self.by_id.insert(record.id.detach(), transaction);
+        self.by_id.insert(record.id.clone(), transaction);
         true
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{Obs, TopicIdPartition};
+use tribunal_common::{METADATA_LOG, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
 
 use super::{Limits, Look, Scene, violation};
@@ -33,6 +33,8 @@ impl LogStarts {
                     *known = Start { now: start, due: None, recovered: Some((start, at)), ..*known }
                 });
             }
+            // A snapshot keeps its start. No broker serves it as a partition, so every look would ask in vain.
+            Obs::LogStart { log: METADATA_LOG, .. } => {}
             Obs::LogStart { log, start, emptied: false } => {
                 let known = self.0.entry((node, log)).or_default();
                 known.now = start;

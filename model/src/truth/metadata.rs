@@ -71,14 +71,13 @@ impl Metadata {
     }
 
     fn record(&mut self, subject: Subject, offset: i64, digest: u64) -> News {
-        let newest = self.by_offset.range((subject, i64::MIN)..=(subject, i64::MAX)).next_back();
-        let news = newest.is_none_or(|((_, newest), _)| *newest < offset);
         match self.by_offset.get(&(subject, offset)) {
             Some(known) if *known != digest => return News::Contradicts,
             Some(_) => return News::Known,
             None => self.by_offset.insert((subject, offset), digest),
         };
-        if news { News::Newest } else { News::Known }
+        let is_newest = self.by_offset.range((subject, offset)..=(subject, i64::MAX)).nth(1).is_none();
+        if is_newest { News::Newest } else { News::Known }
     }
 }
 

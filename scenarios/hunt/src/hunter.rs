@@ -145,7 +145,7 @@ impl<'h> Hunter<'h> {
 
     /// Runs the seeds of a round, all based on the results of earlier rounds, and takes their results in the order of
     /// the seeds. Returns the number of results taken: all, or those before the first one that was not done when `halt`
-    /// became true.
+    /// became true. With `fail_fast` the first failure is the last result, whatever other jobs have done meanwhile.
     fn round(
         &mut self,
         seeds: &[u64],
@@ -163,6 +163,9 @@ impl<'h> Hunter<'h> {
                         }
                         let turn = self.shard.runs + index as u64;
                         let one = self.one(seeds[index], turn);
+                        if self.options.fail_fast && one.as_ref().is_ok_and(|one| one.failure.is_some()) {
+                            next.store(seeds.len(), Ordering::Relaxed);
+                        }
                         ran.lock().unwrap_or_else(PoisonError::into_inner).insert(index, one);
                     }
                 });
@@ -171,7 +174,7 @@ impl<'h> Hunter<'h> {
         let ran = ran.into_inner().unwrap_or_else(PoisonError::into_inner);
         let mut taken = 0;
         for (index, one) in ran {
-            if index != taken {
+            if index != taken || self.options.fail_fast && !self.failures.is_empty() {
                 break;
             }
             self.take(seeds[index], one?, reporter)?;

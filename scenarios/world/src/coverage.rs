@@ -14,7 +14,8 @@ use crate::run::{AckLatency, Mark, MarkClass, Marks};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Coverage {
     marks: Marks,
-    counts: BTreeMap<ObsKind, u32>,
+    /// By kind.
+    counts: Vec<u32>,
     /// The last uncommon observation of each node.
     last: BTreeMap<NodeId, ObsKind>,
     roles: BTreeMap<NodeId, QuorumRole>,
@@ -69,7 +70,10 @@ impl Coverage {
             _ => {}
         }
         let name = obs.kind();
-        let count = self.counts.entry(name).or_insert(0);
+        if self.counts.is_empty() {
+            self.counts = vec![0; ObsKind::ALL.len()];
+        }
+        let count = &mut self.counts[name as usize];
         *count += 1;
         if count.is_power_of_two() {
             let mark = (name.name(), *count);

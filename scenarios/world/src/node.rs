@@ -112,8 +112,10 @@ pub(super) struct Inner<'a, F>(pub(super) &'a mut F, pub(super) Option<&'a Limit
 impl<F: Effects<Packet, Report>> Effects<Message, Obs> for Inner<'_, F> {
     #[inline]
     fn send(&mut self, conn: ConnId, msg: Message) {
+        // With the slot taken first, the message is copied only once.
+        let msg = Box::write(Box::new_uninit(), msg);
         if self.1.is_none_or(|limits| limits.may_send(conn, &msg)) {
-            self.0.send(conn, Packet(Box::new(msg)));
+            self.0.send(conn, Packet(msg));
         }
     }
     #[inline]
@@ -173,86 +175,60 @@ impl Machine for Node {
             duty.is_stopped.set(true);
         }
         if let Node::App(app) | Node::StandIn(app, _) = self {
-            if let Some(event) = translate(event, |_| None) {
-                app.step(now, event, disk, fx);
-            }
+            translate(event, |_| None, |event| app.step(now, event, disk, fx));
             return;
         }
         let fx = &mut Inner(fx, None);
         match self {
             Node::Admin(admin) => {
-                if let Some(event) = translate(event, |input| match input {
-                    NodeInput::Admin(input) => Some(input),
-                    _ => None,
-                }) {
-                    admin.step(now, event, disk, fx);
-                }
+                let own = |input| if let NodeInput::Admin(input) = input { Some(input) } else { None };
+                translate(event, own, |event| admin.step(now, event, disk, fx));
             }
             Node::App(_) | Node::StandIn(..) => {}
             Node::Broker(broker) => {
-                if let Some(event) = translate(event, |input| match input {
-                    NodeInput::Broker(input) => Some(input),
-                    _ => None,
-                }) {
-                    broker.step(now, event, disk, fx);
-                }
+                let own = |input| if let NodeInput::Broker(input) = input { Some(input) } else { None };
+                translate(event, own, |event| broker.step(now, event, disk, fx));
             }
             Node::Consumer(consumer) => {
-                if let Some(event) = translate(event, |input| match input {
-                    NodeInput::Consumer(input) => Some(input),
-                    _ => None,
-                }) {
-                    consumer.step(now, event, disk, fx);
-                }
+                let own = |input| if let NodeInput::Consumer(input) = input { Some(input) } else { None };
+                translate(event, own, |event| consumer.step(now, event, disk, fx));
             }
             Node::Listener(listener) => match event {
                 Event::Input(NodeInput::Member(MemberInput::Close)) => listener.close(now, fx),
                 event => {
-                    if let Some(event) = translate(event, |_| None) {
-                        listener.step(now, event, disk, fx);
-                    }
+                    translate(event, |_| None, |event| listener.step(now, event, disk, fx));
                 }
             },
             Node::Member(member) => {
-                if let Some(event) = translate(event, |input| match input {
-                    NodeInput::Member(input) => Some(input),
-                    _ => None,
-                }) {
-                    member.step(now, event, disk, fx);
-                }
+                let own = |input| if let NodeInput::Member(input) = input { Some(input) } else { None };
+                translate(event, own, |event| member.step(now, event, disk, fx));
             }
             Node::Producer(producer) => {
-                if let Some(event) = translate(event, |input| match input {
-                    NodeInput::Producer(input) => Some(input),
-                    _ => None,
-                }) {
-                    producer.step(now, event, disk, fx);
-                }
+                let own = |input| if let NodeInput::Producer(input) = input { Some(input) } else { None };
+                translate(event, own, |event| producer.step(now, event, disk, fx));
             }
             Node::Registry(registry, incarnation) => {
-                if let Some(event) = translate(event, |input| match input {
-                    NodeInput::Registry(input) => Some(input),
-                    _ => None,
-                }) {
-                    registry.step(now, event, disk, &mut DynEffects { fx, incarnation: *incarnation });
-                }
+                let own = |input| if let NodeInput::Registry(input) = input { Some(input) } else { None };
+                translate(event, own, |event| {
+                    registry.step(now, event, disk, &mut DynEffects { fx, incarnation: *incarnation })
+                });
             }
             Node::Zombie(broker, limits) => {
-                if let Some(event) = translate(event, |_| None) {
-                    broker.step(now, event, disk, &mut Inner(&mut *fx.0, Some(limits)));
-                }
+                translate(event, |_| None, |event| broker.step(now, event, disk, &mut Inner(&mut *fx.0, Some(limits))));
             }
         }
     }
 }
 
-/// The event as seen by the machine inside the node. None for an input of another kind of node.
-#[inline]
+/// Calls `step` with the event as the machine inside the node sees it, unless it is an input of another kind of node. If the event
+/// were returned, its message would be copied twice more.
+#[inline(always)]
 pub(super) fn translate<C, I>(
     event: Event<Packet, C>,
     input: impl FnOnce(C) -> Option<I>,
-) -> Option<Event<Message, I>> {
-    Some(match event {
+    step: impl FnOnce(Event<Message, I>),
+) {
+    step(match event {
         Event::Start => Event::Start,
         Event::Timer(id) => Event::Timer(id),
         Event::Up { conn, peer, inbound } => Event::Up { conn, peer, inbound },
@@ -260,6 +236,9 @@ pub(super) fn translate<C, I>(
         Event::Down { conn, peer } => Event::Down { conn, peer },
         Event::Msg { conn, peer, msg } => Event::Msg { conn, peer, msg: *msg.0 },
         Event::Synced { op, result } => Event::Synced { op, result },
-        Event::Input(command) => Event::Input(input(command)?),
-    })
+        Event::Input(command) => match input(command) {
+            Some(input) => Event::Input(input),
+            None => return,
+        },
+    });
 }

@@ -82,9 +82,7 @@ impl Machine for Actor {
         disk: &mut D,
         fx: &mut F,
     ) {
-        if let Some(event) = translate(event, Some) {
-            self.0.step(now, event, disk, &mut Inner(fx, None));
-        }
+        translate(event, Some, |event| self.0.step(now, event, disk, &mut Inner(fx, None)));
     }
 }
 

@@ -103,6 +103,9 @@ impl File {
 
     fn put(&mut self, position: u64, data: &[u8]) {
         let end = position + data.len() as u64;
+        // A chunk may hold many pages of a database, and only the written one is to be copied.
+        self.split(position);
+        self.split(end);
         let first = self.chunks.partition_point(|chunk| chunk.start <= position).saturating_sub(1);
         for chunk in self.chunks[first..].iter_mut().take_while(|chunk| chunk.start < end) {
             let (from, to) = (position.max(chunk.start), end.min(chunk.start + chunk.data.len() as u64));
@@ -110,6 +113,17 @@ impl File {
                 let new = &data[(from - position) as usize..(to - position) as usize];
                 chunk.data = patched(&chunk.data, (from - chunk.start) as usize, new);
             }
+        }
+    }
+
+    /// Lets a chunk begin at `position`, if the file reaches beyond it.
+    fn split(&mut self, position: u64) {
+        let after = self.chunks.partition_point(|chunk| chunk.start < position);
+        if let Some(chunk) = self.chunks[..after].last_mut()
+            && position < chunk.start + chunk.data.len() as u64
+        {
+            let data = chunk.data.split_off((position - chunk.start) as usize);
+            self.chunks.insert(after, Chunk { start: position, data });
         }
     }
 

@@ -115,7 +115,7 @@ impl Names {
 
     /// The names of files and folders directly in `dir`, sorted. The root is the empty path.
     pub(super) fn list(&self, dir: &str) -> Vec<String> {
-        let prefix = if dir.is_empty() { String::new() } else { format!("{dir}/") };
+        let prefix = if dir.is_empty() { String::new() } else { [dir, "/"].concat() };
         let mut names: Vec<String> = Vec::new();
         for name in from(&self.now, &prefix) {
             let rest = &name[prefix.len()..];
@@ -246,6 +246,9 @@ impl Names {
 
     /// Creates the folders above `path` that do not exist yet.
     fn make_folders(&mut self, path: &str) {
+        if self.is_folder(folder(path)) {
+            return;
+        }
         let missing: Vec<Box<str>> = ancestors(path).filter(|folder| !self.is_folder(folder)).map(Into::into).collect();
         for path in missing {
             self.change(Change::MakeFolder { path });
@@ -253,7 +256,7 @@ impl Names {
     }
 
     fn is_folder(&self, path: &str) -> bool {
-        from(&self.now, &format!("{path}/")).next().is_some()
+        from(&self.now, &[path, "/"].concat()).next().is_some()
     }
 
     /// The paths inside the folder `dir`.

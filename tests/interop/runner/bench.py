@@ -81,7 +81,8 @@ def produce(bootstrap, topic, acks):
                  "--record-size", SIZE, "--throughput", -1, "--producer-props", f"bootstrap.servers={bootstrap}",
                  f"acks={acks}", "enable.idempotence=false"),
             capture_output=True, text=True, timeout=PATIENCE, check=True)
-    return float(done.stdout.split(" records/sec")[0].rsplit(" ", 1)[1])
+    # The last line is about the whole run. A run of more than 5 s has others before it.
+    return float(re.findall(r"([\d.]+) records/sec", done.stdout)[-1])
 
 
 def controller_of(bootstrap):

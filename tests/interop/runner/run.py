@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import typing
 from pathlib import Path
 
 import applications
@@ -27,19 +28,15 @@ import suites
 import tools
 import transactions
 from cluster import Failed, Kafka, Tribunal, Tribunals, end_in_order, free_ports
-from places import DEBUG, HERE
+from places import DEBUG, HERE, REPO
 
 # The maximum memory of our server in MiB: under a million bad frames, and under long frames that never end. The server
 # holds up to 256 MiB of the latter, in buffers that may have grown to twice that.
 HOSTILE_MEMORY, HOARD_MEMORY = 64, 576
 # Random requests for each API in the differential test.
 RANDOM = 300
-# How long producers send while their connections are cut, in seconds, and how many connections must have been cut.
-CUTTING, CUTS = 100, 1_000
-# How long brokers are killed under transactions, in seconds.
-TORMENT = 120
-# The same with `transaction.version` 0, without `--long`.
-SHORT_TORMENT = 30
+# The connections of producers that must be cut, for each second of their load.
+CUTS = 10
 # The groups by client, with the group protocol.
 GROUPS = [("kcat", "classic"), ("confluent-kafka", "classic"), ("kafka-python", "classic"), ("aiokafka", "classic"),
           ("kafkajs", "classic"), ("kafka-clients", "classic"), ("franz-go", "classic"), ("confluent-kafka", "consumer"),
@@ -58,6 +55,20 @@ REPLICATED = {"offsets.topic.replication.factor": "3", "transaction.state.log.re
               "transaction.state.log.num.partitions": "6"}
 
 
+class Effort(typing.NamedTuple):
+    """How long the judges go on that could go on for ever."""
+
+    # Bad frames of each kind.
+    frames: int
+    # Seconds for which producers send while their connections are cut.
+    cutting: int
+    # Seconds for which brokers are killed under transactions of each version.
+    torment: int
+
+
+SHORT, LONG = Effort(100_000, 30, 30), Effort(1_000_000, 100, 120)
+
+
 def frames(program, *arguments):
     """Runs a judge of tests/interop/frames."""
     command = [DEBUG / program, *map(str, arguments)]
@@ -70,8 +81,8 @@ def frames(program, *arguments):
 class Judges:
     """Each method is a judge. Judges that need Apache Kafka share one."""
 
-    def __init__(self, against, seed, folder, torment):
-        self.against, self.seed, self.folder, self.torment = against, seed, folder, torment
+    def __init__(self, against, seed, folder, effort):
+        self.against, self.seed, self.folder, self.effort = against, seed, folder, effort
 
     @functools.cached_property
     def kafka(self):
@@ -107,7 +118,7 @@ class Judges:
         for name, flags in (("hostile", []), ("hostile-to-groups", ["--groups"])):
             with Tribunal(self.folder / name, brokers=1) as ours:
                 frames("hostile", "--server", ours.bootstrap, "--pid", ours.processes["serve"].pid,
-                       "--memory", HOSTILE_MEMORY, "--hoard-memory", HOARD_MEMORY, *flags)
+                       "--frames", self.effort.frames, "--memory", HOSTILE_MEMORY, "--hoard-memory", HOARD_MEMORY, *flags)
 
     def readme(self):
         with Tribunal(self.folder / "readme/tribunal", flags=["--create", "orders:3:3"]) as ours:
@@ -130,21 +141,21 @@ class Judges:
             compaction.judge(cluster.bootstrap)
 
     def producers(self):
-        folder, told = self.folder / "producers", free_ports(3)
+        folder, told, seconds = self.folder / "producers", free_ports(3), self.effort.cutting
         if self.against == "kafka":
             cluster = Kafka(folder / "brokers", 3, advertised=told)
         else:
             cluster = Tribunal(folder / "brokers", 3, ["--advertised", f"127.0.0.1:{told[0]}"])
         with cluster:
-            producers.judge(list(zip(told, cluster.ports, strict=True)), folder, CUTTING, CUTS)
+            producers.judge(list(zip(told, cluster.ports, strict=True)), folder, seconds, seconds * CUTS)
 
     def transactions(self):
         with self.trio(self.folder / "transactions/brokers") as cluster:
-            transactions.judge(cluster, [1, 2, 3], self.folder / "transactions", TORMENT, 2)
+            transactions.judge(cluster, [1, 2, 3], self.folder / "transactions", self.effort.torment, 2)
         if self.against != "kafka":
             # With this level Java and franz-go add their partitions themselves, as the other clients always do.
             with self.trio(self.folder / "version-0/brokers", {"transaction.version": 0}) as cluster:
-                transactions.judge(cluster, [1, 2, 3], self.folder / "version-0", self.torment, 0)
+                transactions.judge(cluster, [1, 2, 3], self.folder / "version-0", self.effort.torment, 0)
         # Leaders that ask the coordinator first let no transaction hang (KIP-890).
         trusting = ("transaction.partition.verification.enable", "false")
         folder = self.folder / "hanging"
@@ -202,6 +213,8 @@ NAMES = [
 ]
 # They take long, and run only if they are named.
 MORE = ["suites", "rskafka"]
+# They run debug builds of programs of ours.
+NEED_DEBUG = {"answers", "hostile", "registry", "applications", "dock"}
 
 
 def main():
@@ -213,14 +226,16 @@ def main():
     parser.add_argument("--seed", type=int, default=1, metavar="N",
                         help="determines the random requests of `answers` and `registries` [default: 1]")
     parser.add_argument("--long", action="store_true",
-                        help="run `transactions` for longer")
+                        help="run `hostile`, `producers` and `transactions` for longer")
+    parser.add_argument("--needing", choices=["release", "debug"],
+                        help="only the judges that need just the release build, or only those that need the debug build too")
     args = parser.parse_args()
     unknown = set(args.judges) - set(NAMES + MORE)
     if unknown:
         parser.error(f"no judge is called {', '.join(sorted(unknown))}; there are {', '.join(NAMES + MORE)}")
     end_in_order()
     folder = Path(tempfile.mkdtemp(prefix="tribunal-interop-"))
-    judges = Judges(args.against, args.seed, folder, TORMENT if args.long else SHORT_TORMENT)
+    judges = Judges(args.against, args.seed, folder, LONG if args.long else SHORT)
 
     def run(name):
         started = time.monotonic()
@@ -233,6 +248,11 @@ def main():
 
     # The order is fixed, because `files` leaves a topic in Kafka that `answers` would find.
     names = [name for name in NAMES + MORE if name in args.judges] or NAMES
+    if args.needing:
+        names = [name for name in names if (name in NEED_DEBUG) == (args.needing == "debug")]
+    if NEED_DEBUG.intersection(names):
+        # With examples the programs have the features of the tests, and share their build.
+        subprocess.run(["cargo", "build", "--quiet", "--locked", "--workspace", "--bins", "--examples"], cwd=REPO, check=True)
     # `durability` mostly waits for the next kill, so it runs beside the other judges.
     beside, others = [n for n in names if n == "durability"], [n for n in names if n != "durability"]
     with concurrent.futures.ThreadPoolExecutor(1) as pool:

@@ -223,7 +223,7 @@ impl GroupConsumer {
         self.stage = Stage::Join;
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None => self.joined(response, io),
-            ErrorCode::MemberIdRequired => self.member = response.member_id.detach(),
+            ErrorCode::MemberIdRequired => self.member = response.member_id.clone(),
             ErrorCode::CoordinatorLoadInProgress | ErrorCode::RebalanceInProgress => self.rest(io),
             ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator => {
                 self.forget_coordinator();
@@ -239,7 +239,7 @@ impl GroupConsumer {
 
     fn joined<F: Fx>(&mut self, response: JoinGroupResponse, io: &mut ClientIo<'_, F>) {
         self.failures = 0;
-        self.member = response.member_id.detach();
+        self.member = response.member_id.clone();
         // A static member stays in its group through a generation that it misses, in which others may get its partitions.
         let has_missed_one =
             self.config.instance.is_some() && response.generation_id.saturating_sub(self.generation) > 1;
@@ -247,7 +247,7 @@ impl GroupConsumer {
             return self.lose_generation(ErrorCode::IllegalGeneration, io);
         }
         self.generation = response.generation_id;
-        let protocol = response.protocol_name.map(|name| name.detach()).unwrap_or_default();
+        let protocol = response.protocol_name.unwrap_or_default();
         let leads = response.leader == self.member;
         let assignor = Assignor::from_name(&protocol).filter(|assignor| self.config.assignors.contains(assignor));
         let Some(assignor) = assignor else { return self.fail(ErrorCode::InconsistentGroupProtocol, io) };
@@ -265,8 +265,8 @@ impl GroupConsumer {
                 generation: -1,
                 rack: None,
             });
-            let instance = member.group_instance_id.map(|instance| instance.detach());
-            assignor.subscriber(member.member_id.detach(), instance, subscription)
+            let instance = member.group_instance_id;
+            assignor.subscriber(member.member_id.clone(), instance, subscription)
         });
         self.stage =
             Stage::Leading { protocol, members: members.collect(), renewed: false, skips: response.skip_assignment };

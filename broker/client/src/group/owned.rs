@@ -132,7 +132,7 @@ impl GroupConsumer {
         let asked: BTreeSet<TopicPartition> = partitions.into_iter().collect();
         for topic in &answer.topics {
             for found in &topic.partitions {
-                let partition = (topic.name.detach(), found.partition_index);
+                let partition = (topic.name.clone(), found.partition_index);
                 if !asked.contains(&partition) || self.owned.get(&partition) != Some(&None) {
                     continue;
                 }

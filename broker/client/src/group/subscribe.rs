@@ -13,7 +13,7 @@ impl GroupConsumer {
     /// Replaces the subscription by these topics, and joins the group.
     pub fn subscribe<F: Fx>(&mut self, topics: &[Str], io: &mut ClientIo<'_, F>) {
         self.consumer.set_search(None);
-        self.topics = topics.iter().map(Str::detach).collect();
+        self.topics = topics.iter().cloned().collect();
         for topic in topics {
             self.consumer.use_topic(topic);
         }

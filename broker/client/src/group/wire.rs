@@ -158,7 +158,6 @@ fn string(bytes: &mut Bytes) -> Option<Str> {
     text(bytes, length)
 }
 
-/// A copy, so that the text does not keep its frame in memory.
 fn text(bytes: &mut Bytes, length: usize) -> Option<Str> {
     if length > bytes.len() {
         return None;

@@ -88,7 +88,7 @@ impl Groups {
             return Err(refuse(ErrorCode::InconsistentGroupProtocol));
         }
         let instance = request.group_instance_id.as_ref();
-        let id = if is_unknown { self.next_member_id(instance, cx.caller) } else { request.member_id.detach() };
+        let id = if is_unknown { self.next_member_id(instance, cx.caller) } else { request.member_id.clone() };
         if is_unknown && instance.is_none() && version >= MEMBER_ID_SINCE {
             return Err((ErrorCode::MemberIdRequired, id));
         }
@@ -100,7 +100,7 @@ impl Groups {
         };
         let before = before.map_err(|refusal| refuse(refusal.error))?;
         let member = ConsumerMember {
-            instance: instance.map(Str::detach).or_else(|| before.instance.clone()),
+            instance: instance.cloned().or_else(|| before.instance.clone()),
             rack: subscription.rack.or_else(|| before.rack.clone()),
             client_id: Str::from(cx.caller.name),
             client_host: Str::from(cx.caller.host),
@@ -135,7 +135,7 @@ impl Groups {
         let response = JoinGroupResponse {
             generation_id,
             protocol_type: Some(Str::from_static(wire::TYPE)),
-            protocol_name: request.protocols.first().map(|protocol| protocol.name.detach()),
+            protocol_name: request.protocols.first().map(|protocol| protocol.name.clone()),
             member_id: id,
             ..JoinGroupResponse::default()
         };
@@ -154,7 +154,7 @@ impl Groups {
                 Err(ErrorCode::RebalanceInProgress)
             }
             Ok((_, member)) => {
-                let alarm = Alarm::Rebalance { group: request.group_id.detach(), member: id.detach() };
+                let alarm = Alarm::Rebalance { group: request.group_id.clone(), member: id.clone() };
                 out.cancel(alarm);
                 self.heard_classic(&request.group_id, id, &member, out);
                 Ok(SyncGroupResponse {
@@ -244,7 +244,7 @@ impl Groups {
 
     fn heard_classic(&self, group: &Str, id: &Str, member: &ConsumerMember, out: &mut Out) {
         let timeout = member.classic.as_ref().map_or(0, |classic| classic.session_timeout_ms);
-        out.set(Alarm::Session { group: group.detach(), member: id.detach() }, timeout);
+        out.set(Alarm::Session { group: group.clone(), member: id.clone() }, timeout);
     }
 
     /// Gives a member that has to join again its time for that, unless the time runs already.
@@ -252,8 +252,8 @@ impl Groups {
         let Some(known) = self.consumers.get_mut(group).filter(|known| !known.memory.called.contains(id)) else {
             return;
         };
-        Arc::make_mut(known).memory.called.insert(id.detach());
-        out.set(Alarm::Rebalance { group: group.detach(), member: id.detach() }, timeout_ms);
+        Arc::make_mut(known).memory.called.insert(id.clone());
+        out.set(Alarm::Rebalance { group: group.clone(), member: id.clone() }, timeout_ms);
     }
 }
 
@@ -283,7 +283,7 @@ fn waits(group: &ConsumerGroup, id: &Str, member: &ConsumerMember) -> bool {
 fn leaver(draft: &Draft<'_>, member: &MemberIdentity) -> Result<Str, ErrorCode> {
     let Some(instance) = &member.group_instance_id else {
         let known = draft.dynamic_member(&member.member_id, false);
-        return known.map(|_| member.member_id.detach()).map_err(|refusal| refusal.error);
+        return known.map(|_| member.member_id.clone()).map_err(|refusal| refusal.error);
     };
     let known = draft.next.by_instance(instance).ok_or(ErrorCode::UnknownMemberId)?;
     // An admin client removes a static member by its instance id alone.

@@ -223,7 +223,7 @@ impl ConsumerGroup {
             GroupRecord::TargetEpoch(_, None) => self.target_epoch = -1,
             GroupRecord::TargetAssignment(key, Some(value)) => {
                 let partitions = value.topic_partitions.iter().map(|topic| (topic.topic_id, &topic.partitions));
-                self.target.insert(key.member.detach(), Arc::new(super::records::partitions(partitions)));
+                self.target.insert(key.member.clone(), Arc::new(super::records::partitions(partitions)));
             }
             GroupRecord::TargetAssignment(key, None) => return self.target.remove(&key.member).is_some(),
             GroupRecord::CurrentAssignment(key, Some(value)) => self.member_mut(&key.member).place_from(value),
@@ -234,9 +234,9 @@ impl ConsumerGroup {
                 (member.assigned, member.revoking) = Default::default();
             }
             GroupRecord::RegularExpression(key, Some(value)) => {
-                let topics = value.topics.iter().map(Str::detach).collect();
+                let topics = value.topics.iter().cloned().collect();
                 let matched = Matched { topics, version: value.version, at_ms: value.timestamp };
-                self.patterns.insert(key.regular_expression.detach(), Arc::new(matched));
+                self.patterns.insert(key.regular_expression.clone(), Arc::new(matched));
             }
             GroupRecord::RegularExpression(key, None) => {
                 return self.patterns.remove(&key.regular_expression).is_some();
@@ -248,7 +248,7 @@ impl ConsumerGroup {
 
     fn member_mut(&mut self, id: &Str) -> &mut ConsumerMember {
         if !self.members.contains_key(id) {
-            self.members.insert(id.detach(), Arc::default());
+            self.members.insert(id.clone(), Arc::default());
         }
         Arc::make_mut(self.members.entry(id.clone()).or_default())
     }

@@ -84,7 +84,7 @@ impl Groups {
         }
         let id = match request.member_id.is_empty() {
             true => self.next_member_id(None, cx.caller),
-            false => request.member_id.detach(),
+            false => request.member_id.clone(),
         };
         let owned = request
             .topic_partitions
@@ -133,7 +133,7 @@ impl Groups {
         let next = self.consumers.get(id).cloned();
         let is_new = next.is_none();
         let draft =
-            |next| Draft { id: id.detach(), next, records: Vec::new(), classic: Classic::Stays, joins, topics, cx };
+            |next| Draft { id: id.clone(), next, records: Vec::new(), classic: Classic::Stays, joins, topics, cx };
         match self.groups.get(id).filter(|_| is_new) {
             _ if is_new && !joins => Err(Refusal::new(ErrorCode::GroupIdNotFound, "There is no such consumer group")),
             Some(group) if group.exists() => {
@@ -297,7 +297,7 @@ fn check_epoch(member: &ConsumerMember, received: i32, owned: Option<&Partitions
 
 /// The member after its request. What the request leaves out stays.
 fn updated(before: &ConsumerMember, request: &ConsumerGroupHeartbeatRequest, cx: Context<'_>) -> ConsumerMember {
-    let text = |new: &Option<Str>, old: &Option<Str>| new.as_ref().map(Str::detach).or_else(|| old.clone());
+    let text = |new: &Option<Str>, old: &Option<Str>| new.clone().or_else(|| old.clone());
     let names = request.subscribed_topic_names.as_ref();
     ConsumerMember {
         instance: text(&request.instance_id, &before.instance),
@@ -309,7 +309,7 @@ fn updated(before: &ConsumerMember, request: &ConsumerGroupHeartbeatRequest, cx:
             given => given,
         },
         assignor: text(&request.server_assignor, &before.assignor),
-        topics: names.map_or_else(|| before.topics.clone(), |names| names.iter().map(Str::detach).collect()),
+        topics: names.map_or_else(|| before.topics.clone(), |names| names.iter().cloned().collect()),
         pattern: text(&request.subscribed_topic_regex, &before.pattern),
         classic: None,
         ..before.clone()

@@ -26,7 +26,7 @@ impl Groups {
         out: &mut Out,
     ) -> Result<(), Refusal> {
         let mut draft = self.draft(&request.group_id, false, topics, cx)?;
-        let id = request.member_id.detach();
+        let id = request.member_id.clone();
         let member = match &request.instance_id {
             None => draft.dynamic_member(&id, false)?,
             Some(instance) => draft.static_member(&id, instance, false, false, out)?,

@@ -58,21 +58,20 @@ impl Progress {
 impl ConsumerMember {
     /// Takes over what the member has said about itself.
     pub(crate) fn describe_from(&mut self, value: &ConsumerGroupMemberMetadataValue) {
-        let text = |text: &Option<Str>| text.as_ref().map(Str::detach);
-        self.instance = text(&value.instance_id);
-        self.rack = text(&value.rack_id);
-        self.client_id = value.client_id.detach();
-        self.client_host = value.client_host.detach();
-        self.topics = value.subscribed_topic_names.iter().map(Str::detach).collect();
-        self.pattern = text(&value.subscribed_topic_regex);
+        self.instance = value.instance_id.clone();
+        self.rack = value.rack_id.clone();
+        self.client_id = value.client_id.clone();
+        self.client_host = value.client_host.clone();
+        self.topics = value.subscribed_topic_names.iter().cloned().collect();
+        self.pattern = value.subscribed_topic_regex.clone();
         self.rebalance_timeout_ms = value.rebalance_timeout_ms;
-        self.assignor = text(&value.server_assignor);
+        self.assignor = value.server_assignor.clone();
         self.classic = value.classic_member_metadata.as_ref().map(|classic| ClassicPart {
             session_timeout_ms: classic.session_timeout_ms,
             protocols: classic
                 .supported_protocols
                 .iter()
-                .map(|protocol| (protocol.name.detach(), Bytes::copy_from_slice(&protocol.metadata)))
+                .map(|protocol| (protocol.name.clone(), Bytes::copy_from_slice(&protocol.metadata)))
                 .collect(),
         });
     }

@@ -107,7 +107,7 @@ impl Session {
             self.0.clear();
         }
         for topic in fetch.topics.iter().filter(|topic| fetch.session_epoch >= 0 && topic.topic.len() <= Self::NAME) {
-            let (name, room) = (topic.topic.detach(), Self::PARTITIONS - self.0.len());
+            let (name, room) = (topic.topic.clone(), Self::PARTITIONS - self.0.len());
             self.0.extend(topic.partitions.iter().take(room).map(|one| (name.clone(), topic.topic_id, one.partition)));
         }
         for topic in &fetch.forgotten_topics_data {

@@ -121,6 +121,11 @@ impl Storage {
         self.files.iter_mut().for_each(Files::lose_power);
     }
 
+    /// The real files. A replay has none.
+    pub(crate) fn files(&mut self) -> Option<&mut Files> {
+        self.files.as_mut()
+    }
+
     /// Asks the files, or the recording.
     fn ask<T: super::fields::Field>(
         &mut self,

@@ -100,7 +100,7 @@ impl Field for Str {
     }
 
     fn take(from: &mut Bytes) -> Option<Str> {
-        Str::from_utf8(<Bytes as Field>::take(from)?).ok()
+        Str::from_utf8(&<Bytes as Field>::take(from)?).ok()
     }
 }
 

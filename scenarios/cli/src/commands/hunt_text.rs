@@ -90,7 +90,8 @@ pub(super) fn summary(record: &HuntRecord) -> String {
         );
     }
     let never = record.never_reached();
-    if !never.is_empty() {
+    // A hunt that ends within its first round has reached next to nothing.
+    if !never.is_empty() && record.runs_done() >= tribunal_hunt::ROUND as u64 {
         text += &format!("  never reached: {}\n", never.join(", "));
     }
     text

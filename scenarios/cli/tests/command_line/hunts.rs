@@ -46,6 +46,20 @@ fn the_finds_of_a_hunt_do_not_depend_on_jobs() {
 }
 
 #[test]
+fn fail_fast_ends_a_hunt_at_the_failing_seed_with_any_number_of_jobs() {
+    let folder = scratch("fail-fast-hunt");
+    let [one, four] = ["1", "4"].map(|jobs| {
+        let hunt = ["hunt", "--seeds", "0..40", "--bug", BUG, "--fail-fast", "--no-shrink", "--no-report"];
+        let output = tribunal(&folder, &[&hunt[..], &["-j", jobs, "--out", "hunt"]].concat());
+        assert_eq!(output.status.code(), Some(100), "{output:?}");
+        let record = timeless(&folder.join("hunt/hunt.json"));
+        assert!(out(&output).contains(&format!("×1 (first {:#x})", record.runs_done() - 1)), "{output:?}");
+        record
+    });
+    assert_eq!(one, four);
+}
+
+#[test]
 fn the_parts_of_a_hunt_merge_in_any_order() {
     let folder = scratch("parts");
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../farms/local.sh");

@@ -38,7 +38,11 @@ fn command(arguments: &[&str]) -> Command {
 fn serve(data: &Path, arguments: &[&str]) -> Served {
     let mut all = vec!["--data", data.to_str().unwrap(), "--listen", "127.0.0.1:0"];
     all.extend_from_slice(arguments);
-    let mut process = command(&all).stderr(Stdio::inherit()).spawn().unwrap();
+    ready(command(&all))
+}
+
+fn ready(mut command: Command) -> Served {
+    let mut process = command.stderr(Stdio::inherit()).spawn().unwrap();
     let mut out = BufReader::new(process.stdout.take().unwrap());
     let mut line = String::new();
     out.read_line(&mut line).unwrap();
@@ -65,6 +69,10 @@ fn try_call(broker: SocketAddr, version: i16, body: impl Into<RequestBody>) -> O
     let body = body.into();
     let mut stream = TcpStream::connect(broker).ok()?;
     stream.write_all(&encode_request(1, None, version, &body).unwrap()).ok()?;
+    answer_to(&body, version, &mut stream)
+}
+
+fn answer_to(body: &RequestBody, version: i16, stream: &mut TcpStream) -> Option<ResponseBody> {
     let mut length = [0; 4];
     stream.read_exact(&mut length).ok()?;
     let mut frame = vec![0; u32::from_be_bytes(length) as usize];
@@ -79,12 +87,19 @@ pub(crate) fn produce(broker: SocketAddr, value: &str) -> Option<i64> {
 
 /// Produces and returns the acknowledged offset; none if the broker refuses or is down.
 pub(crate) fn produce_with(broker: SocketAddr, value: &str, acks: i16) -> Option<i64> {
+    acknowledged(try_call(broker, 9, produce_request(value, acks))?)
+}
+
+fn produce_request(value: &str, acks: i16) -> RequestBody {
     let mut batch = BatchBuilder::new(BatchOptions::default());
     batch.append(0, None, Some(value.as_bytes()), &[]);
     let data = PartitionProduceData { index: 0, records: Some(batch.build()) };
     let topic = TopicProduceData { name: Str::from("t"), partition_data: vec![data], ..Default::default() };
-    let request = ProduceRequest { acks, timeout_ms: 10_000, topic_data: vec![topic], ..Default::default() };
-    let ResponseBody::Produce(answer) = try_call(broker, 9, request)? else { panic!("another answer") };
+    ProduceRequest { acks, timeout_ms: 10_000, topic_data: vec![topic], ..Default::default() }.into()
+}
+
+fn acknowledged(answer: ResponseBody) -> Option<i64> {
+    let ResponseBody::Produce(answer) = answer else { panic!("another answer") };
     let partition = &answer.responses[0].partition_responses[0];
     (partition.error_code == 0).then_some(partition.base_offset)
 }
@@ -360,4 +375,33 @@ fn a_registry_refuses_a_topic_with_retention() {
     assert!(!refused.status.success() && err(&refused).contains("set cleanup.policy=compact"), "{}", err(&refused));
     let taken = run(&[]);
     assert!(taken.status.success(), "{}", err(&taken));
+}
+
+#[test]
+fn requests_whose_common_write_fails_are_not_acknowledged() {
+    let data = tempdir().unwrap();
+    // The system refuses to let a file grow beyond 100 blocks.
+    let mut limited = Command::new("sh");
+    limited.args([
+        "-c",
+        r#"trap '' XFSZ; ulimit -f 100; exec "$@" 2>/dev/null"#,
+        "-",
+        TRIBUNAL,
+        "serve",
+        "--brokers",
+        "1",
+    ]);
+    limited.args(["--listen", "127.0.0.1:0", "--create", "t:1:1", "--data"]).arg(data.path()).stdout(Stdio::piped());
+    let mut served = ready(limited);
+    let (mut stream, request) = (TcpStream::connect(served.bootstrap[0]).unwrap(), produce_request("small", 1));
+    let (ten, mut answers) = (encode_request(1, None, 9, &request).unwrap().repeat(10), 0);
+    while (answers % 10 != 0 || stream.write_all(&ten).is_ok())
+        && answer_to(&request, 9, &mut stream).and_then(acknowledged).is_some()
+    {
+        answers += 1;
+    }
+    assert!(answers > 100, "{answers}");
+    assert_eq!(served.process.wait().unwrap().code(), Some(1));
+    let log = std::fs::read(data.path().join("broker-1/t-0/00000000000000000000.log")).unwrap();
+    assert!(Batches::new(log.into()).count() >= answers);
 }

@@ -23,9 +23,9 @@ use super::ProducerAppConfig;
 /// The wait before the database is opened again after an error, and between two looks whether everything is sent.
 const PAUSE: Span = Span::from_millis(200);
 
-/// The rows that still need the service: those to be reported, and those to be sent that no stopped one holds back.
-const UNDONE: &str = "SELECT count(*) FROM outbox AS o WHERE status <> 'pending' AND noted = 0 OR status = 'pending' AND NOT EXISTS
-    (SELECT 1 FROM outbox WHERE status <> 'failed' AND status = 'stopped' AND topic = o.topic AND key = o.key AND id < o.id)";
+/// Whether a row still needs the service: one to be reported, or one to be sent that no stopped one holds back.
+const UNDONE: &str = "SELECT EXISTS (SELECT 1 FROM outbox AS o WHERE status <> 'pending' AND noted = 0 OR status = 'pending' AND NOT EXISTS
+    (SELECT 1 FROM outbox WHERE status <> 'failed' AND status = 'stopped' AND topic = o.topic AND key = o.key AND id < o.id))";
 
 /// An application, and its callers. They outlive its processes: a request that is due while it is down waits, and one that it
 /// has not answered is not made again.
@@ -116,7 +116,7 @@ impl OutboxApp {
         for delivery in deliveries {
             delivery.await;
         }
-        while database.call(|sql| sql.query_row(UNDONE, [], |row| row.get::<_, i64>(0))).await? > 0
+        while database.call(|sql| sql.query_row(UNDONE, [], |row| row.get::<_, bool>(0))).await?
             || producers.iter().any(|producer| producer.undelivered() > 0)
         {
             ctx.sleep(PAUSE).await;

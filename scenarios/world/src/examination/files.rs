@@ -23,8 +23,9 @@ pub(super) fn indexes(folder: &Folder, stored: &Stored, interval: u32) -> Findin
     }
     let mut open = BTreeSet::new();
     for (n, segment) in stored.0.iter().enumerate() {
+        let stem = format!("{:020}.", segment.base);
         let judge = |suffix: &str, by: &mut dyn FnMut(&[u8]) -> Finding| {
-            let name = format!("{:020}.{suffix}", segment.base);
+            let name = [&stem, suffix].concat();
             by(folder.0.get(&name).map_or(&[][..], |bytes| bytes))
                 .map_err(|wrong| format!("has a file {name} that {wrong}"))
         };
