@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 
 use tribunal_common::ObsKind;
 use tribunal_language::Scenario;
-use tribunal_language::files;
 use tribunal_language::plan::Plan;
 use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
 use tribunal_sim::stable_hash;
 use tribunal_world::run::{EndsAt, How, RunError, Trial, World, judge, run_caught};
 
+use super::catalog::Catalog;
 use super::failure::{Failure, explained};
 use super::pool::Pool;
 use super::{HuntOptions, HuntReporter, ROUND, space};
@@ -33,10 +33,6 @@ pub struct Hunted {
 
 /// The number of runs in the figures of the record, which bounds its size.
 const KEPT_RUNS: usize = 5_000;
-
-/// Without files, one seed in this many runs a scenario of the catalog. The catalog has what the space lacks:
-/// reassignments, retention, wiped disks.
-const OF_THE_CATALOG: u64 = 5;
 
 /// Hunts in the given scenarios, or in the whole space and the catalog if none are given. The hunt ends when the seeds
 /// or the budget are used up, or when `stop` is set.
@@ -94,7 +90,7 @@ struct Hunter<'h> {
     options: &'h HuntOptions,
     world: &'h dyn World,
     /// The built-in scenarios, if no files are given; otherwise empty.
-    catalog: Vec<Arc<Scenario>>,
+    catalog: Catalog,
     pool: Pool,
     record: HuntRecord,
     shard: ShardRecord,
@@ -114,9 +110,7 @@ struct Ran {
 
 impl<'h> Hunter<'h> {
     fn new(files: &'h [Arc<Scenario>], options: &'h HuntOptions, world: &'h dyn World) -> Result<Hunter<'h>, RunError> {
-        let built_in =
-            files::catalog().filter(|_| files.is_empty()).map(|source| Scenario::parse(source).map(Arc::new));
-        let catalog: Result<Vec<_>, _> = built_in.collect();
+        let catalog = if files.is_empty() { Catalog::built_in() } else { Ok(Catalog::default()) };
         let catalog = catalog.map_err(|wrong| RunError::new(wrong.to_string()))?;
         let mut record = HuntRecord::new(ObsKind::ALL.iter().map(|kind| kind.name().to_owned()));
         record.paths = files.iter().map(|scenario| scenario.path.clone()).collect();
@@ -188,10 +182,8 @@ impl<'h> Hunter<'h> {
         if !self.files.is_empty() {
             return Ok(self.pool.next_of(self.files, turn, seed));
         }
-        let drawn = stable_hash(&(seed, "catalog"));
-        if drawn.is_multiple_of(OF_THE_CATALOG) && !self.catalog.is_empty() {
-            let place = drawn / OF_THE_CATALOG % self.catalog.len() as u64;
-            return Ok(self.catalog[place as usize].clone());
+        if let Some(scenario) = self.catalog.of(seed) {
+            return Ok(scenario.clone());
         }
         let name = format!("hunt-{seed:x}");
         let path = RunFolder::path_of(&self.options.out, &name, seed).join("scenario.toml");
@@ -232,7 +224,7 @@ impl<'h> Hunter<'h> {
         let Ran { scenario, trial, failure, same, cpu } = ran;
         // Only scenarios of the space have neighbours, because the catalog has settings that a neighbour cannot
         // express.
-        if !self.catalog.iter().any(|of| Arc::ptr_eq(of, &scenario)) {
+        if !self.catalog.has(&scenario) {
             self.pool.take(&scenario, &trial.marks);
         }
         self.record.note(

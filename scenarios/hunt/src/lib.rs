@@ -10,7 +10,7 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | the rounds of a hunt | `hunter.rs`, `pool.rs`, `mutate.rs` |
+//! | the rounds of a hunt | `hunter.rs`, `catalog.rs`, `pool.rs`, `mutate.rs` |
 //! | drawn scenarios | `space.rs`, `space/shape.rs`, `space/clients.rs`, `space/actions.rs`, `space/unrest.rs` |
 //! | failures and their signatures | `failure.rs` |
 //! | the passes of shrinking | `shrink/passes.rs`, `shrink/ddmin.rs` |
@@ -18,6 +18,7 @@
 //!
 //! The crate does not know which world runs its plans.
 
+mod catalog;
 mod failure;
 mod hunter;
 mod mutate;

@@ -118,6 +118,13 @@ fn a_find_shrinks_to_a_regression_that_replays() {
     assert!(err(&half).contains("a regression without `trace_hash`"), "{half:?}");
 }
 
+#[test]
+fn a_find_with_the_records_of_a_file_shrinks_to_a_few() {
+    let hunt = ["hunt", "clickstream-arrives-complete-and-in-order", "--seeds", "0..20", "--bug", BUG, "--fail-fast"];
+    let output = tribunal(&scratch("shrink-file"), &[&hunt[..], &["--no-report", "--message-format", "json"]].concat());
+    assert!(lines(&output, "shrunk")[0]["operations"][1].as_u64().unwrap() <= 10, "{output:?}");
+}
+
 /// A disk that is full after more than a hundred records.
 const FULL_DISK: &str = r#"
 name = "a-disk-fills"

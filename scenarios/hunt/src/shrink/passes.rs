@@ -1,8 +1,10 @@
 //! The passes of shrinking, in order: those that shorten all later runs come first.
 
+use std::collections::BTreeSet;
+
 use tribunal_contract::Span;
 use tribunal_language::plan::Plan;
-use tribunal_language::{Fault, Producer, SizeRange, Source, SpanRange, Trigger, Workload};
+use tribunal_language::{Fault, Producer, Rate, RecordKeys, SizeRange, Source, SpanRange, Trigger, Workload};
 use tribunal_world::run::RunError;
 
 use super::ddmin::ddmin;
@@ -38,6 +40,7 @@ pub(super) fn less(search: &mut Search<'_>) -> Result<(), RunError> {
     loop {
         let before = search.best.clone();
         // The remaining faults must not depend on those that are removed.
+        without_files(search)?;
         end(search)?;
         sooner(search)?;
         named::chosen(search)?;
@@ -57,6 +60,30 @@ pub(super) fn less(search: &mut Search<'_>) -> Result<(), RunError> {
             return Ok(());
         }
     }
+}
+
+/// Replaces the records of CSV files, which a plan can only take whole, by as many generated ones.
+fn without_files(search: &mut Search<'_>) -> Result<(), RunError> {
+    let mut workloads = search.best.workloads.clone();
+    for workload in &mut workloads {
+        if let Workload::Producer(producer) = workload
+            && producer.file.take().is_some()
+        {
+            let keys: BTreeSet<_> = producer.records.iter().filter_map(|record| record.key.as_deref()).collect();
+            if !keys.is_empty() {
+                producer.record_keys = RecordKeys::Distinct(keys.len() as u32);
+            }
+            let records = std::mem::take(&mut producer.records).len() as u64;
+            let lasts = producer.lasts.unwrap_or(search.best.duration);
+            let count = (records * 1_000 / lasts.as_millis().max(1)).clamp(1, 100_000) as u32;
+            producer.rate.get_or_insert(Rate { count, per: Span::from_secs(1) });
+            (producer.file_checksum, producer.null_value) = (None, None);
+        }
+    }
+    if workloads != search.best.workloads {
+        with_seeds(search, |plan| plan.workloads = workloads.clone())?;
+    }
+    Ok(())
 }
 
 /// Gives all messages and syncs the same duration. Nothing is drawn for single messages then, so the number of earlier
