@@ -287,7 +287,7 @@ impl Cluster {
     }
 
     /// Waits until every broker of this process serves. If there are no others elsewhere, it waits until all of them
-    /// know each other.
+    /// know each other. `within` does not count the time for which a broker is busy, as with the recovery of a large log.
     pub async fn ready(&self, within: Duration) -> Result<(), StartError> {
         let enough = if self.seats.len() > 1 { Stage::Together } else { Stage::Serving };
         let waited = async {
@@ -305,9 +305,20 @@ impl Cluster {
             self.network.has_others.store(self.brokers > 1, Ordering::Relaxed);
             Ok(())
         };
-        match tokio::time::timeout(within, waited).await {
-            Ok(ready) => ready,
-            Err(_) => {
+        let patience = async {
+            const PARTS: u32 = 10;
+            for _ in 0..PARTS {
+                tokio::time::sleep(within / PARTS).await;
+                for broker in self.seats.iter().filter_map(|seat| seat.running.as_ref()) {
+                    // A broker answers between two events.
+                    let _ = broker.look().await;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            ready = waited => ready,
+            () = patience => {
                 let new = self.seats.iter().map(|seat| &seat.folder).filter(|folder| !has_data(folder));
                 Err(StartError::NotReady { seconds: within.as_secs(), new: new.cloned().collect() })
             }

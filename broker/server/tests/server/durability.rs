@@ -244,3 +244,18 @@ fn free_addresses() -> (BTreeMap<i32, SocketAddr>, Option<[TcpSocket; 3]>) {
     let addresses = (1..).zip(sockets.iter().map(|socket| socket.local_addr().unwrap())).collect();
     (addresses, cfg!(target_os = "linux").then_some(sockets))
 }
+
+#[test]
+fn a_broker_that_is_busy_at_its_start_is_waited_for() {
+    let (folder, within) = (tempdir().unwrap(), Duration::from_secs(5));
+    let cluster =
+        Cluster::start(ClusterConfig::local(1, "127.0.0.1:0".parse().unwrap(), folder.path()).unwrap()).unwrap();
+    // A pause blocks the broker's thread, as a long recovery does.
+    let host = cluster.host(1).unwrap();
+    host.pause();
+    let recovery = async {
+        tokio::time::sleep(within + Duration::from_secs(1)).await;
+        host.resume();
+    };
+    block_on(async { tokio::join!(cluster.ready(within), recovery).0 }).unwrap();
+}
