@@ -3,9 +3,25 @@
 import asyncio
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener, TopicPartition
-from aiokafka.errors import KafkaError, ProducerFenced
+from aiokafka.consumer.group_coordinator import GroupCoordinator
+from aiokafka.errors import GroupLoadInProgressError, KafkaError, ProducerFenced, for_code
+from aiokafka.protocol.commit import OffsetFetchRequest
 
 import line
+
+
+async def ask_coordinator(coordinator, request, send=GroupCoordinator._send_req):
+    """aiokafka 0.14 reads only the errors of partitions in an answer to OffsetFetch. It takes a refusal of the whole request for
+    "nothing is committed" and begins anew, with Apache Kafka too. Here the refusal is raised, so that the library asks again."""
+    answer = await send(coordinator, request)
+    if isinstance(request, OffsetFetchRequest) and answer.error_code:
+        if answer.error_code != GroupLoadInProgressError.errno:
+            coordinator.coordinator_dead()
+        raise for_code(answer.error_code)()
+    return answer
+
+
+GroupCoordinator._send_req = ask_coordinator
 
 
 async def produce(args):
