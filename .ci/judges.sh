@@ -14,5 +14,5 @@ long_judges() {
 
 # The judges judge Apache Kafka, which tests them.
 kafka_judged() {
-    tests/interop/run.sh clients producers groups transactions compaction tools --against kafka
+    tests/interop/run.sh clients producers groups transactions compaction tools --long --against kafka
 }
