@@ -12,7 +12,8 @@ from selenium.webdriver.common.by import By
 from conftest import REPOSITORY, TRIBUNAL, tribunal
 from test_page import chart, drawn, wait
 
-HUNT = ["hunt", "--bug", "KIP-101", "--seeds", "0..12", "--no-report"]
+# A whole round, because a shorter hunt does not print what it never reached.
+HUNT = ["hunt", "--bug", "KIP-101", "--seeds", "0..32", "--no-report"]
 
 
 @pytest.fixture(scope="module")

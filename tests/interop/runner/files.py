@@ -11,6 +11,7 @@ import clients
 import internal
 from clients import BY_NAME, CODECS, b64
 from cluster import Failed, Kafka, Tribunal
+from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 from places import java
 
@@ -45,6 +46,17 @@ def fill(bootstrap, folder):
                      "headers": [], "timestamp": clients.EPOCH + n} for n in range(6)]
             log.produce(client, bootstrap, TOPIC, 0, "none", made, folder)
     return log
+
+
+def append_without_id(bootstrap, log):
+    """Appends a few records by a producer that is not idempotent. They are expected at the end of the log."""
+    producer = Producer({"bootstrap.servers": bootstrap, "enable.idempotence": False, "compression.type": "zstd"})
+    errors = []
+    for value in (b"appended %d" % n for n in range(5)):
+        producer.produce(TOPIC, value, timestamp=clients.EPOCH, on_delivery=lambda error, _: errors.append(error))
+        log.records[len(log.records)] = {"key": None, "value": b64(value), "headers": [], "timestamp": clients.EPOCH}
+    if producer.flush(60) or any(errors):
+        raise Failed(f"not every record was appended to the folder that Kafka wrote: {errors}")
 
 
 def read_all(bootstrap, log, what, folder):
@@ -136,9 +148,8 @@ def ours_goes_on_with_kafkas(kafka, folder):
         raise Failed(f"Kafka wrote only {segments} segments")
     with cluster:
         read_all(cluster.bootstrap, log, f"a folder of {segments} segments that Kafka wrote, by our broker", folder)
-        extra = [{"key": None, "value": b64(b"appended %d" % i), "headers": [], "timestamp": clients.EPOCH} for i in range(5)]
         # The log knows the producer ids that Kafka gave out, and our new cluster would give them out again.
-        log.produce(BY_NAME["confluent-kafka"], cluster.bootstrap, TOPIC, 0, "zstd", extra, folder / "made")
+        append_without_id(cluster.bootstrap, log)
         read_all(cluster.bootstrap, log, "after appending to it", folder)
     said = dump(sorted(ours.glob("*.log")), "--deep-iteration")
     if len(re.findall(r"\| offset: ", said)) != len(log.records):

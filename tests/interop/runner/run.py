@@ -213,8 +213,8 @@ NAMES = [
 ]
 # They take long, and run only if they are named.
 MORE = ["suites", "rskafka"]
-# They run debug builds of programs of ours. `files` must follow `answers`, which uses up the first producer ids of their Kafka.
-NEED_DEBUG = {"answers", "files", "hostile", "registry", "applications", "dock"}
+# They run debug builds of programs of ours.
+NEED_DEBUG = {"answers", "hostile", "registry", "applications", "dock"}
 
 
 def main():
