@@ -24,6 +24,9 @@ const NEWEST: u64 = 64;
 impl Pool {
     /// The scenario of a seed that draws from the space or the pool.
     pub(super) fn next(&self, seed: u64, name: &str) -> Scenario {
+        if let Some(scenario) = space::handovers::draw(seed, name) {
+            return scenario;
+        }
         let mut stream = Stream::new(seed, "hunt", 0);
         let parents = self.parents.len() as u64;
         if parents == 0 || !stream.percent(NEIGHBOURS) {

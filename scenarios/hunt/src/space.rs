@@ -13,6 +13,7 @@ pub(crate) mod dice;
 mod expect;
 mod faults;
 pub(crate) mod groups;
+pub(crate) mod handovers;
 mod listeners;
 mod lookups;
 mod outboxes;
@@ -77,11 +78,8 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
         false => scenario().new_tree(&mut runner).map(|tree| tree.current()),
     };
     let scenario = drawn.unwrap_or_else(|reason| unreachable!("the space rejects nothing: {reason}"));
-    let mut cluster = Cluster { rare_paths: rare_paths(seed), ..scenario.cluster };
-    // Drawn scenarios have few partitions, and sessions would never be used.
-    if tribunal_sim::stable_hash(&(seed, "fetch sessions")) % 100 < FETCH_SESSIONS {
-        (cluster.fetch_sessions_from, cluster.consumer_sessions_from) = (0, 0);
-    }
+    let mut cluster = scenario.cluster;
+    vary_paths(seed, &mut cluster);
     // With 1, the fault atlas leaves out nearly every loss of power once a client has needed a coordinator.
     cluster.offsets_min_insync = dice::Dice::new(seed, "internal topics").pick(&[1, 2]).min(cluster.first_brokers());
     let mut scenario = Scenario { name: name.to_owned(), cluster, ..scenario };
@@ -99,6 +97,15 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     zombies::add(seed, &mut scenario);
     keep_topics(&mut scenario);
     scenario
+}
+
+/// Sends brokers down paths that a small cluster would not take.
+fn vary_paths(seed: u64, cluster: &mut Cluster) {
+    cluster.rare_paths = rare_paths(seed);
+    // Drawn scenarios have few partitions, and sessions would never be used.
+    if tribunal_sim::stable_hash(&(seed, "fetch sessions")) % 100 < FETCH_SESSIONS {
+        (cluster.fetch_sessions_from, cluster.consumer_sessions_from) = (0, 0);
+    }
 }
 
 /// The rare paths of a seed: none for half of the seeds, otherwise some. They are drawn apart from the strategies, so
@@ -167,24 +174,27 @@ fn of(
             max_message_bytes: limit.filter(|_| topic.name == TOPICS[0]),
             ..Topic::default()
         });
-        let topics: Vec<Topic> = topics.collect();
-        let workloads: Vec<Workload> = workloads.into_iter().flatten().collect();
-        let mut scenario = Scenario {
-            path: String::new(),
-            name: "generated".to_owned(),
-            about: "drawn from the space of scenarios".to_owned(),
-            seeds: Seeds { start: 0, end: 1 },
-            duration: Span::ZERO,
-            cluster,
-            expect: expect(&topics, &workloads),
-            topics,
-            workloads,
-            faults: Vec::new(),
-            sweep: None,
-        };
+        let mut scenario = without_faults(cluster, topics.collect(), workloads.into_iter().flatten().collect());
         lay_out(&mut scenario, genes, storm);
         scenario
     })
+}
+
+/// A scenario that gets its faults and its duration from [`lay_out`].
+fn without_faults(cluster: Cluster, topics: Vec<Topic>, workloads: Vec<Workload>) -> Scenario {
+    Scenario {
+        path: String::new(),
+        name: "generated".to_owned(),
+        about: "drawn from the space of scenarios".to_owned(),
+        seeds: Seeds { start: 0, end: 1 },
+        duration: Span::ZERO,
+        cluster,
+        expect: expect(&topics, &workloads),
+        topics,
+        workloads,
+        faults: Vec::new(),
+        sweep: None,
+    }
 }
 
 fn millis(range: std::ops::Range<u64>) -> impl Strategy<Value = Span> + Clone {

@@ -38,11 +38,16 @@ impl Manner {
 
     pub(super) fn cluster(self, cluster: &mut Cluster) {
         if self.patient {
-            (cluster.session_timeout, cluster.heartbeat_interval) = (Span::from_secs(5), Span::from_millis(500));
-            (cluster.request_timeout, cluster.replica_lag) = (Span::from_secs(6), Span::from_secs(20));
-            cluster.fetch_timeout = cluster.fetch_timeout.max(Span::from_secs(8));
+            make_patient(cluster);
         }
     }
+}
+
+/// Gives a cluster timeouts with which a slow node is neither fenced nor taken out of an ISR.
+pub(super) fn make_patient(cluster: &mut Cluster) {
+    (cluster.session_timeout, cluster.heartbeat_interval) = (Span::from_secs(5), Span::from_millis(500));
+    (cluster.request_timeout, cluster.replica_lag) = (Span::from_secs(6), Span::from_secs(20));
+    cluster.fetch_timeout = cluster.fetch_timeout.max(Span::from_secs(8));
 }
 
 pub(super) fn manner() -> impl Strategy<Value = Manner> {
@@ -141,7 +146,7 @@ fn isolate(broker: Target, direction: Direction, heal: Span) -> Action {
 }
 
 /// Times are in milliseconds.
-fn slow_link(between: [Target; 2], min: u64, max: u64, lasts: u64) -> Action {
+pub(super) fn slow_link(between: [Target; 2], min: u64, max: u64, lasts: u64) -> Action {
     let latency = SpanRange { min: Span::from_millis(min), max: Span::from_millis(max) };
     Action::SlowLink { what: SlowLink { between, latency, bandwidth: None }, lasts: Span::from_millis(lasts) }
 }

@@ -1,0 +1,98 @@
+//! Scenarios in which an operator hands a partition from replica to replica, faster than the news reaches one of them.
+//!
+//! A leader that fails is replaced after a timeout, so other scenarios have few leader epochs, and a replica is seldom more than
+//! one behind. Here it misses several, and may find its old leader again with another log. Nothing else happens, so a run is cheap.
+
+use tribunal_common::TruncationMode;
+use tribunal_contract::Span;
+use tribunal_language::{
+    Acks, Action, Cluster, Consumer, Elect, Election, Partition, Producer, Rate, Reassign, Scenario, Target, Topic,
+    Workload,
+};
+
+use super::dice::Dice;
+use super::unrest::{make_patient, slow_link};
+use super::{Gene, TOPICS, lay_out, without_faults};
+
+/// The percentage of seeds that draw one of these.
+const HANDOVERS: u64 = 20;
+/// Broker 1 is the controller and holds no replica, so that a slow link to it delays only metadata.
+const REPLICAS: [u32; 3] = [2, 3, 4];
+/// The time that a reassignment gets before its first replica is elected, in milliseconds.
+const REORDERED: u64 = 30;
+
+/// The scenario of a seed, if it draws one of these.
+pub(crate) fn draw(seed: u64, name: &str) -> Option<Scenario> {
+    let dice = &mut Dice::new(seed, "handovers");
+    if !dice.percent(HANDOVERS) {
+        return None;
+    }
+    let truncation = dice.pick(&[TruncationMode::Fetch, TruncationMode::Lookup]);
+    let mut cluster = Cluster { brokers: 4, controllers: 1, truncation, ..Cluster::default() };
+    make_patient(&mut cluster);
+    super::vary_paths(seed, &mut cluster);
+    let min_insync = dice.pick(&[1, 2]);
+    let topic = Topic { name: TOPICS[0].to_owned(), partitions: 1, replication: 3, min_insync, ..Topic::default() };
+    let mut scenario = Scenario { name: name.to_owned(), ..without_faults(cluster, vec![topic], clients(dice)) };
+    lay_out(&mut scenario, genes(dice), None);
+    Some(scenario)
+}
+
+fn clients(dice: &mut Dice) -> Vec<Workload> {
+    let acks = dice.pick(&[Acks::All, Acks::Leader]);
+    let producer = Producer {
+        topic: TOPICS[0].to_owned(),
+        rate: Some(Rate { count: dice.pick(&[20, 50]), per: Span::from_secs(1) }),
+        acks,
+        idempotent: Some(acks == Acks::All && dice.percent(75)),
+        ..Producer::default()
+    };
+    let consumer = dice.percent(30).then(|| Consumer { topic: TOPICS[0].to_owned(), ..Consumer::default() });
+    [Workload::Producer(producer)].into_iter().chain(consumer.map(Workload::Consumer)).collect()
+}
+
+/// The replicas are put in their places, two links become slow, and then the leaders take turns.
+fn genes(dice: &mut Dice) -> Vec<Gene> {
+    let after = |millis, action| Gene::new(Span::from_millis(millis), None, Span::ZERO, action);
+    let partition = Partition { topic: TOPICS[0].to_owned(), index: 0 };
+    let prefer = |first: u32| {
+        let replicas = [first].into_iter().chain(REPLICAS.into_iter().filter(|id| *id != first)).collect();
+        Action::Reassign(Reassign { partition: partition.clone(), replicas, cancel: false })
+    };
+    let [late, one, other] = REPLICAS;
+    let (news, records, pace) = (dice.pick(&[150, 400, 900]), dice.pick(&[20, 80, 250]), dice.pick(&[200, 500, 900]));
+    let (turns, uneven) = (6 + dice.below(7), [dice.pick(&[late, other]), one].map(Target::Broker));
+    let lasts = turns * (2 * REORDERED + pace / 2) + news;
+    let mut genes = vec![
+        after(0, prefer(dice.pick(&REPLICAS))),
+        after(300, slow_link([Target::Broker(late), Target::Controller], news / 2, news, lasts)),
+        after(0, slow_link(uneven, records / 4, records, lasts)),
+    ];
+    // The replica that is late either takes its turns too, or only follows.
+    let leaders = dice.pick(&[&REPLICAS[..], &REPLICAS[1..]]);
+    let mut turn = dice.below(leaders.len() as u64);
+    for _ in 0..turns {
+        turn += 1 + dice.below(leaders.len() as u64 - 1);
+        genes.push(after(REORDERED + dice.below(pace), prefer(leaders[turn as usize % leaders.len()])));
+        genes.push(after(REORDERED, Action::Elect(Elect { partition: partition.clone(), kind: Election::Preferred })));
+    }
+    genes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{mutate, space};
+
+    #[test]
+    fn handovers_and_their_neighbours_are_valid_files() {
+        let drawn: Vec<Scenario> = (0..1_000).filter_map(|seed| draw(seed, "drawn")).collect();
+        assert!((150..250).contains(&drawn.len()), "{} of 1,000", drawn.len());
+        for (parent, seed) in drawn.into_iter().zip(0..) {
+            for scenario in [mutate::neighbour(&parent, seed, "child"), parent] {
+                space::written(&scenario, "drawn.toml")
+                    .unwrap_or_else(|wrong| panic!("{wrong}\n{}", scenario.to_toml()));
+            }
+        }
+    }
+}
