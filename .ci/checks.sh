@@ -1,9 +1,8 @@
-# The model checker: exhaustive searches of its configurations, and counterexamples that the kernel repeats. This takes two
-# to three minutes.
+# The model checker: exhaustive searches of its configurations, and counterexamples that the kernel repeats.
 
-# Requires that every configuration except the nightly ones holds and has the number of states in its file.
+# Requires that these configurations hold and have the number of states in their files. Without names, all but the large ones.
 configurations() {
-    "$release" check --out "$work/checks" --message-format json >"$work/checks.jsonl" || { cat "$work/checks.jsonl"; return 1; }
+    "$release" check "$@" --out "$work/checks" --message-format json >"$work/checks.jsonl" || { cat "$work/checks.jsonl"; return 1; }
     if grep -v '"result":"held"' "$work/checks.jsonl"; then return 1; fi
     # "distinct_states":N,… "known_states":N
     while read -r line; do
@@ -11,6 +10,13 @@ configurations() {
         [[ $line =~ \"known_states\":([0-9]+) ]] || return 1
         [[ ${BASH_REMATCH[1]} == "$states" ]] || { echo "another number of states: $line"; return 1; }
     done <"$work/checks.jsonl"
+}
+
+# The configurations with less than a million states.
+small_configurations() {
+    local files
+    mapfile -t files < <(grep -lE '^states = [0-9_]{1,7}$' model/checker/checks/*.toml)
+    configurations "${files[@]}"
 }
 
 # Requires that a counterexample breaks the same property in the kernel.

@@ -18,6 +18,16 @@ hunt_finds_nothing() {
     "$release" hunt --seeds 0..2000 --check-refinement --no-report --out "$work/hunt" --regressions "$work/hunt-regressions"
 }
 
+# Hunts soon find the bugs that need a replica which is several leader epochs behind.
+hunts_find_stale_epochs() {
+    local bug status
+    for bug in KIP-320-isr KIP-320-truncation KAFKA-7164; do
+        status=0
+        "$release" hunt --bug "$bug" --seeds 0..600 --fail-fast --no-shrink --no-report --out "$work/hunt-$bug" || status=$?
+        [[ $status == 100 ]] || { echo "the hunt for $bug exits $status" && return 1; }
+    done
+}
+
 # A find shrinks to the same file in another process and in a debug build, and replays to the same trace.
 same_shrinks() {
     local build n=0 file

@@ -14,41 +14,39 @@ step() {
     printf -- '-- %s: %d s\n' "$what" $((SECONDS - started))
 }
 
-# Runs a step beside the following ones, with the lowest priority, until `joined`. Only one at a time, because `end_beside` kills
-# only `beside_pid`.
-beside_pid=
+# Runs a function beside the following steps, until `joined`: its title, its niceness, and its name.
+declare -A beside_pids=()
 beside() {
-    local started=$SECONDS
-    beside_what=$1
-    shift
-    printf '\n== beside what follows: %s\n' "$beside_what"
+    local what=$1 niceness=$2 name=$3 started=$SECONDS
+    printf '\n== beside what follows: %s\n' "$what"
     # The step gets a process group of its own, so that it can be killed together with its children.
     set -m
     {
         local pid=$BASHPID
-        renice -n 19 -p "$pid" >/dev/null
-        "$@" || fail "$beside_what"
-        printf -- '-- %s: %d s, beside other steps\n' "$beside_what" $((SECONDS - started))
-    } &>"$work/beside.log" &
-    beside_pid=$!
+        renice -n "$niceness" -p "$pid" >/dev/null || true
+        printf '\n== %s\n' "$what"
+        "$name" || fail "$what"
+        printf -- '-- %s: %d s, beside other steps\n' "$what" $((SECONDS - started))
+    } &>"$work/$name.log" &
+    beside_pids[$name]=$!
     set +m
 }
 
-# Waits for the step of `beside` and prints its output. If it failed, the run fails here.
+# Waits for a function of `beside` and prints its output. If it failed, the run fails here.
 joined() {
     local status=0
-    wait "$beside_pid" || status=$?
-    beside_pid=
-    printf '\n== %s\n' "$beside_what"
-    cat "$work/beside.log"
-    [[ $status -eq 0 ]] || fail "$beside_what"
+    wait "${beside_pids[$1]}" || status=$?
+    unset "beside_pids[$1]"
+    cat "$work/$1.log"
+    [[ $status -eq 0 ]] || exit 1
 }
 
-# Kills the step of `beside`, if it still runs.
+# Kills the functions of `beside` that still run.
 end_beside() {
-    if [[ -n $beside_pid ]]; then
-        kill -- "-$beside_pid" 2>/dev/null || true
-    fi
+    local pid
+    for pid in "${beside_pids[@]}"; do
+        kill -- "-$pid" 2>/dev/null || true
+    done
 }
 
 # Prints the value of a string field that occurs once in a line of JSON.

@@ -1,5 +1,15 @@
 # shellcheck shell=bash
-# The parts of .ci/nightly, beside those in judges.sh.
+# The parts of .ci/nightly, beside those in checks.sh, determinism.sh and judges.sh.
+
+# Lints with the features of a server's build, in which planted bugs are compiled out.
+server_lints() {
+    cargo clippy -p tribunal --no-default-features --locked -- -D warnings
+}
+
+# The documentation of the crates has no warnings, and the commands of README and the guide print what these show.
+documentation() {
+    cargo xtask doc && cargo xtask pages
+}
 
 # Searches the large configurations of the model checker.
 large_configurations() {

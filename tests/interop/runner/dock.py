@@ -26,7 +26,7 @@ CLIENTS = ["confluent-kafka", "kafka-clients", "kafkajs"]
 # Records a second of each producer, the length of a scenario, and the time that clients may take after it, in seconds.
 RATE, SECONDS, DRAIN = 60, 30, 130
 # Trials mostly wait, so several run side by side.
-AT_ONCE = 3
+AT_ONCE = 5
 
 
 class Docked(Tribunal):

@@ -47,7 +47,8 @@ const TASKS: &[Task] = &[
     Task {
         name: "pages",
         about: "the commands of README and the guide print what the pages show",
-        commands: &["cargo build --locked"],
+        // With examples the command line has the features of the tests, and shares their build.
+        commands: &["cargo build --workspace --bins --examples --locked"],
         then: Some(pages::compare),
     },
     Task {
