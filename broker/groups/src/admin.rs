@@ -207,7 +207,7 @@ pub(crate) fn remove(
 }
 
 /// The answer after the records could not be written.
-pub(crate) fn removal_refused(reply: Reply, error: ErrorCode) -> Reply {
+pub(crate) fn not_written(reply: Reply, error: ErrorCode) -> Reply {
     match reply {
         Reply::OffsetDelete(_) => {
             Reply::OffsetDelete(OffsetDeleteResponse { error_code: error.code(), ..OffsetDeleteResponse::default() })
@@ -233,6 +233,19 @@ pub(crate) fn removal_refused(reply: Reply, error: ErrorCode) -> Reply {
         Reply::ConsumerHeartbeat(_) => {
             Reply::ConsumerHeartbeat(refuse_heartbeat(error, Some(Str::from_static(error.sentence()))))
         }
-        other => other,
+        Reply::Heartbeat(mut response) => {
+            response.error_code = error.code();
+            Reply::Heartbeat(response)
+        }
+        Reply::Commit(mut response) => {
+            let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+            partitions.for_each(|partition| partition.error_code = error.code());
+            Reply::Commit(response)
+        }
+        Reply::TransactionalCommit(mut response) => {
+            let partitions = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
+            partitions.for_each(|partition| partition.error_code = error.code());
+            Reply::TransactionalCommit(response)
+        }
     }
 }

@@ -210,7 +210,7 @@ impl Groups {
                 self.replaced(&group, generation, &new, leader, skips, out);
             }
             Then::Remove { reply: Some((ticket, reply)), .. } | Then::Reply { ticket, reply } => {
-                out.reply(ticket, reply)
+                out.replies.push((ticket, reply));
             }
             Then::Remove { reply: None, .. } | Then::Nothing => {}
         }
@@ -230,11 +230,11 @@ impl Groups {
                 self.replacement_lost(&group, *old, &new, leader, error, out)
             }
             Then::Remove { reply: Some((ticket, reply)), .. } | Then::Reply { ticket, reply } => {
-                out.reply(ticket, crate::admin::removal_refused(reply, error));
+                out.reply(ticket, crate::admin::not_written(reply, error));
             }
             Then::Consumer { reply, group, next, classic, .. } => {
                 if let Some((ticket, reply)) = reply {
-                    out.reply(ticket, crate::admin::removal_refused(reply, error));
+                    out.reply(ticket, crate::admin::not_written(reply, error));
                 }
                 self.abandon(&group, &next, &classic, cx, out);
             }

@@ -23,6 +23,7 @@ mod admin;
 mod consumer;
 mod consumer_protocol;
 mod expiry;
+mod fencing;
 mod group;
 mod groups;
 mod join;

@@ -14,6 +14,7 @@ use tribunal_protocol::messages::{
 use tribunal_protocol::{ErrorCode, GroupRecord, Str};
 
 use crate::consumer::{Classic, ConsumerGroup};
+use crate::fencing;
 use crate::member::Member;
 use crate::offsets::Offset;
 
@@ -210,10 +211,10 @@ impl Then {
                 Some((ticket, Reply::TransactionalCommit(crate::transactional::refused(response.clone(), error))))
             }
             Then::Remove { reply, .. } | Then::Consumer { reply, .. } => {
-                reply.take().map(|(ticket, reply)| (ticket, crate::admin::removal_refused(reply, error)))
+                reply.take().map(|(ticket, reply)| (ticket, crate::admin::not_written(reply, error)))
             }
             Then::Reply { .. } => match std::mem::replace(self, Then::Nothing) {
-                Then::Reply { ticket, reply } => Some((ticket, crate::admin::removal_refused(reply, error))),
+                Then::Reply { ticket, reply } => Some((ticket, crate::admin::not_written(reply, error))),
                 _ => None,
             },
             Then::Emptied { .. }
@@ -226,8 +227,12 @@ impl Then {
 }
 
 impl Out {
+    /// Answers at once, unless the answer fences its client.
     pub(crate) fn reply(&mut self, ticket: Ticket, reply: Reply) {
-        self.replies.push((ticket, reply));
+        match fencing::fences(&reply) {
+            true => self.writes.push(fencing::proof(ticket, reply)),
+            false => self.replies.push((ticket, reply)),
+        }
     }
 
     pub(crate) fn set(&mut self, alarm: Alarm, after_ms: i32) {
