@@ -34,7 +34,7 @@ def record(hunted):
 
 
 def in_order(record):
-    return sorted(record["failures"].values(), key=lambda failure: int(failure["seeds"][0], 16))
+    return sorted(record["failures"].values(), key=lambda failure: min(int(seed, 16) for seed in failure["seeds"]))
 
 
 def test_the_page_shows_each_failure_with_its_cause_and_its_command(chromium, hunted, record):

@@ -91,7 +91,10 @@ fn one_failure(n: usize, failure: &FailureRecord) -> String {
             escaped(&shrunk.path)
         );
     }
-    let seeds: Vec<&str> = failure.seeds.iter().map(String::as_str).take(200).collect();
+    let mut seeds: Vec<&str> = failure.seeds.iter().map(String::as_str).collect();
+    // They are in the order of their texts, in which 0x10 comes before 0x2.
+    seeds.sort_by_key(|seed| seed.len());
+    seeds.truncate(200);
     let _ = write!(out, "<details><summary>seeds</summary><p><code>{}</code></p></details></div>", seeds.join(" "));
     out
 }
