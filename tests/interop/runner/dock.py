@@ -13,7 +13,7 @@ from pathlib import Path
 from clients import BY_NAME
 from cluster import Failed, Tribunal
 from places import DEBUG, HERE, TRIBUNAL
-from program import Program
+from program import Program, acknowledgements
 
 # Each must end with partitions that take writes, because real brokers are not healed at the end.
 SCENARIOS = [
@@ -64,7 +64,7 @@ def work(bootstrap, topic, folder):
         acknowledged = set()
         for producer in producers:
             producer.wait(SECONDS + DRAIN)
-            acknowledged |= {tuple(map(int, line.split()[:2])) for line in producer.out.read_text().splitlines()}
+            acknowledged |= {(partition, offset) for partition, offset, _ in acknowledgements(producer.out) if offset is not None}
         deadline = time.monotonic() + DRAIN
         for member in members:
             while missing := unread(member, acknowledged):

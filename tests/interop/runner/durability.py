@@ -10,6 +10,7 @@ from cluster import Failed, Tribunal, Tribunals
 from confluent_kafka import OFFSET_BEGINNING, Consumer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 from places import java
+from program import acknowledgements
 
 TOPIC = "orders"
 PARTITIONS = 3
@@ -54,8 +55,8 @@ class Load:
         return {name: file.read_bytes().count(b"\n") for name, file in self.files.items()}
 
     def wait(self):
-        """Waits until the clients have ended. Returns the acknowledged records: partition and offset → value."""
-        told = {}
+        """Waits until the clients have ended. Returns the acknowledged records: partition, offset, value."""
+        told = []
         for name, process in self.processes.items():
             try:
                 code = process.wait(DRAIN)
@@ -63,12 +64,7 @@ class Load:
                 raise Failed(f"{name} did not end {DRAIN} s after its load") from None
             if code:
                 raise Failed(f"{name} ended with {code}: see {self.files[name].with_suffix('.log')}")
-            for line in self.files[name].read_text().splitlines():
-                partition, offset, value = line.split()
-                at = int(partition), int(offset)
-                if at in told:
-                    raise Failed(f"{at} was acknowledged as {told[at]} and as {value}")
-                told[at] = value
+            told += acknowledgements(self.files[name])
         return told
 
     def stop(self):
@@ -94,12 +90,14 @@ def stored(bootstrap, ends):
 
 def compare(told, bootstrap, what):
     """Requires that each acknowledged record is at its acknowledged offset, and no record twice in the log."""
-    by_client = {name: sum(value.startswith(name) for value in told.values()) for name in ("librdkafka", "java")}
+    by_client = {name: sum(value.startswith(name) for _, _, value in told) for name in ("librdkafka", "java")}
     if min(by_client.values()) < RATE:
         raise Failed(f"{what}: next to nothing was acknowledged, which proves nothing: {by_client}")
-    ends = {p: max(offset for partition, offset in told if partition == p) + 1 for p in range(PARTITIONS)}
+    ends = {p: max(offset or 0 for partition, offset, _ in told if partition == p) + 1 for p in range(PARTITIONS)}
     found = stored(bootstrap, ends)
-    lost = [(at, value, found.get(at)) for at, value in sorted(told.items()) if found.get(at) != value]
+    # A record that was acknowledged without an offset must be somewhere in its partition.
+    there = {(p, known, value) for (p, offset), value in found.items() for known in (offset, None)}
+    lost = [((p, offset), value, found.get((p, offset))) for p, offset, value in told if (p, offset, value) not in there]
     if lost:
         shown = "\n".join(f"  {TOPIC}/{p} offset {o}: acknowledged {value}, found {other}"
                           for (p, o), value, other in lost[:10])

@@ -5,7 +5,7 @@ import contextlib
 from clients import PRODUCERS
 from cluster import Failed
 from logs import contents, create
-from program import Program
+from program import Program, acknowledgements
 from proxy import Proxy
 
 PARTITIONS = 3
@@ -55,9 +55,7 @@ def compare(program, bootstrap, count):
             raise Failed(f"{name}: partition {partition} has {len(values)} records of {len(sent)}; from record {at} on "
                          f"it has {values[at:at + 8]}, not {sent[at:at + 8]}")
     stored = {(partition, offset): value for partition, records in found.items() for offset, value in records}
-    for line in program.out.read_text().splitlines():
-        partition, offset, value = line.split()
-        if stored.get((int(partition), int(offset))) != value:
-            raise Failed(f"{name}: {value} was acknowledged at {partition}/{offset}, where "
-                         f"{stored.get((int(partition), int(offset)))} is")
+    for partition, offset, value in acknowledgements(program.out):
+        if offset is not None and stored.get((partition, offset)) != value:
+            raise Failed(f"{name}: {value} was acknowledged at {partition}/{offset}, where {stored.get((partition, offset))} is")
     return len(stored)

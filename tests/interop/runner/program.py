@@ -64,3 +64,10 @@ class Program:
         if new := self.parse():
             self.events = sorted([*self.events, *new], key=lambda event: event["at"])
         return self.events
+
+
+def acknowledgements(path):
+    """The partition, offset and value of each record in the output of a load. The offset is None if librdkafka has concluded
+    from the success of a later batch that the record is in the log."""
+    lines = (line.split() for line in path.read_text().splitlines())
+    return [(int(partition), None if offset == "None" else int(offset), value) for partition, offset, value in lines]

@@ -10,7 +10,7 @@ from cluster import Failed
 from confluent_kafka import Consumer, TopicPartition
 from logs import contents, create
 from places import java
-from program import Program
+from program import Program, acknowledgements
 
 CLIENTS = ["kafka-clients", "confluent-kafka", "aiokafka", "kafkajs", "franz-go"]
 PARTITIONS = 3
@@ -86,11 +86,9 @@ def judge(cluster, nodes, folder, seconds, level):
         kills = torment(cluster, nodes, workers, seconds)
         load.wait(REST)
         acknowledged = dict.fromkeys(range(PARTITIONS), 0)
-        for line in load.out.read_text().splitlines():
-            partition, offset = line.split()[:2]
-            # With Apache Kafka, librdkafka has reported a delivered record without an offset.
-            if offset != "None":
-                acknowledged[int(partition)] = max(acknowledged[int(partition)], int(offset) + 1)
+        for partition, offset, _ in acknowledgements(load.out):
+            if offset is not None:
+                acknowledged[partition] = max(acknowledged[partition], offset + 1)
         ends = {p: len(records) for p, records in at_least(cluster.bootstrap, INPUT, acknowledged).items()}
         await_committed(cluster.bootstrap, workers, ends)
         for worker in workers:
