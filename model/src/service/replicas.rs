@@ -40,6 +40,12 @@ struct Behind {
     chases: u32,
 }
 
+impl Behind {
+    fn is_outrun(&self) -> bool {
+        self.chases >= 2
+    }
+}
+
 /// The ISR of a partition, as the newest committed state says.
 #[derive(Clone, Debug)]
 struct InSync {
@@ -66,6 +72,8 @@ pub(super) struct Followers {
     due: BTreeMap<TopicIdPartition, Due>,
     outside: BTreeMap<(TopicIdPartition, NodeId), Outside>,
     behind: BTreeMap<(TopicIdPartition, NodeId), Behind>,
+    /// Followers that were outrun until the last look, and level at it. Their leaders learn that only from the next fetch.
+    just_level: Vec<(TopicIdPartition, NodeId)>,
     in_sync: BTreeMap<TopicIdPartition, InSync>,
     /// By index of the partition: its partition epoch and its leader's log end, if at the last look every replica was in
     /// sync and everything was committed. Nothing can be due until one of them changes, or a follower's log ends
@@ -119,7 +127,8 @@ impl Followers {
             }
             // A fetch ends with its segment, so producers may write faster than a follower fetches. Several of them can do
             // so with acks=all too.
-            if self.behind.get(&(partition, follower)).is_some_and(|behind| behind.chases >= 2) {
+            let key = (partition, follower);
+            if self.behind.get(&key).is_some_and(Behind::is_outrun) || self.just_level.contains(&key) {
                 continue;
             }
             // A leader that has just started has not heard its followers yet.
@@ -152,6 +161,7 @@ impl Followers {
     ) {
         self.needless(look, limits, found);
         let before = std::mem::take(&mut self.behind);
+        self.just_level.clear();
         self.at_rest.resize(look.truth.partitions.len(), None);
         for (index, partition) in look.truth.partitions.iter().enumerate().skip(QUORUM + 1) {
             let rested = self.at_rest[index].take();
@@ -190,6 +200,8 @@ impl Followers {
                         let chases =
                             before.get(&key).filter(|before| before.end < end).map_or(0, |before| before.chases + 1);
                         self.behind.insert(key, Behind { end, chases });
+                    } else if before.get(&key).is_some_and(Behind::is_outrun) {
+                        self.just_level.push(key);
                     }
                 } else {
                     found.extend(self.follower(look, limits, partition, (leader, state), (follower, served)));

@@ -225,12 +225,12 @@ fn a_follower_leaves_the_isr_only_for_a_reason() {
 
 #[test]
 fn only_a_follower_that_appends_and_stays_behind_may_leave_the_isr() {
-    // The leader's log ends at 3, 6 and 9 at three looks, and the follower's at these offsets.
-    let is_needless = |ends: [i64; 3]| {
+    // The leader's log ends at 3, 6, 9 and so on at the looks, and the follower's at these offsets.
+    let is_needless = |ends: &[i64]| {
         let mut cluster = Cluster::new();
         (0..60).for_each(|epoch| cluster.tells(2, Obs::ControllerActive { epoch }));
         let mut held = 0;
-        for (look, end) in (0..).zip(ends) {
+        for (look, &end) in (0..).zip(ends) {
             (3 * look..3 * look + 3).for_each(|offset| cluster.tells(1, append(offset, 1)));
             (std::mem::replace(&mut held, end)..end).for_each(|offset| cluster.tells(3, append(offset, 1)));
             assert_eq!(cluster.looks(1), []);
@@ -238,9 +238,11 @@ fn only_a_follower_that_appends_and_stays_behind_may_leave_the_isr() {
         cluster.tells(1, committed(2, 1, 1, &[1, 2]));
         cluster.looks(1).iter().any(|violation| violation.property == Property::NoNeedlessShrink)
     };
-    assert!(!is_needless([1, 2, 3]));
-    assert!(is_needless([1, 2, 2]), "it has stopped fetching");
-    assert!(is_needless([1, 6, 7]), "it was level at a look");
+    assert!(!is_needless(&[1, 2, 3]));
+    assert!(is_needless(&[1, 2, 2]), "it has stopped fetching");
+    assert!(is_needless(&[1, 6, 7]), "it was level at a look");
+    assert!(!is_needless(&[1, 2, 3, 12]), "its leader may not know yet that it is level");
+    assert!(is_needless(&[1, 2, 3, 12, 15]), "it has been level for two looks");
 }
 
 #[test]
