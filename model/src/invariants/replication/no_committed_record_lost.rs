@@ -26,6 +26,11 @@ pub(in crate::invariants) fn check_acknowledged(
     if offset < partition.committed.highest() || partition.removed {
         return Ok(());
     }
+    // A leader that an unclean election has replaced commits on its own until it learns of that. Its high watermark binds
+    // no later leader, so `committed` does not have it.
+    if partition.replicas().any(|(_, replica)| offset < replica.exposed) {
+        return Ok(());
+    }
     let detail = format!(
         "{} offset {offset} was acknowledged to {} with acks=all, and the highest high watermark is {}",
         truth.called(p),
