@@ -23,6 +23,7 @@ beside() {
     set -m
     {
         local pid=$BASHPID
+        # This fails if the whole run is nicer already. No result depends on it.
         renice -n "$niceness" -p "$pid" >/dev/null || true
         printf '\n== %s\n' "$what"
         "$name" || fail "$what"
