@@ -3,9 +3,10 @@
 import re
 import shutil
 import time
+from contextlib import suppress
 
 from cluster import Failed, Tribunal
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from logs import OFFSETS, create
 
 TOPIC = "work"
@@ -24,6 +25,28 @@ def consumer(bootstrap, group, **more):
                      "enable.auto.commit": False, **more})
 
 
+def join(member, group):
+    """Subscribes, and waits for a partition."""
+    member.subscribe([TOPIC])
+    deadline = time.monotonic() + PATIENCE
+    while not member.assignment():
+        if time.monotonic() > deadline:
+            raise Failed(f"a consumer of group {group} gets no partition")
+        member.poll(0.1)
+
+
+def fence(bootstrap):
+    """Replaces a static member and lets it commit. Before it is refused, our coordinator writes a tombstone that Kafka does not."""
+    twins = [consumer(bootstrap, "twins", **{"group.instance.id": "one", "log_level": 0}) for _ in range(2)]
+    for twin in twins:
+        join(twin, "twins")
+    # A heartbeat may be refused first, so the error varies. The tombstone shows that the member was fenced.
+    with suppress(KafkaException):
+        twins[0].commit(offsets=[TopicPartition(TOPIC, 0, 1)], asynchronous=False)
+    for twin in twins:
+        twin.close()
+
+
 def use(bootstrap):
     """Leaves records of every kind in the internal topics. Returns the committed offset of each group."""
     create(bootstrap, TOPIC, 1, 1)
@@ -33,12 +56,7 @@ def use(bootstrap):
     for group in ("members", "transactions", "aborted", "offsets", "kip-848"):
         member = consumer(bootstrap, group, **{"group.protocol": "consumer" if group == "kip-848" else "classic"})
         if group != "offsets":
-            member.subscribe([TOPIC])
-            deadline = time.monotonic() + PATIENCE
-            while not member.assignment():
-                if time.monotonic() > deadline:
-                    raise Failed(f"a consumer of group {group} gets no partition")
-                member.poll(0.1)
+            join(member, group)
         place = [TopicPartition(TOPIC, 0, 5 + len(committed), metadata=f"by {group}")]
         member.commit(offsets=place, asynchronous=False)
         committed[group] = place[0].offset
@@ -67,6 +85,7 @@ def kafka_decodes_ours(folder, dump):
     """DumpLogSegments reads our internal topics and the snapshots of producers. `dump` runs it."""
     with Tribunal(folder, 1, FLAGS) as cluster:
         committed = use(cluster.bootstrap)
+        fence(cluster.bootstrap)
     data = folder / "data"
     said = dump(sorted(partition_of(data, OFFSETS).glob("*.log")), "--offsets-decoder")
     for group, offset in committed.items():
@@ -76,6 +95,8 @@ def kafka_decodes_ours(folder, dump):
         raise Failed(f"the decoder of offsets finds no generation:\n{said[-3_000:]}")
     if not re.search(rf'"groupId":"kip-848".*"subscribedTopicNames":\["{TOPIC}"\]', said):
         raise Failed(f"the decoder of offsets finds no member of the consumer protocol:\n{said[-3_000:]}")
+    if '"group":"","topic":"","partition":-1' not in said:
+        raise Failed(f"the decoder of offsets finds no tombstone of a fenced member:\n{said[-3_000:]}")
     aborted = dump(sorted(partition_of(data, TOPIC).glob("*.txnindex")))
     if "firstOffset: 2 lastOffset: 3" not in aborted:
         raise Failed(f"DumpLogSegments does not find the aborted transaction in its index:\n{aborted}")

@@ -104,22 +104,6 @@ fn a_returning_static_member_keeps_its_assignment() {
 }
 
 #[test]
-fn only_a_coordinator_that_can_commit_fences_a_member() {
-    let mut run = Run::new();
-    run.join(1, 5, "", Some("one"));
-    run.ring(Alarm::Join { group: GROUP.into() });
-    run.refuses = Some(ErrorCode::NotCoordinator);
-    assert_eq!(run.heartbeat_of(&"later".into(), 1, Some("one")), ErrorCode::NotCoordinator.code());
-
-    (run.refuses, run.holds) = (None, true);
-    assert_eq!(run.join(2, 5, "later", Some("one")), None);
-    run.commit_all();
-    let Some(Reply::Join(refused)) = run.answer(2) else { panic!("no answer") };
-    assert_eq!(refused.error_code, ErrorCode::FencedInstanceId.code());
-    assert!(run.replayed().iter().all(|(id, _)| id.as_str() == GROUP), "the record makes no group");
-}
-
-#[test]
 fn a_static_member_whose_return_outlasts_its_session_gets_another_one() {
     let mut run = Run::new();
     run.join(1, 5, "", Some("one"));

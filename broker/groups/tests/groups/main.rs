@@ -4,6 +4,7 @@ mod classic;
 mod common;
 mod consumer;
 mod consumer_story;
+mod fencing;
 mod machine;
 mod offsets;
 mod transactional;

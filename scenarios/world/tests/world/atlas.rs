@@ -9,6 +9,11 @@ use tribunal_world::run::{How, Trial, World, judge};
 
 /// A scenario with three brokers and a topic with this replication. Each fault is an inline table.
 fn scenario(controllers: u32, replication: u32, faults: &[&str]) -> Scenario {
+    producing_for("12s", controllers, replication, faults)
+}
+
+/// The same, with a producer that ends after this time.
+fn producing_for(time: &str, controllers: u32, replication: u32, faults: &[&str]) -> Scenario {
     let faults = faults.join(",\n    ");
     let text = format!(
         r#"
@@ -33,7 +38,7 @@ min_insync = 1
 kind = "producer"
 topic = "orders"
 rate = "50/s"
-for = "12s"
+for = "{time}"
 
 [expect]
 eventually = {{ produce_within = "10s", consume_within = "10s", after = "heal" }}
@@ -101,6 +106,20 @@ fn the_last_in_sync_replica_does_not_die() {
             r#"{ at = "6s", shutdown = { broker = "leader:orders/0" }, restart_after = "never" }"#,
         ],
     ));
+}
+
+/// Kafka elects no replica that has left an ISR of `min.insync.replicas`, even if nothing was written since (KIP-966).
+#[test]
+fn a_replica_that_holds_every_record_but_cannot_be_elected_is_not_relied_on() {
+    let faults = [
+        r#"{ at = "3s", pause = { broker = "follower:orders/0" }, for = "8s" }"#,
+        r#"{ at = "8s", crash = { broker = "leader:orders/0", disk = "wiped" }, restart_after = "1s" }"#,
+    ];
+    let scenario = producing_for("2s", 3, 2, &faults);
+    assert_eq!(broken(&scenario, true), (Vec::new(), 0));
+    let (properties, seeds) = broken(&scenario, false);
+    assert!(properties.iter().any(|property| property == "lost-write"), "{properties:?}");
+    assert_eq!(seeds, 5);
 }
 
 #[test]
