@@ -247,7 +247,12 @@ impl Invariants {
         let mut complete = Ok(());
         if partition.awaits_unclean_leader {
             partition.awaits_unclean_leader = false;
-            self.truth.partitions[p].rebase(node);
+            partition.rebase(node);
+            // It serves what it had committed before another unclean election, and reports no new high watermark for that.
+            let known = partition.replica_mut(node).high_watermark;
+            if known > partition.committed.end() {
+                partition.expose(node, known, epoch, at);
+            }
         } else {
             complete = leader_completeness::check(&self.truth, p, at, node, epoch);
         }
