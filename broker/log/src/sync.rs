@@ -260,6 +260,7 @@ impl Log {
             return Ok(None);
         }
         round.beside.iter().chain(&round.snapshots).for_each(|&file| disk.close(file));
+        self.snapshots.synced();
         for doomed in &round.doomed {
             doomed.files.close(disk);
             let removed = Files::remove(&self.dir, doomed.base_offset, &doomed.reason.suffix(), disk);

@@ -158,6 +158,9 @@ impl Log {
     /// Puts the oldest segments out of use that are too old, exceed the size limit, or lie below the log start offset.
     /// All of them must lie completely below `high_watermark`. Returns their number. Their files are removed after the
     /// next sync round.
+    ///
+    /// Only the snapshot after these segments still knows their producers. While it is not durable, the log start offset
+    /// rises but the segments stay. A call after the next sync round counts them again, and removes them.
     pub fn retain<D: Disk>(&mut self, now: Time, high_watermark: i64, disk: &mut D) -> Result<usize, LogError> {
         self.check()?;
         let old = self.expired(now, high_watermark);
@@ -174,12 +177,15 @@ impl Log {
             self.roll(disk)?;
         }
         let start = self.segments[count].base_offset;
-        let doomed: Vec<_> = self.segments.drain(..count).collect();
+        let is_replaced = |&n: &usize| !self.snapshots.awaits_sync(self.segments[n].base_offset);
+        let replaced = (1..=count).rfind(is_replaced).unwrap_or(0);
+        let doomed: Vec<_> = self.segments.drain(..replaced).collect();
         for (n, segment) in doomed.iter().enumerate() {
             self.doom(segment, false, disk)?;
             // These records are gone, even if a later step fails.
             self.delete_records_before(doomed.get(n + 1).map_or(start, |next| next.base_offset));
         }
+        self.delete_records_before(start);
         self.remove_old_snapshots(disk)?;
         Ok(count)
     }

@@ -25,6 +25,8 @@ pub(crate) struct Snapshots {
     offsets: BTreeSet<i64>,
     /// The open files that the next sync round covers, by offset.
     unsynced: Vec<(i64, FileId)>,
+    /// The offsets of those that the sync round in flight covers.
+    syncing: Vec<i64>,
     /// Snapshots below this offset may have an open transaction whose marker was removed by compaction.
     stale_below: i64,
     /// The offset of the snapshot that the producers were restored from, if it knows of markers; otherwise 0. A snapshot does
@@ -36,12 +38,17 @@ impl Snapshots {
     /// The snapshots in a folder, according to the names of its files. The log was compacted up to `cleaned_to`.
     pub(crate) fn of(names: &[String], cleaned_to: i64) -> Snapshots {
         let offsets = names.iter().filter_map(|name| names::snapshot(name)).collect();
-        Snapshots { offsets, unsynced: Vec::new(), stale_below: cleaned_to, markers_below: 0 }
+        Snapshots { offsets, stale_below: cleaned_to, ..Snapshots::default() }
     }
 
     /// Whether a snapshot at this offset may know an open transaction whose marker has gone.
     pub(crate) fn is_stale(&self, offset: i64) -> bool {
         offset < self.stale_below
+    }
+
+    /// Whether a snapshot was written at this offset, and a power loss may still take it.
+    pub(crate) fn awaits_sync(&self, offset: i64) -> bool {
+        self.syncing.contains(&offset) || self.unsynced.iter().any(|&(other, _)| other == offset)
     }
 
     fn remove<D: Disk>(&mut self, dir: &str, offset: i64, disk: &mut D) -> Result<(), DiskError> {
@@ -63,8 +70,14 @@ impl Snapshots {
 
     /// Requests the sync of the written files. Returns them, and the caller closes them once they are durable.
     pub(crate) fn start_sync<D: Disk>(&mut self, op: SyncOp, disk: &mut D) -> Vec<FileId> {
+        self.syncing.extend(self.unsynced.iter().map(|&(offset, _)| offset));
         let files = self.unsynced.drain(..).map(|(_, file)| file);
         files.inspect(|&file| disk.sync(file, op)).collect()
+    }
+
+    /// Notes that the sync round is complete.
+    pub(crate) fn synced(&mut self) {
+        self.syncing.clear();
     }
 
     pub(crate) fn close<D: Disk>(&self, disk: &mut D) {

@@ -215,6 +215,7 @@ fn an_index_that_is_written_anew_makes_no_producer_unknown() {
     for n in 1..4 {
         log.append_as_leader(data(9, n, 1), 1, Time(0), disk).unwrap();
     }
+    sync(&mut log, disk);
     log.delete_records_before(kept);
     assert_eq!(log.retain(Time(0), log.end_offset(), disk).unwrap(), 1);
     log.prepare_close(disk).unwrap();
@@ -228,6 +229,27 @@ fn an_index_that_is_written_anew_makes_no_producer_unknown() {
     assert_eq!(log.aborted_transactions(kept, last).count(), 1);
     log.truncate_to(last + 1, disk).unwrap();
     assert!(log.producers().get(7).is_some());
+}
+
+#[test]
+fn a_segment_stays_until_the_snapshot_of_its_producers_is_durable() {
+    for seed in 0..60 {
+        let (disk, is_synced) = (&mut TestDisk::default(), seed % 2 == 0);
+        let mut log = Log::create(DIR, small(), 0, disk).unwrap();
+        log.append_as_leader(data(7, 0, 1), 1, Time(0), disk).unwrap();
+        let end = sync(&mut log, disk);
+        log.roll(disk).unwrap();
+        log.delete_records_before(end);
+        assert_eq!(log.retain(Time(0), end, disk), Ok(1));
+        if is_synced {
+            sync(&mut log, disk);
+            assert_eq!(log.retain(Time(0), end, disk), Ok(1));
+        }
+        assert_eq!(disk.contents(&format!("{DIR}/{:020}.log", 0)).is_none(), is_synced);
+        disk.power_loss(seed);
+        let (log, _) = Log::open(DIR, small(), Checkpoints::default(), disk, |_| {}).unwrap();
+        assert!(log.producers().get(7).is_some(), "seed {seed}");
+    }
 }
 
 #[test]
