@@ -7,6 +7,7 @@ import re
 import signal
 import subprocess
 import time
+from collections import namedtuple
 
 from clients import BY_NAME
 from cluster import Failed
@@ -36,6 +37,8 @@ ROUNDING, LATENESS = 0.002, 1.0
 # Kafka the judge saw two owners twice, which fits it.
 IN_TURN = {"confluent-kafka-consumer"}
 KCAT = re.compile(r"% Group .* rebalanced \(memberid .*\): (assigned|revoked): (.*)")
+# The times of call and answer, the offsets by partition, and whether the member was told that it succeeded.
+Commit = namedtuple("Commit", "asked answered offsets is_known")
 
 
 class Kcat(Program):
@@ -270,17 +273,19 @@ def story(member, at):
 
 
 def check_starts(group, killed):
-    """Requires that each owner starts at the offset that was committed last."""
-    sent = sorted(commits_of(group, killed), key=lambda commit: commit[0])
+    """Requires that each owner starts at the offset that was committed last. A commit takes effect at some time between call
+    and answer: franz-go holds one back while it joins again, and it then replaces those that others have made meanwhile."""
+    sent = list(commits_of(group, killed))
     for partition, since, until, member in terms(group):
         reads = (event for event in member.events if event["event"] == "read" and event["partition"] == partition)
         start = next((event["first"] for event in reads if since <= event["at"] <= until), None)
         if start is None:
             continue
-        possible = {0}
-        for at, offsets, outcome in sent:
-            if at < since and partition in offsets:
-                possible = {offsets[partition]} | (possible if outcome == "unknown" else set())
+        before = [commit for commit in sent if commit.asked < since and partition in commit.offsets]
+        last = max((commit.asked for commit in before if commit.is_known), default=0)
+        possible = {commit.offsets[partition] for commit in before if commit.asked == last or commit.answered > last}
+        if not last:
+            possible.add(0)
         if start not in possible:
             raise Failed(f"{group.name}: {member.label} starts partition {partition} at {start}, but {possible} was committed")
 
@@ -307,7 +312,7 @@ def check_jumps(group, logged):
 
 
 def commits_of(group, killed):
-    """The commits that count or may count: time, offsets, outcome."""
+    """The commits that count or may count."""
     for member in group.members:
         asked = None
         for event in [*member.events, {"event": "end", "at": float("inf")}]:
@@ -318,8 +323,9 @@ def commits_of(group, killed):
                 sure = not killed <= event["at"] <= killed + SETTLED
                 refused = event["event"] == "failed" and sure and REFUSED.search(re.sub("[ _]", "", event["why"]))
                 if not refused:
-                    outcome = "known" if event["event"] == "committed" else "unknown"
-                    yield asked["at"], {int(p): offset for p, offset in asked["offsets"].items()}, outcome
+                    answered = (asked if event["event"] == "end" else event)["at"]
+                    offsets = {int(p): offset for p, offset in asked["offsets"].items()}
+                    yield Commit(asked["at"], answered, offsets, event["event"] == "committed")
                 asked = None
 
 
