@@ -1,6 +1,6 @@
 //! The open and aborted transactions of a log, compared with a list of its batches.
 
-use crate::common::{DIR, TestDisk, small, sync};
+use crate::common::{DIR, OP, TestDisk, small, sync};
 use bytes::Bytes;
 use proptest::prelude::*;
 use tribunal_contract::{Disk, Time};
@@ -16,7 +16,7 @@ enum Op {
     Roll,
     MovePoint,
     Truncate { back: u8 },
-    Retain { back: u8 },
+    Retain { back: u8, synced: bool },
     Crash,
     CleanRestart,
     PowerLoss { seed: u64 },
@@ -30,7 +30,7 @@ fn op() -> impl Strategy<Value = Op> {
         1 => Just(Op::Roll),
         2 => Just(Op::MovePoint),
         2 => (0u8..12).prop_map(|back| Op::Truncate { back }),
-        1 => (0u8..12).prop_map(|back| Op::Retain { back }),
+        1 => (0u8..12, any::<bool>()).prop_map(|(back, synced)| Op::Retain { back, synced }),
         1 => Just(Op::Crash),
         1 => Just(Op::CleanRestart),
         1 => any::<u64>().prop_map(|seed| Op::PowerLoss { seed }),
@@ -148,7 +148,11 @@ proptest! {
                 Op::Truncate { back } => {
                     log.truncate_to((log.end_offset() - i64::from(back)).max(log.start_offset()), disk).map(drop).unwrap();
                 }
-                Op::Retain { back } => {
+                Op::Retain { back, synced } => {
+                    // Without a sync, the segments whose snapshots are new stay.
+                    if synced {
+                        sync(&mut log, disk);
+                    }
                     log.delete_records_before(log.end_offset() - i64::from(back));
                     log.retain(Time(0), log.end_offset(), disk).map(drop).unwrap();
                 }
@@ -241,6 +245,10 @@ fn a_segment_stays_until_the_snapshot_of_its_producers_is_durable() {
         log.roll(disk).unwrap();
         log.delete_records_before(end);
         assert_eq!(log.retain(Time(0), end, disk), Ok(1));
+        if seed % 4 == 1 {
+            assert_eq!(log.start_sync(OP, disk), Ok(true));
+            assert_eq!(log.retain(Time(0), end, disk), Ok(1));
+        }
         if is_synced {
             sync(&mut log, disk);
             assert_eq!(log.retain(Time(0), end, disk), Ok(1));
