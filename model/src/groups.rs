@@ -3,8 +3,9 @@
 mod retention;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
-use tribunal_common::{ClientObs, GroupMember, Obs, TopicIdPartition};
+use tribunal_common::{ClientObs, GroupMember, METADATA_LOG, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Str;
 
@@ -47,6 +48,8 @@ pub struct Groups {
     audited: BTreeMap<TopicIdPartition, BTreeSet<i64>>,
     /// The offsets up to which the run has waited for the groups.
     awaited: BTreeMap<TopicIdPartition, i64>,
+    /// The highest log start offset that a replica has had.
+    log_starts: BTreeMap<TopicIdPartition, i64>,
 }
 
 /// The known state of a group.
@@ -64,6 +67,9 @@ struct Group {
     answered: BTreeMap<TopicPartition, (i32, i64, Time)>,
     /// How often each record was processed, by offset and leader epoch.
     processed: BTreeMap<TopicIdPartition, BTreeMap<(i64, i32), u32>>,
+    /// Deleted records that a member was reset to. As in Kafka, a log start goes back if its leader fails before it is written,
+    /// and a member that has just been told OFFSET_OUT_OF_RANGE then begins with them again. `deleted-as-asked` judges the broker.
+    undeleted: Vec<(TopicIdPartition, Range<i64>)>,
     /// The topics whose offsets have expired while no member read them. The group begins them again. It is not known when
     /// that takes effect, because the removal may be lost with its coordinator.
     expired: BTreeSet<Str>,
@@ -80,6 +86,11 @@ impl Group {
     fn may_have_begun_again(&self, member: &Str) -> bool {
         let is_known = self.replaced.contains(member) || self.members.values().any(|ids| ids.contains(member));
         !is_known || self.has_expired
+    }
+
+    /// How often a group that commits before it processes may get this record.
+    fn deliveries(&self, partition: TopicIdPartition, offset: i64) -> u32 {
+        1 + self.undeleted.iter().filter(|(of, offsets)| *of == partition && offsets.contains(&offset)).count() as u32
     }
 }
 
@@ -177,6 +188,11 @@ impl Groups {
                     _ => Ok(()),
                 }
             }
+            Obs::LogStart { log, start, emptied: false } if *log != METADATA_LOG => {
+                let highest = self.log_starts.entry(*log).or_default();
+                *highest = *start.max(highest);
+                Ok(())
+            }
             Obs::CoordinatorLoaded { .. } => {
                 for group in self.groups.values_mut() {
                     group.reloaded_by.insert(node);
@@ -245,11 +261,16 @@ impl Groups {
                     audited.split_off(offset);
                 }
                 // The log has changed under the group: its offsets mean something else.
-                let topic = names.of_topic(*partition)?;
+                let key = (Str::from(names.of_topic(*partition)?), partition.partition);
+                let deleted = *offset..self.log_starts.get(partition).copied().unwrap_or(0);
                 for group in self.groups.values_mut() {
-                    group.answered.retain(|(name, index), _| *name != *topic || *index != partition.partition);
+                    group.answered.remove(&key);
+                    if !deleted.is_empty() && group.holders.get(&key).is_some_and(|holders| holders.contains_key(&node))
+                    {
+                        group.undeleted.push((*partition, deleted.clone()));
+                    }
                 }
-                self.before_reset.insert((node, (Str::from(topic), partition.partition)), (COMMITS_UNDER_WAY, *offset));
+                self.before_reset.insert((node, key), (COMMITS_UNDER_WAY, *offset));
             }
             ClientObs::OffsetCommitted { group, generation, topic, partition, offset } => {
                 let key = (node, (topic.clone(), *partition));
@@ -404,7 +425,10 @@ impl Groups {
                     {
                         continue;
                     }
-                    let again: Vec<_> = processed.iter().filter(|(_, times)| **times > 1).collect();
+                    let again: Vec<_> = processed
+                        .iter()
+                        .filter(|((offset, _), times)| **times > group.deliveries(*partition, *offset))
+                        .collect();
                     if let Some(((first, _), times)) = again.first() {
                         let called = names.of_partition(*partition);
                         let detail = format!(

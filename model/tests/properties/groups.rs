@@ -290,6 +290,24 @@ fn what_is_committed_before_is_processed_once() {
 }
 
 #[test]
+fn only_deleted_records_that_a_member_is_reset_to_may_be_processed_once_more() {
+    let holds = |log_start: i64, reset: u32, again: &[i64]| {
+        let mut told = Told::new(true);
+        assert_eq!(told.takes(A, "a", 1, 0), None);
+        (0..3).for_each(|offset| told.processes(offset, 1));
+        told.add(BROKER, Obs::LogStart { log: P, start: log_start, emptied: false });
+        told.client(reset, ClientObs::Reset { partition: P, offset: 0, truncated: false });
+        again.iter().for_each(|&offset| told.processes(offset, 1));
+        told.end().is_empty()
+    };
+    assert!(holds(2, A, &[0, 1]));
+    assert!(!holds(0, A, &[0]), "nothing was deleted");
+    assert!(!holds(2, A, &[2]), "this record was not deleted");
+    assert!(!holds(2, A, &[0, 0]), "one reset explains one repetition");
+    assert!(!holds(2, B, &[0]), "another consumer was reset");
+}
+
+#[test]
 fn a_run_without_groups_judges_nothing() {
     let mut told = Told::new(false);
     told.groups = Groups::new(Vec::new());

@@ -269,7 +269,10 @@ impl Faults {
     ) -> bool {
         let power = crash.power == Power::Lost;
         let dies = restart == After::Never && !crash.mid_step;
-        let may = self.may_lose(kernel, node, crash) && (!dies || self.atlas.allows(kernel, node, Damage::Death));
+        let loses_later = power && crash.mid_step && self.brokers.contains(&node);
+        let may = (!loses_later || self.atlas.may_lose_power_later(plan, node))
+            && self.may_lose(kernel, node, crash)
+            && (!dies || self.atlas.allows(kernel, node, Damage::Death));
         if !self.noted(node, may) {
             return false;
         }

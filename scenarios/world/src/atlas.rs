@@ -4,6 +4,7 @@
 //! | damage | is done only if |
 //! |---|---|
 //! | a power loss, where writes are not flushed | the lost data can be spared (1) |
+//! | … in the middle of a later step | the same, also for the partitions that may be created until then |
 //! | a wiped disk, an old disk | the same |
 //! | … which also has a voter's metadata log | the same, and every other voter has all metadata (6) |
 //! | corruption, which is found later | the same |
@@ -50,6 +51,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{FlushPolicy, METADATA_LOG, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
+use tribunal_language::Action;
 use tribunal_language::plan::Plan;
 use tribunal_model::Scene;
 use tribunal_protocol::{Str, Uuid};
@@ -159,6 +161,18 @@ impl Atlas {
             self.forgotten.remove(&node);
             self.doom(kernel, node, false);
         }
+    }
+
+    /// Whether the partitions that the plan creates survive a power loss of `node` in the middle of a later step. An idle
+    /// broker may take that step only when it has got one of them.
+    pub(super) fn may_lose_power_later(&self, plan: &Plan, node: NodeId) -> bool {
+        let others = self.struck.iter().filter(|&(&other, &loses)| loses && other != node).count() as u32;
+        let mut placed = plan.faults.iter().filter_map(|fault| match &fault.action {
+            Action::AlterTopic(more) if more.partitions.is_some() => self.topics.get(&Str::from(more.topic.as_str())),
+            Action::RecreateTopic(again) => self.topics.get(&Str::from(again.topic.as_str())),
+            _ => None,
+        });
+        !self.on || placed.all(|&(flushed, least)| flushed || others + 1 < least)
     }
 
     /// Notes that `node` will die in the middle of one of its next steps. With `loses`, it loses written data; without,
