@@ -150,16 +150,22 @@ impl Run {
             }
             Op::Retain { high_watermark_back, bytes } => {
                 let high_watermark = model.end - i64::from(high_watermark_back);
-                log.set_config(LogConfig { retention_bytes: Some(u64::from(bytes)), ..small() });
-                let had = log.size();
-                let first_kept = |log: &Log| log.segment_base_offsets().next().unwrap();
+                // These logs have a few kilobytes, and a larger limit deletes nothing.
+                let limit = u64::from(bytes % 2048);
+                log.set_config(LogConfig { retention_bytes: Some(limit), ..small() });
+                let (had, was_synced) = (log.size(), !log.unsynced() && !log.is_syncing());
+                let bases: Vec<_> = log.segment_base_offsets().collect();
                 let count = log.retain(Time(0), high_watermark, disk).unwrap();
                 log.set_config(small());
-                let base = first_kept(log);
-                model.batches.retain(|(h, _)| h.base_offset >= base);
-                assert!(count == 0 || base <= high_watermark.max(model.start));
-                assert!(count == 0 || log.size() >= had.min(u64::from(bytes)) || base <= model.start);
-                model.start = model.start.max(base);
+                let start = bases.get(count).copied().unwrap_or(model.end);
+                // A segment below the log start stays until the snapshot after it is durable.
+                let first = log.segment_base_offsets().next().unwrap();
+                assert!(first == start || first < start && (!was_synced || count == bases.len()));
+                model.batches.retain(|(h, _)| h.base_offset >= first);
+                let left = model.batches.iter().filter(|(h, _)| h.base_offset >= start).map(|(_, b)| b.len() as u64);
+                assert!(count == 0 || start <= high_watermark.max(model.start));
+                assert!(count == 0 || left.sum::<u64>() >= had.min(limit) || start <= model.start);
+                model.start = model.start.max(start);
             }
             Op::DeleteRecords { back } => {
                 let to = model.end - i64::from(back);
