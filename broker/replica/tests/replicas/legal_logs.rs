@@ -155,7 +155,11 @@ fn reads_every_offset(world: &mut World, id: i32) {
         let asked = world.ask(id, LIST_OFFSETS_VERSION, request.into());
         let Some(ResponseBody::ListOffsets(answer)) = world.answers.remove(&asked) else { panic!("another answer") };
         let found = &answer.topics[0].partitions[0];
-        assert_eq!(found.error_code, 0, "broker {id}, time {timestamp}");
+        // A new leader names no end until its high watermark has reached the records of its predecessor (KIP-207).
+        let log = &world.replica(id).log;
+        let lags = log.epochs().entries().last().is_some_and(|epoch| high_watermark < epoch.start_offset);
+        let waits = lags && timestamp != -2 && found.error_code == ErrorCode::OffsetNotAvailable.code();
+        assert!(found.error_code == 0 || waits, "broker {id}, time {timestamp}: {found:?}");
         assert!(found.offset == -1 || (start..=high_watermark).contains(&found.offset), "{found:?}");
     }
     assert!(!world.broker(id).replicas.is_offline(), "broker {id}");
@@ -256,6 +260,7 @@ proptest! {
         for id in ALL {
             world.elect(id, &ALL);
             settle(&mut world);
+            prop_assert_eq!(world.high_watermark(id), end, "broker {}", id);
             reads_every_offset(&mut world, id);
         }
     }
