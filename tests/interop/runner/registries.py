@@ -25,10 +25,19 @@ LIST = HERE / "registry-differences.toml"
 HOME = INSTALLED / "apicurio"
 # The registry starts in 12 s on a machine with nothing else to do.
 PATIENCE = 120
+# Apicurio 3.3.3 at times logs an answer that never arrives, while all of its threads idle. The request has taken effect, so
+# only the whole comparison can be repeated, with new registries.
+ATTEMPTS = 4
+# The seconds for which an answer may take.
+ANSWER_PATIENCE = 45
 # The judge sends few requests, so that one compiler is enough.
 BRIEF = ["-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
 JSON = {"Content-Type": "application/vnd.schemaregistry.v1+json"}
 LEVELS = ["NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"]
+
+
+class Unanswered(Failed):
+    """Apicurio has left a request without an answer. That says nothing of our registry."""
 
 
 class Apicurio:
@@ -68,7 +77,7 @@ class Side:
 
     def __init__(self, address):
         host, port, self.prefix = address
-        self.connection = http.client.HTTPConnection(host, port, timeout=PATIENCE)
+        self.connection = http.client.HTTPConnection(host, port, timeout=ANSWER_PATIENCE)
 
     def ask(self, method, path, body=None):
         """The status, and the body as a value."""
@@ -101,7 +110,11 @@ class Both:
         theirs = path
         if isinstance(path, tuple):
             path, theirs = path
-        ours, theirs = self.ours.ask(method, path, body), self.theirs.ask(method, theirs, body)
+        ours = self.ours.ask(method, path, body)
+        try:
+            theirs = self.theirs.ask(method, theirs, body)
+        except TimeoutError:
+            raise Unanswered(f"Apicurio Registry did not answer {method} {theirs} in {ANSWER_PATIENCE} s") from None
         if view and ours[0] == theirs[0] == 200:
             ours, theirs = (200, view(ours[1], int)), (200, view(theirs[1], self.back.get))
         said = [self.outcome(*ours), self.outcome(*theirs)]

@@ -193,9 +193,14 @@ class Judges:
         registry.pair(self.kafka.bootstrap, folder)
 
     def registries(self):
-        folder = self.folder / "registries"
-        with Tribunal(folder / "tribunal", brokers=1, flags=["--registry", "127.0.0.1:0"]) as ours:
-            registries.judge(ours.registry, folder / "apicurio", self.seed)
+        for attempt in range(1, registries.ATTEMPTS + 1):
+            folder = self.folder / f"registries-{attempt}"
+            with Tribunal(folder / "tribunal", brokers=1, flags=["--registry", "127.0.0.1:0"]) as ours:
+                try:
+                    return registries.judge(ours.registry, folder / "apicurio", self.seed)
+                except registries.Unanswered as why:
+                    print(f"registry: attempt {attempt} of {registries.ATTEMPTS}: {why}", flush=True)
+        raise Failed("Apicurio Registry left a request unanswered in every attempt")
 
     def durability(self):
         durability.judge(self.folder / "durability")
