@@ -28,7 +28,7 @@ tribunal_common::named! {
             CompactionKeepsMarkers = "compaction-keeps-markers", "Compaction removes the marker of a transaction only after every batch of the transaction (KAFKA-8351).";
             CompactionKeepsOffsets = "compaction-keeps-offsets", "Records that compaction keeps have their old offsets, leader epochs and order.";
             ConsistentRead = "consistent-read", "The record that consumers read at an offset never changes.";
-            DeletedAsAsked = "deleted-as-asked", "DeleteRecords moves a leader's log start to the requested offset and never beyond the high watermark, and a log start never goes back while its broker runs, nor at a restart once the broker has had the time to write it (KIP-107).";
+            DeletedAsAsked = "deleted-as-asked", "DeleteRecords moves a leader's log start to the requested offset and never beyond the high watermark, and a log start never goes back while its broker runs, nor at a restart once the broker has had the time to write it. An acknowledged one survives every crash and every clean election (KIP-107).";
             ElrHoldsHighWatermark = "elr-holds-high-watermark", "Every eligible leader replica holds everything below the true high watermark (KIP-966).";
             HighWatermarkNotBelowStart = "high-watermark-not-below-log-start", "A replica's high watermark is never below its log start offset.";
             HighWatermarkWithinLog = "high-watermark-within-log", "A replica's high watermark never exceeds its log end offset.";

@@ -315,8 +315,8 @@ pub struct BrokerConfig {
     pub fetch_sessions_from: u32,
     /// `replica.high.watermark.checkpoint.interval.ms`.
     pub checkpoint_interval: Span,
-    /// `log.flush.start.offset.checkpoint.interval.ms`: the time after which a moved log start offset is written to
-    /// disk.
+    /// `log.flush.start.offset.checkpoint.interval.ms`: the time after which a log start offset that retention has moved
+    /// is written to disk, if the segments below it are still there. DeleteRecords does not wait for it.
     pub log_start_interval: Span,
     /// `log.segment.delete.delay.ms`: the time for which the folder of a deleted partition is kept under another name.
     pub file_delete_delay: Span,

@@ -392,6 +392,15 @@ pub enum Obs {
         /// The log start offset now.
         start: i64,
     },
+    /// A leader acknowledges DeleteRecords: its ISR has the log start offset on disk (KIP-107).
+    DeletionAcknowledged {
+        /// The partition.
+        partition: TopicIdPartition,
+        /// The leader epoch.
+        epoch: i32,
+        /// The low watermark of the answer.
+        start: i64,
+    },
     /// A coordinator could not load a part of its internal topic, or the cleaner a part of a compacted log.
     RecordsUnread {
         /// The partition.
@@ -441,6 +450,7 @@ impl Obs {
             Obs::Truncated { .. } => ObsKind::LogTruncated,
             Obs::LogStart { .. } => ObsKind::LogStartMoved,
             Obs::FolderSetAside { .. } => ObsKind::FolderSetAside,
+            Obs::DeletionAcknowledged { .. } => ObsKind::DeletionAcknowledged,
             Obs::RecordsDeleted { .. } => ObsKind::RecordsDeleted,
             Obs::RecordsLost { .. } => ObsKind::RecordsLost,
             Obs::GroupExpired { .. } => ObsKind::GroupExpired,

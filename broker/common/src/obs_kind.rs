@@ -20,6 +20,7 @@ crate::named! {
         ControllerActive = "controller-active", "a quorum leader has loaded the metadata and is the active controller";
         CoordinatorLoaded = "coordinator-loaded", "a broker has read the state of a partition's groups and coordinates them";
         CoordinatorUnloaded = "coordinator-unloaded", "a broker has stopped coordinating the groups of a partition";
+        DeletionAcknowledged = "deletion-acknowledged", "a leader has acknowledged DeleteRecords, because its ISR has the new log start on disk";
         DuplicateBatch = "duplicate-batch", "a leader was sent a batch that is in its log already";
         FolderSetAside = "folder-set-aside", "a folder of a log directory belongs to no replica of the broker and was renamed";
         FollowerStarted = "follower-started", "a broker follows the leader of a partition, or none";

@@ -20,8 +20,10 @@ pub const LIFECYCLE_CALL: u8 = 9;
 pub const SESSION: u8 = 10;
 /// Controller: the search for partitions whose preferred leader does not lead is due.
 pub const REBALANCE: u8 = 11;
-/// Broker: the log-start checkpoint is due. Set when a log start offset has moved, unless it is set already.
+/// Broker: the log-start checkpoint is due. Set when retention has moved a log start offset, unless it is set already.
 pub const LOG_STARTS: u8 = 12;
+/// Leader: the timeout of a parked DeleteRecords is over. Index: [`crate::lanes::index`].
+pub const DELETION_PARKED: u8 = 14;
 /// Leaders of partitions: the search for followers that have not caught up for `replica.lag.time.max` is due.
 pub const REPLICA_LAG: u8 = 16;
 /// Leader: the wait of a parked fetch of a consumer or follower is over. Index: [`crate::lanes::index`].

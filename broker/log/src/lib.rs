@@ -78,5 +78,6 @@ pub use producers::{
 };
 pub use read::Slice;
 pub use replace::Replace;
+pub use restore::LogStart;
 pub use survey::Survey;
 pub use transactions::AbortedTransaction;

@@ -134,6 +134,11 @@ impl Log {
         log.epochs.truncate_from_start(log.start_offset);
         log.delete_records_before(checkpoints.log_start_offset);
         log.sync.epochs_dirty = log.epochs != had;
+        // Segments below that offset may have been removed just now.
+        log.sync.names_dirty |= checkpoints.log_start_offset > 0;
+        if !log.unsynced() {
+            log.sync.start = log.start();
+        }
         let report = RecoveryReport { scanned_from: report.scanned_from.min(log.end_offset), ..report };
         Ok((log, report))
     }

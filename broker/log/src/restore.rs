@@ -10,7 +10,48 @@ use tribunal_contract::Disk;
 use crate::open::read_epochs;
 use crate::{EpochEntry, Log, LogError};
 
+/// Where a log begins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
+pub struct LogStart {
+    /// The base offset of the first segment.
+    pub segment: i64,
+    /// The log start offset.
+    pub offset: i64,
+}
+
+impl LogStart {
+    pub(crate) fn lower_to(&mut self, limit: i64) {
+        *self = LogStart { segment: self.segment.min(limit), offset: self.offset.min(limit) };
+    }
+}
+
 impl Log {
+    /// Where the log begins now.
+    #[inline]
+    pub fn start(&self) -> LogStart {
+        let offset = self.start_offset;
+        LogStart { segment: self.segments.first().map_or(offset, |first| first.base_offset), offset }
+    }
+
+    /// Where the log began at its last complete sync round. After a power loss it begins at `segment` or later, and its
+    /// folder confirms an entry of the log-start checkpoint up to `offset`.
+    #[inline]
+    pub fn synced_start(&self) -> LogStart {
+        self.sync.start
+    }
+
+    /// The text of the epoch checkpoint. A log whose records are all deleted may have no epoch left, and the file must
+    /// still confirm its start.
+    pub(crate) fn epoch_checkpoint(&self) -> String {
+        let mut epochs = self.epochs.clone();
+        if epochs.latest().is_none()
+            && let Some(last) = self.segments.iter().rfind(|segment| segment.size > 0)
+        {
+            epochs.assign(last.last_batch.epoch, self.start_offset);
+        }
+        epochs.encode()
+    }
+
     /// The first entry of the epoch checkpoint in `dir`. `None` if the file is missing or damaged. The caller must read
     /// it before [`Log::open`], which replaces the file.
     pub fn first_epoch_on_disk<D: Disk>(dir: &str, disk: &mut D) -> Result<Option<EpochEntry>, LogError> {

@@ -11,13 +11,15 @@ use tribunal_contract::{Disk, DiskError, FileId, SyncOp};
 
 use crate::names::{CUT, DELETED, EPOCHS, TMP, parent, segment_file};
 use crate::segment::{Files, Segment};
-use crate::{Log, LogError, names};
+use crate::{Log, LogError, LogStart, names};
 
 /// The durable part of the log, and the sync round in flight.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct SyncState {
     /// The flushed offset: all records below it, and everything needed to find them, are durable.
     flushed: i64,
+    /// The start of the log as far as its folder durably has it.
+    pub(crate) start: LogStart,
     /// The lowest offset to which the log was truncated since the last round began. A power loss may undo such a
     /// truncation.
     cut: Option<i64>,
@@ -43,6 +45,8 @@ struct Round {
     pending: u32,
     /// The flushed offset after the round.
     covers: i64,
+    /// The start of the log when the round began.
+    start: LogStart,
     /// The lowest truncation that the round makes durable.
     cut: Option<i64>,
     /// The new epoch checkpoint. `None` once it has been renamed.
@@ -78,6 +82,7 @@ impl SyncState {
     pub(crate) fn new(flushed: i64) -> SyncState {
         SyncState {
             flushed,
+            start: LogStart::default(),
             cut: None,
             names_dirty: true,
             folder_dirty: true,
@@ -98,15 +103,17 @@ impl SyncState {
     pub(crate) fn cut_to(&mut self, end: i64) {
         self.flushed = self.flushed.min(end);
         self.cut_at(end);
+        self.start.lower_to(end);
         if let Some(round) = &mut self.round {
+            round.start.lower_to(end);
             round.covers = round.covers.min(end);
         }
     }
 
     /// Notes that the log begins anew at `start`.
     pub(crate) fn restart_at(&mut self, start: i64) {
+        self.cut_to(start);
         self.flushed = start;
-        self.cut_at(start);
         if let Some(round) = &mut self.round {
             round.covers = start;
         }
@@ -158,11 +165,6 @@ impl Log {
             || self.cleaning_awaits_sync()
     }
 
-    /// Whether the leader epochs differ from their checkpoint, and no sync round in flight writes it.
-    pub fn has_unwritten_epochs(&self) -> bool {
-        self.sync.epochs_dirty
-    }
-
     /// Adds a file in the log's folder to the next sync round. Nothing counts as flushed before it is durable. The log
     /// closes the file.
     pub fn sync_too<D: Disk>(&mut self, file: FileId, disk: &mut D) {
@@ -186,11 +188,11 @@ impl Log {
         }
         let beside = self.sync.beside.take();
         let cut = self.sync.cut.take();
-        let covers = self.end_offset;
+        let (covers, start) = (self.end_offset, self.start());
         let mut snapshots = self.snapshots.start_sync(op, disk);
         snapshots.append(&mut self.aborted.start_sync(op, disk));
         let pending = snapshots.len() as u32;
-        let mut round = Round { op, pending, covers, cut, epochs: None, beside, snapshots, doomed: Vec::new() };
+        let mut round = Round { op, pending, covers, start, cut, epochs: None, beside, snapshots, doomed: Vec::new() };
         if let Some(file) = beside {
             disk.sync(file, op);
             round.pending += 1;
@@ -221,7 +223,7 @@ impl Log {
             self.sync_names(&mut round, disk);
         }
         if round.pending == 0 {
-            self.sync.flushed = round.covers;
+            (self.sync.flushed, self.sync.start) = (round.covers, round.start);
             self.settle_cuts(round.cut);
             self.end_swap_sync();
             return Ok(false);
@@ -268,6 +270,7 @@ impl Log {
         }
         // A truncation may have lowered the offset that this round covers, but never below what was durable.
         self.sync.flushed = self.sync.flushed.max(round.covers);
+        self.sync.start = round.start;
         self.settle_cuts(round.cut);
         self.end_swap_sync();
         Ok(Some(self.sync.flushed))
@@ -348,7 +351,7 @@ impl Log {
 
     fn write_epochs<D: Disk>(&self, disk: &mut D) -> Result<FileId, DiskError> {
         let file = disk.create(&format!("{}/{EPOCHS}.{TMP}", self.dir))?;
-        disk.append(file, Bytes::from(self.epochs.encode()))?;
+        disk.append(file, Bytes::from(self.epoch_checkpoint()))?;
         Ok(file)
     }
 }

@@ -119,7 +119,7 @@ impl Log {
     /// records its leader has any more. Returns whether anything was discarded.
     ///
     /// Raising the log start offset would not be enough: the records would stay on disk, and a crash may bring them
-    /// back, because the log start offset is written only about once a minute and in an orderly shutdown.
+    /// back before the log start offset is written.
     ///
     /// The log is known to agree with the leader's below `agreed`. Producers with a later batch are forgotten: the leader may
     /// have another record there, and a batch that is sent again would be acknowledged without being in any log.
@@ -151,7 +151,8 @@ impl Log {
             return false;
         }
         self.start_offset = offset;
-        self.sync.epochs_dirty |= self.epochs.truncate_from_start(offset);
+        self.epochs.truncate_from_start(offset);
+        self.sync.epochs_dirty = true;
         true
     }
 

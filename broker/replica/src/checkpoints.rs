@@ -44,8 +44,10 @@ pub(crate) struct Checkpoints {
     pub(crate) starts: OffsetCheckpoint,
     /// The offsets up to which logs are compacted, as the file says.
     cleaned: OffsetCheckpoint,
-    /// Whether the timer that writes them is set.
+    /// Whether the timer that writes the log start offsets is set.
     pub(crate) starts_due: bool,
+    /// Whether they are to be written again after the replacement that is under way.
+    pub(crate) starts_again: bool,
     /// The clean-shutdown marker that the last incarnation left, with its broker epoch. `None` after an unclean
     /// shutdown.
     marker: Option<CleanShutdown>,
@@ -94,6 +96,7 @@ impl Checkpoints {
             starts,
             cleaned: OffsetCheckpoint::read(CLEANER_CHECKPOINT, io.disk).unwrap_or_default(),
             starts_due: false,
+            starts_again: false,
             marker,
             all_opened: false,
             replacing: BTreeMap::new(),
@@ -109,6 +112,11 @@ impl Checkpoints {
 
     pub(crate) fn previous_broker_epoch(&self) -> i64 {
         self.marker.map_or(-1, |marker| marker.broker_epoch)
+    }
+
+    /// The durable entry of a partition in the log-start checkpoint. 0 if it has none, or if the file is being replaced.
+    pub(crate) fn written_start(&self, topic: &str, partition: i32) -> i64 {
+        self.starts.get(topic, partition).filter(|_| !self.replacing.contains_key(&LOG_STARTS)).unwrap_or(0)
     }
 
     /// Opens the partition's log, or creates it.
@@ -300,7 +308,9 @@ impl Replicas {
         result: Result<(), DiskError>,
         io: &mut Io<'_, D, F>,
     ) {
-        self.checkpoints.synced(op, result, io);
+        if self.checkpoints.synced(op, result, io) && op.index == LOG_STARTS {
+            self.log_starts_written(io);
+        }
         self.check_checkpoints(io);
         self.write_forgotten(io);
         self.close_on(io);
@@ -335,6 +345,8 @@ impl Replicas {
                 Ok(_) => {
                     if let Err(error) = start_sync(partition, at, io) {
                         self.fail(&error, io);
+                    } else if partition.log.start().segment < start {
+                        self.write_log_starts_later(io);
                     }
                     self.tell_sessions(at, io);
                 }

@@ -24,7 +24,7 @@ impl Replicas {
             RequestBody::OffsetForLeaderEpoch(request) => {
                 ResponseBody::OffsetForLeaderEpoch(self.offsets_for_leader_epochs(request, io))
             }
-            RequestBody::DeleteRecords(request) => ResponseBody::DeleteRecords(self.delete_records(request, io)),
+            RequestBody::DeleteRecords(request) => return self.delete_records(conn, request, io),
             RequestBody::DescribeLogDirs(request) => ResponseBody::DescribeLogDirs(self.describe_log_dirs(request, io)),
             _ => return Answer::Close,
         })

@@ -163,9 +163,10 @@ impl Replicas {
             Err(ErrorCode::FencedLeaderEpoch) => planted!(io.cfg.bugs, Kip320Isr),
             Err(_) => false,
         };
-        if !counts || !partition.follower_fetched(broker, broker_epoch, wanted.fetch_offset) {
+        if !counts || !partition.follower_fetched(broker, broker_epoch, wanted.log_start_offset, wanted.fetch_offset) {
             return;
         }
+        self.recheck_deletions(io);
         self.maybe_expand(at, broker, io);
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         if partition.advance_high_watermark(io) {

@@ -308,7 +308,7 @@ impl Replicas {
             }
         }
         let Some(partition) = self.partitions[at as usize].as_mut() else { return Ok(()) };
-        if data.log_start_offset > partition.log.start_offset() {
+        if data.log_start_offset > partition.durable_start() {
             self.follow_log_start(at, data.log_start_offset, io);
         }
         if let Some(partition) = self.partitions[at as usize].as_mut() {
@@ -322,8 +322,8 @@ impl Replicas {
         let start = start.min(partition.log.end_offset());
         if partition.log.delete_records_before(start) {
             io.fx.observe(Obs::LogStart { log: partition.id, start, emptied: false });
-            self.log_start_moved(io);
         }
+        self.keep_log_start(at, io);
     }
 
     /// Handles a failed call to a leader.

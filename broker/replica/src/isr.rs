@@ -44,6 +44,7 @@ impl Replicas {
             || partition.isr.contains(&broker)
             || follower.end < partition.high_watermark && guard!(bugs, IsrFromHighWatermark)
             || follower.end < leading.epoch_start && guard!(bugs, IsrFromEpochStart)
+            || follower.start < leading.promised_start
             || !self.is_eligible(broker, follower.broker_epoch, io.cfg.bugs)
         {
             return;

@@ -21,6 +21,8 @@ pub struct Progress {
     pub broker: i32,
     /// The follower's log end offset in this leader epoch, according to its last fetch. -1 before its first fetch.
     pub end: i64,
+    /// The follower's durable log start offset, according to its last fetch. 0 before its first fetch.
+    pub start: i64,
     /// The broker epoch of its last fetch (KIP-903). -1 if the fetch carried none.
     pub broker_epoch: i64,
     /// The leader's log end offset at the follower's last fetch. A later fetch from this offset or beyond shows that
@@ -42,6 +44,8 @@ pub struct PendingIsr {
 pub struct Leading {
     /// The log end offset at the start of the leader epoch.
     pub epoch_start: i64,
+    /// The highest log start offset that this leader or an earlier one may have acknowledged (KIP-107).
+    pub promised_start: i64,
     /// The progress of every other replica.
     pub followers: Vec<Progress>,
     /// The pending ISR change, if any.
@@ -50,9 +54,9 @@ pub struct Leading {
 
 impl Leading {
     /// A leader that has not received a fetch yet.
-    pub fn new(me: i32, replicas: &[i32], epoch_start: i64) -> Leading {
+    pub fn new(me: i32, replicas: &[i32], log_start: i64, epoch_start: i64) -> Leading {
         let followers = replicas.iter().filter(|&&broker| broker != me).map(|&broker| Progress::unknown(broker));
-        Leading { epoch_start, followers: followers.collect(), pending: None }
+        Leading { epoch_start, promised_start: log_start, followers: followers.collect(), pending: None }
     }
 
     /// Replaces the followers after the assignment has changed within an epoch. Followers that stay keep their
@@ -74,7 +78,7 @@ impl Leading {
 
 impl Progress {
     fn unknown(broker: i32) -> Progress {
-        Progress { broker, end: -1, broker_epoch: ANY_EPOCH, end_at_last_fetch: -1, ticks: 0 }
+        Progress { broker, end: -1, start: 0, broker_epoch: ANY_EPOCH, end_at_last_fetch: -1, ticks: 0 }
     }
 
     /// Whether the follower is behind and has been so for `replica.lag.time.max`.
@@ -95,8 +99,8 @@ impl Partition {
                     .is_some_and(|pending| pending.members.iter().any(|&(member, _)| member == broker))
     }
 
-    /// Notes a follower's fetch from `offset`. Returns whether it brought anything new.
-    pub(crate) fn follower_fetched(&mut self, broker: i32, broker_epoch: i64, offset: i64) -> bool {
+    /// Notes a follower's fetch from `offset`, with a log that begins at `start`. Returns whether it brought anything new.
+    pub(crate) fn follower_fetched(&mut self, broker: i32, broker_epoch: i64, start: i64, offset: i64) -> bool {
         let end = self.log.end_offset();
         let Role::Leader(leading) = &mut self.role else { return false };
         let Some(follower) = leading.followers.iter_mut().find(|follower| follower.broker == broker) else {
@@ -110,7 +114,7 @@ impl Partition {
         if offset >= end || offset >= follower.end_at_last_fetch && follower.end_at_last_fetch >= 0 {
             follower.ticks = 0;
         }
-        follower.end = offset;
+        (follower.start, follower.end) = (start.max(0), offset);
         follower.broker_epoch = broker_epoch;
         follower.end_at_last_fetch = end;
         true

@@ -15,6 +15,7 @@
 //! | a follower's fetches and truncations | `fetcher.rs`, `follower.rs`, `lookup.rs` |
 //! | creating, leading, following and deleting partitions | `metadata.rs` |
 //! | a coordinator's access to its partition | `internal.rs` |
+//! | DeleteRecords, and the condition for its answer | `deletion.rs` |
 //! | DescribeProducers | `producers.rs` |
 //! | compaction | `cleaning.rs` |
 //! | folders, checkpoints, clean shutdown | `folders.rs`, `checkpoints.rs`, `log_starts.rs` |
@@ -25,6 +26,7 @@ mod admin;
 mod by_conn;
 mod checkpoints;
 mod cleaning;
+mod deletion;
 mod events;
 mod fetch;
 mod fetcher;

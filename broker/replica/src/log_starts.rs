@@ -1,19 +1,44 @@
 //! `log-start-offset-checkpoint`: the start offsets of logs that begin within their first segment (KIP-107).
 //!
-//! DeleteRecords raises a log start offset without changing files. A timer, which is set only then, writes the file
-//! some time later. An orderly shutdown writes it too. Kafka writes it every
-//! `log.flush.start.offset.checkpoint.interval.ms`.
+//! DeleteRecords raises a log start offset without changing files, on the leader and then on its followers. The offset
+//! is durable once this file has it and a sync round of the log confirms it (`tribunal_log::LogStart`). Both begin at
+//! once. Nobody waits for an offset that retention has raised, so a timer writes it, as Kafka writes all of them.
 
 use tribunal_common::{Fx, Io, Obs, TopicIdPartition, timers};
 use tribunal_contract::{Disk, TimerId};
 use tribunal_log::{EpochEntry, LOG_START_CHECKPOINT, Log, LogError, OffsetCheckpoint};
 
 use crate::checkpoints::LOG_STARTS;
+use crate::partition::Partition;
 use crate::replicas::{Replicas, start_sync};
 
+impl Partition {
+    /// The log start offset that survives a power loss.
+    #[inline]
+    pub(crate) fn durable_start(&self) -> i64 {
+        let synced = self.log.synced_start();
+        synced.offset.min(self.written_start).max(synced.segment)
+    }
+}
+
 impl Replicas {
-    /// Notes that a log start offset has risen while the segments are unchanged.
-    pub(crate) fn log_start_moved<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    /// Begins to make the log start offset of a partition durable, unless it is.
+    pub(crate) fn keep_log_start<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+        let is_stopped = self.is_stopped();
+        let Some(partition) = self.partitions[at as usize].as_mut().filter(|_| !is_stopped) else { return };
+        let (start, synced) = (partition.log.start_offset(), partition.log.synced_start());
+        if synced.offset < start
+            && let Err(error) = start_sync(partition, at, io)
+        {
+            return self.fail(&error, io);
+        }
+        if partition.written_start.max(synced.segment) < start {
+            self.write_log_starts(io);
+        }
+    }
+
+    /// Notes that retention has raised a log start offset while the segments below it stay.
+    pub(crate) fn write_log_starts_later<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
         if !self.checkpoints.starts_due {
             self.checkpoints.starts_due = true;
             let id = TimerId { class: timers::LOG_STARTS, index: 0 };
@@ -21,60 +46,69 @@ impl Replicas {
         }
     }
 
-    /// The start offsets of the logs that begin within their first segment.
+    /// The start offsets of the logs that a power loss may leave with records below them.
     pub(crate) fn log_starts(&self) -> OffsetCheckpoint {
-        let mut starts = OffsetCheckpoint::default();
+        // Logs that are not open yet keep their entries.
+        let mut starts = match self.has_opened_all() {
+            true => OffsetCheckpoint::default(),
+            false => self.checkpoints.starts.clone(),
+        };
         for partition in self.iter() {
             let start = partition.log.start_offset();
-            if partition.log.segment_base_offsets().next().is_some_and(|base| base < start) {
+            if partition.log.synced_start().segment < start {
                 starts.set(&partition.topic, partition.id.partition, start);
             }
         }
         starts
     }
 
-    /// Handles `LOG_STARTS`: writes the log start offsets if they have changed.
-    pub(crate) fn write_log_starts<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    /// Handles `LOG_STARTS`.
+    pub(crate) fn log_starts_due<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
         self.checkpoints.starts_due = false;
-        if self.is_stopped() {
+        self.write_log_starts(io);
+    }
+
+    /// Writes the log start offsets if they have changed: now, or after the replacement that is under way.
+    fn write_log_starts<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+        self.checkpoints.starts_again = self.checkpoints.replacing.contains_key(&LOG_STARTS);
+        if self.checkpoints.starts_again || self.is_stopped() {
             return;
         }
-        if !self.has_opened_all() || self.checkpoints.replacing.contains_key(&LOG_STARTS) {
-            return self.log_start_moved(io);
+        let starts = self.log_starts();
+        if starts == self.checkpoints.starts {
+            return self.log_starts_written(io);
         }
-        let mut starts = self.log_starts();
-        let mut again = false;
+        // Until the new file is durable, a power loss may leave either of them.
+        for partition in self.partitions.iter_mut().flatten() {
+            let next = starts.get(&partition.topic, partition.id.partition).unwrap_or(0);
+            partition.written_start = partition.written_start.min(next);
+        }
+        self.checkpoints.replace(LOG_STARTS, LOG_START_CHECKPOINT, starts.encode(), io);
+        self.checkpoints.starts = starts;
+        self.check_checkpoints(io);
+    }
+
+    /// Notes that the file is durable as it was last written.
+    pub(crate) fn log_starts_written<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
         for at in 0..self.partitions.len() as u32 {
             let Some(partition) = self.partitions[at as usize].as_mut() else { continue };
-            let number = partition.id.partition;
-            let written = self.checkpoints.starts.get(&partition.topic, number);
-            if starts.get(&partition.topic, number) == written {
-                continue;
-            }
-            // After an unclean shutdown the offset counts only as far as the epoch checkpoint confirms it.
-            if partition.log.has_unwritten_epochs()
-                && let Err(error) = start_sync(partition, at, io)
-            {
-                return self.fail(&error, io);
-            }
-            if partition.log.has_unwritten_epochs() {
-                // The sync round in flight began earlier.
-                again = true;
-                match written {
-                    Some(start) => starts.set(&partition.topic, number, start),
-                    None => starts.remove(&partition.topic, number),
-                }
+            let written = self.checkpoints.starts.get(&partition.topic, partition.id.partition).unwrap_or(0);
+            if std::mem::replace(&mut partition.written_start, written) != written {
+                self.log_start_kept(at, io);
             }
         }
-        if again {
-            self.log_start_moved(io);
+        if self.checkpoints.starts_again {
+            self.write_log_starts(io);
         }
-        if starts != self.checkpoints.starts {
-            let contents = starts.encode();
-            self.checkpoints.starts = starts;
-            self.checkpoints.replace(LOG_STARTS, LOG_START_CHECKPOINT, contents, io);
-            self.check_checkpoints(io);
+    }
+
+    /// Notes that a durable log start offset may have risen: a follower tells its leader, and a leader may answer.
+    pub(crate) fn log_start_kept<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+        let Some(partition) = self.partitions[at as usize].as_ref() else { return };
+        if let Some(fetcher) = self.fetchers.get_mut(&partition.leader) {
+            fetcher.told.note(at);
         }
+        self.recheck_deletions(io);
     }
 }
 

@@ -122,7 +122,7 @@ impl Replicas {
         if planted!(io.cfg.bugs, LostProducers) {
             partition.log.expire_producers(io.now, i64::MIN);
         }
-        partition.role = Role::Leader(Leading::new(self.me, &partition.replicas, start));
+        partition.role = Role::Leader(Leading::new(self.me, &partition.replicas, partition.log.start_offset(), start));
         partition.log.assign_epoch(partition.leader_epoch, start);
         io.fx.observe(Obs::LeaderStarted { partition: partition.id, epoch: partition.leader_epoch, end: start });
         if (partition.flush == FlushPolicy::EveryWrite || partition.log.unsynced_cut().is_some())
@@ -174,12 +174,14 @@ impl Replicas {
             }
         };
         io.fx.observe(Obs::HighWatermark { partition: id, value: high_watermark, leader: false });
+        let written_start = self.checkpoints.written_start(&settings.name, id.partition);
         self.partitions.push(Some(Partition {
             id,
             topic: settings.name.clone(),
             internal: crate::internal::is_internal(&settings.name),
             log,
             high_watermark,
+            written_start,
             replicas: Vec::new(),
             isr: Vec::new(),
             leader: -1,
@@ -221,6 +223,7 @@ impl Replicas {
         for conn in watchers {
             self.recheck(conn, io);
         }
+        self.recheck_deletions(io);
         self.wake_consumers(at, io);
         for conn in partition.sessions {
             self.tell_session(conn, at, io);

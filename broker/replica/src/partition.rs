@@ -96,6 +96,8 @@ pub struct Partition {
     pub log: Log,
     /// The high watermark: every record below this offset is known to be replicated to the ISR.
     pub high_watermark: i64,
+    /// The offset that the log-start checkpoint is known to have durably for this partition, or 0.
+    pub(crate) written_start: i64,
     /// The broker ids of the assigned replicas, the preferred leader first.
     pub replicas: Vec<i32>,
     /// The committed ISR.
@@ -164,7 +166,10 @@ impl Partition {
 
     /// Whether a follower's log is durable enough for a fetch.
     pub(crate) fn may_fetch(&self) -> bool {
-        self.own_end() == self.log.end_offset() && self.log.unsynced_cut().is_none()
+        let end = self.log.end_offset();
+        // The fetch would report records, and the leader would ask again and again to discard them.
+        let is_being_emptied = self.log.start().segment == end && self.log.synced_start().segment < end;
+        self.own_end() == end && self.log.unsynced_cut().is_none() && !is_being_emptied
     }
 
     /// The offset up to which this replica's own log counts: the log end offset, or the flushed offset with

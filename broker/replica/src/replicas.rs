@@ -9,6 +9,7 @@ use tribunal_protocol::{ErrorCode, Str, Uuid};
 
 use crate::by_conn::ByConn;
 use crate::checkpoints::{Checkpoints, arm_retention};
+use crate::deletion::ParkedDeletion;
 use crate::fetcher::Fetcher;
 use crate::folders::Folders;
 use crate::follower_sessions::FollowerSession;
@@ -48,6 +49,7 @@ pub struct Replicas {
     /// The parked fetches, boxed so that the map moves pointers and not whole requests.
     pub(crate) parked_fetches: ByConn<ParkedFetch>,
     pub(crate) parked_produces: ByConn<ParkedProduce>,
+    pub(crate) parked_deletions: ByConn<ParkedDeletion>,
     pub(crate) sessions: Sessions,
     pub(crate) follower_sessions: BTreeMap<ConnId, FollowerSession>,
     pub(crate) alter: AlterIsr,
@@ -87,6 +89,7 @@ impl Replicas {
             fetchers: BTreeMap::new(),
             parked_fetches: ByConn::new(),
             parked_produces: ByConn::new(),
+            parked_deletions: ByConn::new(),
             sessions: Sessions::default(),
             follower_sessions: BTreeMap::new(),
             alter: AlterIsr::default(),
@@ -188,6 +191,7 @@ impl Replicas {
             for conn in waiting {
                 self.recheck(conn, io);
             }
+            self.recheck_deletions(io);
             self.fail_sessions(io);
         }
     }
@@ -201,16 +205,21 @@ impl Replicas {
         }
         let at = op.index;
         let Some(partition) = self.partitions.get_mut(at as usize).and_then(Option::as_mut) else { return };
+        let start = partition.log.synced_start();
         match partition.log.synced(op, result, io.disk) {
             Err(error) => self.fail(&error, io),
             Ok(None) => {}
             Ok(Some(_)) => {
                 if (partition.flush == FlushPolicy::EveryWrite
                     || partition.log.unsynced_cut().is_some()
+                    || partition.log.synced_start() != partition.log.start()
                     || partition.log.cleaning_awaits_sync())
                     && let Err(error) = start_sync(partition, at, io)
                 {
                     return self.fail(&error, io);
+                }
+                if partition.log.synced_start() != start {
+                    self.log_start_kept(at, io);
                 }
                 self.flushed(at, io);
                 self.clean_on(at, io);
@@ -234,7 +243,7 @@ impl Replicas {
         }
     }
 
-    /// Handles timers of classes `REPLICA_LAG`, `FETCH_PARKED`, `PRODUCE_PARKED`, `FETCHER_*`, `ALTER_PARTITION`,
+    /// Handles timers of classes `REPLICA_LAG`, `*_PARKED`, `FETCHER_*`, `ALTER_PARTITION`,
     /// `CHECKPOINT`, `LOG_STARTS`, `FOLDER_DELETE` and `RETENTION`.
     pub fn on_timer<D: Disk, F: Fx>(&mut self, id: TimerId, io: &mut Io<'_, D, F>) {
         match id.class {
@@ -245,7 +254,8 @@ impl Replicas {
             timers::FETCHER_CALL => self.fetcher_timed_out(id.index as i32, io),
             timers::ALTER_PARTITION => self.alter_timer(io),
             timers::CHECKPOINT => self.write_checkpoints(io),
-            timers::LOG_STARTS => self.write_log_starts(io),
+            timers::LOG_STARTS => self.log_starts_due(io),
+            timers::DELETION_PARKED => self.answer_deletions(Some(id), io),
             timers::FOLDER_DELETE => self.remove_folder(id.index, io),
             timers::CLEANER => self.clean(io),
             timers::RETENTION => self.apply_retention(io),

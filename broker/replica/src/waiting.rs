@@ -13,6 +13,7 @@ impl Replicas {
         self.forget_fetch(conn, io);
         self.close_session(conn, io);
         self.forget_produce(conn, io);
+        self.forget_deletion(conn, io);
         self.sessions.on_conn_down(conn);
     }
 
@@ -31,10 +32,11 @@ impl Replicas {
         self.tell_sessions(at, io);
     }
 
-    /// Checks parked produces and consumer fetches again, after the high watermark, the flushed offset or the ISR has
+    /// Checks parked produces, deletions and consumer fetches again, after the high watermark, the flushed offset or the ISR has
     /// changed.
     pub(crate) fn recheck_commit<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
         self.notice(at);
+        self.recheck_deletions(io);
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let mut watchers = std::mem::take(&mut partition.commit_watchers);
         watchers.retain(|&conn| {

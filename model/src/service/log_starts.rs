@@ -1,4 +1,5 @@
-//! deleted-as-asked, through crashes: a log start that a broker has had the time to write is there after its restart (KIP-107).
+//! deleted-as-asked, through crashes: a log start is there after a restart if it was acknowledged, or if the broker has had the
+//! time to write it (KIP-107).
 
 use std::collections::BTreeMap;
 
@@ -51,6 +52,15 @@ impl LogStarts {
         }
     }
 
+    /// A leader has acknowledged that this replica has `start` on disk.
+    pub(super) fn written(&mut self, node: NodeId, log: TopicIdPartition, start: i64) {
+        if let Some(known) = self.0.get_mut(&(node, log)) {
+            // The promise says nothing of a recovery before it.
+            known.recovered = known.recovered.filter(|(recovered, _)| *recovered < known.written);
+            known.written = known.written.max(start);
+        }
+    }
+
     pub(super) fn look<S: Scene>(&mut self, look: &Look<'_, S>, limits: &Limits, found: &mut Vec<Violation>) {
         for (&(node, id), start) in
             self.0.iter_mut().filter(|(_, start)| start.now > start.written || start.recovered.is_some())
@@ -65,7 +75,7 @@ impl LogStarts {
             }
             let (offset, since) = *start.due.get_or_insert((start.now, look.now));
             if look.now.since(since.max(calm)) > limits.log_start {
-                (start.written, start.due) = (offset, None);
+                (start.written, start.due) = (offset.max(written), None);
             }
         }
     }

@@ -8,6 +8,7 @@
 
 mod brokers;
 mod clients;
+mod deletions;
 mod leaders;
 mod log_starts;
 mod replicas;
@@ -25,6 +26,7 @@ use crate::truth::QUORUM;
 use crate::{Property, Truth, Violation};
 use brokers::Brokers;
 use clients::Clients;
+use deletions::Deletions;
 use leaders::Elections;
 use log_starts::LogStarts;
 use replicas::Followers;
@@ -103,6 +105,7 @@ pub struct Service {
     topics: BTreeMap<Uuid, TopicFacts>,
     brokers: Brokers,
     clients: Clients,
+    deletions: Deletions,
     elections: Elections,
     followers: Followers,
     log_starts: LogStarts,
@@ -129,6 +132,7 @@ impl Service {
             topics: BTreeMap::new(),
             brokers: Brokers::default(),
             clients: Clients::default(),
+            deletions: Deletions::default(),
             elections: Elections::default(),
             followers: Followers::default(),
             log_starts: LogStarts::default(),
@@ -169,6 +173,12 @@ impl Service {
                 self.retention.truncated(node, *log)
             }
             Obs::RecordsDeleted { partition, start, .. } => self.retention.asked(*partition, *start),
+            Obs::DeletionAcknowledged { partition, epoch, start } => {
+                for member in self.deletions.acknowledged(at, *partition, (*start, *epoch), truth) {
+                    self.log_starts.written(member, *partition, *start);
+                }
+            }
+            Obs::LeaderStarted { partition, epoch, .. } => self.deletions.leads(at, node, *partition, *epoch, truth),
             Obs::TransactionMoved { id, state, .. } => self.timeouts.moved(at, node, id, *state),
             Obs::LogDirOffline { why } => self.stops.offline(at, node, why),
             Obs::StartRefused { why } => self.stops.refused(at, node, why),
@@ -201,6 +211,7 @@ impl Service {
         self.followers.look(&look, &self.limits, &self.topics, &mut found);
         self.clients.look(&look, &self.limits, &self.topics, &mut found);
         self.retention.look(&look, &self.limits, &self.topics, &mut found);
+        self.deletions.look(&look, &mut found);
         self.log_starts.look(&look, &self.limits, &mut found);
         self.timeouts.look(&look, &self.limits, &mut found);
         found.retain(|violation| self.broken.insert((violation.property, violation.partition)));

@@ -455,3 +455,48 @@ fn a_log_start_survives_a_restart_once_there_was_time_to_write_it() {
     wiped.world.harmed.insert(NodeId(2));
     wiped.keeps();
 }
+
+/// A cluster whose leader has acknowledged the deletion of the first record, which these brokers have deleted.
+fn deleted_on(brokers: &[u32], isr: &[i32]) -> Cluster {
+    let mut cluster = Cluster::new();
+    appends_on_all(&mut cluster);
+    cluster.tells(1, crate::common::exposes(1));
+    cluster.world.high_watermark = 1;
+    cluster.tells(1, committed(2, 1, 1, isr));
+    brokers.iter().for_each(|&node| cluster.tells(node, Obs::LogStart { log: ORDERS, start: 1, emptied: false }));
+    cluster.tells(1, Obs::DeletionAcknowledged { partition: ORDERS, epoch: 1, start: 1 });
+    cluster
+}
+
+fn undeleted(mut cluster: Cluster) -> Option<String> {
+    cluster.looks(1).into_iter().find(|found| found.property == Property::DeletedAsAsked).map(|found| found.detail)
+}
+
+#[test]
+fn the_isr_has_an_acknowledged_log_start_on_disk() {
+    assert_eq!(undeleted(deleted_on(&[1, 2], &[1, 2])), None);
+    let detail = "orders/0: b3 is in the ISR with log start 0, and the deletion before 1 is acknowledged";
+    assert_eq!(undeleted(deleted_on(&[1, 2], &[1, 2, 3])).as_deref(), Some(detail));
+    let mut restarted = deleted_on(&[1, 2], &[1, 2]);
+    let opened = Obs::LogOpened { log: ORDERS, start: 0, kept: 0 };
+    restarted.service.observe(Time(0), NodeId(2), &opened, restarted.trial.invariants.truth());
+    let detail = "orders/0: the log start of b2 goes back from 1 to 0 at a restart";
+    assert_eq!(undeleted(restarted).as_deref(), Some(detail));
+}
+
+#[test]
+fn a_later_leader_has_an_acknowledged_log_start() {
+    let led_by = |leader: i32| {
+        let mut cluster = deleted_on(&[1, 2], &[1, 2]);
+        cluster.tells(1, committed(3, 1, 1, &[1, 2, 3]));
+        cluster.tells(1, committed(4, leader, 2, &[1, 2, 3]));
+        cluster.tells(leader as u32, leads(2, 1));
+        cluster
+    };
+    assert_eq!(undeleted(led_by(2)), None);
+    let detail = "orders/0: b3 leads with log start 0, and the deletion before 1 is acknowledged";
+    assert_eq!(undeleted(led_by(3)).as_deref(), Some(detail));
+    let mut harmed = led_by(3);
+    harmed.world.harmed.insert(NodeId(3));
+    assert_eq!(undeleted(harmed), None);
+}

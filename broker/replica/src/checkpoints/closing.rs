@@ -72,6 +72,8 @@ impl Replicas {
 
     pub(super) fn close_on<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
         match &self.checkpoints.closing {
+            // That file may have to be written once more.
+            Some(Closing::Logs(_)) if self.checkpoints.replacing.contains_key(&LOG_STARTS) => {}
             Some(Closing::Logs(waiting)) if waiting.is_empty() && !self.checkpoints.all_opened => {
                 self.checkpoints.closing = Some(Closing::Checkpoints);
                 self.close_on(io);
@@ -93,6 +95,7 @@ impl Replicas {
                 }
                 if starts != self.checkpoints.starts {
                     self.checkpoints.replace(LOG_STARTS, LOG_START_CHECKPOINT, starts.encode(), io);
+                    self.checkpoints.starts = starts;
                 }
                 if !self.checkpoints.replacing.contains_key(&HIGH_WATERMARKS) {
                     self.checkpoints.replace(HIGH_WATERMARKS, REPLICATION_CHECKPOINT, contents, io);

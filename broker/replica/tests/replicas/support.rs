@@ -203,6 +203,12 @@ impl World {
         self.commit();
     }
 
+    /// Cuts the power and starts another process. `seed` decides what is left of everything that was not synced.
+    pub fn lose_power(&mut self, id: i32, seed: u64) {
+        self.brokers[id as usize - 1].disk.power_loss(seed);
+        self.restart(id);
+    }
+
     /// Kills the process and starts another with an empty disk.
     pub fn restart_wiped(&mut self, id: i32) {
         self.brokers[id as usize - 1].disk = TestDisk::default();
@@ -261,13 +267,13 @@ impl World {
         call(replicas, &mut Io { cfg, now: Time(1_000_000_000_000), disk, fx, net })
     }
 
-    /// Makes a leader delete all records before `offset` (KIP-107).
-    pub fn delete_before(&mut self, id: i32, offset: i64) {
+    /// Makes a leader delete all records before `offset` (KIP-107). Returns the number by which the test finds the answer.
+    pub fn delete_before(&mut self, id: i32, offset: i64) -> u32 {
         let partitions = vec![DeleteRecordsPartition { partition_index: PARTITION.partition, offset }];
         let topics = vec![DeleteRecordsTopic { name: Str::from_static("orders"), partitions }];
-        let answer = self
-            .with(id, |replicas, io| replicas.delete_records(DeleteRecordsRequest { topics, timeout_ms: 1_000 }, io));
-        assert_eq!(answer.topics[0].partitions[0].low_watermark, offset);
+        let asked = self.ask(id, 2, DeleteRecordsRequest { topics, timeout_ms: 1_000 }.into());
+        assert_eq!(self.replica(id).log.start_offset(), offset);
+        asked
     }
 
     /// The batches in a broker's log.
@@ -493,6 +499,7 @@ impl World {
                 let answer = match body {
                     RequestBody::Fetch(request) => replicas.fetch(conn, version, request, io),
                     RequestBody::Produce(request) => replicas.produce(conn, version, request, &BTreeMap::new(), io),
+                    RequestBody::DeleteRecords(request) => replicas.delete_records(conn, request, io),
                     RequestBody::ListOffsets(request) => {
                         Answer::Now(replicas.list_offsets(version, request, io).into())
                     }

@@ -18,11 +18,10 @@ use tribunal_server::ClusterConfig;
 /// The ListOffsets timestamp for the log start offset.
 const EARLIEST: i64 = -2;
 
-/// Shortens the session timeout of a killed broker, and the interval of the log-start checkpoint.
+/// Shortens the session timeout of a killed broker.
 fn quick(config: &mut ClusterConfig) {
     config.settings.session_timeout = Span::from_millis(1_000);
     config.settings.heartbeat_interval = Span::from_millis(200);
-    config.settings.log_start_interval = Span::from_millis(50);
 }
 
 /// Copies the present files of the brokers, which are those that a killed process leaves.
@@ -70,8 +69,8 @@ fn deleted_records_stay_deleted_when_the_broker_is_killed() {
     client.call(2, DeleteRecordsRequest { topics, timeout_ms: 10_000 });
     let data = folder.path().join("broker-1");
     let reads = |file: &str, text: &str| fs::read_to_string(data.join(file)).is_ok_and(|found| found == text);
-    until(|| reads("log-start-offset-checkpoint", "0\n1\norders 0 65\n"));
-    until(|| reads("orders-0/leader-epoch-checkpoint", "0\n1\n0 65\n"));
+    assert!(reads("log-start-offset-checkpoint", "0\n1\norders 0 65\n"));
+    assert!(reads("orders-0/leader-epoch-checkpoint", "0\n1\n0 65\n"));
     killed(folder.path(), copy.path());
     block_on(cluster.shut_down());
 

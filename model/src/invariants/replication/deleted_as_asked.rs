@@ -1,9 +1,8 @@
 //! DeleteRecords moves a leader's log start to the requested offset, never beyond the committed end. A log start does
 //! not go back while its broker runs (KIP-107).
 //!
-//! Kafka writes log starts to disk about once a minute and at a controlled shutdown, so a crash may bring deleted
-//! records back. Kafka promises no more than that, and no more is checked. Nothing is checked for a leader whose epoch
-//! was ended by an unclean election.
+//! `service/log_starts.rs` judges restarts, and `service/deletions.rs` elections. Nothing is checked for a leader whose
+//! epoch was ended by an unclean election.
 
 use tribunal_contract::{NodeId, Time};
 

@@ -46,6 +46,8 @@ const TOPIC: i8 = 2;
 const SET: i8 = 0;
 /// A command is given up after this many brokers in turn have said that they do not lead its partition.
 const PATIENCE: u32 = 40;
+/// DeleteRecords waits for two fetches of each follower. Its answer must come before the admin turns to another broker.
+const DELETION_TIMEOUT_MS: i32 = 1_500;
 
 /// The settings of the admin.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -134,7 +136,7 @@ impl AdminInput {
             AdminInput::DeleteRecords { topic, partition, before } => {
                 let partitions = vec![DeleteRecordsPartition { partition_index: partition, offset: before }];
                 let topics = vec![DeleteRecordsTopic { name: topic, partitions }];
-                (DELETE_RECORDS_VERSION, DeleteRecordsRequest { topics, timeout_ms: 10_000 }.into())
+                (DELETE_RECORDS_VERSION, DeleteRecordsRequest { topics, timeout_ms: DELETION_TIMEOUT_MS }.into())
             }
             AdminInput::Elect { topic, partition, unclean } => {
                 let request = ElectLeadersRequest {

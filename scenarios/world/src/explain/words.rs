@@ -32,6 +32,9 @@ pub(super) fn told(obs: &Obs, names: &Names) -> Option<Told> {
         Obs::RecordsDeleted { partition, before, .. } => {
             of(partition, None, Some(before), format!("deletes the records before {before}, as an admin asked"))
         }
+        Obs::DeletionAcknowledged { partition, epoch, start } => {
+            of(partition, Some(epoch), Some(start), format!("acknowledges that the records before {start} are deleted"))
+        }
         Obs::FolderSetAside { ref folder, .. } => plain(format!("sets {folder} aside")),
         Obs::RecordsLost { log, from, records, ref why, .. } => {
             of(log, None, Some(from), format!("has lost {records} records from offset {from} on ({why})"))
