@@ -67,7 +67,7 @@ struct Group {
     answered: BTreeMap<TopicPartition, (i32, i64, Time)>,
     /// How often each record was processed, by offset and leader epoch.
     processed: BTreeMap<TopicIdPartition, BTreeMap<(i64, i32), u32>>,
-    /// Deleted records that a member was reset to. As in Kafka, a log start goes back if its leader fails before it is written,
+    /// Deleted records that a member was reset to. A log start may go back if its leader fails before it is acknowledged,
     /// and a member that has just been told OFFSET_OUT_OF_RANGE then begins with them again. `deleted-as-asked` judges the broker.
     undeleted: Vec<(TopicIdPartition, Range<i64>)>,
     /// The topics whose offsets have expired while no member read them. The group begins them again. It is not known when

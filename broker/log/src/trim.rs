@@ -96,15 +96,22 @@ impl Log {
     pub fn truncate_fully_and_start_at<D: Disk>(&mut self, offset: i64, disk: &mut D) -> Result<(), LogError> {
         self.check()?;
         self.give_up_cleaning(disk)?;
-        self.cleaner.cut_to(offset);
         self.changes_from(0, disk)?;
         self.disown_deleted(disk)?;
         while let Some(segment) = self.segments.pop() {
             self.doom(&segment, true, disk)?;
         }
-        let created = Files::create(&self.dir, offset, disk);
-        let files = self.wrote("create a segment", created)?;
-        self.segments.push(Segment::new(offset, files));
+        self.begin_anew(offset, disk)
+    }
+
+    /// Makes the log an empty one at `offset`. It must have no segment left but an empty one that begins there.
+    fn begin_anew<D: Disk>(&mut self, offset: i64, disk: &mut D) -> Result<(), LogError> {
+        if self.segments.is_empty() {
+            let created = Files::create(&self.dir, offset, disk);
+            let files = self.wrote("create a segment", created)?;
+            self.segments.push(Segment::new(offset, files));
+        }
+        self.cleaner.cut_to(offset);
         *self.indexes = Default::default();
         self.tail.clear();
         (self.start_offset, self.end_offset) = (offset, offset);
@@ -116,7 +123,8 @@ impl Log {
     }
 
     /// Discards all records, and continues at the same end offset in the same epoch. For a follower none of whose
-    /// records its leader has any more. Returns whether anything was discarded.
+    /// records its leader has any more. Returns whether anything was discarded. The end offset survives a power loss,
+    /// unless [`Log::is_swapping`].
     ///
     /// Raising the log start offset would not be enough: the records would stay on disk, and a crash may bring them
     /// back before the log start offset is written.
@@ -135,7 +143,15 @@ impl Log {
         // A transaction that is really open begins again with its next batch.
         producers.forget_transactions();
         producers.forget_from(agreed);
-        self.truncate_fully_and_start_at(end, disk)?;
+        self.give_up_cleaning(disk)?;
+        self.changes_from(0, disk)?;
+        // The segments go as by retention, after which recovery still finds the end offset. This replica may be in sync, and a
+        // power loss amid a truncation may leave no segment at all.
+        let old = self.segments.partition_point(|segment| segment.base_offset < end);
+        for segment in self.segments.drain(..old).collect::<Vec<_>>() {
+            self.doom(&segment, false, disk)?;
+        }
+        self.begin_anew(end, disk)?;
         self.keep_producers(producers, disk)?;
         if let Some(epoch) = latest {
             self.assign_epoch(epoch, end);

@@ -251,6 +251,11 @@ impl Replicas {
             return Ok(());
         }
         if data.log_start_offset >= partition.log.end_offset() {
+            // A power loss could bring back some of the segments that the cleaner replaces, and recovery would cut at the hole.
+            if partition.log.is_swapping() {
+                set_phase(partition, Phase::Backoff);
+                return Err(Delayed);
+            }
             match forget_all(partition, io) {
                 Ok(false) => {}
                 // The records of this answer are fetched again, once the truncation is durable.

@@ -395,8 +395,8 @@ impl Partition {
         replica.sequences.truncate(kept.max(start));
         let log = &mut replica.log;
         log.truncate(kept.max(start));
-        // A power loss may have undone the truncation or the emptying of a log below its recovery point.
-        if log.end() < kept || log.end() < start || start < kept && kept < log.base() {
+        // A power loss may have undone the truncation or the emptying of a log, or left none of its segments.
+        if log.end() < kept || log.end() < start || kept.max(start) < log.base() {
             self.restart(node, kept.max(start));
         }
         let replica = self.replica_mut(node);

@@ -119,7 +119,7 @@ impl Log {
     }
 
     /// Whether a group's file serves and does not have its name for good: until then its segments cannot go.
-    pub(crate) fn is_swapping(&self) -> bool {
+    pub fn is_swapping(&self) -> bool {
         self.swap().is_some_and(|swap| matches!(swap.stage, SwapStage::Serving | SwapStage::InPlace))
     }
 

@@ -40,6 +40,23 @@ fn discarded_records_do_not_return_with_a_crash() {
 }
 
 #[test]
+fn a_power_loss_amid_discarding_keeps_the_end_offset() {
+    for seed in 0..200 {
+        let disk = &mut TestDisk::default();
+        let mut log = new_log(small(), disk);
+        fill(&mut log, 1, 10, disk);
+        if seed % 2 == 0 {
+            log.roll(disk).unwrap();
+        }
+        sync(&mut log, disk);
+        assert_eq!(log.forget_all(20, disk), Ok(true));
+        disk.power_loss(seed);
+        let (log, _) = Log::open(DIR, small(), Checkpoints::default(), disk, |_| {}).unwrap();
+        assert_eq!(log.end_offset(), 20, "seed {seed}");
+    }
+}
+
+#[test]
 fn appends_after_an_unsynced_truncation_use_another_file() {
     let bases = |log: &Log| log.segment_base_offsets().collect::<Vec<_>>();
     let disk = &mut TestDisk::default();
