@@ -270,7 +270,8 @@ impl Log {
         }
         // A truncation may have lowered the offset that this round covers, but never below what was durable.
         self.sync.flushed = self.sync.flushed.max(round.covers);
-        self.sync.start = round.start;
+        // A round may sync the names last, and then covers segments that were removed after it began.
+        self.sync.start = if self.unsynced() { round.start } else { self.start() };
         self.settle_cuts(round.cut);
         self.end_swap_sync();
         Ok(Some(self.sync.flushed))
