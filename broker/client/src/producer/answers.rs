@@ -153,7 +153,7 @@ impl Producer {
         }
         let Some((slot, batch)) = landed else { return self.settle(slot) };
         if error.is_error() {
-            self.refused(slot, batch, error, moved, io);
+            self.refused(slot, batch, answer, moved, io);
             return self.settle(slot);
         }
         let sequences = &mut self.queues[slot as usize].sequences;
@@ -174,10 +174,21 @@ impl Producer {
     }
 
     /// Handles a broker's error for a batch.
-    fn refused<F: Fx>(&mut self, slot: u32, mut batch: Batch, error: ErrorCode, moved: bool, io: &mut ClientIo<'_, F>) {
+    fn refused<F: Fx>(
+        &mut self,
+        slot: u32,
+        mut batch: Batch,
+        answer: &PartitionProduceResponse,
+        moved: bool,
+        io: &mut ClientIo<'_, F>,
+    ) {
+        let error = ErrorCode::from_code(answer.error_code);
         batch.maybe_appended |= !verdict::proves_absence(error);
         if verdict::is_of_number(error) && batch.sequence.is_some() {
-            let is_doubtful = batch.maybe_appended && self.transactor.is_none() && !self.has_longest_backoff(&batch);
+            let may_be_in_log = batch.maybe_appended && self.transactor.is_none();
+            let is_doubtful = may_be_in_log && !self.has_longest_backoff(&batch);
+            // A leader whose log began behind the batch refuses it too, and has the later ones. New numbers would repeat them.
+            let may_be_deleted = may_be_in_log && answer.log_start_offset > 0;
             let queue = &mut self.queues[slot as usize];
             let first = batch.first();
             let is_first = queue.batches.iter().all(|other| other.sequence.is_none() || other.first() > first);
@@ -186,14 +197,18 @@ impl Producer {
             if is_first && batch.maybe_appended && !is_doubtful && queue.sequences.is_new_log() {
                 return self.give_up(slot, batch, error, io);
             }
-            return match queue.sequences.out_of_order(first, is_first, batch.sequence.filter(|_| is_doubtful)) {
+            return match queue.sequences.out_of_order(
+                first,
+                is_first,
+                batch.sequence.filter(|_| is_doubtful || may_be_deleted),
+            ) {
                 // Only the coordinator can begin another epoch, between two transactions.
                 OutOfOrder::Renumber if self.transactor.is_some() => self.give_up(slot, batch, error, io),
-                OutOfOrder::Doubt => {
+                OutOfOrder::Doubt if is_doubtful => {
                     self.refresh.want();
                     self.retry(slot, batch, error, moved, io);
                 }
-                OutOfOrder::Fail => self.give_up(slot, batch, error, io),
+                OutOfOrder::Doubt | OutOfOrder::Fail => self.give_up(slot, batch, error, io),
                 OutOfOrder::Retry | OutOfOrder::Renumber => self.retry(slot, batch, error, moved, io),
             };
         }

@@ -174,7 +174,7 @@ impl Sequences {
     }
 
     /// Handles the refusal of a batch's number. `is_first` says whether no earlier numbered batch waits.
-    /// `doubted` is the batch's number if an earlier attempt may have appended it, and there is still time to find out.
+    /// `doubted` is the batch's number if an earlier attempt may have appended it, and the refusal does not settle that.
     pub(crate) fn out_of_order(
         &mut self,
         first: Option<RecordId>,
