@@ -97,6 +97,8 @@ pub(crate) struct Partition {
     pub(super) replicas: Vec<Replica>,
     /// The offsets of batches that a leader took again, because its log begins above the first ones.
     pub(crate) taken_again: Vec<i64>,
+    /// The base offsets and leader epochs of batches that a leader took with any number, because it did not know their producer.
+    pub(crate) beginnings: Vec<(i64, i32)>,
     /// For each producer: the highest epoch and sequence number that any replica has appended, and the offset of that batch.
     pub(crate) furthest: std::collections::BTreeMap<i64, ((i16, i32), i64)>,
     /// The metadata offset and the state of the partition in the newest committed record, if any.
@@ -128,6 +130,7 @@ impl Partition {
             removed: false,
             replicas: Vec::new(),
             taken_again: Vec::new(),
+            beginnings: Vec::new(),
             furthest: Default::default(),
             state: None,
             shrunk_at: Time(0),
@@ -390,13 +393,15 @@ impl Partition {
     /// `node` has opened its log. The records below `kept` are unchanged, and the node will report the rest.
     pub(crate) fn open(&mut self, node: NodeId, start: i64, kept: i64) {
         self.compaction.give_up(node);
+        // What compaction has removed below the mirror's base is unknown, so the first batch says where such a log begins.
+        let is_dense = !self.compaction.is_any();
         let replica = self.replica_mut(node);
         let began_at = replica.began_at.max(replica.log.start());
         replica.sequences.truncate(kept.max(start));
         let log = &mut replica.log;
         log.truncate(kept.max(start));
         // A power loss may have undone the truncation or the emptying of a log, or left none of its segments.
-        if log.end() < kept || log.end() < start || kept.max(start) < log.base() {
+        if log.end() < kept || log.end() < start || (start < kept || is_dense) && kept.max(start) < log.base() {
             self.restart(node, kept.max(start));
         }
         let replica = self.replica_mut(node);

@@ -35,7 +35,10 @@ pub(in crate::invariants) fn check(
         partition.taken_again.extend(batch.base..=batch.last);
     }
     match due {
+        // A recovery reads the batch again, perhaps after that leader has discarded it.
+        Some(_) if partition.beginnings.contains(&(batch.base, batch.epoch)) => Ok(()),
         Some(_) if is_beginning(partition, batch, sequence) => {
+            partition.beginnings.push((batch.base, batch.epoch));
             partition.taken_again.extend(batch.base..=batch.last);
             Ok(())
         }
