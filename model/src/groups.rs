@@ -61,6 +61,8 @@ struct Group {
     members: BTreeMap<i32, BTreeSet<Str>>,
     /// The static members that another one has replaced within a generation (KIP-345).
     replaced: BTreeSet<Str>,
+    /// The instance id of each static member, by its member id.
+    instances: BTreeMap<Str, Str>,
     /// The members that hold a partition, as they know it.
     holders: BTreeMap<TopicPartition, BTreeMap<NodeId, Hold>>,
     /// The last answered commit of each partition: generation, offset, and when it was answered.
@@ -166,6 +168,7 @@ impl Groups {
                 known.generations.insert(*end, *generation);
                 let ids: BTreeSet<Str> = members.iter().map(|member| member.id.clone()).collect();
                 let before = known.members.insert(*generation, ids.clone()).unwrap_or_default();
+                known.instances.extend(members.iter().filter_map(|one| Some((one.id.clone(), one.instance.clone()?))));
                 known.replaced.extend(before.difference(&ids).cloned());
                 match owned_twice(members) {
                     Some(why) => {
@@ -329,7 +332,15 @@ impl Groups {
         partitions: &[TopicPartition],
         names: &Names,
     ) -> Option<(Property, String)> {
-        let Group { members, holders, replaced, has_expired, .. } = self.groups.entry(group.clone()).or_default();
+        let Group { members, holders, replaced, instances, has_expired, .. } =
+            self.groups.entry(group.clone()).or_default();
+        // A coordinator may load the replacement of a static member that its predecessor has not reported. As in Kafka, the new
+        // member id begins with the instance id.
+        let is_unreported = members.get(&generation).is_some_and(|ids| !ids.contains(member));
+        let replaces = |old: &Str| {
+            let rest = instances.get(old).and_then(|instance| member.strip_prefix(instance.as_str()));
+            is_unreported && rest.is_some_and(|rest| rest.starts_with('-'))
+        };
         let mut broken = None;
         for partition in partitions {
             let holders = holders.entry(partition.clone()).or_default();
@@ -341,6 +352,7 @@ impl Groups {
             let other = holders.iter().find(|(holder, hold)| {
                 **holder != node
                     && !replaced.contains(member)
+                    && !replaces(&hold.member)
                     && hold.generation <= generation
                     && members.get(&generation).is_some_and(|ids| !*has_expired || ids.contains(member))
                     && members

@@ -104,6 +104,11 @@ impl Compaction {
         }
     }
 
+    /// Whether a cleaner has removed the batch with this base offset.
+    pub(crate) fn is_gone(&self, base: i64) -> bool {
+        self.gone.contains(&base)
+    }
+
     /// Whether a batch is a rewritten one.
     pub(crate) fn is_rewritten(&self, batch: &BatchMark) -> bool {
         self.rewritten.contains(&(batch.base, batch.crc))

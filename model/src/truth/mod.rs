@@ -177,6 +177,11 @@ impl Truth {
         self.get(partition).map_or(0, |p| p.committed.end())
     }
 
+    /// Whether the node's log has all committed records, and not others at their offsets.
+    pub fn holds_committed(&self, partition: TopicIdPartition, node: NodeId) -> bool {
+        self.get(partition).is_none_or(|known| known.holding(node, known.committed.end()) == Holding::All)
+    }
+
     /// The state of a partition in the committed metadata, if any.
     pub fn state(&self, partition: TopicIdPartition) -> Option<&PartitionState> {
         self.get(partition)?.state.as_ref().map(|(_, state)| state)

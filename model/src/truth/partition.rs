@@ -264,6 +264,8 @@ impl Partition {
             {
                 Ok(false)
             }
+            // A leader that does not know of an unclean election goes on compacting, above what counts as committed.
+            Err(Wrong::Missing(_)) if mark.epoch < self.void_below && self.compaction.is_gone(end) => Ok(false),
             Err(Wrong::Missing(offset)) => Err(offset),
             Err(Wrong::Other) => Ok(false),
         }

@@ -238,6 +238,7 @@ impl Atlas {
         let knows_all = |voter: &NodeId| {
             known(kernel, *voter)
                 .is_some_and(|known| known.flushed >= end && newest.is_some() && known.follows == newest)
+                && truth.holds_committed(METADATA_LOG, *voter)
         };
         self.voters.len() > 2 && self.voters.iter().filter(|voter| **voter != node).all(knows_all)
     }
