@@ -97,7 +97,11 @@ impl Groups {
         check_epoch(&before, request.member_epoch, owned.as_ref())?;
         let bump = draft.describe(&id, &before, updated(&before, request, cx))?;
         draft.settle(bump);
-        draft.reconcile(&id, owned.as_ref(), out)?;
+        // A join of a member that is there may be a late copy of the one that it gave up. Its empty list of partitions would
+        // count as a revocation. So it gets the same answer, and the next heartbeat takes the next step.
+        if !joins || before.epoch <= JOINS {
+            draft.reconcile(&id, owned.as_ref(), out)?;
+        }
         let timing = cx.timing(&draft.id);
         out.set(Alarm::Session { group: draft.id.clone(), member: id.clone() }, timing.session_timeout_ms);
         let member = draft.next.members.get(&id).cloned().unwrap_or_default();

@@ -36,6 +36,21 @@ fn a_second_member_gets_its_share_only_after_the_first_has_revoked_it() {
 }
 
 #[test]
+fn a_late_copy_of_a_join_revokes_nothing() {
+    let mut run = run(&[("t", 2)]);
+    let (mut a, mut b) = (Consumer::new(1), Consumer::new(2));
+    let join = a.request(&["t"], None);
+    run.beat(&mut a, &["t"]);
+    run.beat(&mut b, &["t"]);
+    assert_eq!(run.send(1, join).unwrap().member_epoch, 1);
+    run.beat(&mut b, &["t"]);
+    assert_eq!((a.owned.len(), b.owned.len()), (2, 0));
+    (0..2).for_each(|_| assert_eq!(run.beat(&mut a, &["t"]), ErrorCode::None));
+    run.beat(&mut b, &["t"]);
+    assert_eq!((a.owned.len(), b.owned.len()), (1, 1));
+}
+
+#[test]
 fn a_member_that_does_not_revoke_in_time_is_put_out() {
     let mut run = run(&[("t", 2)]);
     let (mut a, mut b) = (Consumer::new(1), Consumer::new(2));
