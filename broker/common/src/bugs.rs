@@ -88,7 +88,7 @@ impl Bug {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct Bugs {
     planted: u64,
-    off: u32,
+    off: u64,
 }
 
 impl Bugs {

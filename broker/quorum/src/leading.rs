@@ -1,5 +1,6 @@
 //! The state of a leader: the log ends of its followers, and whether a majority still fetches.
 
+use tribunal_common::{Bugs, guard};
 use tribunal_contract::{Lane, NodeId};
 
 use crate::serving::Parked;
@@ -66,9 +67,9 @@ impl Leading {
     }
 
     /// The high watermark that the voters' log ends allow. `None` until a majority has an entry of this epoch.
-    pub(crate) fn high_watermark(&self) -> Option<i64> {
+    pub(crate) fn high_watermark(&self, bugs: Bugs) -> Option<i64> {
         let end = majority_end(&self.ends);
-        (end > self.epoch_start).then_some(end)
+        (end > self.epoch_start || !guard!(bugs, CommitInOwnEpoch)).then_some(end)
     }
 
     /// Notes a fetch of another voter. Returns true if a majority has now fetched since this function last returned
@@ -102,9 +103,9 @@ mod tests {
         let mut leading = Leading::new(10, 3, VoterSet::default());
         leading.voter_at(0, 11);
         leading.voter_at(1, 10);
-        assert_eq!(leading.high_watermark(), None);
+        assert_eq!(leading.high_watermark(Bugs::NONE), None);
         leading.voter_at(1, 11);
-        assert_eq!(leading.high_watermark(), Some(11));
+        assert_eq!(leading.high_watermark(Bugs::NONE), Some(11));
     }
 
     #[test]

@@ -129,7 +129,7 @@ impl Quorum {
     /// Raises the high watermark to the offset that a majority has reached, and answers the fetches that wait for it.
     pub(crate) fn advance_leader_hw<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
         let Role::Leader(leading) = &self.role else { return };
-        if let Some(end) = leading.high_watermark()
+        if let Some(end) = leading.high_watermark(io.cfg.bugs)
             && self.advance_hw(end, io)
         {
             self.answer_parked(io);

@@ -1,6 +1,6 @@
 //! Follower: fetching a snapshot piece by piece, and replacing the log with it.
 
-use tribunal_common::{Fx, Io, Obs, lanes, syncs};
+use tribunal_common::{Fx, Io, Obs, guard, lanes, syncs};
 use tribunal_contract::{Disk, DiskError, FileId, NodeId, SyncOp};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::FetchSnapshotResponse;
@@ -114,7 +114,8 @@ impl Quorum {
         };
         let same = piece.snapshot_id.end_offset == id.end && piece.snapshot_id.epoch == id.epoch;
         let end = position + piece.unaligned_records.len() as i64;
-        if !same || epoch != self.election.epoch || piece.position != position || end == position || end > piece.size {
+        let is_old = epoch != self.election.epoch && guard!(io.cfg.bugs, SnapshotOfOldEpoch);
+        if !same || is_old || piece.position != position || end == position || end > piece.size {
             return false;
         }
         // The bytes are copied: the piece is a slice of a network frame, and the file may live much longer than the

@@ -149,7 +149,7 @@ impl Replicas {
         let registered = self.brokers.get(&broker).map_or(-1, |known| known.epoch);
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let stale = broker_epoch != ANY_EPOCH && broker_epoch < registered;
-        if stale && !planted!(io.cfg.bugs, Kip903) {
+        if stale && guard!(io.cfg.bugs, FetchOfOldBroker) && !planted!(io.cfg.bugs, Kip903) {
             return;
         }
         let fetcher = Fetcher::Follower { broker, broker_epoch };
@@ -163,7 +163,15 @@ impl Replicas {
             Err(ErrorCode::FencedLeaderEpoch) => planted!(io.cfg.bugs, Kip320Isr),
             Err(_) => false,
         };
-        if !counts || !partition.follower_fetched(broker, broker_epoch, wanted.log_start_offset, wanted.fetch_offset) {
+        if !counts
+            || !partition.follower_fetched(
+                broker,
+                broker_epoch,
+                wanted.log_start_offset,
+                wanted.fetch_offset,
+                io.cfg.bugs,
+            )
+        {
             return;
         }
         self.recheck_deletions(io);

@@ -73,8 +73,9 @@ impl Replicas {
     /// caught up comes from its current incarnation (KIP-903).
     fn is_eligible(&self, broker: i32, fetched_with: i64, bugs: Bugs) -> bool {
         self.brokers.get(&broker).is_some_and(|known| {
-            let current = fetched_with == ANY_EPOCH || fetched_with == known.epoch;
-            (known.active || planted!(bugs, Kip841)) && (current || planted!(bugs, Kip903))
+            let current = fetched_with == ANY_EPOCH || fetched_with == known.epoch || !guard!(bugs, IsrWithOldBroker);
+            let active = known.active || !guard!(bugs, IsrWithFenced);
+            (active || planted!(bugs, Kip841)) && (current || planted!(bugs, Kip903))
         })
     }
 

@@ -1,8 +1,6 @@
 //! The leader's knowledge of its followers, and the high watermark that results from it.
 
-use tribunal_common::planted;
-use tribunal_common::{Bugs, Obs};
-use tribunal_common::{Fx, Io};
+use tribunal_common::{Bugs, Fx, Io, Obs, guard, planted};
 use tribunal_contract::Disk;
 
 use crate::partition::{Partition, Role};
@@ -100,7 +98,14 @@ impl Partition {
     }
 
     /// Notes a follower's fetch from `offset`, with a log that begins at `start`. Returns whether it brought anything new.
-    pub(crate) fn follower_fetched(&mut self, broker: i32, broker_epoch: i64, start: i64, offset: i64) -> bool {
+    pub(crate) fn follower_fetched(
+        &mut self,
+        broker: i32,
+        broker_epoch: i64,
+        start: i64,
+        offset: i64,
+        bugs: Bugs,
+    ) -> bool {
         let end = self.log.end_offset();
         let Role::Leader(leading) = &mut self.role else { return false };
         let Some(follower) = leading.followers.iter_mut().find(|follower| follower.broker == broker) else {
@@ -108,7 +113,7 @@ impl Partition {
         };
         // The fetch comes from an older registration than an earlier fetch did. The leader itself may not know yet of
         // the newer registration.
-        if broker_epoch != ANY_EPOCH && broker_epoch < follower.broker_epoch {
+        if broker_epoch != ANY_EPOCH && broker_epoch < follower.broker_epoch && guard!(bugs, OvertakenFetch) {
             return false;
         }
         if offset >= end || offset >= follower.end_at_last_fetch && follower.end_at_last_fetch >= 0 {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_common::{FlushPolicy, Fx, Io, Obs, PartitionState, TopicIdPartition, TruncationMode, planted};
+use tribunal_common::{FlushPolicy, Fx, Io, Obs, PartitionState, TopicIdPartition, TruncationMode, guard, planted};
 use tribunal_contract::{ConnId, Disk};
 use tribunal_log::LogConfig;
 use tribunal_protocol::Uuid;
@@ -68,7 +68,7 @@ impl Replicas {
             }
             return;
         }
-        if state.partition_epoch <= partition.partition_epoch {
+        if state.partition_epoch <= partition.partition_epoch && guard!(io.cfg.bugs, OldPartitionState) {
             return;
         }
         let new_epoch = state.leader_epoch > partition.leader_epoch;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use tribunal_common::{
-    Answer, BatchMark, Bugs, FlushPolicy, Fx, Io, Obs, TopicIdPartition, lanes, planted, rare, timers,
+    Answer, BatchMark, Bugs, FlushPolicy, Fx, Io, Obs, TopicIdPartition, guard, lanes, planted, rare, timers,
 };
 use tribunal_contract::{ConnId, Disk, Span, TimerId};
 use tribunal_log::{Duplicate, LogError, SequenceError};
@@ -329,7 +329,8 @@ impl Replicas {
         if self.offline {
             return Outcome::Failed(ErrorCode::KafkaStorageError);
         }
-        if !matches!(partition.role, Role::Leader(_)) || partition.leader_epoch != wait.leader_epoch {
+        let is_old = partition.leader_epoch != wait.leader_epoch && guard!(io.cfg.bugs, ProduceOfOldEpoch);
+        if !matches!(partition.role, Role::Leader(_)) || is_old {
             return Outcome::Failed(ErrorCode::NotLeaderOrFollower);
         }
         if acks == -1 {

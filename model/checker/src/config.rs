@@ -396,6 +396,7 @@ shipped![
     "replica-lookup-elections",
     "replica-isr-overtaken",
     "replica-isr-repeated",
+    "replica-isr-restarted",
     "replica-reset",
     "replica-power-loss",
     "replica-failed-sync",

@@ -49,6 +49,17 @@ fn argument(guard: Guard) -> Option<&'static str> {
         Guard::NewQuorumFetch => {
             "a voter fetches only from the leader of its epoch, whose own epoch is durable and no lower"
         }
+        Guard::SnapshotOfOldEpoch => {
+            "only answers of the present epoch get that far, and a voter gives up an earlier epoch's snapshot before it asks again"
+        }
+        Guard::ProduceOfOldEpoch => {
+            "a replica that follows fails its waiting writes at once. One that leads on has truncated nothing, so its high \
+             watermark still vouches for the same records"
+        }
+        Guard::AlterOfNewVersion => {
+            "only a deposed controller can know less than a leader. It commits nothing, so the guard only makes its refusal \
+             come sooner"
+        }
         Guard::AnswerOfOldLeader => "every new leader has a new leader epoch, which answer-of-old-epoch compares",
         Guard::AnswerForOldEnd | Guard::AnswerInOldPhase => {
             "a partition has one request at a time, and within a leader epoch only its outcome moves the log end or the phase"

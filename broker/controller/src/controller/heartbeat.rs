@@ -1,6 +1,6 @@
 //! Heartbeats: fencing, unfencing and controlled shutdown (KIP-631, KIP-841).
 
-use tribunal_common::{Answer, BrokerConfig, Fx, Io};
+use tribunal_common::{Answer, BrokerConfig, Fx, Io, guard};
 use tribunal_contract::Disk;
 use tribunal_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationChangeRecord};
 use tribunal_protocol::{ErrorCode, MetadataRecord, Uuid};
@@ -28,7 +28,8 @@ impl Controller {
         io: &mut Io<'_, D, F>,
     ) -> Answer {
         let id = request.broker_id;
-        let broker = match self.registered(id, request.broker_epoch) {
+        let unchecked = self.image.broker(id).filter(|_| !guard!(io.cfg.bugs, HeartbeatOfOldBroker));
+        let broker = match unchecked.map_or_else(|| self.registered(id, request.broker_epoch), Ok) {
             Ok(broker) => broker,
             Err(error) => {
                 let error_code = error.code();

@@ -65,7 +65,8 @@ impl Controller {
         let topic = self.image.topic(id.topic).ok_or(ErrorCode::UnknownTopicId)?;
         let partition = topic.partitions.get(&id.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         // A leader that knows a later state has learned it from a later controller.
-        if data.leader_epoch > partition.leader_epoch || data.partition_epoch > partition.partition_epoch {
+        let is_later = data.leader_epoch > partition.leader_epoch || data.partition_epoch > partition.partition_epoch;
+        if is_later && guard!(cfg.bugs, AlterOfNewVersion) {
             return Err(ErrorCode::NotController);
         }
         if data.leader_epoch < partition.leader_epoch && guard!(cfg.bugs, AlterOfOldLeader) {
@@ -106,8 +107,11 @@ impl Controller {
     /// neither fenced nor shutting down.
     fn is_eligible(&self, member: &BrokerState, bugs: Bugs) -> bool {
         self.image.broker(member.broker_id).is_some_and(|broker| {
-            let seen = member.broker_epoch == ANY_EPOCH || member.broker_epoch == broker.epoch;
-            (broker.is_active() || planted!(bugs, Kip841)) && (seen || planted!(bugs, Kip903))
+            let seen = member.broker_epoch == ANY_EPOCH
+                || member.broker_epoch == broker.epoch
+                || !guard!(bugs, AlterWithOldBroker);
+            let active = broker.is_active() || !guard!(bugs, AlterWithFenced);
+            (active || planted!(bugs, Kip841)) && (seen || planted!(bugs, Kip903))
         })
     }
 }

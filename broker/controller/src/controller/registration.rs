@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_common::{Answer, Fx, Io, planted};
+use tribunal_common::{Answer, Fx, Io, guard, planted};
 use tribunal_contract::Disk;
 use tribunal_protocol::messages::register_broker_record::{BrokerEndpoint, BrokerFeature};
-use tribunal_protocol::messages::{BrokerRegistrationRequest, BrokerRegistrationResponse, RegisterBrokerRecord};
+use tribunal_protocol::messages::{
+    BrokerRegistrationRequest, BrokerRegistrationResponse, PartitionChangeRecord, RegisterBrokerRecord,
+};
 use tribunal_protocol::{ErrorCode, MetadataRecord};
 
 use super::brokers::Reason;
@@ -59,7 +61,8 @@ impl Controller {
         let (broker_epoch, fenced) = (record.broker_epoch, record.fenced);
         records.push(MetadataRecord::from(record));
         let reply = BrokerRegistrationResponse { throttle_time_ms: 0, error_code: 0, broker_epoch };
-        if !self.write(&records, log, io) {
+        // A broker that gets no answer asks again, so the second batch is not lost in a failover.
+        if !self.write(&records, log, io) || !self.write(&self.replicas_in_new_directory(id), log, io) {
             let error_code = ErrorCode::NotController.code();
             return Answer::Now(BrokerRegistrationResponse { error_code, ..Default::default() }.into());
         }
@@ -71,6 +74,25 @@ impl Controller {
             start_session(id, io);
         }
         self.answer(caller, reply.into())
+    }
+
+    /// The records that assign all replicas of a broker with one log directory to it. After a disk was replaced they name the
+    /// old one, from which nobody may lead. Kafka's brokers ask for this with AssignReplicasToDirs (KIP-858).
+    fn replicas_in_new_directory(&self, id: i32) -> Vec<MetadataRecord> {
+        let Some(broker) = self.image.broker(id).filter(|broker| broker.directories.len() == 1) else {
+            return Vec::new();
+        };
+        let assigned = self.image.partitions().filter_map(|(of, partition)| {
+            let place = partition.replicas.iter().position(|replica| *replica == id)?;
+            if broker.has_online_directory(partition.directories[place]) {
+                return None;
+            }
+            let mut directories = partition.directories.clone();
+            directories[place] = broker.default_directory();
+            let (topic_id, partition_id, directories) = (of.topic, of.partition, Some(directories));
+            Some(PartitionChangeRecord { topic_id, partition_id, directories, ..Default::default() }.into())
+        });
+        assigned.collect()
     }
 
     fn check_registration<D: Disk, F: Fx>(
@@ -88,7 +110,7 @@ impl Controller {
         // An unfenced broker has a session, and is fenced when the session ends. Kafka makes every new incarnation wait
         // for that. Here a broker that shut down cleanly in the current epoch need not wait: when a whole cluster
         // stops, nobody is left to fence its last brokers.
-        let live = self.image.broker(id).filter(|existing| !existing.fenced);
+        let live = self.image.broker(id).filter(|existing| !existing.fenced && guard!(io.cfg.bugs, SecondProcess));
         let lives = |existing: &BrokerRegistration| existing.epoch != request.previous_broker_epoch;
         if live.is_some_and(|existing| existing.incarnation != request.incarnation_id && lives(existing)) {
             return Err(ErrorCode::DuplicateBrokerRegistration);

@@ -147,14 +147,24 @@ fn an_old_version_counts_as_an_unclean_shutdown() {
 
 #[test]
 fn a_broker_does_not_lead_from_a_lost_log_directory() {
+    assert_eq!(successor_with(vec![Uuid(5_000), Uuid(5_001)]), -1, "nobody knows in which one the replica is");
+}
+
+#[test]
+fn a_broker_leads_from_the_disk_that_has_replaced_its_only_one() {
+    assert_eq!(successor_with(vec![Uuid(5_000)]), 2);
+}
+
+/// The leader after broker 1, if broker 2 has returned to the ISR with these log directories.
+fn successor_with(log_dirs: Vec<Uuid>) -> i32 {
     let mut cluster = Cluster::of(2);
     let id = cluster.topic("t", &[1, 2]);
     cluster.expire(2);
     let mut request = cluster.registration(2, -1);
-    request.log_dirs = vec![Uuid(5_000)];
+    request.log_dirs = log_dirs;
     cluster.register(request).unwrap();
     cluster.beat(2);
     cluster.set_isr(id, &[1, 2]);
     cluster.expire(1);
-    assert_eq!(cluster.partition(id).leader, -1);
+    cluster.partition(id).leader
 }

@@ -1,7 +1,8 @@
 //! The controller over a metadata log that commits appended records at once.
 //!
 //! Heartbeats and registrations are inputs, because the world chooses when the controller hears from a broker.
-//! AlterPartition comes over the network.
+//! AlterPartition comes over the network. Each of these inputs is followed by a request of another process with the same broker id, which a
+//! correct controller refuses without any change: so fencing is exercised, and costs no states.
 
 use std::sync::Arc;
 
@@ -46,6 +47,9 @@ impl core::hash::Hash for Active {
 
 /// The name of the topic in every configuration.
 pub const TOPIC: &str = "orders";
+
+/// The incarnation of a process that tries to take the id of a running broker.
+const STRANGER: u8 = u8::MAX;
 
 struct Writer<'a> {
     end: &'a mut i64,
@@ -112,10 +116,14 @@ impl Active {
         self.ask(4, request, io);
     }
 
-    fn heartbeat<D: Disk, F: Fx>(&mut self, broker: i32, applied: i64, io: &mut Io<'_, D, F>) {
+    fn epoch_of(&self, broker: i32) -> i64 {
+        self.image().broker(broker).map_or(-1, |broker| broker.epoch)
+    }
+
+    fn heartbeat<D: Disk, F: Fx>(&mut self, broker: i32, broker_epoch: i64, applied: i64, io: &mut Io<'_, D, F>) {
         let request = BrokerHeartbeatRequest {
             broker_id: broker,
-            broker_epoch: self.image().broker(broker).map_or(-1, |broker| broker.epoch),
+            broker_epoch,
             current_metadata_offset: applied,
             ..Default::default()
         };
@@ -127,7 +135,7 @@ impl Active {
         for broker in 0..io.cfg.node_id {
             self.register(broker, 0, -1, io);
             self.commit(io);
-            self.heartbeat(broker, self.end - 1, io);
+            self.heartbeat(broker, self.epoch_of(broker), self.end - 1, io);
         }
         self.create(TOPIC, 0, io);
     }
@@ -213,8 +221,19 @@ impl Member for Active {
 
     fn on_input<D: Disk, F: Fx>(&mut self, input: PartInput, io: &mut Io<'_, D, F>) {
         match input {
-            PartInput::Register(broker, incarnation, previous) => self.register(broker, incarnation, previous, io),
-            PartInput::Heartbeat(broker, applied) => self.heartbeat(broker, applied, io),
+            PartInput::Register(broker, incarnation, previous) => {
+                let former = self.epoch_of(broker);
+                self.register(broker, incarnation, previous, io);
+                if former != self.epoch_of(broker) {
+                    self.heartbeat(broker, former, self.end - 1, io);
+                }
+            }
+            PartInput::Heartbeat(broker, applied) => {
+                self.heartbeat(broker, self.epoch_of(broker), applied, io);
+                if self.image().is_active(broker) {
+                    self.register(broker, STRANGER, -1, io);
+                }
+            }
             PartInput::ElectPreferred => {
                 let everything = ElectLeadersRequest { election_type: 0, topic_partitions: None, timeout_ms: 0 };
                 self.ask(2, everything, io);
