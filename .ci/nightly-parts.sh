@@ -76,6 +76,11 @@ foreign_suites() {
     tests/interop/run.sh suites rskafka
 }
 
+# Damaged small files, here and in Apache Kafka.
+damaged_files() {
+    tests/interop/run.sh damage
+}
+
 # A tenth of a sample of mutants, another one each night. MUTANTS=K/N chooses the part. Only 1/1 is held against the goals.
 readonly CARGO_MUTANTS=27.1.0
 mutants() {

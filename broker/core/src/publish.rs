@@ -105,6 +105,11 @@ pub fn observe_change<D: Disk, F: Fx>(image: &MetadataImage, offset: i64, change
 /// The number of bytes of the metadata log that are read at once.
 const READ_BYTES: usize = 1 << 20;
 
+const UNKNOWN_RECORD: &str = "the log in __cluster_metadata-0 has a record that this broker cannot apply; start the program that wrote it, \
+                              or restore the folder";
+const UNKNOWN_SNAPSHOT: &str = "the newest snapshot in __cluster_metadata-0 has a record that this broker cannot apply; start the program \
+                                that wrote it, or restore the folder";
+
 impl Parts {
     /// Applies the records that were committed since the last call.
     pub(crate) fn publish<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
@@ -114,7 +119,7 @@ impl Parts {
                     let before = self.applied;
                     self.apply_batches(batches, io);
                     if self.applied == before {
-                        return io.fx.halt("the metadata log cannot be understood");
+                        return io.fx.halt(UNKNOWN_RECORD);
                     }
                 }
                 Committed::Snapshot { end, epoch, content } => self.apply_snapshot(end, epoch, content, io),
@@ -166,7 +171,7 @@ impl Parts {
     /// Replaces the image by a snapshot, and tells the replicas the differences.
     fn apply_snapshot<D: Disk, F: Fx>(&mut self, end: i64, epoch: i32, content: Bytes, io: &mut Io<'_, D, F>) {
         let Some(image) = read_snapshot(end, epoch, content) else {
-            return io.fx.halt("a metadata snapshot cannot be understood");
+            return io.fx.halt(UNKNOWN_SNAPSHOT);
         };
         let old = mem::replace(&mut self.image, image);
         self.applied = end;

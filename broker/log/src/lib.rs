@@ -16,9 +16,9 @@
 //! | open and aborted transactions | `transactions.rs` |
 //! | the state of producers, and its snapshots | `producers.rs`, `producers/` |
 //! | start after a clean and an unclean shutdown | `open.rs`, `recover.rs`, `recovery_point.rs`, `restore.rs` |
-//! | the small files beside the logs | `checkpoint.rs`, `meta.rs`, `clean_shutdown.rs`, `partition_metadata.rs` |
+//! | the small files beside the logs | `checkpoint.rs`, `clean_shutdown.rs`, `partition_metadata.rs` |
 //!
-//! The caller owns the small files ([`OffsetCheckpoint`], [`MetaProperties`], the clean-shutdown marker).
+//! The caller owns the small files ([`OffsetCheckpoint`], the clean-shutdown marker).
 //! After any failed write or sync the log has failed for good ([`Log::is_failed`]) and refuses changes,
 //! because the contents of the file are unknown (KAFKA-10778). The caller takes the directory offline.
 //!
@@ -37,7 +37,6 @@ mod index;
 mod log;
 mod lookup;
 mod loss;
-mod meta;
 mod names;
 mod open;
 mod partition_metadata;
@@ -69,7 +68,6 @@ pub use folder::{DELETED_FOLDER, STRAY_FOLDER, folder_out_of_use, parse_partitio
 pub use log::Log;
 pub use lookup::TimestampOffset;
 pub use loss::{Loss, Unsound};
-pub use meta::{META_PROPERTIES, MetaProperties};
 pub use names::RECOVERY_POINT;
 pub use open::{Checkpoints, RecoveryReport};
 pub use partition_metadata::{PARTITION_METADATA, PartitionMetadata};

@@ -41,6 +41,11 @@ pub enum StartError {
         /// The file.
         file: PathBuf,
     },
+    /// Apache Kafka has run in the folder. Its metadata log has records that our controller does not know.
+    OfKafka {
+        /// The folder.
+        folder: PathBuf,
+    },
     /// The folder belongs to another cluster.
     OtherCluster {
         /// The folder.
@@ -105,6 +110,15 @@ impl fmt::Display for StartError {
                 let file = file.display();
                 write!(f, "{file}: it is missing, and the folder has data of a cluster; restore the file, ")?;
                 f.write_str("or say which cluster it is with --cluster-id")
+            }
+            StartError::OfKafka { folder } => {
+                let log = folder.join("__cluster_metadata-0");
+                write!(
+                    f,
+                    "{}: Apache Kafka wrote this metadata log, and these brokers cannot continue it. ",
+                    log.display()
+                )?;
+                f.write_str("Nothing was changed; choose another folder with --data")
             }
             StartError::OtherCluster { folder, theirs, ours } => {
                 let folder = folder.display();

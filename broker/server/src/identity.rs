@@ -16,6 +16,8 @@ const QUORUM_STATE: &str = "__cluster_metadata-0/quorum-state";
 const PARTITION_METADATA: &str = "partition.metadata";
 /// The file that is locked while a broker uses the folder.
 const LOCK: &str = ".lock";
+/// Files that Apache Kafka has written once it has run in a folder, and that our brokers never write.
+const OF_KAFKA: [&str; 2] = ["bootstrap.checkpoint", "__cluster_metadata-0/partition.metadata"];
 
 /// The mark in the election state until the voter of a new folder knows that it has not lost its disk, or has fetched the
 /// cluster's metadata.
@@ -39,6 +41,9 @@ pub(crate) fn claim(
     fresh: &Str,
 ) -> Result<Identity, StartError> {
     let unwritable = |error: io::Error| StartError::Folder { folder: folder.to_owned(), error };
+    if OF_KAFKA.iter().all(|file| folder.join(file).exists()) {
+        return Err(StartError::OfKafka { folder: folder.to_owned() });
+    }
     fs::create_dir_all(folder).map_err(unwritable)?;
     let lock = OpenOptions::new().create(true).truncate(false).write(true).open(folder.join(LOCK));
     let lock = lock.map_err(|error| StartError::Folder { folder: folder.join(LOCK), error })?;
@@ -69,23 +74,25 @@ pub(crate) fn claim(
         }
     };
     let damaged = |why: String| StartError::Meta { file: path.clone(), why };
+    // The number of a key's line, and its value.
     let value = |key: &str| {
-        let mut lines = text.lines().filter_map(|line| line.split_once('='));
-        lines.find(|(name, _)| name.trim() == key).map(|(_, value)| value.trim())
+        let mut lines = (1..).zip(text.lines()).filter_map(|(number, line)| Some((number, line.split_once('=')?)));
+        lines.find(|(_, (name, _))| name.trim() == key).map(|(number, (_, value))| (number, value.trim()))
     };
-    let required = |key: &str| value(key).ok_or_else(|| damaged(format!("it has no `{key}`")));
-    let node: i32 = required("node.id")?.parse().map_err(|_| damaged("`node.id` is no number".into()))?;
+    let required = |key: &str| value(key).ok_or_else(|| damaged(format!("no line has `{key}`")));
+    let (line, node) = required("node.id")?;
+    let node: i32 = node.parse().map_err(|_| damaged(format!("line {line}: `node.id` is no number")))?;
     if node != node_id {
         return Err(StartError::OtherNode { folder: folder.to_owned(), theirs: node, ours: node_id });
     }
-    let theirs = Str::from(required("cluster.id")?);
+    let theirs = Str::from(required("cluster.id")?.1);
     if let Some(ours) = cluster_id
         && *ours != theirs
     {
         return Err(StartError::OtherCluster { folder: folder.to_owned(), theirs, ours: ours.clone() });
     }
     let directory = match value("directory.id") {
-        Some(id) => id.parse().map_err(|_| damaged("`directory.id` is no id".into()))?,
+        Some((line, id)) => id.parse().map_err(|_| damaged(format!("line {line}: `directory.id` is no id")))?,
         None => {
             // Folders of Kafka versions before 3.7 have no directory id.
             let directory = random_uuid();

@@ -18,6 +18,8 @@ RUN = {
     "go": ("go", lambda path: ["go", "run", path], "from Go"),
 }
 PATIENCE = 120
+# The seconds that a snippet may take, unless it is compiled first. A `close()` that waits for a coordinator takes 45.
+SNIPPET = 30
 
 
 def snippets():
@@ -41,7 +43,7 @@ def judge(bootstrap, folder):
         path.write_text(text.replace(ADDRESS, bootstrap.split(",")[0]))
         env = {**os.environ, "NODE_PATH": str(INSTALLED / "kafkajs/node_modules")}
         done = subprocess.run(command(path), cwd=HERE / "clients/franz", env=env, capture_output=True, text=True,
-                              timeout=PATIENCE, check=False)
+                              timeout=PATIENCE if language == "go" else SNIPPET, check=False)
         if done.returncode or says not in done.stdout:
             raise Failed(f"{PAGE.name}'s {language} ended with {done.returncode}:\n{done.stdout}{done.stderr[-2_000:]}")
         print(f"{PAGE.name}'s {language}: {done.stdout.strip()}", flush=True)

@@ -14,6 +14,7 @@ from pathlib import Path
 import applications
 import clients
 import compaction
+import damage
 import dock
 import durability
 import files
@@ -205,6 +206,9 @@ class Judges:
     def durability(self):
         durability.judge(self.folder / "durability")
 
+    def damage(self):
+        damage.judge(self.folder / "damage")
+
     def suites(self):
         suites.judge(self.folder / "suites")
 
@@ -217,7 +221,7 @@ NAMES = [
     "registries", "helpers", "tools", "screens", "applications", "dock", "durability",
 ]
 # They take long, and run only if they are named.
-MORE = ["suites", "rskafka"]
+MORE = ["damage", "suites", "rskafka"]
 # They run debug builds of programs of ours.
 NEED_DEBUG = {"answers", "hostile", "registry", "applications", "dock"}
 

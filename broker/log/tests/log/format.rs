@@ -90,19 +90,7 @@ fn partition_metadata_is_kafkas_text() {
 }
 
 #[test]
-fn meta_properties_and_the_clean_shutdown_marker_read_back() {
-    let meta = MetaProperties {
-        cluster_id: "MkU3OEVBNTcwNTJENDM2Qg".into(),
-        node_id: 3,
-        directory_id: Some("8HUNZ1HLRzaW6qBCZMF8wg".into()),
-    };
-    assert_eq!(MetaProperties::decode(&meta.encode()), Ok(meta.clone()));
-    let kafkas = b"#\n#Mon Nov 02 10:00:00 UTC 2026\ncluster.id=MkU3OEVBNTcwNTJENDM2Qg\nversion=1\n\
-        directory.id=8HUNZ1HLRzaW6qBCZMF8wg\nnode.id=3\n";
-    assert_eq!(MetaProperties::decode(kafkas), Ok(meta));
-    assert_eq!(MetaProperties::decode(b"version=0\nbroker.id=1\n"), Err(Refusal::Version(0)));
-    assert_eq!(MetaProperties::decode(b"version=1\nnode.id=x\n"), Err(Refusal::Line(2)));
-
+fn the_clean_shutdown_marker_reads_back() {
     let marker = CleanShutdown { broker_epoch: 12 };
     assert_eq!(&marker.encode()[..], b"{\"version\":0,\"brokerEpoch\":12}");
     assert_eq!(CleanShutdown::decode(&marker.encode()), marker);

@@ -205,6 +205,30 @@ fn a_folder_serves_one_broker_of_one_cluster_at_a_time() {
     let other = again(&|config| config.members[0].id = 2);
     assert!(matches!(other, StartError::OtherNode { theirs: 1, ours: 2, .. }), "{other}");
     assert!(other.to_string().contains("--data"), "it does not say what to do: {other}");
+    let broker = folder.path().join("broker-1");
+    fs::write(broker.join("meta.properties"), "version=1\nnode.id=one\n").unwrap();
+    let damaged = again(&|_| ()).to_string();
+    assert!(damaged.contains("meta.properties: line 2: `node.id` is no number; restore the file"), "{damaged}");
+    for of_kafka in ["bootstrap.checkpoint", "__cluster_metadata-0/partition.metadata"] {
+        fs::write(broker.join(of_kafka), "").unwrap();
+    }
+    assert!(matches!(again(&|_| ()), StartError::OfKafka { .. }));
+}
+
+#[test]
+fn a_broker_with_a_new_directory_id_leads_its_partitions() {
+    let folder = tempdir().unwrap();
+    for (value, offset) in [("a", 0), ("b", 1)] {
+        let cluster = start_with(1, folder.path(), |config| config.cluster_id = Some("MkU3OEVBNTcwNTJENDM2Qg".into()));
+        let mut client = Client::connect(first(&cluster));
+        if offset == 0 {
+            client.create("t", 1, 1);
+        }
+        client.leader("t", 0);
+        assert_eq!(client.produce_at_last("t", &[value]), offset);
+        block_on(cluster.shut_down());
+        fs::remove_file(folder.path().join("broker-1/meta.properties")).unwrap();
+    }
 }
 
 /// The names in the folder of broker 1 that begin with `begin`.

@@ -1,8 +1,8 @@
 //! The outcome of a start for every small file of a broker, in every state of the file.
 //!
 //! A file that recovery can rebuild never stops the start. For any other file the start is refused, with the file and a
-//! remedy. No acknowledged record is lost without a report. The table names the cases in which Kafka 4.1 decides
-//! differently.
+//! remedy. No acknowledged record is lost without a report. `tests/interop/runner/damage.py` holds twelve of these cases beside
+//! Apache Kafka.
 
 mod payments;
 
@@ -81,8 +81,7 @@ const TABLE: &[(&str, &[Damage], Outcome)] = &[
         Refuses(&["__cluster_metadata-0/quorum-state", "restore the file"]),
     ),
     ("meta.properties", &[Missing], Refuses(&["meta.properties", "missing", "--cluster-id"])),
-    ("meta.properties", &[Empty, Nuls, Garbage, Folder], Refuses(&["meta.properties", "restore the file"])),
-    ("meta.properties", &[Cut], Refuses(&["meta.properties"])),
+    ("meta.properties", &[Empty, Cut, Nuls, Garbage, Folder], Refuses(&["meta.properties", "restore the file"])),
 ];
 
 /// Foreign files and folders, beside the broker's own. They stay unchanged.

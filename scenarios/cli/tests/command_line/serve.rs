@@ -51,12 +51,31 @@ fn ready(mut command: Command) -> Served {
     Served { process, out, bootstrap }
 }
 
+/// The time after which a process that was told to end counts as hung, also on a busy machine.
+const HUNG: Duration = Duration::from_secs(30);
+
 impl Served {
     /// Sends a signal and returns the exit code; none if the signal itself ended the process.
-    fn signal(mut self, signal: &str) -> Option<i32> {
+    fn signal(self, signal: &str) -> Option<i32> {
+        self.send(signal);
+        self.code()
+    }
+
+    fn send(&self, signal: &str) {
         let id = self.process.id().to_string();
         assert!(Command::new("kill").args([signal, &id]).status().unwrap().success());
-        let code = self.process.wait().unwrap().code();
+    }
+
+    /// Waits for the end of the process.
+    fn code(mut self) -> Option<i32> {
+        let since = Instant::now();
+        let code = loop {
+            if let Some(status) = self.process.try_wait().unwrap() {
+                break status.code();
+            }
+            assert!(since.elapsed() < HUNG, "the process does not end");
+            std::thread::sleep(Duration::from_millis(5));
+        };
         let mut rest = String::new();
         self.out.read_to_string(&mut rest).unwrap();
         assert_eq!(rest, "", "it prints one line");
@@ -310,6 +329,18 @@ fn a_broker_without_a_quorum_closes_its_logs() {
     assert_eq!(brokers.pop().unwrap().signal("-INT"), Some(0));
     assert_eq!(last.signal("-INT"), Some(0));
     assert!(data.path().join("broker-3/.kafka_cleanshutdown").exists(), "the logs were not closed");
+}
+
+#[test]
+fn two_brokers_end_at_once_beside_a_dead_one() {
+    let data = tempdir().unwrap();
+    let mut brokers = processes(data.path());
+    assert_eq!(brokers.pop().unwrap().signal("-KILL"), None);
+    brokers.iter().for_each(|broker| broker.send("-INT"));
+    for (broker, id) in brokers.into_iter().zip(1..) {
+        assert_eq!(broker.code(), Some(0));
+        assert!(data.path().join(format!("broker-{id}/.kafka_cleanshutdown")).exists(), "the logs were not closed");
+    }
 }
 
 #[test]
