@@ -113,12 +113,12 @@ tribunal_common::named! {
             FollowerRejoins = "follower-rejoins", "A follower that can reach its leader and the controller rejoins the ISR within a bound.";
             HighWatermarkAdvances = "high-watermark-advances", "A leader's high watermark reaches the last record that the whole ISR holds, within a bound.";
             IsolatedLeaderEnds = "isolated-leader-ends", "A quorum leader without contact to a majority resigns, and a partition leader without contact to the controller is replaced, within a bound.";
-            MajorityElects = "majority-elects", "A majority of voters that can reach each other has a leader within a bound.";
+            MajorityElects = "majority-elects", "A majority of voters that can reach each other has a leader within a bound. A voter that has lost its metadata log counts once it has fetched it again.";
             NoNeedlessElection = "no-needless-election", "No leader is replaced, and no broker is fenced, while it can reach the controller and a majority of the voters.";
             NoNeedlessShrink = "no-needless-shrink", "No replica leaves the ISR while nothing keeps it from its leader and the controller, unless it appends and the leader appends faster.";
-            NoNeedlessStop = "no-needless-stop", "A broker stops, refuses to start or takes its log directory offline only on command or after a fault of its disk.";
-            RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound.";
-            ServedInTime = "served-in-time", "A record that is sent to a partition with enough in-sync replicas is acknowledged within a bound.";
+            NoNeedlessStop = "no-needless-stop", "A broker stops, refuses to start or takes its log directory offline only on command, if its disk has failed since the process started, or after corruption or a failed sync.";
+            RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound. Compacted topics are not judged, nor are ages if clocks jump or timestamps come from a file.";
+            ServedInTime = "served-in-time", "A producer that sends valid records to a partition with enough in-sync replicas has one acknowledged within a bound, unless it uses transactions.";
             TransactionTimesOut = "transaction-times-out", "A coordinator that can write ends a transaction within a bound after its `transaction.timeout.ms` (KIP-98).";
         }
         Liveness {

@@ -3,15 +3,17 @@
 
 use super::Promises;
 use super::analysis::{Analysis, Cases};
-use crate::{CauseStep, Property, Violation};
+use crate::{CauseStep, Kept, Property, Violation};
 
 pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let mut cases = Cases::new();
     for ack in &analysis.acks {
         let id = analysis.history.partition(ack.partition);
-        let kept = promises.kept.get(&id.topic).filter(|kept| kept.bytes.is_none());
-        let Some(age) = kept.and_then(|kept| kept.age) else { continue };
+        let Some(&Kept { age: Some(age), bytes, .. }) = promises.kept.get(&id.topic) else { continue };
         let Some((at, node, start)) = analysis.deletion_of(ack.partition, ack.offset) else { continue };
+        if bytes.is_some() && !promises.by_age.contains(&(id, start)) {
+            continue;
+        }
         let lived = at.since(ack.sent);
         // The record in its place may be older, because a producer has sent it again.
         if lived >= age || analysis.was_replaced(ack.partition, ack.offset, ack.sent, at) {

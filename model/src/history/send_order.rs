@@ -93,7 +93,8 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
                     "{called} holds {shown} of {producer} at offset {offset}, behind {before} at offset {}, which it sent later",
                     newest.1
                 );
-                analysis.violation(Property::SendOrder, partition, at, detail)
+                let cause = [newest.1, offset].into_iter().filter_map(|offset| analysis.commit_of(partition, offset));
+                Violation { cause: cause.collect(), ..analysis.violation(Property::SendOrder, partition, at, detail) }
             }),
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use tribunal_contract::{NodeId, Time};
 
-use super::{Limits, Look, Scene, violation};
+use super::{Limits, Look, Scene, ending, rounded, violation};
 use crate::{Property, Violation};
 
 #[derive(Clone, Debug, Default)]
@@ -26,13 +26,17 @@ impl Brokers {
             let Some(calm) = look.calm_with_controller([broker]) else { continue };
             let lasts = look.now.since(calm.max(found));
             if lasts > limits.unfence {
-                late = late.or(Some((broker, lasts)));
+                late = late.or(Some((broker, calm.max(found), rounded(lasts))));
             }
         }
-        late.map(|(broker, lasts)| {
+        late.map(|(broker, since, lasts)| {
             let who = look.truth.names.of_node(broker);
             let detail = format!("{who} is still fenced, and nothing has kept it from the controller for {lasts:?}");
-            violation(Property::FollowerRejoins, None, look.now, broker, detail)
+            ending(
+                violation(Property::FollowerRejoins, None, look.now, broker, detail),
+                since,
+                "can reach the controller, and stays fenced",
+            )
         })
     }
 }

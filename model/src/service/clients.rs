@@ -1,13 +1,14 @@
-//! served-in-time: what a producer sends to a partition that can be written to is acknowledged, or refused, within a bound.
+//! served-in-time: what a producer sends to a partition that can be written to is acknowledged within a bound, unless the
+//! record itself is invalid.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use tribunal_common::{ClientKind, ClientObs, TopicIdPartition};
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_protocol::Uuid;
+use tribunal_protocol::{ErrorCode, Uuid};
 
-use super::{Limits, Look, Scene, TopicFacts, violation};
-use crate::truth::QUORUM;
+use super::{Limits, Look, Scene, TopicFacts, ending, rounded, violation};
+use crate::truth::{Partition, QUORUM};
 use crate::{Property, Violation};
 
 /// The records of one producer whose outcome is open.
@@ -33,24 +34,39 @@ impl Open {
         }
     }
 
-    fn end(&mut self, at: Time, id: u64) {
-        let place = id.checked_sub(self.first).and_then(|place| self.records.get_mut(place as usize));
-        let Some(partition) = place.and_then(Option::take) else { return };
+    /// Notes the outcome of a record. Returns its partition, if the record was open.
+    fn end(&mut self, at: Time, id: u64) -> Option<TopicIdPartition> {
+        let partition = self.records.get_mut(id.checked_sub(self.first)? as usize)?.take()?;
         while self.records.front().is_some_and(Option::is_none) {
             self.records.pop_front();
             self.first += 1;
         }
-        let Some((open, since)) = self.partitions.get_mut(&partition) else { return };
+        let (open, since) = self.partitions.get_mut(&partition)?;
         (*open, *since) = (*open - 1, at);
         if *open == 0 {
             self.partitions.remove(&partition);
         }
+        Some(partition)
     }
+}
+
+/// The errors that blame a record, which the best cluster refuses.
+const INVALID: [ErrorCode; 4] =
+    [ErrorCode::InvalidRecord, ErrorCode::InvalidTimestamp, ErrorCode::MessageTooLarge, ErrorCode::RecordListTooLarge];
+
+/// Records of one producer for one partition that have failed in a row.
+#[derive(Clone, Copy, Debug)]
+struct Failures {
+    first: Time,
+    last: Time,
+    error: ErrorCode,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Clients {
     open: BTreeMap<NodeId, Open>,
+    /// The failures since the last acknowledgement, and since the partition can be written to.
+    failures: BTreeMap<(TopicIdPartition, NodeId), Failures>,
     transactional: BTreeSet<NodeId>,
     /// The time after which a producer of an application sends again what was lost. The bound allows for the scenario's own
     /// producers already.
@@ -71,15 +87,25 @@ impl Clients {
             ClientObs::Opened(ClientKind::Producer { resends_after, .. }) => {
                 self.resends_after.insert(node, resends_after);
             }
-            ClientObs::Acknowledged { id, .. } | ClientObs::Failed { id, .. } => {
+            ClientObs::Acknowledged { id, partition, .. } => {
                 if let Some(open) = self.open.get_mut(&node) {
                     open.end(at, id);
                     // What was sent to a topic that has been recreated since is acknowledged by its successor.
-                    if let ClientObs::Acknowledged { partition, .. } = obs
-                        && let Some((_, since)) = open.partitions.get_mut(partition)
-                    {
+                    if let Some((_, since)) = open.partitions.get_mut(&partition) {
                         *since = at;
                     }
+                }
+                if !self.failures.is_empty() {
+                    self.failures.remove(&(partition, node));
+                }
+            }
+            ClientObs::Failed { id, error, .. } => {
+                let error = ErrorCode::from_code(error);
+                let partition = self.open.get_mut(&node).and_then(|open| open.end(at, id));
+                if let Some(partition) = partition.filter(|_| !INVALID.contains(&error)) {
+                    let failures =
+                        self.failures.entry((partition, node)).or_insert(Failures { first: at, last: at, error });
+                    (failures.last, failures.error) = (at, error);
                 }
             }
             _ => {}
@@ -98,55 +124,91 @@ impl Clients {
         topics: &BTreeMap<Uuid, TopicFacts>,
         found: &mut Vec<Violation>,
     ) {
+        // A record may be lost several times, as the bound assumes of all producers.
+        let bound = |node: NodeId| {
+            limits.acknowledge + self.resends_after.get(&node).map_or(Span::ZERO, |after| after.times(5))
+        };
+        let names = &look.truth.names;
+        let mut blame = |partition: &Partition, producer: NodeId, lasts: Span, why: String| {
+            let (called, who) = (names.of_partition(partition.id), names.of_node(producer));
+            let detail = format!("{called}: {who} has had nothing acknowledged for {:?}, {why}", rounded(lasts));
+            let late = violation(Property::ServedInTime, Some(partition.id), look.now, producer, detail);
+            found.push(ending(late, Time(look.now.0 - lasts.0), "waits for an acknowledgement that is due"));
+        };
         for partition in &look.truth.partitions[QUORUM + 1..] {
             let waits = |open: &Open| {
                 let (_, since) = open.partitions.get(&partition.id)?;
                 (look.now.since(*since) > limits.acknowledge).then_some(*since)
             };
-            // A record may be lost several times, as the bound assumes of all producers.
-            let bound = |node: &NodeId| {
-                limits.acknowledge + self.resends_after.get(node).map_or(Span::ZERO, |after| after.times(5))
-            };
             for (&producer, since) in self.open.iter().filter_map(|(node, open)| Some((node, waits(open)?))) {
-                let Some((_, state)) = partition.state.as_ref().filter(|_| !partition.removed) else { continue };
-                let leader = u32::try_from(state.leader).ok().map(NodeId);
-                let names = &look.truth.names;
-                let (called, who) = (names.of_partition(partition.id), names.of_node(producer));
-                let Some(led) = partition.reigns.last().filter(|reign| Some(reign.node) == leader) else {
-                    // Whoever is in the ISR or eligible can lead at once.
-                    let able =
-                        leader.into_iter().chain(state.isr.iter().chain(&state.elr).map(|&id| NodeId(id as u32)));
-                    let calm = able.filter_map(|node| Some((look.calm_with_controller([node, producer])?, node))).min();
-                    let Some((calm, node)) = calm.filter(|_| !partition.awaits_unclean_leader) else { continue };
+                if let Some((calm, who)) = writable(look, topics, partition, producer) {
+                    let lasts = look.now.since(calm.max(since));
+                    if lasts > bound(producer) {
+                        blame(partition, producer, lasts, format!("and nothing has disturbed {who}"));
+                    }
+                } else if let Some((calm, able)) = could_lead(look, partition, producer) {
                     let lasts = look.now.since(calm.max(since));
                     if lasts > limits.acknowledge + limits.unfence {
-                        let able = names.of_node(node);
-                        let detail = format!(
-                            "{called}: {who} has had nothing acknowledged for {lasts:?}, because nobody leads, and nothing has \
-                             disturbed {able}, which could"
+                        let able = names.of_node(able);
+                        blame(
+                            partition,
+                            producer,
+                            lasts,
+                            format!("because nobody leads, and nothing has disturbed {able}, which could"),
                         );
-                        found.push(violation(Property::ServedInTime, Some(partition.id), look.now, producer, detail));
                     }
-                    continue;
-                };
-                let min_insync = look.min_insync(topics, led.node, partition.id);
-                if state.isr.len() < min_insync.min(state.replicas.len()) {
-                    continue;
                 }
-                let nodes = state.isr.iter().map(|&id| NodeId(id as u32)).chain([led.node, producer]);
-                let Some(calm) = look.calm_with_controller(nodes) else { continue };
-                // Until then the records may have waited for a replica that was disturbed.
-                let lasts = look.now.since(calm.max(since).max(led.at).max(partition.shrunk_at));
-                if lasts <= bound(&producer) {
-                    continue;
-                }
-                let (leader, isr) = (names.of_node(led.node), names.of_brokers(&state.isr));
-                let detail = format!(
-                    "{called}: {who} has had nothing acknowledged for {lasts:?}, and nothing has disturbed it, the leader \
-                     {leader} and the ISR ({isr})"
-                );
-                found.push(violation(Property::ServedInTime, Some(partition.id), look.now, producer, detail));
             }
         }
+        self.failures.retain(|&(id, producer), &mut Failures { first, last, error }| {
+            let Some(partition) = look.truth.partition(id) else { return false };
+            let Some((_, who)) = writable(look, topics, partition, producer).filter(|(calm, _)| *calm <= first) else {
+                return false;
+            };
+            if last.since(first) > bound(producer) {
+                blame(
+                    partition,
+                    producer,
+                    last.since(first),
+                    format!("its records fail with {error:?}, and nothing has disturbed {who}"),
+                );
+            }
+            true
+        });
     }
+}
+
+/// The leader of a partition, if the committed metadata names one that has begun to lead, and the time at which it has.
+fn leader(partition: &Partition) -> Option<(NodeId, Time)> {
+    let (_, state) = partition.state.as_ref()?;
+    let led = partition.reigns.last().filter(|reign| reign.node.0 as i32 == state.leader)?;
+    Some((led.node, led.at))
+}
+
+/// The time since which a producer can write to a partition, and the nodes that it needs, as a phrase. `None` if it cannot now.
+fn writable<S: Scene>(
+    look: &Look<'_, S>,
+    topics: &BTreeMap<Uuid, TopicFacts>,
+    partition: &Partition,
+    producer: NodeId,
+) -> Option<(Time, String)> {
+    let (_, state) = partition.state.as_ref().filter(|_| !partition.removed)?;
+    let (leader, elected) = leader(partition)?;
+    if state.isr.len() < look.min_insync(topics, leader, partition.id).min(state.replicas.len()) {
+        return None;
+    }
+    let calm = look.calm_with_controller(state.isr.iter().map(|&id| NodeId(id as u32)).chain([leader, producer]))?;
+    let names = &look.truth.names;
+    let who = format!("it, the leader {} and the ISR ({})", names.of_node(leader), names.of_brokers(&state.isr));
+    // Until the ISR shrank, records may have waited for a replica that was disturbed.
+    Some((calm.max(elected).max(partition.shrunk_at), who))
+}
+
+/// A replica that could lead a partition without a leader, and the time since which it could.
+fn could_lead<S: Scene>(look: &Look<'_, S>, partition: &Partition, producer: NodeId) -> Option<(Time, NodeId)> {
+    let waits = !partition.removed && !partition.awaits_unclean_leader && leader(partition).is_none();
+    let (_, state) = partition.state.as_ref().filter(|_| waits)?;
+    // Whoever is in the ISR or eligible can lead at once.
+    let able = state.isr.iter().chain(&state.elr).map(|&id| NodeId(id as u32));
+    able.filter_map(|node| Some((look.calm_with_controller([node, producer])?, node))).min()
 }

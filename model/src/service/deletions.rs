@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Time};
 
-use super::{Look, Scene, violation};
+use super::{Look, Scene, ending, violation};
 use crate::{Property, Truth, Violation};
 
 /// The deletions that leaders have acknowledged.
@@ -53,7 +53,8 @@ impl Deletions {
             let (called, who) = (truth.names.of_partition(id), truth.names.of_node(node));
             let detail =
                 format!("{called}: {who} {role} with log start {own}, and the deletion before {start} is acknowledged");
-            self.suspected.push(violation(Property::DeletedAsAsked, Some(id), at, node, detail));
+            let undone = violation(Property::DeletedAsAsked, Some(id), at, node, detail);
+            self.suspected.push(ending(undone, at, format!("{role} with log start {own}")));
         }
         own >= start
     }

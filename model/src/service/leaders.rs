@@ -1,13 +1,13 @@
 //! isolated-leader-ends, majority-elects and no-needless-election: leaders end within their time, and only for a reason.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_common::{PartitionState, QuorumRole, TopicIdPartition};
+use tribunal_common::{METADATA_LOG, PartitionState, QuorumRole, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
 
-use super::{Limits, Look, Scene, calm_majority, violation};
-use crate::truth::QUORUM;
-use crate::{CauseStep, Property, Violation};
+use super::{Limits, Look, Scene, calm_majority, ending, rounded, violation, voters};
+use crate::truth::{QUORUM, Reign};
+use crate::{CauseStep, Property, Truth, Violation};
 
 /// The leader of a partition, as the newest committed state says.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +39,8 @@ pub(super) struct Elections {
     seen: usize,
     /// The time since which no quorum leader has had contact to a majority.
     leaderless: Option<Time>,
+    /// The voters that have lost their metadata log and have not fetched it again. They must not help to elect a leader.
+    pub(super) forgetful: BTreeSet<NodeId>,
 }
 
 impl Elections {
@@ -74,10 +76,17 @@ impl Elections {
 
     pub(super) fn look<S: Scene>(&mut self, look: &Look<'_, S>, limits: &Limits, found: &mut Vec<Violation>) {
         self.needless(look, limits, found);
-        found.extend(needless_quorum_leader(look, limits, &mut self.seen));
+        found.extend(self.needless_quorum_leader(look, limits));
         found.extend(isolated_quorum_leaders(look, limits));
         found.extend(unheard_leader(look, limits));
         found.extend(self.no_quorum_leader(look, limits));
+        let committed = Some(look.truth.committed_end(METADATA_LOG));
+        self.forgetful.retain(|&voter| look.truth.high_watermark(METADATA_LOG, voter) < committed);
+    }
+
+    /// The voters that can take part in an election.
+    fn electors<'e>(&'e self, truth: &'e Truth) -> impl Iterator<Item = NodeId> + 'e {
+        voters(truth).filter(|voter| !self.forgetful.contains(voter))
     }
 
     /// Leaders that were replaced, and brokers that were fenced, while nothing kept them from the controller.
@@ -91,9 +100,13 @@ impl Elections {
         for (at, broker) in self.fenced.drain(..) {
             let Some(since) = calm(broker, at) else { continue };
             let who = names.of_broker(broker);
-            let calm = at.since(since);
+            let calm = rounded(at.since(since));
             let detail = format!("{who} is fenced, and nothing has kept it from the controller for {calm:?}");
-            found.push(violation(Property::NoNeedlessElection, None, at, NodeId(broker as u32), detail));
+            found.push(ending(
+                violation(Property::NoNeedlessElection, None, at, NodeId(broker as u32), detail),
+                at,
+                "is fenced",
+            ));
         }
         for Replaced { at, partition, from, to } in self.replaced.drain(..) {
             let Some(since) = calm(from, at) else { continue };
@@ -102,9 +115,10 @@ impl Elections {
                 names.of_partition(partition),
                 names.of_broker(to),
                 names.of_broker(from),
-                at.since(since)
+                rounded(at.since(since))
             );
-            found.push(violation(Property::NoNeedlessElection, Some(partition), at, NodeId(from as u32), detail));
+            let needless = violation(Property::NoNeedlessElection, Some(partition), at, NodeId(from as u32), detail);
+            found.push(ending(needless, at, format!("is replaced by {}", names.of_broker(to))));
         }
     }
 
@@ -118,7 +132,7 @@ impl Elections {
             return None;
         }
         let leaderless = *self.leaderless.get_or_insert(look.now);
-        let voters: Vec<NodeId> = quorum.voters.iter().map(|&voter| NodeId(voter as u32)).collect();
+        let voters: Vec<NodeId> = self.electors(look.truth).collect();
         let (since, calm) = subsets(&voters, quorum.majority())
             .into_iter()
             .filter_map(|voters| Some((look.scene.calm_since(&voters)?, voters)))
@@ -128,42 +142,47 @@ impl Elections {
             return None;
         }
         let names: Vec<String> = calm.iter().map(|node| look.truth.names.of_node(*node)).collect();
-        let (who, lasts) = (names.join(", "), look.now.since(since));
+        let (who, lasts) = (names.join(", "), rounded(look.now.since(since)));
         let detail =
             format!("{who} are a majority of the voters and reach each other, and have had no leader for {lasts:?}");
-        Some(violation(Property::MajorityElects, None, look.now, calm[0], detail))
+        let late = violation(Property::MajorityElects, None, look.now, calm[0], detail);
+        Some(ending(late, since, "reaches a majority of the voters, which elects nobody"))
     }
-}
 
-/// A quorum leader that was elected though the one before had contact to a majority.
-fn needless_quorum_leader<S: Scene>(look: &Look<'_, S>, limits: &Limits, seen: &mut usize) -> Option<Violation> {
-    let reigns = &look.truth.partitions[QUORUM].reigns;
-    let first = std::mem::replace(seen, reigns.len()).max(1);
-    (first..reigns.len()).find_map(|n| {
-        let (before, new) = (reigns[n - 1], reigns[n]);
-        let since = calm_majority(look.truth, look.scene, before.node)?.max(before.at);
-        if since + limits.settle_quorum >= new.at {
-            return None;
-        }
-        let names = &look.truth.names;
-        let (who, led) = (names.of_node(new.node), names.of_node(before.node));
-        let detail = format!(
-            "{who} becomes quorum leader in epoch {}, and nothing had disturbed {led}, leader of epoch {}, and a majority of \
-             the voters for {:?}",
-            new.epoch,
-            before.epoch,
-            new.at.since(since)
-        );
-        let text = format!("becomes quorum leader in epoch {}", before.epoch);
-        let cause = vec![CauseStep { at: before.at, node: before.node, text }];
-        Some(Violation { cause, ..violation(Property::NoNeedlessElection, None, new.at, new.node, detail) })
-    })
+    /// A quorum leader that was elected though the one before had contact to a majority.
+    fn needless_quorum_leader<S: Scene>(&mut self, look: &Look<'_, S>, limits: &Limits) -> Option<Violation> {
+        let reigns = &look.truth.partitions[QUORUM].reigns;
+        let first = std::mem::replace(&mut self.seen, reigns.len()).max(1);
+        (first..reigns.len()).find_map(|n| {
+            let (before, new) = (reigns[n - 1], reigns[n]);
+            let since = calm_majority(look.truth, look.scene, before.node, self.electors(look.truth))?.max(before.at);
+            if since + limits.settle_quorum >= new.at {
+                return None;
+            }
+            let names = &look.truth.names;
+            let (who, led) = (names.of_node(new.node), names.of_node(before.node));
+            let detail = format!(
+                "{who} becomes quorum leader in epoch {}, and nothing had disturbed {led}, leader of epoch {}, \
+                 and a majority of the voters for {:?}",
+                new.epoch,
+                before.epoch,
+                rounded(new.at.since(since))
+            );
+            let elected = |reign: Reign| CauseStep {
+                at: reign.at,
+                node: reign.node,
+                text: format!("is leader of the quorum in epoch {}", reign.epoch),
+            };
+            let cause = vec![elected(before), elected(new)];
+            Some(Violation { cause, ..violation(Property::NoNeedlessElection, None, new.at, new.node, detail) })
+        })
+    }
 }
 
 /// The time since which `node` has heard no majority of the voters, itself included. `None` if it hears one.
 fn isolated_since<S: Scene>(look: &Look<'_, S>, node: NodeId) -> Option<Time> {
     let quorum = &look.truth.quorum;
-    let others = quorum.voters.iter().map(|&voter| NodeId(voter as u32)).filter(|voter| *voter != node);
+    let others = voters(look.truth).filter(|voter| *voter != node);
     let mut silent: Vec<Time> = others.filter_map(|other| look.scene.silent_since(other, node)).collect();
     silent.sort_unstable();
     // As soon as so many are silent, the rest is no majority.
@@ -175,11 +194,15 @@ fn isolated_quorum_leaders<S: Scene>(look: &Look<'_, S>, limits: &Limits) -> Opt
     leaders.map(|(node, _)| node).find_map(|node| {
         let elected = look.truth.partitions[QUORUM].reigns.iter().rfind(|reign| reign.node == node)?.at;
         let since = isolated_since(look, node)?.max(look.scene.calm_since(&[node])?).max(elected);
-        let lasts = look.now.since(since);
+        let lasts = rounded(look.now.since(since));
         (lasts > limits.resign).then(|| {
             let who = look.truth.names.of_node(node);
             let detail = format!("{who} still leads the quorum, and has heard no majority of the voters for {lasts:?}");
-            violation(Property::IsolatedLeaderEnds, None, look.now, node, detail)
+            ending(
+                violation(Property::IsolatedLeaderEnds, None, look.now, node, detail),
+                look.now,
+                "still leads the quorum",
+            )
         })
     })
 }
@@ -191,7 +214,7 @@ fn unheard_leader<S: Scene>(look: &Look<'_, S>, limits: &Limits) -> Option<Viola
         let (_, state) = partition.state.as_ref()?;
         let leader = NodeId(u32::try_from(state.leader).ok()?);
         let silent = look.scene.silent_since(leader, controller).filter(|_| leader != controller)?;
-        let lasts = look.now.since(silent.max(calm));
+        let lasts = rounded(look.now.since(silent.max(calm)));
         (lasts > limits.fence).then(|| {
             let names = &look.truth.names;
             let detail = format!(
@@ -200,7 +223,11 @@ fn unheard_leader<S: Scene>(look: &Look<'_, S>, limits: &Limits) -> Option<Viola
                 names.of_node(leader),
                 names.of_node(controller)
             );
-            violation(Property::IsolatedLeaderEnds, Some(partition.id), look.now, leader, detail)
+            ending(
+                violation(Property::IsolatedLeaderEnds, Some(partition.id), look.now, leader, detail),
+                look.now,
+                "still leads",
+            )
         })
     })
 }

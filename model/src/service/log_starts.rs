@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use tribunal_common::{METADATA_LOG, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
 
-use super::{Limits, Look, Scene, violation};
+use super::{Limits, Look, Scene, ending, violation};
 use crate::{Property, Violation};
 
 /// The log start of a replica.
@@ -71,7 +71,8 @@ impl LogStarts {
             if let Some((now, at)) = start.recovered.take().filter(|(recovered, _)| *recovered < written) {
                 let (called, who) = (look.truth.names.of_partition(id), look.truth.names.of_node(node));
                 let detail = format!("{called}: the log start of {who} goes back from {written} to {now} at a restart");
-                found.push(violation(Property::DeletedAsAsked, Some(id), at, node, detail));
+                let undone = violation(Property::DeletedAsAsked, Some(id), at, node, detail);
+                found.push(ending(undone, at, format!("opens its log with log start {now}")));
             }
             let (offset, since) = *start.due.get_or_insert((start.now, look.now));
             if look.now.since(since.max(calm)) > limits.log_start {

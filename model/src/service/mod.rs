@@ -23,7 +23,7 @@ use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::{Str, Uuid};
 
 use crate::truth::QUORUM;
-use crate::{Property, Truth, Violation};
+use crate::{CauseStep, Property, Truth, Violation};
 use brokers::Brokers;
 use clients::Clients;
 use deletions::Deletions;
@@ -42,6 +42,8 @@ pub trait Scene {
     fn silent_since(&self, from: NodeId, to: NodeId) -> Option<Time>;
     /// Whether a fault has ever harmed what the node's disk holds or returns.
     fn is_harmed(&self, node: NodeId) -> bool;
+    /// Whether a fault may have made the node's disk return an error or wrong bytes, at `since` or later.
+    fn has_failed_since(&self, node: NodeId, since: Time) -> bool;
     /// The time at which the node was last told to stop, if it was.
     fn told_at(&self, node: NodeId) -> Option<Time>;
     /// The high watermark up to which the node serves a partition, if it has one.
@@ -201,6 +203,17 @@ impl Service {
         self.stops.halted(at, node, reason);
     }
 
+    /// A stopped broker has got a disk without its metadata log, or with an old one.
+    pub fn on_metadata_lost(&mut self, node: NodeId) {
+        self.elections.forgetful.insert(node);
+    }
+
+    /// The log starts to which leaders have deleted although less than `retention.bytes` stayed, so that only the age of the
+    /// records can justify them. They belong into [`Promises::by_age`](crate::Promises::by_age).
+    pub fn deleted_by_age(&self) -> &BTreeSet<(TopicIdPartition, i64)> {
+        &self.retention.by_age
+    }
+
     /// Judges what is due at `now`. Each promise is reported once per partition.
     pub fn look(&mut self, now: Time, truth: &Truth, scene: &impl Scene) -> Vec<Violation> {
         let look = Look { now, truth, scene, controller: controller(truth, scene) };
@@ -225,13 +238,16 @@ fn controller(truth: &Truth, scene: &impl Scene) -> Option<(NodeId, Time)> {
     let (_, node) = truth.quorum.newest_leader()?;
     let leads = truth.quorum.get(node).is_some_and(|member| member.role == QuorumRole::Leader);
     let elected = truth.partitions[QUORUM].reigns.last().filter(|_| leads)?;
-    Some((node, calm_majority(truth, scene, node)?.max(elected.at)))
+    Some((node, calm_majority(truth, scene, node, voters(truth))?.max(elected.at)))
 }
 
-/// The time since which nothing has disturbed `node` and a majority of the voters, with it.
-fn calm_majority(truth: &Truth, scene: &impl Scene, node: NodeId) -> Option<Time> {
-    let with = |voter: &i32| scene.calm_since(&[node, NodeId(*voter as u32)]);
-    let mut calm: Vec<Time> = truth.quorum.voters.iter().filter_map(with).collect();
+fn voters(truth: &Truth) -> impl Iterator<Item = NodeId> + '_ {
+    truth.quorum.voters.iter().map(|&voter| NodeId(voter as u32))
+}
+
+/// The time since which nothing has disturbed `node` and a majority of the voters, with it. Only the voters in `among` count.
+fn calm_majority(truth: &Truth, scene: &impl Scene, node: NodeId, among: impl Iterator<Item = NodeId>) -> Option<Time> {
+    let mut calm: Vec<Time> = among.filter_map(|voter| scene.calm_since(&[node, voter])).collect();
     calm.sort_unstable();
     calm.get(truth.quorum.majority() - 1).copied()
 }
@@ -263,4 +279,16 @@ fn violation(
     detail: String,
 ) -> Violation {
     Violation { property, partition, at, node: Some(node), detail, cause: Vec::new() }
+}
+
+/// Gives a violation the step with which its chain ends: the wrong act of its node, or the start of what the node omits. A look
+/// judges that later, so the trace does not show it. `text` is a predicate to the node's name.
+fn ending(violation: Violation, at: Time, text: impl Into<String>) -> Violation {
+    let cause = violation.node.map(|node| CauseStep { at, node, text: text.into() }).into_iter().collect();
+    Violation { cause, ..violation }
+}
+
+/// A duration as a sentence shows it.
+fn rounded(span: Span) -> Span {
+    Span::from_millis(span.as_millis())
 }

@@ -7,9 +7,9 @@ use tribunal_common::{PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Uuid;
 
-use super::{Limits, Look, Scene, TopicFacts, violation};
+use super::{Limits, Look, Scene, TopicFacts, ending, rounded, violation};
 use crate::truth::{Partition, QUORUM};
-use crate::{CauseStep, Property, Violation};
+use crate::{Property, Violation};
 
 /// An offset that every in-sync replica holds and that the leader's high watermark has not reached.
 #[derive(Clone, Copy, Debug)]
@@ -146,9 +146,13 @@ impl Followers {
                 names.of_partition(partition),
                 names.of_node(follower),
                 names.of_node(leader),
-                Span::from_millis(at.since(calm).as_millis())
+                rounded(at.since(calm))
             );
-            found.push(violation(Property::NoNeedlessShrink, Some(partition), at, follower, detail));
+            found.push(ending(
+                violation(Property::NoNeedlessShrink, Some(partition), at, follower, detail),
+                at,
+                "leaves the ISR",
+            ));
         }
     }
 
@@ -238,11 +242,10 @@ impl Followers {
             "{}: {who} keeps its high watermark at {served}, and all of its ISR ({isr}) has held offsets up to {} for {:?}",
             names.of_partition(id),
             due.end - 1,
-            look.now.since(since)
+            rounded(look.now.since(since))
         );
-        let text = format!("and {isr} hold everything below {}", due.end);
-        let cause = vec![CauseStep { at: due.since, node: leader, text }];
-        Some(Violation { cause, ..violation(Property::HighWatermarkAdvances, Some(id), look.now, leader, detail) })
+        let text = format!("keeps high watermark {served}, while {isr} hold everything below {}", due.end);
+        Some(ending(violation(Property::HighWatermarkAdvances, Some(id), look.now, leader, detail), due.since, text))
     }
 
     fn follower<S: Scene>(
@@ -283,22 +286,25 @@ impl Followers {
         let names = &look.truth.names;
         let (called, who) = (names.of_partition(partition.id), names.of_node(follower));
         let stands = look.now.since(outside.stands_since);
-        let detail = if outside.held > limits.in_sync {
+        let (detail, since, text) = if outside.held > limits.in_sync {
             let held = outside.held;
-            format!(
+            let detail = format!(
                 "{called}: {who} has held everything below high watermark {served} for {held:?}, and is not in the ISR"
+            );
+            (
+                detail,
+                Time(look.now.0.saturating_sub(held.0)),
+                format!("has caught up, and stays outside the ISR {}", names.of_brokers(&state.isr)),
             )
         } else if stands > limits.in_sync {
-            format!("{called}: {who} has stood at log end {end} for {stands:?}, and its leader's log ends at {last}")
+            let detail = format!(
+                "{called}: {who} has stood at log end {end} for {stands:?}, and its leader's log ends at {last}"
+            );
+            (detail, outside.stands_since, format!("fetches nothing beyond log end {end}"))
         } else {
             return None;
         };
-        let text = format!("leads epoch {} with ISR {}", state.leader_epoch, names.of_brokers(&state.isr));
-        let cause = vec![CauseStep { at: outside.since, node: leader, text }];
-        Some(Violation {
-            cause,
-            ..violation(Property::FollowerRejoins, Some(partition.id), look.now, follower, detail)
-        })
+        Some(ending(violation(Property::FollowerRejoins, Some(partition.id), look.now, follower, detail), since, text))
     }
 }
 

@@ -1,13 +1,13 @@
 //! retained-as-set: retention keeps what `retention.bytes` says, deletes nothing without a setting, and deletes the rest
 //! soon after it may. Records that were deleted too young are found in the history, which knows when they were sent.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Uuid;
 
-use super::{Limits, Look, Scene, TopicFacts, violation};
+use super::{Limits, Look, Scene, TopicFacts, ending, rounded, violation};
 use crate::truth::{Partition, QUORUM};
 use crate::{Property, Truth, Violation};
 
@@ -32,7 +32,7 @@ struct Moved {
     node: NodeId,
     partition: TopicIdPartition,
     start: i64,
-    /// Whether the log was truncated, emptied or deleted since, so that its size says nothing about the deletion.
+    /// Whether the log has lost more records since, so that its size says nothing about this deletion.
     cut: bool,
 }
 
@@ -44,10 +44,13 @@ pub(super) struct Retention {
     asked: BTreeMap<TopicIdPartition, i64>,
     /// The leader whose first segment may go, the segment's base offset, and the time since which it may.
     overdue: BTreeMap<TopicIdPartition, (NodeId, i64, Time)>,
+    /// The log starts that the size of their log does not justify, and that the age of its records may.
+    pub(super) by_age: BTreeSet<(TopicIdPartition, i64)>,
 }
 
 impl Retention {
     pub(super) fn begins(&mut self, at: Time, node: NodeId, partition: TopicIdPartition, start: i64, truth: &Truth) {
+        self.truncated(node, partition);
         if truth.leads(partition, node) {
             self.moved.push(Moved { at, node, partition, start, cut: false });
         }
@@ -72,13 +75,36 @@ impl Retention {
         for moved in std::mem::take(&mut self.moved) {
             let kept = topics.get(&moved.partition.topic).and_then(|topic| topic.kept);
             let asked = self.asked.get(&moved.partition).is_some_and(|asked| moved.start <= *asked);
-            found.extend(kept.filter(|_| !asked).and_then(|kept| too_much(look, &moved, kept)));
+            found.extend(kept.filter(|_| !asked).and_then(|kept| self.too_much(look, &moved, kept)));
         }
         for partition in &look.truth.partitions[QUORUM + 1..] {
             let kept = topics.get(&partition.id.topic).and_then(|topic| topic.kept);
             let Some(kept) = kept.filter(|kept| kept.oldest.is_some() || kept.largest.is_some()) else { continue };
             found.extend(self.too_little(look, limits, partition, kept));
         }
+    }
+
+    /// A deletion that no setting allows, or that leaves less than must stay.
+    fn too_much<S: Scene>(&mut self, look: &Look<'_, S>, moved: &Moved, kept: Kept) -> Option<Violation> {
+        let Moved { at, node, partition, start, cut } = *moved;
+        if kept.age.is_some() && kept.bytes.is_none() {
+            return None;
+        }
+        let sizes = look.scene.segments(node, partition).into_iter().map(|(_, bytes)| bytes);
+        let left = sizes.reduce(|sum, bytes| sum + bytes)?;
+        let wrong = match kept.bytes {
+            None => "no setting lets it delete anything".to_owned(),
+            Some(bytes) if left < bytes && !cut => format!("keeps {left} bytes, and retention.bytes is {bytes}"),
+            Some(_) => return None,
+        };
+        if kept.age.is_some() {
+            self.by_age.insert((partition, start));
+            return None;
+        }
+        let (called, who) = (look.truth.names.of_partition(partition), look.truth.names.of_node(node));
+        let what = format!("deletes what is before offset {start}");
+        let detail = format!("{called}: {who} {what}: {wrong}");
+        Some(ending(violation(Property::RetainedAsSet, Some(partition), at, node, detail), at, what))
     }
 
     /// A first segment that should have been deleted long ago.
@@ -104,32 +130,16 @@ impl Retention {
         if (overdue.0, overdue.1) != (leader, base) {
             *overdue = (leader, base, look.now);
         }
-        let lasts = look.now.since(overdue.2.max(look.scene.calm_since(&[leader])?));
+        let since = overdue.2.max(look.scene.calm_since(&[leader])?);
+        let lasts = rounded(look.now.since(since));
         (lasts > limits.retention).then(|| {
             let (called, who) = (look.truth.names.of_partition(id), look.truth.names.of_node(leader));
             let detail =
                 format!("{called}: {who} has kept its segment from offset {base} on for {lasts:?} too long: {why}");
-            violation(Property::RetainedAsSet, Some(id), look.now, leader, detail)
+            let late = violation(Property::RetainedAsSet, Some(id), look.now, leader, detail);
+            ending(late, since, format!("may delete its segment from offset {base} on, and does not"))
         })
     }
-}
-
-/// A deletion that no setting allows, or that leaves less than must stay.
-fn too_much<S: Scene>(look: &Look<'_, S>, moved: &Moved, kept: Kept) -> Option<Violation> {
-    let Moved { at, node, partition, start, cut } = *moved;
-    let segments = look.scene.segments(node, partition);
-    if kept.age.is_some() || segments.is_empty() {
-        return None;
-    }
-    let left: u64 = segments.iter().map(|(_, bytes)| bytes).sum();
-    let wrong = match kept.bytes {
-        None => "no setting lets it delete anything".to_owned(),
-        Some(bytes) if left < bytes && !cut => format!("keeps {left} bytes, and retention.bytes is {bytes}"),
-        Some(_) => return None,
-    };
-    let (called, who) = (look.truth.names.of_partition(partition), look.truth.names.of_node(node));
-    let detail = format!("{called}: {who} deletes what is before offset {start}: {wrong}");
-    Some(violation(Property::RetainedAsSet, Some(partition), at, node, detail))
 }
 
 /// The base offset of the leader's first segment, and the reason, if the segment has to go.
@@ -147,5 +157,8 @@ fn goes<S: Scene>(look: &Look<'_, S>, partition: &Partition, leader: NodeId, kep
     // A record is never younger than the first high watermark above it.
     let exposed = partition.committed.exposure_of(end - 1)?.at;
     let oldest = kept.oldest.filter(|oldest| look.now.since(exposed) > *oldest)?;
-    Some((base, format!("its newest record is {:?} old, and retention.ms is {oldest:?}", look.now.since(exposed))))
+    Some((
+        base,
+        format!("its newest record is {:?} old, and retention.ms is {oldest:?}", rounded(look.now.since(exposed))),
+    ))
 }

@@ -7,7 +7,7 @@ use tribunal_common::TransactionState;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Str;
 
-use super::{Limits, Look, Scene, violation};
+use super::{Limits, Look, Scene, ending, rounded, violation};
 use crate::{Property, Violation};
 
 #[derive(Clone, Debug, Default)]
@@ -47,13 +47,18 @@ impl Timeouts {
             *since = can_write_since().map_or(look.now, |able| able.max(*since));
             let lasts = look.now.since(*since);
             if lasts > timeout + limits.high_watermark {
-                let lasts = Span::from_millis(lasts.as_millis());
+                let lasts = rounded(lasts);
                 let who = look.truth.names.of_node(*node);
                 let detail = format!(
                     "{who} has left the transaction of {id} open for {lasts:?} while nothing has disturbed it, and the \
                      timeout is {timeout:?}"
                 );
-                found.push(violation(Property::TransactionTimesOut, None, look.now, *node, detail));
+                let late = violation(Property::TransactionTimesOut, None, look.now, *node, detail);
+                found.push(ending(
+                    late,
+                    *since + timeout,
+                    format!("does not abort the transaction of {id}, whose time is over"),
+                ));
             }
             true
         });

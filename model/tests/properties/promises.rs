@@ -203,6 +203,8 @@ fn no_record_is_deleted_before_its_time() {
     told.breaks(&kept(5, None), Property::RetainedAsSet, detail);
     assert_eq!(told.judged(&kept(1, None)), []);
     assert_eq!(told.judged(&kept(5, Some(100))), [], "its size may have been the reason");
+    let too_small = Promises { by_age: BTreeSet::from([(P, 1)]), ..kept(5, Some(100)) };
+    told.breaks(&too_small, Property::RetainedAsSet, detail);
 }
 
 #[test]

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_common::{ClientObs, Obs, QuorumRole, TopicIdPartition, TransactionState};
+use tribunal_common::{ClientObs, METADATA_LOG, Obs, QuorumRole, TopicIdPartition, TransactionState};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::{Kept, Limits, Property, Scene, Service, TopicFacts, Violation};
-use tribunal_protocol::Str;
+use tribunal_protocol::{ErrorCode, Str};
 
 use crate::common::{ORDERS, PRODUCER, Trial, append, committed, follows, leads, role, votes};
 
@@ -15,6 +15,8 @@ struct World {
     /// The nodes that nobody hears, and since when.
     silent: BTreeMap<NodeId, Time>,
     harmed: BTreeSet<NodeId>,
+    /// The disks that have failed, and until when.
+    failed: BTreeMap<NodeId, Time>,
     told: BTreeMap<NodeId, Time>,
     high_watermark: i64,
     min_insync: Option<i32>,
@@ -30,6 +32,9 @@ impl Scene for World {
     }
     fn is_harmed(&self, node: NodeId) -> bool {
         self.harmed.contains(&node)
+    }
+    fn has_failed_since(&self, node: NodeId, since: Time) -> bool {
+        self.failed.get(&node).is_some_and(|until| *until >= since)
     }
     fn told_at(&self, node: NodeId) -> Option<Time> {
         self.told.get(&node).copied()
@@ -289,6 +294,23 @@ fn voters_that_reach_each_other_have_a_leader() {
 }
 
 #[test]
+fn a_voter_without_its_metadata_counts_once_it_has_fetched_it() {
+    let mut cluster = Cluster::new();
+    cluster.tells(1, role(QuorumRole::Resigned, 1, -1));
+    cluster.silences(2);
+    cluster.service.on_metadata_lost(NodeId(3));
+    let mut fetched = Cluster::new();
+    fetched.service.on_metadata_lost(NodeId(3));
+    fetched.tells(3, Obs::HighWatermark { partition: METADATA_LOG, value: 0, leader: false });
+    fetched.looks(1);
+    fetched.tells(1, role(QuorumRole::Resigned, 1, -1));
+    fetched.silences(2);
+    cluster.keeps();
+    let detail = "b1, b3 are a majority of the voters and reach each other, and have had no leader for 6s";
+    fetched.breaks(Property::MajorityElects, detail);
+}
+
+#[test]
 fn nobody_is_replaced_without_a_reason() {
     let elects_2 = || {
         let mut cluster = Cluster::new();
@@ -306,6 +328,10 @@ fn nobody_is_replaced_without_a_reason() {
     let mut excused = elects_2();
     excused.silences(1);
     assert_eq!(excused.looks(1), []);
+    let mut had_no_majority = elects_2();
+    had_no_majority.silences(3);
+    had_no_majority.service.on_metadata_lost(NodeId(1));
+    assert_eq!(had_no_majority.looks(1), []);
 
     let mut fenced = Cluster::new();
     fenced.tells(1, Obs::BrokerFenced { offset: 9, broker: 2 });
@@ -329,14 +355,18 @@ fn nobody_is_replaced_without_a_reason() {
 fn a_broker_stops_only_for_a_reason_that_the_world_knows() {
     let offline = || {
         let mut cluster = Cluster::new();
+        cluster.service.on_start(Time(7), NodeId(2));
         cluster.tells(2, Obs::LogDirOffline { why: "read a segment".into() });
         cluster
     };
-    let detail = "b2 takes its log directory offline (read a segment), and no fault has harmed its disk";
+    let detail = "b2 takes its log directory offline (read a segment), and no fault has made its disk fail since the process started";
     offline().breaks(Property::NoNeedlessStop, detail);
     let mut harmed = offline();
-    harmed.world.harmed.insert(NodeId(2));
+    harmed.world.failed.insert(NodeId(2), Time(8));
     harmed.keeps();
+    let mut healed_before = offline();
+    healed_before.world.failed.insert(NodeId(2), Time(6));
+    healed_before.breaks(Property::NoNeedlessStop, detail);
     let mut halted = Cluster::new();
     halted.service.on_start(Time(1), NodeId(3));
     halted.service.on_halt(Time(9), NodeId(3), "controlled shutdown");
@@ -344,7 +374,8 @@ fn a_broker_stops_only_for_a_reason_that_the_world_knows() {
     halted.keeps();
     halted.service.on_start(Time(10), NodeId(3));
     halted.service.on_halt(Time(19), NodeId(3), "controlled shutdown");
-    let detail = "b3 ends its process (controlled shutdown), and no fault has harmed its disk";
+    let detail =
+        "b3 ends its process (controlled shutdown), and no fault has made its disk fail since the process started";
     halted.breaks(Property::NoNeedlessStop, detail);
 }
 
@@ -378,6 +409,34 @@ fn what_is_sent_to_a_healthy_partition_is_acknowledged() {
 }
 
 #[test]
+fn a_healthy_partition_does_not_keep_refusing_valid_records() {
+    // A record a second, for 10 s. Only the one with this number is acknowledged.
+    let refused = |error: ErrorCode, acknowledged: Option<u64>, silent: Option<u32>| {
+        let mut cluster = Cluster::new();
+        silent.into_iter().for_each(|node| cluster.silences(node));
+        let (truth, mut found) = (cluster.trial.invariants.truth(), Vec::new());
+        for id in 0..10 {
+            let at = Time::from_millis(1_000 * (id + 1));
+            let outcome = match Some(id) == acknowledged {
+                true => ClientObs::Acknowledged { id, partition: ORDERS, offset: 0 },
+                false => ClientObs::Failed { id, error: error.code(), definite: true },
+            };
+            for obs in [ClientObs::Send { id, partition: ORDERS, key: None, value: None }, outcome] {
+                cluster.service.observe(at, NodeId(PRODUCER), &Obs::Client(obs), truth);
+            }
+            found.extend(cluster.service.look(at, truth, &cluster.world));
+        }
+        found.into_iter().map(|violation| violation.detail).collect::<Vec<_>>()
+    };
+    let detail = "orders/0: b8 has had nothing acknowledged for 6s, its records fail with NotEnoughReplicas, and nothing has \
+                  disturbed it, the leader b1 and the ISR (b1, b2, b3)";
+    assert_eq!(refused(ErrorCode::NotEnoughReplicas, None, None), [detail]);
+    assert!(refused(ErrorCode::NotEnoughReplicas, Some(5), None).is_empty());
+    assert!(refused(ErrorCode::NotEnoughReplicas, None, Some(3)).is_empty());
+    assert!(refused(ErrorCode::MessageTooLarge, None, None).is_empty());
+}
+
+#[test]
 fn retention_keeps_and_deletes_what_its_settings_say() {
     let with = |kept: Kept, segments: &[(i64, u64)]| {
         let mut cluster = Cluster::new();
@@ -397,10 +456,19 @@ fn retention_keeps_and_deletes_what_its_settings_say() {
     let mut too_much = with(Kept { bytes: Some(100), ..Kept::default() }, &[(1, 80)]);
     deletes(&mut too_much);
     let detail = "orders/0: b1 deletes what is before offset 1: keeps 80 bytes, and retention.bytes is 100";
+    let steps: Vec<_> =
+        too_much.service.clone().look(Time(0), too_much.trial.invariants.truth(), &too_much.world).remove(0).cause;
+    assert!(matches!(&steps[..], [step] if step.text == "deletes what is before offset 1"), "{steps:?}");
     too_much.breaks(Property::RetainedAsSet, detail);
     let mut enough = with(Kept { bytes: Some(80), largest: Some(80), ..Kept::default() }, &[(1, 80)]);
     deletes(&mut enough);
     enough.keeps();
+    for (bytes, by_age) in [(80, 0), (100, 1)] {
+        let mut both = with(Kept { age: Some(Span::from_secs(1)), bytes: Some(bytes), ..Kept::default() }, &[(1, 80)]);
+        deletes(&mut both);
+        both.keeps();
+        assert_eq!(both.service.deleted_by_age().len(), by_age, "retention.bytes is {bytes}");
+    }
     let mut too_little = with(Kept { bytes: Some(80), largest: Some(80), ..Kept::default() }, &[(0, 50), (1, 80)]);
     let detail = "orders/0: b1 has kept its segment from offset 0 on for 6s too long: 80 bytes are behind it, and \
                   retention.bytes is 80";

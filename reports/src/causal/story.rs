@@ -69,13 +69,14 @@ impl<'t> Story<'t> {
         &self.graph
     }
 
-    /// The number of the first observation of a node at a time in nanoseconds of virtual time, if there is one.
+    /// The number of the first observation of a node at a time in nanoseconds of virtual time. Without one, that of the last
+    /// event of the node before, after which it omits something.
     pub fn event_at(&self, at: u64, node: NodeId) -> Option<u64> {
         let from = self.trace.events.partition_point(|event| event.at.0 < at);
         let mut there = self.trace.events[from..].iter().take_while(|event| event.at.0 == at);
-        there
-            .find(|event| event.node == node && matches!(event.kind, TraceKind::Observed { .. }))
-            .map(|event| event.seq)
+        let observed = there.find(|event| event.node == node && matches!(event.kind, TraceKind::Observed { .. }));
+        let before = || self.trace.events[..from].iter().rfind(|event| event.node == node && event.kind.is_event());
+        observed.or_else(before).map(|event| event.seq)
     }
 
     /// The index in the trace of the event with that number.
@@ -115,11 +116,16 @@ impl<'t> Story<'t> {
             let is_noise = |step: &ChainStep| {
                 step.kind == "acknowledged" || question.partition.is_none() && OF_A_PARTITION.contains(&&*step.kind)
             };
-            steps.retain(|step| step.event >= first && !is_noise(step));
+            // A single step is the end of the chain, and says nothing about its beginning.
+            let is_bounded = question.evidence.len() > 1 || question.anchor.is_some();
+            steps.retain(|step| (step.event >= first || !is_bounded) && !is_noise(step));
         }
         for given in &question.evidence {
             if !steps.iter().any(|step| tells(step, given)) {
-                steps.insert(steps.partition_point(|step| step.event <= given.event), given.clone());
+                steps.insert(
+                    steps.partition_point(|step| step.event <= given.event || step.time_s < given.time_s),
+                    given.clone(),
+                );
             }
         }
         if let Some(anchor) = &question.anchor {

@@ -285,7 +285,7 @@ impl Faults {
             self.freeze(plan, kernel, node);
         }
         kernel.apply(if power { KernelFault::PowerLoss { node } } else { KernelFault::Crash { node } });
-        Faults::lose_disk(kernel, node, crash.disk, crash.metadata);
+        self.lose_disk(kernel, node, crash.disk, crash.metadata);
         true
     }
 }

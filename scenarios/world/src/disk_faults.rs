@@ -63,10 +63,12 @@ impl Faults {
     }
 
     /// Replaces the disk of a stopped broker by an empty or an old one. With `metadata`, the metadata log is on it too.
-    pub(super) fn lose_disk(kernel: &mut SimKernel, node: NodeId, loss: DiskLoss, metadata: bool) {
+    pub(super) fn lose_disk(&self, kernel: &mut SimKernel, node: NodeId, loss: DiskLoss, metadata: bool) {
         let kept = if metadata { "" } else { METADATA };
         if metadata {
-            kernel.judge_mut().invariants.on_metadata_lost(node);
+            let court = kernel.judge_mut();
+            court.invariants.on_metadata_lost(node);
+            court.service.iter_mut().for_each(|service| service.on_metadata_lost(node));
         }
         match loss {
             DiskLoss::Kept => {}
@@ -74,6 +76,7 @@ impl Faults {
                 kernel.apply(KernelFault::DiskRestore { node, kept });
             }
             DiskLoss::Wiped => {
+                self.upgrades.borrow_mut().entry(node).or_default().new_disks += 1;
                 kernel.apply(KernelFault::DiskWipe { node, kept });
             }
         }

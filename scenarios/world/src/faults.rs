@@ -47,9 +47,17 @@ pub(super) enum Task {
     Wake(NodeId),
 }
 
-/// Overrides of the cluster's `truncation` by broker, from the broker's next start on. Shared with the code that makes
-/// brokers.
-pub(super) type Upgrades = Rc<RefCell<BTreeMap<NodeId, TruncationMode>>>;
+/// What faults have changed about each broker, from its next start on. Shared with the code that makes brokers.
+pub(super) type Upgrades = Rc<RefCell<BTreeMap<NodeId, Upgrade>>>;
+
+/// The differences between a broker and the one that the plan describes.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Upgrade {
+    /// The number of empty disks that it has got. Each has a `directory.id` of its own.
+    pub(super) new_disks: u32,
+    /// Its `truncation`; none is the cluster's.
+    pub(super) truncation: Option<TruncationMode>,
+}
 
 /// The nodes by role, and the scheduled faults.
 #[derive(Debug)]
@@ -185,7 +193,7 @@ impl Faults {
             Task::Restart(node) => self.restart(kernel, node),
             Task::Stop { node, stop, down, truncation } => {
                 if let Some(truncation) = truncation {
-                    self.upgrades.borrow_mut().insert(node, truncation);
+                    self.upgrades.borrow_mut().entry(node).or_default().truncation = Some(truncation);
                 }
                 let (damage, fault) = match stop {
                     Stop::Clean => (None, None),

@@ -39,6 +39,10 @@ impl Scene for World<'_> {
         self.0.is_harmed(node)
     }
 
+    fn has_failed_since(&self, node: NodeId, since: Time) -> bool {
+        self.0.has_failed_since(node, since)
+    }
+
     fn told_at(&self, node: NodeId) -> Option<Time> {
         self.0.commanded_at(node)
     }
@@ -131,12 +135,13 @@ pub(super) fn topics(plan: &Plan, ids: &BTreeMap<Str, Uuid>) -> BTreeMap<Uuid, T
     plan.topics.iter().filter_map(|topic| Some((*ids.get(topic.name.as_str())?, facts(topic)))).collect()
 }
 
-/// The records of a topic that retention must keep. `None` if its records' timestamps, or the brokers' clocks, say
-/// nothing about time, or if compaction deletes records too.
+/// The records of a topic that retention must keep. `None` if compaction deletes records too. If the records' timestamps or
+/// the brokers' clocks say nothing about time, `retention.ms` may delete any record and need not delete one.
 fn kept(plan: &Plan, topic: &Topic) -> Option<Kept> {
     let from_file = producers(plan).any(|producer| producer.topic == topic.name && producer.file.is_some());
     let clocks_change = plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)));
-    if from_file || clocks_change || topic.cleanup.compacts() || !topic.cleanup.deletes() {
+    let tells_time = !from_file && !clocks_change;
+    if topic.cleanup.compacts() || !topic.cleanup.deletes() {
         return None;
     }
     let altered = plan.faults.iter().filter_map(|fault| match &fault.action {
@@ -152,9 +157,13 @@ fn kept(plan: &Plan, topic: &Topic) -> Option<Kept> {
     // Where a setting is missing for a time, nothing has to go then.
     let all = |settings: &[Option<u64>]| settings.iter().copied().collect::<Option<Vec<u64>>>()?.into_iter().max();
     Some(Kept {
-        age: ages.iter().flatten().min().map(|age| Span::from_millis(*age) - skew),
+        age: ages
+            .iter()
+            .flatten()
+            .min()
+            .map(|age| if tells_time { Span::from_millis(*age) - skew } else { Span::ZERO }),
         bytes: sizes.iter().flatten().min().copied(),
-        oldest: all(&ages).map(|age| Span::from_millis(age) + skew),
+        oldest: all(&ages).filter(|_| tells_time).map(|age| Span::from_millis(age) + skew),
         largest: all(&sizes),
     })
 }

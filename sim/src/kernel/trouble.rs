@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tribunal_contract::{Machine, NodeId, Time};
 
 use super::{Kernel, Mode};
+use crate::DiskOp;
 use crate::fault::Fault;
 use crate::judge::{Digest, Judge, Wire};
 
@@ -28,6 +29,8 @@ mod node {
     pub(super) const DOOMED: u8 = 16;
     pub(super) const PAUSED: u8 = 32;
     pub(super) const SLOW: u8 = 64;
+    /// The faults with which operations of a disk return errors.
+    pub(super) const DISK_ERRORS: u8 = DISK_FAILS | DISK_FULL;
 }
 
 /// The bits of a link.
@@ -54,6 +57,10 @@ pub(super) struct Troubles {
     commanded: Vec<Option<u64>>,
     /// Whether a fault has ever harmed what each node's disk holds or returns.
     harmed: Vec<bool>,
+    /// For each node: whether its disk may have wrong bytes from a fault, which a process may meet at any later time.
+    spoilt: Vec<bool>,
+    /// For each node: the last time at which operations of its disk ceased to fail, if they have.
+    failed_until: Vec<Option<u64>>,
 }
 
 impl Troubles {
@@ -61,6 +68,8 @@ impl Troubles {
         self.nodes.push(Trouble::default());
         self.commanded.push(None);
         self.harmed.push(false);
+        self.spoilt.push(false);
+        self.failed_until.push(None);
     }
 
     /// The process of `node` has started or ended.
@@ -87,18 +96,21 @@ impl Troubles {
             Fault::SyncLatency { node, percent } => (node, node::DISK_SLOW, percent > 100),
             Fault::DiskHeal { node } => (node, node::DISK_FAILS, false),
             Fault::DiskCapacity { node, bytes: None } => (node, node::DISK_FULL, false),
-            Fault::DiskFail { node, .. } => {
+            Fault::DiskFail { node, op, .. } => {
                 self.harmed[node.index()] = true;
+                // After a failed sync the pages count as clean, and any later power loss shows what is on the medium.
+                self.spoilt[node.index()] |= op == DiskOp::Sync;
                 (node, node::DISK_FAILS, true)
             }
             Fault::DiskCapacity { node, .. } => {
                 self.harmed[node.index()] = true;
                 (node, node::DISK_FULL, true)
             }
-            Fault::DiskCorrupt { node, .. }
-            | Fault::DiskMisdirect { node, .. }
-            | Fault::DiskRestore { node, .. }
-            | Fault::DiskWipe { node, .. } => {
+            Fault::DiskCorrupt { node, .. } | Fault::DiskMisdirect { node, .. } => {
+                (self.harmed[node.index()], self.spoilt[node.index()]) = (true, true);
+                (node, 0, false)
+            }
+            Fault::DiskRestore { node, .. } | Fault::DiskWipe { node, .. } => {
                 self.harmed[node.index()] = true;
                 (node, 0, false)
             }
@@ -124,6 +136,9 @@ impl Troubles {
                 return self.link((from, to), both, link::NARROW, bytes_per_second.is_some(), now);
             }
         };
+        if self.nodes[at.index()].faults & bit & node::DISK_ERRORS != 0 {
+            self.failed_until[at.index()] = Some(now);
+        }
         self.nodes[at.index()].set(bit, on, now);
     }
 
@@ -184,6 +199,15 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     /// Whether a fault has ever harmed what the disk of `node` holds or returns.
     pub fn is_harmed(&self, node: NodeId) -> bool {
         self.troubles.harmed.get(node.index()).is_some_and(|harmed| *harmed)
+    }
+
+    /// Whether a fault may have made the disk of `node` return an error or wrong bytes, at `since` or later. A disk that was
+    /// only replaced, by an empty or an older one, does neither.
+    pub fn has_failed_since(&self, node: NodeId, since: Time) -> bool {
+        let Some(trouble) = self.troubles.nodes.get(node.index()) else { return false };
+        trouble.faults & node::DISK_ERRORS != 0
+            || self.troubles.spoilt[node.index()]
+            || self.troubles.failed_until[node.index()] >= Some(since.0)
     }
 
     /// The time of the latest command to `node`, if there was one.

@@ -64,7 +64,9 @@ impl Machines {
         // Without transactions the feature stays at level 0, which needs no metadata record. Applications may have some.
         let has_transactions = build::has_transactions(plan) || !self.extras.apps.is_empty();
         cfg.transactions.version = if has_transactions { plan.cluster.transaction_version as i16 } else { 0 };
-        cfg.truncation = self.upgrades.borrow().get(&node).copied().unwrap_or(cfg.truncation);
+        let upgrade = self.upgrades.borrow().get(&node).copied().unwrap_or_default();
+        cfg.truncation = upgrade.truncation.unwrap_or(cfg.truncation);
+        cfg.directory.0 += u128::from(upgrade.new_disks);
         Node::Broker(Broker::new(cfg))
     }
 

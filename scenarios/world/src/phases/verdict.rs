@@ -63,6 +63,7 @@ impl Run<'_> {
         let topics = service::topics(self.plan, &self.faults.ids);
         promises.kept = topics.into_iter().filter_map(|(id, facts)| Some((id, facts.kept?))).collect();
         let court = self.kernel.judge_mut();
+        promises.by_age.extend(court.service.iter().flat_map(|service| service.deleted_by_age()));
         let mut violations = std::mem::take(&mut court.violations);
         let mut seen_at = std::mem::take(&mut court.seen_at);
         court.finish_watches(now);
