@@ -4,7 +4,7 @@ use std::path::Path;
 
 use tribunal_language::files::catalog;
 use tribunal_language::plan::Plan;
-use tribunal_language::{Scenario, ScenarioFault};
+use tribunal_language::{Expect, Scenario, ScenarioFault};
 
 fn all() -> Vec<Scenario> {
     catalog().map(|source| Scenario::parse(source).unwrap_or_else(|wrong| panic!("{wrong}"))).collect()
@@ -28,6 +28,19 @@ fn every_scenario_can_fail() {
         assert!(!expect.never.is_empty() || !expect.must.is_empty(), "{}", scenario.name);
         assert!(!expect.sometimes.is_empty() || !expect.must.is_empty(), "{} could pass vacuously", scenario.name);
         assert!(!scenario.faults.is_empty(), "{} breaks nothing", scenario.name);
+    }
+}
+
+#[test]
+fn no_scenario_drops_a_default_property_in_silence() {
+    for scenario in all() {
+        for property in Expect::default().never {
+            assert!(
+                scenario.expect.names(property),
+                "{}: name {property} in `never`, `must` or `allow`",
+                scenario.name
+            );
+        }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Explains properties, and how to read the report of a run that broke one.
 
 use tribunal_common::Bug;
+use tribunal_language::Expect;
 use tribunal_model::{Property, PropertyKind};
 
 use super::bugs;
@@ -13,9 +14,13 @@ pub(super) fn text(property: Property) -> String {
         PropertyKind::Service => "all the time, also during faults",
         PropertyKind::Validation => "at the end, on the history of all clients",
     };
-    let asked = match property.always_on() {
-        true => "always".to_owned(),
-        false => format!("unless a scenario allows it: `allow = [\"{}\"]` in [expect]", property.name()),
+    let name = property.name();
+    let asked = if property.always_on() {
+        "always".to_owned()
+    } else if Expect::default().never.contains(&property) {
+        format!("unless [expect] has `allow = [\"{name}\"]`, or a `never` without it")
+    } else {
+        format!("if [expect] names it: `never = [\"{name}\"]`")
     };
     let broke = Bug::ALL.iter().filter(|bug| bugs::known(**bug).0.contains(&property));
     let broke: String = broke.map(|bug| format!("  {:<20} {}\n", bug.id(), bug.about())).collect();
