@@ -9,6 +9,7 @@ mod actions;
 mod clients;
 mod commit_steps;
 mod compaction;
+mod deletions;
 pub(crate) mod dice;
 mod expect;
 mod faults;
@@ -84,6 +85,7 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     cluster.offsets_min_insync = dice::Dice::new(seed, "internal topics").pick(&[1, 2]).min(cluster.first_brokers());
     let mut scenario = Scenario { name: name.to_owned(), cluster, ..scenario };
     compaction::add(seed, &mut scenario);
+    clients::partition_by_key(seed, &mut scenario);
     groups::add(seed, &mut scenario);
     lookups::draw(seed, &mut scenario);
     transactions::draw(seed, &mut scenario);
@@ -95,6 +97,7 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     recovery_points::rot(seed, &mut scenario);
     outboxes::add(seed, &mut scenario);
     zombies::add(seed, &mut scenario);
+    deletions::interrupt(seed, &mut scenario);
     keep_topics(&mut scenario);
     scenario
 }
