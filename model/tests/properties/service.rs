@@ -295,19 +295,23 @@ fn voters_that_reach_each_other_have_a_leader() {
 
 #[test]
 fn a_voter_without_its_metadata_counts_once_it_has_fetched_it() {
-    let mut cluster = Cluster::new();
-    cluster.tells(1, role(QuorumRole::Resigned, 1, -1));
-    cluster.silences(2);
-    cluster.service.on_metadata_lost(NodeId(3));
-    let mut fetched = Cluster::new();
-    fetched.service.on_metadata_lost(NodeId(3));
-    fetched.tells(3, Obs::HighWatermark { partition: METADATA_LOG, value: 0, leader: false });
-    fetched.looks(1);
-    fetched.tells(1, role(QuorumRole::Resigned, 1, -1));
-    fetched.silences(2);
-    cluster.keeps();
+    let leaderless = |has_fetched: bool| {
+        let mut cluster = Cluster::new();
+        cluster.trial.invariants.on_crash(Time(0), NodeId(3), false);
+        cluster.service.on_metadata_lost(NodeId(3));
+        cluster.trial.invariants.on_start(NodeId(3));
+        if has_fetched {
+            let value = cluster.trial.invariants.truth().committed_end(METADATA_LOG);
+            cluster.tells(3, Obs::HighWatermark { partition: METADATA_LOG, value, leader: false });
+        }
+        cluster.looks(1);
+        cluster.tells(1, role(QuorumRole::Resigned, 1, -1));
+        cluster.silences(2);
+        cluster
+    };
+    leaderless(false).keeps();
     let detail = "b1, b3 are a majority of the voters and reach each other, and have had no leader for 6s";
-    fetched.breaks(Property::MajorityElects, detail);
+    leaderless(true).breaks(Property::MajorityElects, detail);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use tribunal_protocol::messages::consumer_group_heartbeat_response::{
 use tribunal_protocol::{ErrorCode, Str};
 
 use crate::consumer::draft::{Classic, Draft};
-use crate::consumer::group::{ConsumerMember, Partitions};
+use crate::consumer::group::{ConsumerMember, Partitions, Progress};
 use crate::consumer::records;
 use crate::consumer::topics::{Topics, compile};
 use crate::groups::{Context, Groups};
@@ -99,7 +99,8 @@ impl Groups {
         draft.settle(bump);
         // A join of a member that is there may be a late copy of the one that it gave up. Its empty list of partitions would
         // count as a revocation. So it gets the same answer, and the next heartbeat takes the next step.
-        if !joins || before.epoch <= JOINS {
+        // Only that list ends an unknown state.
+        if !joins || before.epoch <= JOINS || before.progress == Progress::Unknown {
             draft.reconcile(&id, owned.as_ref(), out)?;
         }
         let timing = cx.timing(&draft.id);
