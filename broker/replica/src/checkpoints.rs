@@ -144,12 +144,17 @@ impl Checkpoints {
                 let checkpoints = tribunal_log::Checkpoints { clean, log_start_offset, cleaned };
                 let mut scanned = Vec::new();
                 let (mut log, report) = Log::open(&dir, config, checkpoints, io.disk, |header| scanned.push(*header))?;
-                io.fx.observe(Obs::LogOpened { log: id, start: log.start_offset(), kept: report.scanned_from });
+                // A damaged log is read from its first batch, even if the checkpoint of a clean stop has a later log start.
+                let start = log.start_offset().min(report.scanned_from);
+                io.fx.observe(Obs::LogOpened { log: id, start, kept: report.scanned_from });
                 if report.from_point {
                     io.fx.observe(Obs::RecoveredFromPoint { log: id, offset: report.scanned_from });
                 }
                 for header in scanned {
                     io.fx.observe(crate::appended(id, &header));
+                }
+                if start < log.start_offset() {
+                    io.fx.observe(Obs::LogStart { log: id, start: log.start_offset(), emptied: false });
                 }
                 report_loss(id, &dir, &report, high_watermark, log.end_offset(), io);
                 // After a clean shutdown the controller was told that the log is complete. If it is not, the start

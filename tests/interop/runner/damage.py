@@ -49,6 +49,9 @@ def fill(cluster):
             producer.produce(TOPIC, str(n))
         if producer.flush(READY):
             raise Failed(f"{cluster.folder.name} has not acknowledged its records")
+        # The files must be those of an orderly shutdown, for which Kafka may need over half a minute on a busy machine.
+        cluster.processes[1].terminate()
+        cluster.processes[1].wait(READY)
 
 
 def outcome(cluster):
