@@ -3,8 +3,8 @@
 
 use tribunal_contract::Span;
 use tribunal_language::{
-    Action, Assignor, ErrorHandler, Failures, Fault, Group, Listener, Protocol, Retries, RetryTopics, Scenario,
-    ScenarioFault, SpanRange, Topic, Workload,
+    Action, Assignor, ErrorHandler, Failures, Fault, Group, Listener, Protocol, RecordKeys, Retries, RetryTopics,
+    Scenario, ScenarioFault, SpanRange, Topic, Workload,
 };
 
 use super::dice::Dice;
@@ -64,14 +64,18 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
 
 /// Gives listeners the time that they need in this cluster, which a variation may have replaced.
 pub(super) fn allow_time(scenario: &mut Scenario) {
+    let has_keys = |workload: &Workload| matches!(workload, Workload::Producer(producer) if producer.record_keys != RecordKeys::None);
+    let has_keys = scenario.workloads.iter().any(has_keys);
     for workload in &scenario.workloads {
         let Workload::Group(Group { listener: Some(listener), .. }) = workload else { continue };
         // Failed records are written one after the other, and each waits for up to four syncs and eight messages. A run has
         // some 2,500 records.
         let step = scenario.cluster.sync_latency.max + scenario.cluster.latency.max.times(2);
         let every = listener.fail_every.map_or(0, |every| 100 / every);
+        // In order, every record follows a dead letter with its key.
+        let percent = if has_keys && listener.recovery().is_in_order() { 100 } else { listener.fail_percent + every };
         let within = &mut scenario.expect.eventually.group_within;
-        *within = (GROUP_WITHIN + step.times(100 * u64::from(listener.fail_percent + every))).max(*within);
+        *within = (GROUP_WITHIN + step.times(100 * u64::from(percent))).max(*within);
     }
 }
 
