@@ -11,7 +11,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         let id = analysis.history.partition(ack.partition);
         let Some(&Kept { age: Some(age), bytes, .. }) = promises.kept.get(&id.topic) else { continue };
         let Some((at, node, start)) = analysis.deletion_of(ack.partition, ack.offset) else { continue };
-        if bytes.is_some() && !promises.by_age.contains(&(id, start)) {
+        if bytes.is_some() && !promises.by_age.contains(&(id, at)) {
             continue;
         }
         let lived = at.since(ack.sent);

@@ -85,8 +85,8 @@ pub struct Promises {
     pub to_earliest: BTreeSet<NodeId>,
     /// The records of each topic that retention must keep.
     pub kept: BTreeMap<Uuid, Kept>,
-    /// The log starts that `retention.bytes` does not justify, of topics that have `retention.ms` too.
-    pub by_age: BTreeSet<(TopicIdPartition, i64)>,
+    /// The times of the deletions that `retention.bytes` does not justify, of topics that have `retention.ms` too.
+    pub by_age: BTreeSet<(TopicIdPartition, Time)>,
     /// Whether consumers polled to the end of every partition after everything else was done.
     pub final_polls: bool,
     /// The time at which those polls were told the ends, if a client could still write afterwards. A listener does when a

@@ -208,9 +208,9 @@ impl Service {
         self.elections.forgetful.insert(node);
     }
 
-    /// The log starts to which leaders have deleted although less than `retention.bytes` stayed, so that only the age of the
+    /// The times at which leaders have deleted although less than `retention.bytes` stayed, so that only the age of the
     /// records can justify them. They belong into [`Promises::by_age`](crate::Promises::by_age).
-    pub fn deleted_by_age(&self) -> &BTreeSet<(TopicIdPartition, i64)> {
+    pub fn deleted_by_age(&self) -> &BTreeSet<(TopicIdPartition, Time)> {
         &self.retention.by_age
     }
 

@@ -44,8 +44,9 @@ pub(super) struct Retention {
     asked: BTreeMap<TopicIdPartition, i64>,
     /// The leader whose first segment may go, the segment's base offset, and the time since which it may.
     overdue: BTreeMap<TopicIdPartition, (NodeId, i64, Time)>,
-    /// The log starts that the size of their log does not justify, and that the age of its records may.
-    pub(super) by_age: BTreeSet<(TopicIdPartition, i64)>,
+    /// The times of the deletions that the size of their log does not justify, and that the age of its records may. The log
+    /// start does not tell them apart: a later leader with a shorter log may reach the same one.
+    pub(super) by_age: BTreeSet<(TopicIdPartition, Time)>,
 }
 
 impl Retention {
@@ -98,7 +99,7 @@ impl Retention {
             Some(_) => return None,
         };
         if kept.age.is_some() {
-            self.by_age.insert((partition, start));
+            self.by_age.insert((partition, at));
             return None;
         }
         let (called, who) = (look.truth.names.of_partition(partition), look.truth.names.of_node(node));

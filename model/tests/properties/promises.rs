@@ -203,8 +203,10 @@ fn no_record_is_deleted_before_its_time() {
     told.breaks(&kept(5, None), Property::RetainedAsSet, detail);
     assert_eq!(told.judged(&kept(1, None)), []);
     assert_eq!(told.judged(&kept(5, Some(100))), [], "its size may have been the reason");
-    let too_small = Promises { by_age: BTreeSet::from([(P, 1)]), ..kept(5, Some(100)) };
+    let too_small = Promises { by_age: BTreeSet::from([(P, at)]), ..kept(5, Some(100)) };
     told.breaks(&too_small, Property::RetainedAsSet, detail);
+    let later = Promises { by_age: BTreeSet::from([(P, at + Span::from_secs(9))]), ..kept(5, Some(100)) };
+    assert_eq!(told.judged(&later), [], "that is the deletion of another leader");
 }
 
 #[test]
