@@ -4,6 +4,7 @@ use core::fmt;
 
 use tribunal_common::{BrokerConfig, CleanupPolicy, FlushPolicy};
 use tribunal_protocol::Str;
+use tribunal_records::Compression;
 
 use crate::{ConfigResource, MetadataImage};
 
@@ -41,6 +42,8 @@ pub struct TopicConfig {
     pub timestamp_before_max_ms: i64,
     /// `message.timestamp.after.max.ms`.
     pub timestamp_after_max_ms: i64,
+    /// `compression.type`. `None` keeps the producer's codec.
+    pub compression: Option<Compression>,
     /// `cleanup.policy`.
     pub cleanup_policy: CleanupPolicy,
     /// `min.cleanable.dirty.ratio`, in millionths.
@@ -72,8 +75,9 @@ impl fmt::Display for InvalidConfig {
 impl core::error::Error for InvalidConfig {}
 
 /// The supported settings, by name.
-const NAMES: [&str; 16] = [
+const NAMES: [&str; 17] = [
     "cleanup.policy",
+    "compression.type",
     "delete.retention.ms",
     "flush.messages",
     "max.compaction.lag.ms",
@@ -89,6 +93,16 @@ const NAMES: [&str; 16] = [
     "segment.bytes",
     "segment.ms",
     "unclean.leader.election.enable",
+];
+
+/// The values of `compression.type`, in Kafka's order.
+const CODECS: [(&str, Option<Compression>); 6] = [
+    ("uncompressed", Some(Compression::None)),
+    ("zstd", Some(Compression::Zstd)),
+    ("lz4", Some(Compression::Lz4)),
+    ("snappy", Some(Compression::Snappy)),
+    ("gzip", Some(Compression::Gzip)),
+    ("producer", None),
 ];
 
 /// The smallest `segment.bytes` that Kafka 4.1 accepts.
@@ -111,6 +125,7 @@ impl TopicConfig {
             timestamp_type: TimestampType::CreateTime,
             timestamp_before_max_ms: cfg.log.timestamp_before_max_ms,
             timestamp_after_max_ms: cfg.log.timestamp_after_max_ms,
+            compression: None,
             cleanup_policy: cfg.log.cleanup_policy,
             min_dirty_ratio_ppm: cfg.cleaner.min_dirty_ratio_ppm,
             min_lag_ms: cfg.cleaner.min_lag_ms,
@@ -151,6 +166,7 @@ impl TopicConfig {
                 }
             }
             "cleanup.policy" => self.cleanup_policy = policy(name, value)?,
+            "compression.type" => self.compression = codec(name, value)?,
             "delete.retention.ms" => self.delete_retention_ms = number(0, i64::MAX)?,
             "max.compaction.lag.ms" => self.max_lag_ms = number(1, i64::MAX)?,
             "min.compaction.lag.ms" => self.min_lag_ms = number(0, i64::MAX)?,
@@ -183,6 +199,9 @@ impl TopicConfig {
     fn text(&self, name: &str) -> String {
         match name {
             "cleanup.policy" => self.cleanup_policy.text().to_owned(),
+            "compression.type" => {
+                CODECS.iter().filter(|(_, codec)| *codec == self.compression).map(|(word, _)| *word).collect()
+            }
             "delete.retention.ms" => self.delete_retention_ms.to_string(),
             "max.compaction.lag.ms" => self.max_lag_ms.to_string(),
             "min.compaction.lag.ms" => self.min_lag_ms.to_string(),
@@ -239,6 +258,13 @@ fn policy(name: &str, value: &str) -> Result<CleanupPolicy, InvalidConfig> {
         .ok_or_else(|| invalid(name, wrong().unwrap_or(value), "String must be one of: compact, delete"))
 }
 
+fn codec(name: &str, value: &str) -> Result<Option<Compression>, InvalidConfig> {
+    let found = CODECS.iter().find(|(word, _)| *word == value.trim()).map(|(_, codec)| *codec);
+    found.ok_or_else(|| {
+        invalid(name, value, &format!("String must be one of: {}", CODECS.map(|(word, _)| word).join(", ")))
+    })
+}
+
 /// Parses a share from 0 to 1. The result is in millionths.
 fn ratio(name: &str, value: &str) -> Result<u32, InvalidConfig> {
     let parsed: f64 = value.trim().parse().map_err(|_| invalid(name, value, "Not a number of type DOUBLE"))?;
@@ -286,6 +312,7 @@ mod tests {
         let mut changed =
             TopicConfig { retention_ms: None, retention_bytes: Some(1), min_insync_replicas: 3, ..config };
         changed.timestamp_type = TimestampType::LogAppendTime;
+        changed.compression = Some(Compression::Lz4);
         changed.flush = FlushPolicy::EveryWrite;
         changed.unclean_leader_election = true;
         changed.cleanup_policy = CleanupPolicy::DeleteCompact;
@@ -337,6 +364,7 @@ mod tests {
         for (name, taken, refused) in [
             ("unclean.leader.election.enable", ["TRUE", "False"], ["yes", "1"]),
             ("message.timestamp.type", ["CreateTime", "LogAppendTime"], ["createtime", ""]),
+            ("compression.type", ["producer", "uncompressed"], ["GZIP", "none"]),
         ] {
             assert!(taken.iter().all(|value| config.set(name, value).is_ok()), "{name}");
             assert!(refused.iter().all(|value| config.set(name, value).is_err()), "{name}");

@@ -257,6 +257,7 @@ fn settings(name: Str, config: &TopicConfig, may_have_gaps: bool) -> TopicSettin
         min_insync_replicas: config.min_insync_replicas,
         max_message_bytes: config.max_message_bytes,
         flush: config.flush,
+        compression: config.compression,
         timestamp_before_max_ms: config.timestamp_before_max_ms,
         timestamp_after_max_ms: config.timestamp_after_max_ms,
         log_append_time: config.timestamp_type == TimestampType::LogAppendTime,

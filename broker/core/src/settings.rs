@@ -144,7 +144,7 @@ pub(crate) const BROKER_SETTINGS: &[Setting] = &[
 pub(crate) fn kind_of(name: &str) -> i8 {
     match name {
         "cleanup.policy" => LIST,
-        "message.timestamp.type" => STRING,
+        "compression.type" | "message.timestamp.type" => STRING,
         "min.cleanable.dirty.ratio" => DOUBLE,
         "max.message.bytes" | "min.insync.replicas" | "segment.bytes" => INT,
         "unclean.leader.election.enable" => BOOLEAN,

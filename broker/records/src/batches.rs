@@ -86,7 +86,19 @@ impl Batch {
         if self.header.attributes.compression() != Ok(Compression::None) {
             return self.clone();
         }
-        let body = compress(codec, &self.body());
+        self.with_body(codec, &self.body())
+    }
+
+    /// This batch with its records in another codec, as a leader writes it for a topic with a `compression.type`.
+    ///
+    /// # Errors
+    /// As [`Batch::decompressed_records`].
+    pub fn recompressed(&self, codec: Compression) -> Result<Batch, RecordsError> {
+        Ok(self.with_body(codec, &self.plain_body()?))
+    }
+
+    fn with_body(&self, codec: Compression, plain: &[u8]) -> Batch {
+        let body = compress(codec, plain);
         let mut bytes = BytesMut::with_capacity(HEADER_LEN + body.len());
         bytes.extend_from_slice(&self.bytes[..HEADER_LEN]);
         bytes.extend_from_slice(&body);

@@ -23,8 +23,12 @@ impl Batch {
     /// [`RecordsError::Codec`] or [`RecordsError::TooLarge`] if the codec cannot read them. A malformed record is an
     /// error of the iterator.
     pub fn decompressed_records(&self) -> Result<Records, RecordsError> {
+        Ok(Records::from_body(&self.header, self.plain_body()?))
+    }
+
+    pub(crate) fn plain_body(&self) -> Result<Bytes, RecordsError> {
         match self.header.attributes.compression() {
-            Ok(Compression::None) => self.records(),
+            Ok(Compression::None) => Ok(self.body()),
             Err(id) => Err(RecordsError::UnknownCodec(id)),
             Ok(codec) => {
                 let mut plain = Vec::new();
@@ -34,7 +38,7 @@ impl Batch {
                     std::io::ErrorKind::FileTooLarge => RecordsError::TooLarge,
                     _ => RecordsError::Codec,
                 })?;
-                Ok(Records::from_body(&self.header, Bytes::from(plain)))
+                Ok(Bytes::from(plain))
             }
         }
     }

@@ -6,6 +6,7 @@ use tribunal_common::{CleanupPolicy, FlushPolicy, Fx, Io, TopicIdPartition};
 use tribunal_contract::{ConnId, Disk};
 use tribunal_log::Log;
 use tribunal_protocol::Str;
+use tribunal_records::Compression;
 
 use crate::guard::Expected;
 use crate::leader::Leading;
@@ -25,6 +26,8 @@ pub struct TopicSettings {
     pub timestamp_after_max_ms: i64,
     /// `flush.messages`, of which only the value 1 and "never" are distinguished.
     pub flush: FlushPolicy,
+    /// `compression.type`. `None` keeps the producer's codec.
+    pub compression: Option<Compression>,
     /// Whether `message.timestamp.type` is `LogAppendTime`.
     pub log_append_time: bool,
     /// `segment.bytes`.

@@ -10,8 +10,8 @@ use tribunal_protocol::messages::ProduceRequest;
 use tribunal_protocol::messages::produce_response::BatchIndexAndErrorMessage;
 use tribunal_protocol::{ErrorCode, Str};
 use tribunal_records::{
-    BatchError, BatchHeader, Compression, HEADER_LEN, MAGIC, NO_TIMESTAMP, RecordMark, RecordsError, TimestampType,
-    create_time, framed, is_intact, walk,
+    Batch, BatchError, BatchHeader, Compression, HEADER_LEN, MAGIC, NO_TIMESTAMP, RecordMark, RecordsError,
+    TimestampType, create_time, framed, is_intact, walk,
 };
 
 use crate::partition::TopicSettings;
@@ -120,7 +120,8 @@ pub(crate) fn one_batch(records: &Bytes, version: i16) -> Result<Bytes, ErrorCod
 }
 
 /// Checks a batch against its partition: base offset 0, not too large, intact, with complete records whose timestamps
-/// are within the allowed range. Returns the batch to append, with the greatest timestamp of its records in the header.
+/// are within the allowed range. Returns the batch to append: in the topic's codec, and with the greatest timestamp of its
+/// records in the header.
 pub(crate) fn check_batch(batch: Bytes, partition: i32, settings: &TopicSettings, now: Time) -> Result<Bytes, Refusal> {
     if batch[..8] != [0; 8] {
         return Err(by_log(ErrorCode::InvalidRecord));
@@ -137,8 +138,18 @@ pub(crate) fn check_batch(batch: Bytes, partition: i32, settings: &TopicSettings
     }
     header.check_produced().map_err(|_| by_log(ErrorCode::InvalidRecord))?;
     let newest = check_records(&header, &batch[HEADER_LEN..], partition, settings, now)?;
+    let batch = match settings.compression.filter(|codec| header.attributes.compression() != Ok(*codec)) {
+        Some(codec) => recompress(&Batch { header, bytes: batch }, codec, settings.max_message_bytes)?,
+        None => batch,
+    };
     let as_it_is = header.attributes.timestamp_type() == TimestampType::CreateTime && header.max_timestamp == newest;
     Ok(if as_it_is || settings.log_append_time { batch } else { create_time(batch, newest) })
+}
+
+/// As in Kafka, `max.message.bytes` counts again for the batch in its new codec.
+fn recompress(batch: &Batch, codec: Compression, max_bytes: u32) -> Result<Bytes, Refusal> {
+    let bytes = batch.recompressed(codec).map_err(|_| by_log(ErrorCode::UnknownServerError))?.bytes;
+    if bytes.len() > max_bytes as usize { Err(ErrorCode::MessageTooLarge.into()) } else { Ok(bytes) }
 }
 
 /// Checks every record. Returns the greatest timestamp.

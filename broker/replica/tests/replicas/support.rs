@@ -594,6 +594,7 @@ pub fn settings(min_isr: i32) -> TopicSettings {
         timestamp_before_max_ms: i64::MAX,
         timestamp_after_max_ms: 3_600_000,
         flush: FlushPolicy::OperatingSystem,
+        compression: None,
         log_append_time: false,
         segment_bytes: 1 << 20,
         segment_ms: i64::MAX,
