@@ -114,6 +114,7 @@ tribunal_common::named! {
             HighWatermarkAdvances = "high-watermark-advances", "A leader's high watermark reaches the last record that the whole ISR holds, within a bound.";
             IsolatedLeaderEnds = "isolated-leader-ends", "A quorum leader without contact to a majority resigns, and a partition leader without contact to the controller is replaced, within a bound.";
             MajorityElects = "majority-elects", "A majority of voters that can reach each other has a leader within a bound. A voter that has lost its metadata log counts once it has fetched it again.";
+            MinInsyncHeld = "min-insync-held", "A leader commits a record of a scenario's topic only once the logs of `min.insync.replicas` replicas have reached it, whatever the ISR says (KIP-966).";
             NoNeedlessElection = "no-needless-election", "No leader is replaced, and no broker is fenced, while it can reach the controller and a majority of the voters.";
             NoNeedlessShrink = "no-needless-shrink", "No replica leaves the ISR while nothing keeps it from its leader and the controller, unless it appends and the leader appends faster.";
             NoNeedlessStop = "no-needless-stop", "A broker stops, refuses to start or takes its log directory offline only on command, if its disk has failed since the process started, or after corruption or a failed sync.";

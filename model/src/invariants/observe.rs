@@ -292,6 +292,7 @@ impl Invariants {
             (partition.void_below, partition.awaits_unclean_leader) = (state.leader_epoch, true);
         }
         partition.state = Some((offset, state.clone()));
+        partition.fewest_replicas = partition.fewest_replicas.min(state.replicas.len());
         if partition.awaits_unclean_leader {
             return sound;
         }

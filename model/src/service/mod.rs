@@ -8,6 +8,7 @@
 
 mod brokers;
 mod clients;
+mod copies;
 mod deletions;
 mod leaders;
 mod log_starts;
@@ -26,6 +27,7 @@ use crate::truth::QUORUM;
 use crate::{CauseStep, Property, Truth, Violation};
 use brokers::Brokers;
 use clients::Clients;
+use copies::Copies;
 use deletions::Deletions;
 use leaders::Elections;
 use log_starts::LogStarts;
@@ -107,6 +109,7 @@ pub struct Service {
     topics: BTreeMap<Uuid, TopicFacts>,
     brokers: Brokers,
     clients: Clients,
+    copies: Copies,
     deletions: Deletions,
     elections: Elections,
     followers: Followers,
@@ -134,6 +137,7 @@ impl Service {
             topics: BTreeMap::new(),
             brokers: Brokers::default(),
             clients: Clients::default(),
+            copies: Copies::default(),
             deletions: Deletions::default(),
             elections: Elections::default(),
             followers: Followers::default(),
@@ -161,6 +165,11 @@ impl Service {
         self.log_starts.observe(at, node, obs);
         match obs {
             Obs::Client(client) => self.clients.observe(at, node, client),
+            Obs::HighWatermark { partition, value, leader: true } => {
+                if let Some(topic) = self.topics.get(&partition.topic).filter(|topic| topic.min_insync > 1) {
+                    self.copies.exposed((at, node), *partition, *value, topic.min_insync, truth);
+                }
+            }
             Obs::PartitionCommitted { state, .. } => {
                 self.elections.committed(at, state);
                 self.followers.committed(at, state);
@@ -208,6 +217,16 @@ impl Service {
         self.elections.forgetful.insert(node);
     }
 
+    /// The old machine of a broker runs on beside the new one, and reports nothing.
+    pub fn on_zombie(&mut self, node: NodeId) {
+        self.copies.doubled.insert(node);
+    }
+
+    /// Whether a leader of the partition has committed records that fewer than `min.insync.replicas` replicas had.
+    pub fn has_too_few_copies(&self, partition: TopicIdPartition) -> bool {
+        self.copies.scarce.contains_key(&partition)
+    }
+
     /// The times at which leaders have deleted although less than `retention.bytes` stayed, so that only the age of the
     /// records can justify them. They belong into [`Promises::by_age`](crate::Promises::by_age).
     pub fn deleted_by_age(&self) -> &BTreeSet<(TopicIdPartition, Time)> {
@@ -217,7 +236,7 @@ impl Service {
     /// Judges what is due at `now`. Each promise is reported once per partition.
     pub fn look(&mut self, now: Time, truth: &Truth, scene: &impl Scene) -> Vec<Violation> {
         let look = Look { now, truth, scene, controller: controller(truth, scene) };
-        let mut found = Vec::new();
+        let mut found: Vec<Violation> = self.copies.scarce.values().cloned().collect();
         self.stops.look(&look, &mut found);
         self.elections.look(&look, &self.limits, &mut found);
         found.extend(self.brokers.look(&look, &self.limits));

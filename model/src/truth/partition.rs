@@ -121,6 +121,10 @@ pub(crate) struct Partition {
     pub(crate) asked_start: i64,
     /// The replicas before the reassignment under way, or the present ones, in ascending order.
     pub(crate) settled: Vec<i32>,
+    /// The least number of replicas that it has ever had.
+    pub(crate) fewest_replicas: usize,
+    /// By index of the node: the highest log end that the node has cut or lost.
+    former_ends: Vec<i64>,
 }
 
 impl Partition {
@@ -144,6 +148,8 @@ impl Partition {
             truncations: Vec::new(),
             asked_start: 0,
             settled: Vec::new(),
+            fewest_replicas: usize::MAX,
+            former_ends: Vec::new(),
         }
     }
 
@@ -190,6 +196,17 @@ impl Partition {
 
     pub(crate) fn log_end(&self, node: NodeId) -> i64 {
         self.replica(node).map_or(0, |replica| replica.log.end())
+    }
+
+    /// The highest log end that `node` has ever had.
+    pub(crate) fn longest(&self, node: NodeId) -> i64 {
+        self.log_end(node).max(self.former_ends.get(node.index()).copied().unwrap_or(0))
+    }
+
+    /// Notes the end of a log that may become shorter now.
+    fn remember_end(&mut self, node: NodeId) {
+        self.former_ends.resize(self.former_ends.len().max(node.index() + 1), 0);
+        self.former_ends[node.index()] = self.longest(node);
     }
 
     /// Whether `node`'s log below `offset` has the contents `committed`. The caller looks those up once for many nodes.
@@ -273,6 +290,7 @@ impl Partition {
 
     /// `node`'s log ends at `end`.
     pub(crate) fn truncate(&mut self, node: NodeId, end: i64) {
+        self.remember_end(node);
         let replica = self.replica_mut(node);
         replica.sequences.truncate(end);
         let log = &mut replica.log;
@@ -350,6 +368,7 @@ impl Partition {
 
     /// `node`'s log is empty and begins at `start`.
     pub(crate) fn restart(&mut self, node: NodeId, start: i64) {
+        self.remember_end(node);
         let seed = self.seed_at(start);
         let replica = self.replica_mut(node);
         replica.log.restart(start, seed);
@@ -394,6 +413,7 @@ impl Partition {
 
     /// `node` has opened its log. The records below `kept` are unchanged, and the node will report the rest.
     pub(crate) fn open(&mut self, node: NodeId, start: i64, kept: i64) {
+        self.remember_end(node);
         self.compaction.give_up(node);
         // What compaction has removed below the mirror's base is unknown, so the first batch says where such a log begins.
         let is_dense = !self.compaction.is_any();

@@ -572,3 +572,25 @@ fn a_later_leader_has_an_acknowledged_log_start() {
     harmed.world.harmed.insert(NodeId(3));
     assert_eq!(undeleted(harmed), None);
 }
+
+#[test]
+fn a_committed_record_has_reached_min_insync_replicas() {
+    let commits = |before: &dyn Fn(&mut Cluster)| {
+        let mut cluster = Cluster::new();
+        cluster.service.set_topic(ORDERS.topic, TopicFacts { min_insync: 2, kept: None });
+        cluster.tells(1, committed(2, 1, 1, &[1]));
+        cluster.tells(1, append(0, 1));
+        before(&mut cluster);
+        cluster.tells(1, crate::common::exposes(1));
+        cluster.looks(1).pop().map(|found| found.detail)
+    };
+    let detail = "orders/0: b1 commits offset 0, which has reached only b1, and min.insync.replicas is 2";
+    assert_eq!(commits(&|_| ()).as_deref(), Some(detail));
+    assert_eq!(commits(&|cluster| cluster.tells(2, append(0, 1))), None);
+    assert_eq!(commits(&|cluster| cluster.service.on_zombie(NodeId(2))), None);
+    let loses_it = |cluster: &mut Cluster| {
+        cluster.tells(2, append(0, 1));
+        cluster.tells(2, Obs::LogOpened { log: ORDERS, start: 0, kept: 0 });
+    };
+    assert_eq!(commits(&loses_it), None);
+}

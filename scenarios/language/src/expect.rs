@@ -98,7 +98,7 @@ pub enum Milestone {
 /// The default of `never`: every anomaly of the history that Kafka promises to prevent, and what a cluster owes to those who
 /// can reach it while faults are on. Kafka's transactions are not isolated from each other, so cycles of dependencies are
 /// legal.
-pub(crate) const NEVER_BY_DEFAULT: [Property; 24] = [
+pub(crate) const NEVER_BY_DEFAULT: [Property; 25] = [
     Property::LostWrite,
     Property::Unseen,
     Property::InconsistentOffsets,
@@ -117,6 +117,7 @@ pub(crate) const NEVER_BY_DEFAULT: [Property; 24] = [
     Property::HighWatermarkAdvances,
     Property::IsolatedLeaderEnds,
     Property::MajorityElects,
+    Property::MinInsyncHeld,
     Property::NoNeedlessElection,
     Property::NoNeedlessShrink,
     Property::NoNeedlessStop,

@@ -36,10 +36,12 @@
 //! damaged replicas must not reach that size. A dead broker cannot return stale data. It only counts as unreliable while
 //! it is in the ISR or eligible, and afterwards it is no replica at all.
 //!
-//! The ISR here is the one that ground truth has from the committed metadata. What a leader believes can spare a broker only a
-//! death, never other damage. A cluster cannot hide behind that ISR: `strong-isr`, `no-needless-shrink` and `follower-rejoins`
-//! judge it, and a replica that leaves too small an ISR still counts. Who holds a record is not asked: a leader that has
-//! acknowledged too early holds the only copy, and would be spared the damage that shows it.
+//! Ground truth comes first: what was committed, and whose logs have it. A partition with a committed record that fewer than
+//! `min.insync.replicas` replicas had is spared no loss of data, because that loss shows the bug (`min-insync-held`).
+//!
+//! Where the copies are there, one of them must also be electable, and only the committed metadata says that. What a leader
+//! believes can spare a broker only a death. `strong-isr`, `no-needless-shrink` and `follower-rejoins` judge the committed ISR,
+//! and a replica that leaves too small an ISR still counts.
 //!
 //! A replica is whole if it runs under its last registration and has no damage. A damaged replica is whole again once it
 //! has registered again and is back in the ISR: it has fetched what it had lost. Voters are not replaced (no KIP-853): the
@@ -56,7 +58,7 @@ use tribunal_language::plan::Plan;
 use tribunal_model::Scene;
 use tribunal_protocol::{Str, Uuid};
 
-use self::facts::{broker_epoch, in_sync, is_being_removed, is_registered, known};
+use self::facts::{broker_epoch, in_sync, is_being_removed, is_registered, known, lacks_copies};
 use super::build::ADMIN;
 use super::faults::SimKernel;
 use super::moves::Moves;
@@ -389,7 +391,7 @@ impl Atlas {
         if dies && !self.may_die(kernel, node) {
             return false;
         }
-        hit.iter().all(|&id| {
+        hit.iter().filter(|&&id| !lacks_copies(kernel, id)).all(|&id| {
             let enough = dies || self.suspects_beside(kernel, node, id) + 1 < self.min_isr(kernel, id);
             // With enough sound replicas, no change that the leader has asked for can leave the partition to damaged ones.
             let counts = |&member: &NodeId| !dies || !is_being_removed(kernel, id, member);
@@ -429,7 +431,7 @@ impl Atlas {
             let mut eligible = state.isr.iter().map(|&id| NodeId(id as u32)).chain(self.eligible(kernel, id));
             // A replica out of sync counts too: an earlier fetch may still bring it into the ISR and cost others their
             // eligibility.
-            let loses = self.moves.replicas(kernel, id).contains(&node);
+            let loses = self.moves.replicas(kernel, id).contains(&node) && !lacks_copies(kernel, id);
             if !loses || !self.others(kernel, node, id).any(|other| self.is_damaged(kernel, other, id)) {
                 return true;
             }

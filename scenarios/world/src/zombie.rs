@@ -37,6 +37,7 @@ impl Faults {
         let zombie = kernel.fork(was, Node::Zombie(Box::new(broker.clone()), Limits { was, is_voter }));
         // A leader that does not know of the successor rightly counts fetches that the model cannot see.
         kernel.judge_mut().refinement.iter_mut().for_each(|model| model.on_loss(was));
+        kernel.judge_mut().service.iter_mut().for_each(|service| service.on_zombie(was));
         self.zombies.insert(zombie, was);
         self.schedule(kernel, kernel.now() + POLL, Task::Wake(zombie));
     }

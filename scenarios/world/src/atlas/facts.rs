@@ -6,6 +6,11 @@ use tribunal_contract::NodeId;
 use crate::faults::SimKernel;
 use crate::node::Node;
 
+/// Whether the logs show that a leader has committed records without the copies that it has promised.
+pub(super) fn lacks_copies(kernel: &SimKernel, id: TopicIdPartition) -> bool {
+    kernel.judge().service.as_ref().is_some_and(|service| service.has_too_few_copies(id))
+}
+
 /// The members of the ISR in the newest committed state.
 pub(super) fn in_sync(kernel: &SimKernel, id: TopicIdPartition) -> impl Iterator<Item = NodeId> {
     kernel.judge().partitions.get(&id).into_iter().flat_map(|state| &state.isr).map(|&member| NodeId(member as u32))

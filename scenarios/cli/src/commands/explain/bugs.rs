@@ -64,7 +64,10 @@ pub(super) fn known(bug: Bug) -> (&'static [Property], &'static str) {
             "fast-failovers-lose-nothing-by-fetch-truncation",
         ),
         Bug::Kafka13194 => (&[P::CompactionBelowHighWatermark], "compaction-amid-failures-keeps-newest-records"),
-        Bug::Kafka15583 => (&[P::ElrHoldsHighWatermark, P::LeaderCompleteness], "writes-below-min-insync-are-refused"),
+        Bug::Kafka15583 => (
+            &[P::ElrHoldsHighWatermark, P::MinInsyncHeld, P::LeaderCompleteness],
+            "writes-below-min-insync-are-refused",
+        ),
         Bug::BareLetter => (&[P::DeadLetterIntact], "failed-records-become-dead-letters"),
         Bug::DualWrite => (&[P::MessageKept], "outbox-survives-crashes-of-its-application"),
         Bug::UpdateBeforeSend => (&[P::MessageKept, P::KeyOrder], "outbox-survives-crashes-of-its-application"),

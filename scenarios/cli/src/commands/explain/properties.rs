@@ -143,6 +143,10 @@ fn reading(property: Property) -> &'static str {
             "\"Space-time\" shows the votes, fetches and heartbeats that the brokers named there exchanged, and \"Faults\"\n\
              what last kept them apart. `tribunal replay FOLDER --log brokerN` prints what a broker decided."
         }
+        P::MinInsyncHeld => {
+            "the message names the replicas that had the record. \"Partitions\" shows the ISR of that moment: either it was too\n\
+             small to commit anything, or the leader has not waited for a member."
+        }
         P::NoNeedlessStop => {
             "the message has the broker's own reason. `tribunal replay FOLDER --log brokerN` prints what it did before;\n\
              \"Faults\" shows whether a crash or a power loss left behind what it does not accept."

@@ -1,0 +1,51 @@
+//! min-insync-held: a leader commits a record only once `min.insync.replicas` replicas have had it (KIP-966).
+//!
+//! The logs are counted, and the setting is that of the scenario. No ISR is asked, so a leader and a controller that agree on
+//! a wrong one do not hide each other.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{NodeId, Time};
+
+use super::{ending, violation};
+use crate::{Property, Truth, Violation};
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct Copies {
+    /// The brokers whose old machine fetches too. Nobody sees its logs.
+    pub(super) doubled: BTreeSet<NodeId>,
+    /// The first commit of each partition that too few replicas had.
+    pub(super) scarce: BTreeMap<TopicIdPartition, Violation>,
+}
+
+impl Copies {
+    /// `leader` exposes the records below `end`.
+    pub(super) fn exposed(
+        &mut self,
+        (at, leader): (Time, NodeId),
+        id: TopicIdPartition,
+        end: i64,
+        min_insync: u32,
+        truth: &Truth,
+    ) {
+        let Some(partition) = truth.partition(id).filter(|_| end > 0) else { return };
+        // A leader may not know yet that a reassignment has added replicas.
+        let least = partition.fewest_replicas.min(min_insync as usize);
+        // A replica may have lost the records while the fetch that reports them was on its way.
+        let has_had = |node: &NodeId| partition.longest(*node) >= end || self.doubled.contains(node);
+        let holders = || partition.replicas().map(|(node, _)| node).filter(has_had);
+        if holders().count() >= least || self.scarce.contains_key(&id) {
+            return;
+        }
+        let names = &truth.names;
+        let holders = names.of_brokers(&holders().map(|node| node.0 as i32).collect::<Vec<_>>());
+        let what = format!("commits offset {}, which has reached only {holders}", end - 1);
+        let detail = format!(
+            "{}: {} {what}, and min.insync.replicas is {min_insync}",
+            names.of_partition(id),
+            names.of_node(leader)
+        );
+        self.scarce.insert(id, ending(violation(Property::MinInsyncHeld, Some(id), at, leader, detail), at, what));
+    }
+}
