@@ -118,8 +118,8 @@ tribunal_common::named! {
             NoNeedlessElection = "no-needless-election", "No leader is replaced, and no broker is fenced, while it can reach the controller and a majority of the voters.";
             NoNeedlessShrink = "no-needless-shrink", "No replica leaves the ISR while nothing keeps it from its leader and the controller, unless it appends and the leader appends faster.";
             NoNeedlessStop = "no-needless-stop", "A broker stops, refuses to start or takes its log directory offline only on command, if its disk has failed since the process started, or after corruption or a failed sync.";
-            RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound. Compacted topics are not judged, nor are ages if clocks jump or timestamps come from a file.";
-            ServedInTime = "served-in-time", "A producer that sends valid records to a partition with enough in-sync replicas has one acknowledged within a bound, unless it uses transactions.";
+            RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound. Ages are not judged if clocks jump or timestamps come from a file.";
+            ServedInTime = "served-in-time", "A producer that sends valid records to a partition with enough in-sync replicas has one acknowledged within a bound. With transactions, every other partition must be writable too.";
             TransactionTimesOut = "transaction-times-out", "A coordinator that can write ends a transaction within a bound after its `transaction.timeout.ms` (KIP-98).";
         }
         Liveness {

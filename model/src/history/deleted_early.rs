@@ -19,6 +19,10 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         if lived >= age || analysis.was_replaced(ack.partition, ack.offset, ack.sent, at) {
             continue;
         }
+        // A segment is as old as the newest record that compaction has left in it.
+        if analysis.is_compacted(ack.partition, ack.offset, at) {
+            continue;
+        }
         cases.add(analysis, Property::RetainedAsSet, ack.partition, || {
             let (called, who) = (analysis.called(ack.partition), analysis.names.of_node(node));
             let detail = format!(

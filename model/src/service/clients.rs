@@ -77,12 +77,9 @@ impl Clients {
     #[inline]
     pub(super) fn observe(&mut self, at: Time, node: NodeId, obs: &ClientObs) {
         match *obs {
-            ClientObs::Send { .. } if !self.transactional.is_empty() && self.transactional.contains(&node) => {}
             ClientObs::Send { id, partition, .. } => self.open.entry(node).or_default().send(at, id, partition),
-            // A transaction needs its coordinator too, whose replicas are not looked at.
             ClientObs::TransactionBegun { .. } => {
                 self.transactional.insert(node);
-                self.open.remove(&node);
             }
             ClientObs::Opened(ClientKind::Producer { resends_after, .. }) => {
                 self.resends_after.insert(node, resends_after);
@@ -102,7 +99,9 @@ impl Clients {
             ClientObs::Failed { id, error, .. } => {
                 let error = ErrorCode::from_code(error);
                 let partition = self.open.get_mut(&node).and_then(|open| open.end(at, id));
-                if let Some(partition) = partition.filter(|_| !INVALID.contains(&error)) {
+                // The records of a transaction fail when it is aborted, which the application may want.
+                let counts = !INVALID.contains(&error) && !self.transactional.contains(&node);
+                if let Some(partition) = partition.filter(|_| counts) {
                     let failures =
                         self.failures.entry((partition, node)).or_insert(Failures { first: at, last: at, error });
                     (failures.last, failures.error) = (at, error);
@@ -141,6 +140,12 @@ impl Clients {
                 (look.now.since(*since) > limits.acknowledge).then_some(*since)
             };
             for (&producer, since) in self.open.iter().filter_map(|(node, open)| Some((node, waits(open)?))) {
+                let ready = if self.transactional.contains(&producer) {
+                    all_writable(look, topics, producer)
+                } else {
+                    Some(since)
+                };
+                let Some(since) = ready.map(|ready| ready.max(since)) else { continue };
                 if let Some((calm, who)) = writable(look, topics, partition, producer) {
                     let lasts = look.now.since(calm.max(since));
                     if lasts > bound(producer) {
@@ -202,6 +207,14 @@ fn writable<S: Scene>(
     let who = format!("it, the leader {} and the ISR ({})", names.of_node(leader), names.of_brokers(&state.isr));
     // Until the ISR shrank, records may have waited for a replica that was disturbed.
     Some((calm.max(elected).max(partition.shrunk_at), who))
+}
+
+/// The time since which every partition can be written to. A record of a transaction waits for its coordinator, and for the
+/// markers of the transaction before.
+fn all_writable<S: Scene>(look: &Look<'_, S>, topics: &BTreeMap<Uuid, TopicFacts>, producer: NodeId) -> Option<Time> {
+    let all = || look.truth.partitions[QUORUM + 1..].iter().filter(|partition| !partition.removed);
+    let among_leaders = look.calm_with_controller(all().filter_map(|partition| Some(leader(partition)?.0)))?;
+    all().try_fold(among_leaders, |since, partition| Some(since.max(writable(look, topics, partition, producer)?.0)))
 }
 
 /// A replica that could lead a partition without a leader, and the time since which it could.

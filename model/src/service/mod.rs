@@ -154,6 +154,11 @@ impl Service {
         self.topics.insert(topic, facts);
     }
 
+    /// A topic was deleted, and created again with the id `new`.
+    pub fn renew_topic(&mut self, old: Uuid, new: Uuid) {
+        self.topics.extend(self.topics.get(&old).cloned().map(|facts| (new, facts)));
+    }
+
     /// Tells the `transaction.timeout.ms` of a transactional id. The timeouts of other ids are not judged.
     pub fn set_transaction_timeout(&mut self, id: Str, timeout: Span) {
         self.timeouts.asked.insert(id, timeout);
@@ -180,9 +185,10 @@ impl Service {
                 self.followers.sent_away(at, *broker);
             }
             Obs::LogStart { log, start, emptied: false } => self.retention.begins(at, node, *log, *start, truth),
-            Obs::Truncated { log, .. } | Obs::LogStart { log, emptied: true, .. } | Obs::LogDeleted { log } => {
-                self.retention.truncated(node, *log)
-            }
+            Obs::Truncated { log, .. }
+            | Obs::LogStart { log, emptied: true, .. }
+            | Obs::LogDeleted { log }
+            | Obs::LogCleaned { log, .. } => self.retention.truncated(node, *log),
             Obs::RecordsDeleted { partition, start, .. } => self.retention.asked(*partition, *start),
             Obs::DeletionAcknowledged { partition, epoch, start } => {
                 for member in self.deletions.acknowledged(at, *partition, (*start, *epoch), truth) {

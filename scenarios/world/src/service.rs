@@ -131,18 +131,18 @@ fn producers(plan: &Plan) -> impl Iterator<Item = &Producer> {
 
 /// The facts of each topic that has an id.
 pub(super) fn topics(plan: &Plan, ids: &BTreeMap<Str, Uuid>) -> BTreeMap<Uuid, TopicFacts> {
-    let facts = |topic: &Topic| TopicFacts { min_insync: topic.min_insync, kept: kept(plan, topic) };
+    let facts = |topic: &Topic| TopicFacts { min_insync: topic.min_insync, kept: Some(kept(plan, topic)) };
     plan.topics.iter().filter_map(|topic| Some((*ids.get(topic.name.as_str())?, facts(topic)))).collect()
 }
 
-/// The records of a topic that retention must keep. `None` if compaction deletes records too. If the records' timestamps or
+/// The records of a topic that retention must keep. Compaction never moves a log start. If the records' timestamps or
 /// the brokers' clocks say nothing about time, `retention.ms` may delete any record and need not delete one.
-fn kept(plan: &Plan, topic: &Topic) -> Option<Kept> {
+fn kept(plan: &Plan, topic: &Topic) -> Kept {
     let from_file = producers(plan).any(|producer| producer.topic == topic.name && producer.file.is_some());
     let clocks_change = plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)));
     let tells_time = !from_file && !clocks_change;
-    if topic.cleanup.compacts() || !topic.cleanup.deletes() {
-        return None;
+    if !topic.cleanup.deletes() {
+        return Kept::default();
     }
     let altered = plan.faults.iter().filter_map(|fault| match &fault.action {
         Action::AlterTopic(alter) if alter.topic == topic.name => Some(alter),
@@ -156,7 +156,7 @@ fn kept(plan: &Plan, topic: &Topic) -> Option<Kept> {
     let skew = plan.cluster.clock_skew.times(2);
     // Where a setting is missing for a time, nothing has to go then.
     let all = |settings: &[Option<u64>]| settings.iter().copied().collect::<Option<Vec<u64>>>()?.into_iter().max();
-    Some(Kept {
+    Kept {
         age: ages
             .iter()
             .flatten()
@@ -165,7 +165,7 @@ fn kept(plan: &Plan, topic: &Topic) -> Option<Kept> {
         bytes: sizes.iter().flatten().min().copied(),
         oldest: all(&ages).filter(|_| tells_time).map(|age| Span::from_millis(age) + skew),
         largest: all(&sizes),
-    })
+    }
 }
 
 /// The nodes of a run's clients.

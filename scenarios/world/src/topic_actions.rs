@@ -1,10 +1,8 @@
 //! Admin requests on topics: DeleteRecords, AlterConfigs, CreatePartitions, and topics that are deleted and created again.
 
-use std::collections::BTreeSet;
-
 use tribunal_language::plan::Plan;
 use tribunal_language::{AlterTopic, Before, DeleteRecords};
-use tribunal_protocol::{Str, Uuid};
+use tribunal_protocol::Str;
 
 use super::build::ADMIN;
 use super::faults::{Faults, SimKernel};
@@ -46,12 +44,14 @@ impl Faults {
         if *admin.topic_ids() == self.ids {
             return;
         }
-        let known: BTreeSet<Uuid> = self.ids.values().copied().collect();
-        self.ids = admin.topic_ids().clone();
-        self.renewed.extend(self.ids.values().filter(|id| !known.contains(id)));
+        let known = std::mem::replace(&mut self.ids, admin.topic_ids().clone());
         self.atlas.name_topics(&self.ids);
         for (name, &id) in &self.ids {
             kernel.judge_mut().invariants.name_topic(id, name);
+            if let Some(&old) = known.get(name).filter(|old| **old != id) {
+                self.renewed.insert(id);
+                kernel.judge_mut().service.iter_mut().for_each(|service| service.renew_topic(old, id));
+            }
         }
     }
 }

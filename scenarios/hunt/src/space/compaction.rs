@@ -17,9 +17,10 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         return;
     }
     let topic = &mut scenario.topics[0];
-    topic.cleanup = match topic.retention_bytes {
-        Some(_) => CleanupPolicy::CompactDelete,
-        None => CleanupPolicy::Compact,
+    topic.cleanup = match Dice::new(seed, "cleanup policy").percent(60) {
+        true => CleanupPolicy::CompactDelete,
+        // The settings of retention must have no effect then.
+        false => CleanupPolicy::Compact,
     };
     topic.segment_bytes = Some(dice.pick(&[2_048, SMALL_SEGMENT]));
     topic.min_dirty_percent = Some(dice.pick(&[1, 10, 50]));
