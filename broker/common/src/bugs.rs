@@ -46,6 +46,7 @@ crate::named! {
         DualWrite = "dual-write", "an application writes a business row and its message in two transactions";
         EarlyCommit = "early-commit", "a listener commits past a failed record before its dead letter is acknowledged";
         EarlyOffsets = "early-offsets", "the offsets of a transaction count before the transaction is committed";
+        EarlyRetention = "early-retention", "retention also deletes the segments that would expire before its next check";
         EarlyRetry = "early-retry", "a listener of a retry topic does not wait until a record is due";
         EndlessRetry = "endless-retry", "a record goes to a retry topic without the number of its attempts";
         ExtraAttempt = "extra-attempt", "a listener does not count the first attempt at a record";
@@ -54,6 +55,7 @@ crate::named! {
         LostProducers = "lost-producers", "a new leader does not know which batches producers have sent to its predecessor";
         NoBackoff = "no-backoff", "a listener takes the milliseconds of its back-off for microseconds";
         OvertakingMessage = "overtaking-message", "after a message has failed, the poller of an outbox sends the next one with its key";
+        RacklessSnapshot = "rackless-snapshot", "a broker that loads a snapshot of the metadata forgets the racks of all brokers";
         Redpanda6018 = "redpanda-6018", "a transaction coordinator answers before its record is committed";
         LostTimeout = "lost-timeout", "a new transaction coordinator sets no timer for the open transactions that it has loaded";
         Redpanda5090 = "redpanda-5090", "a newly elected coordinator serves before it has read what its predecessor had committed";

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::mem;
 
-use tribunal_common::{BrokerConfig, Fx, Io, Obs, TopicIdPartition, rare};
+use tribunal_common::{BrokerConfig, Bugs, Fx, Io, Obs, TopicIdPartition, planted, rare};
 use tribunal_contract::Disk;
 use tribunal_controller::{
     Change, ConfigResource, GroupConfig, MetadataImage, TimestampType, TopicConfig, partition_state,
@@ -170,7 +170,7 @@ impl Parts {
 
     /// Replaces the image by a snapshot, and tells the replicas the differences.
     fn apply_snapshot<D: Disk, F: Fx>(&mut self, end: i64, epoch: i32, content: Bytes, io: &mut Io<'_, D, F>) {
-        let Some(image) = read_snapshot(end, epoch, content) else {
+        let Some(image) = read_snapshot(end, epoch, content, io.cfg.bugs) else {
             return io.fx.halt(UNKNOWN_SNAPSHOT);
         };
         let old = mem::replace(&mut self.image, image);
@@ -237,7 +237,7 @@ pub fn set_strays_aside<D: Disk, F: Fx>(image: &MetadataImage, replicas: &mut Re
     replicas.set_strays_aside(tribunal_quorum::FOLDER, mine, io);
 }
 
-fn read_snapshot(end: i64, epoch: i32, content: Bytes) -> Option<MetadataImage> {
+fn read_snapshot(end: i64, epoch: i32, content: Bytes, bugs: Bugs) -> Option<MetadataImage> {
     let mut records = Vec::new();
     for batch in Batches::new(content) {
         let batch = batch.ok()?;
@@ -246,6 +246,11 @@ fn read_snapshot(end: i64, epoch: i32, content: Bytes) -> Option<MetadataImage> 
         }
         for record in batch.records().ok()? {
             records.push(MetadataRecord::decode(record.ok()?.value?).ok()?.0);
+            if planted!(bugs, RacklessSnapshot)
+                && let Some(MetadataRecord::RegisterBroker(broker)) = records.last_mut()
+            {
+                broker.rack = None;
+            }
         }
     }
     MetadataImage::from_snapshot(end - 1, epoch, &records).ok()

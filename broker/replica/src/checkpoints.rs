@@ -7,7 +7,7 @@ mod forgotten;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tribunal_common::{Fx, Io, Obs, TopicIdPartition, syncs, timers};
+use tribunal_common::{Fx, Io, Obs, TopicIdPartition, planted, syncs, timers};
 use tribunal_contract::{Disk, DiskError, SyncOp, TimerId};
 use tribunal_log::{
     CLEAN_SHUTDOWN_FILE, CLEANER_CHECKPOINT, CleanShutdown, LOG_START_CHECKPOINT, Log, LogConfig, LogError,
@@ -339,7 +339,8 @@ impl Replicas {
             let max_age = io.cfg.producer_id_expiration.as_millis() as i64;
             partition.log.expire_producers(io.now, max_age);
             partition.drop_old_guards();
-            let retained = partition.log.retain(io.now, partition.high_watermark, io.disk);
+            let now = if planted!(io.cfg.bugs, EarlyRetention) { io.now + io.cfg.retention_interval } else { io.now };
+            let retained = partition.log.retain(now, partition.high_watermark, io.disk);
             let start = partition.log.start_offset();
             if start != before {
                 io.fx.observe(Obs::LogStart { log: partition.id, start, emptied: false });

@@ -51,6 +51,8 @@ pub(super) fn known(bug: Bug) -> (&'static [Property], &'static str) {
             "coordinator-loss-amid-a-commit-keeps-its-outcome",
         ),
         Bug::Kafka5376 => (&[P::TransactionIsolation, P::AbortedRead], "transactions-amid-failures-are-atomic"),
+        Bug::EarlyRetention => (&[P::RetainedAsSet], "retention-amid-failures-deletes-only-old-records"),
+        Bug::RacklessSnapshot => (&[P::QuorumStateMachineSafety], "returning-broker-catches-up-by-a-snapshot"),
         Bug::LostTimeout => (&[P::TransactionTimesOut], "abandoned-transaction-times-out"),
         Bug::Redpanda6018 => (&[P::LostWrite], "committed-transaction-outlives-its-coordinator"),
         Bug::Kafka7164 => {
