@@ -1,5 +1,6 @@
 //! Consumer groups: ownership, commits, and what was processed, judged on what coordinators and members report.
 
+mod abandoned;
 mod retention;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,6 +10,7 @@ use tribunal_common::{ClientObs, GroupMember, METADATA_LOG, Obs, TopicIdPartitio
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Str;
 
+use self::abandoned::Abandoned;
 use self::retention::Retention;
 use crate::{Names, Property, Truth, Violation};
 
@@ -67,6 +69,7 @@ struct Group {
     holders: BTreeMap<TopicPartition, BTreeMap<NodeId, Hold>>,
     /// The last answered commit of each partition: generation, offset, and when it was answered.
     answered: BTreeMap<TopicPartition, (i32, i64, Time)>,
+    abandoned: Abandoned,
     /// How often each record was processed, by offset and leader epoch.
     processed: BTreeMap<TopicIdPartition, BTreeMap<(i64, i32), u32>>,
     /// Deleted records that a member was reset to. A log start may go back if its leader fails before it is acknowledged,
@@ -91,8 +94,11 @@ impl Group {
     }
 
     /// How often a group that commits before it processes may get this record.
-    fn deliveries(&self, partition: TopicIdPartition, offset: i64) -> u32 {
-        1 + self.undeleted.iter().filter(|(of, offsets)| *of == partition && offsets.contains(&offset)).count() as u32
+    fn deliveries(&self, partition: TopicIdPartition, offset: i64, names: &Names) -> u32 {
+        let undeleted = self.undeleted.iter().filter(|(of, _)| *of == partition).map(|(_, offsets)| offsets);
+        let rewinds =
+            self.abandoned.rewinds(&(Str::from(names.of_topic(partition).unwrap_or_default()), partition.partition));
+        1 + undeleted.chain(rewinds).filter(|offsets| offsets.contains(&offset)).count() as u32
     }
 }
 
@@ -178,7 +184,8 @@ impl Groups {
                 }
             }
             Obs::OffsetCommitted { group, topic, partition, offset, generation, member, end } if *generation >= 0 => {
-                let Some(known) = self.groups.get(group) else { return Ok(()) };
+                let Some(known) = self.groups.get_mut(group) else { return Ok(()) };
+                known.abandoned.written(&(topic.clone(), *partition), *offset);
                 let begun = known.generations.range(..*end).next_back();
                 match begun {
                     Some((_, newest)) if newest > generation && !known.may_have_begun_again(member) => seen(
@@ -292,11 +299,16 @@ impl Groups {
                     *last = (*generation, offset, at);
                 }
             }
+            ClientObs::CommitAbandoned { group, topic, partition, offset } => {
+                self.groups.entry(group.clone()).or_default().abandoned.note((topic.clone(), *partition), *offset);
+            }
             ClientObs::OffsetFetched { group, generation, topic, partition, offset } => {
                 let key = (topic.clone(), *partition);
                 let known = self.groups.get(group).filter(|known| !known.expired.contains(topic))?;
                 let (before, committed, answered) = *known.answered.get(&key)?;
-                if before < *generation && *offset < committed {
+                let is_rewound =
+                    known.abandoned.rewinds(&key).iter().any(|back| back.contains(offset) && committed <= back.end);
+                if before < *generation && *offset < committed && !is_rewound {
                     let (who, when) = (names.of_node(node), names.seconds(answered));
                     let given = if *offset < 0 { "no offset".to_owned() } else { format!("offset {offset}") };
                     let detail = format!(
@@ -439,7 +451,7 @@ impl Groups {
                     }
                     let again: Vec<_> = processed
                         .iter()
-                        .filter(|((offset, _), times)| **times > group.deliveries(*partition, *offset))
+                        .filter(|((offset, _), times)| **times > group.deliveries(*partition, *offset, names))
                         .collect();
                     if let Some(((first, _), times)) = again.first() {
                         let called = names.of_partition(*partition);

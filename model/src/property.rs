@@ -23,7 +23,7 @@ tribunal_common::named! {
     /// When it is judged.
     in kind: PropertyKind {
         Invariant {
-            CommittedOffsetsKept = "committed-offsets-kept", "The new owner of a partition never gets an offset older than one whose commit was acknowledged in an earlier generation. Offsets expire only after their retention, and while no member reads their topic (KIP-211).";
+            CommittedOffsetsKept = "committed-offsets-kept", "The new owner of a partition never gets an offset older than one whose commit was acknowledged in an earlier generation, unless a commit that lost its connection was written after it. Offsets expire only after their retention, and while no member reads their topic (KIP-211).";
             CompactionBelowHighWatermark = "compaction-below-high-watermark", "Compaction touches no record at or above the high watermark.";
             CompactionKeepsMarkers = "compaction-keeps-markers", "Compaction removes the marker of a transaction only after every batch of the transaction (KAFKA-8351).";
             CompactionKeepsOffsets = "compaction-keeps-offsets", "Records that compaction keeps have their old offsets, leader epochs and order.";

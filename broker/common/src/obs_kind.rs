@@ -13,6 +13,7 @@ crate::named! {
         BrokerUnfenced = "broker-unfenced", "the controller has unfenced a broker";
         BrokerUnregistered = "broker-unregistered", "the controller has unregistered a broker";
         ClientOpened = "client-opened", "an application has opened a client";
+        CommitAbandoned = "commit-abandoned", "a group's member has lost the connection of a commit, which may still be written";
         CommitAnswered = "commit-answered", "a group's member was answered that its commit is written";
         CommitFetched = "commit-fetched", "a group's member was told the committed offset of a partition that it now owns";
         ConsumerAssigned = "consumer-assigned", "a consumer was assigned its partitions";

@@ -180,6 +180,7 @@ impl History {
             | ClientObs::PartitionsRevoked { .. }
             | ClientObs::PartitionsLost { .. }
             | ClientObs::OffsetCommitted { .. }
+            | ClientObs::CommitAbandoned { .. }
             | ClientObs::OffsetFetched { .. }
             | ClientObs::Opened(_)
             | ClientObs::Processed { .. }

@@ -329,3 +329,22 @@ fn a_static_member_may_take_what_the_one_that_it_replaces_still_holds() {
     // Two processes with one member id are no replacement.
     assert_eq!(begun().takes(B, "a", 1, 0), Some(Property::OneOwnerPerGeneration));
 }
+
+#[test]
+fn only_an_abandoned_commit_that_is_written_late_takes_offsets_back() {
+    let judged = |abandoned: i64, written: [i64; 2]| {
+        let (mut told, (topic, partition)) = (Told::new(true), orders(0));
+        told.begins(1, 1, &[("a", &[0])]);
+        told.client(A, ClientObs::CommitAbandoned { group: g(), topic, partition, offset: abandoned });
+        told.writes(1, written[0], 2);
+        told.writes(1, written[1], 3);
+        told.answered(1, 7);
+        told.processes(5, 0);
+        told.processes(5, 0);
+        (told.fetched(2, 5), told.end().pop().map(|(property, _)| property))
+    };
+    let broken = (Some(Property::CommittedOffsetsKept), Some(Property::GroupRepeated));
+    assert_eq!(judged(5, [7, 5]), (None, None));
+    assert_eq!(judged(5, [5, 7]), broken, "the newer commit is lost");
+    assert_eq!(judged(4, [7, 5]), broken, "the member has sent its commits out of order");
+}

@@ -29,7 +29,8 @@ pub(crate) struct Batch {
     ids: Vec<CommitId>,
 }
 
-/// The commits of a member. At most one request is in flight, so that an older offset never follows a newer one.
+/// The commits of a member. At most one request is in flight, so that an older offset follows a newer one only if its
+/// connection was lost.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Commits {
     next: CommitId,
@@ -189,8 +190,17 @@ impl GroupConsumer {
         }
     }
 
+    /// Handles the loss of a commit's connection.
+    pub(super) fn commit_lost<F: Fx>(&mut self, batch: Batch, io: &mut ClientIo<'_, F>) {
+        for ((topic, partition), (offset, _)) in batch.offsets.clone() {
+            let group = self.config.group.clone();
+            io.fx.observe(Obs::Client(ClientObs::CommitAbandoned { group, topic, partition, offset }));
+        }
+        self.commit_again(batch, io);
+    }
+
     /// Retries a commit, if the member is still in the generation in which the commit was requested.
-    pub(super) fn commit_again<F: Fx>(&mut self, batch: Batch, io: &mut ClientIo<'_, F>) {
+    fn commit_again<F: Fx>(&mut self, batch: Batch, io: &mut ClientIo<'_, F>) {
         self.commits.in_flight = false;
         if !self.counts(&batch) {
             return self.commit_done(&batch, Err(ErrorCode::IllegalGeneration), io);

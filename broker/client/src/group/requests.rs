@@ -192,7 +192,7 @@ impl GroupConsumer {
                 }
                 GroupCall::ConsumerHeartbeat { .. } => self.consumer_heartbeat_lost(io),
                 GroupCall::Leave => self.on_left(),
-                GroupCall::Commit(batch) => self.commit_again(batch, io),
+                GroupCall::Commit(batch) => self.commit_lost(batch, io),
                 GroupCall::Offsets { .. } => self.placing = false,
             }
         }

@@ -232,6 +232,17 @@ pub enum ClientObs {
     },
     /// An application has done something with its outbox.
     Outbox(OutboxObs),
+    /// A member has lost or closed the connection of a commit that has no answer. The coordinator may still write it.
+    CommitAbandoned {
+        /// The group's id.
+        group: Str,
+        /// The topic's name.
+        topic: Str,
+        /// The partition's number.
+        partition: i32,
+        /// The next offset to be processed.
+        offset: i64,
+    },
 }
 
 /// The outcome of a transaction, as its producer knows it.
@@ -259,6 +270,7 @@ impl ClientObs {
             ClientObs::OffsetCommitted { .. } => ObsKind::CommitAnswered,
             ClientObs::OffsetFetched { .. } => ObsKind::CommitFetched,
             ClientObs::AttemptFailed { .. } => ObsKind::AttemptFailed,
+            ClientObs::CommitAbandoned { .. } => ObsKind::CommitAbandoned,
             ClientObs::GivenUp { .. } => ObsKind::RecordGivenUp,
             ClientObs::Headers { .. } => ObsKind::HeadersRead,
             ClientObs::Outbox(OutboxObs::Opened) => ObsKind::OutboxOpened,

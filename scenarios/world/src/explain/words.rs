@@ -165,6 +165,10 @@ fn client_told(client: &ClientObs) -> Option<Told> {
         ClientObs::Send { .. } | ClientObs::Polled { .. } | ClientObs::Processed { .. } | ClientObs::Opened(_) => None,
         ClientObs::Headers { .. } => None,
         ClientObs::Outbox(ref outbox) => Some(Told { text: outbox_told(outbox)?.to_owned(), ..Told::default() }),
+        ClientObs::CommitAbandoned { ref topic, partition, offset, .. } => {
+            let text = format!("gets no answer to its commit of offset {offset} of {topic}/{partition}");
+            Some(Told { text, ..Told::default() })
+        }
         ClientObs::AttemptFailed { partition, offset, .. } => {
             of(partition, Some(offset), format!("fails at offset {offset}"))
         }
