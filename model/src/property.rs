@@ -55,7 +55,7 @@ tribunal_common::named! {
             QuorumMonotonicHighWatermark = "quorum-monotonic-high-watermark", "The metadata high watermark never goes back, neither in a running member nor from one leader to the next.";
             QuorumSingleLeader = "quorum-single-leader", "All members that know a quorum leader of an epoch know the same one.";
             QuorumSnapshotAtLogStart = "quorum-snapshot-at-log-start", "A metadata log begins where a snapshot of committed records ends.";
-            QuorumStateMachineSafety = "quorum-state-machine-safety", "Every node applies the same metadata record at an offset, and snapshots of one end are equal.";
+            QuorumStateMachineSafety = "quorum-state-machine-safety", "Every node applies the same metadata record at an offset, snapshots of one end are equal, and a snapshot loses nothing of the metadata.";
             QuorumVoteSafety = "quorum-vote-safety", "A voter votes for at most one candidate in an epoch, even across a restart.";
             ReplacedReplicasHeld = "replaced-replicas-held", "A reassignment removes replicas only when every replica that stays is in sync, and one of them holds every committed record (KIP-455).";
             RefinesKip320 = "refines-kip-320", "Each step of a partition's replicas is one that the abstract model of KIP-320 allows (judged with --check-refinement).";
@@ -100,7 +100,7 @@ tribunal_common::named! {
             MessageKept = "message-kept", "A message that an application with an outbox has accepted is acknowledged or in its table, where one that has failed for good is reported. A transactional outbox has a message if and only if it has the business row.";
             NonmonotonicPoll = "nonmonotonic-poll", "From one poll of a consumer to the next, offsets go back or repeat.";
             NonmonotonicSend = "nonmonotonic-send", "From one transaction of a producer to the next, or from one record to the next if its order is promised, offsets go back or repeat.";
-            OffsetLookup = "offset-lookup", "A consumer begins at the offset that its reset policy names: the log start, the log end, or the first record from a time on (KIP-79, KIP-207). At the end, leaders answer lookups by time as their files say.";
+            OffsetLookup = "offset-lookup", "A consumer begins at the offset that its reset policy names: the log start, the log end, or the first record from a time on (KIP-79, KIP-207). After a truncation it goes back to where the logs diverge (KIP-320). At the end, leaders answer lookups by time as their files say.";
             OneSender = "one-sender", "No poller of an outbox sends a message while another one may still be delivering it, except right after a pause of their process.";
             PollSkip = "poll-skip", "From one poll of a consumer to the next, a record known to exist is skipped.";
             PrecommittedRead = "precommitted-read", "A transaction polls a record that it has sent itself.";
@@ -115,17 +115,19 @@ tribunal_common::named! {
             IsolatedLeaderEnds = "isolated-leader-ends", "A quorum leader without contact to a majority resigns, and a partition leader without contact to the controller is replaced, within a bound.";
             MajorityElects = "majority-elects", "A majority of voters that can reach each other has a leader within a bound. A voter that has lost its metadata log counts once it has fetched it again.";
             MinInsyncHeld = "min-insync-held", "A leader commits a record of a scenario's topic only once the logs of `min.insync.replicas` replicas have reached it, whatever the ISR says (KIP-966).";
-            NoNeedlessElection = "no-needless-election", "No leader is replaced, and no broker is fenced, while it can reach the controller and a majority of the voters.";
+            NoNeedlessElection = "no-needless-election", "No leader is replaced, and no broker is fenced, while it can reach the controller and a majority of the voters. The preferred replica may take over only if the scenario has such elections.";
             NoNeedlessShrink = "no-needless-shrink", "No replica leaves the ISR while nothing keeps it from its leader and the controller, unless it appends and the leader appends faster.";
             NoNeedlessStop = "no-needless-stop", "A broker stops, refuses to start or takes its log directory offline only on command, if its disk has failed since the process started, or after corruption or a failed sync.";
+            ReplicasSpread = "replicas-spread", "The controller places the replicas of a new partition on as many racks as it can (KIP-36).";
             RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound. Ages are not judged if clocks jump or timestamps come from a file.";
             ServedInTime = "served-in-time", "A producer that sends valid records to a partition with enough in-sync replicas has one acknowledged within a bound. With transactions, every other partition must be writable too.";
+            StalledFollowerLeaves = "stalled-follower-leaves", "A follower that lacks records and fetches none leaves the ISR within a bound, while its leader can reach the controller.";
             TransactionTimesOut = "transaction-times-out", "A coordinator that can write ends a transaction within a bound after its `transaction.timeout.ms` (KIP-98).";
         }
         Liveness {
             AnswersAgree = "answers-agree", "At the end, brokers describe producers and sizes as their files have them, and partitions, settings and the quorum as they are.";
             AtMost = "at-most", "Nothing happens more often than the scenario says (`at_most`).";
-            FilesAgree = "files-agree", "At the end, the indexes of offsets, times and aborted transactions on an unharmed disk agree with the batches, and no file or handle is left behind.";
+            FilesAgree = "files-agree", "At the end, the indexes of offsets, times and aborted transactions on an unharmed disk agree with the batches, no batch exceeds `max.message.bytes`, and no file or handle is left behind.";
             HangingTransaction = "hanging-transaction", "After the cluster is healed, a transaction stays open that no coordinator knows, so the last stable offset no longer advances.";
             GroupStuck = "group-stuck", "After the cluster is healed, a group does not read its partitions to their ends within the bound (`group_within`).";
             StaticMemberFenced = "static-member-fenced", "A static member is told that it is replaced (FENCED_INSTANCE_ID) and ends, although no other process has its instance id.";

@@ -326,6 +326,13 @@ impl<'a> Analysis<'a> {
         Some(CauseStep { at: exposure.at, node: exposure.node, text: format!("commits it at offset {offset}") })
     }
 
+    /// The offset from which the only unclean election of a partition has taken records back. None if records were deleted by `at`,
+    /// because a leader then may not know where old epochs end.
+    pub(super) fn divergence(&self, partition: PartitionRef, at: Time) -> Option<i64> {
+        let truth = self.truth_of(partition).filter(|truth| truth.unclean_elections == 1)?;
+        truth.committed.first_void().filter(|_| self.log_start_by(partition, at) == Some(0))
+    }
+
     /// The end of what was committed by `at`. None without ground truth.
     pub(super) fn committed_by(&self, partition: PartitionRef, at: Time) -> Option<i64> {
         Some(self.truth_of(partition)?.committed.end_by(at))

@@ -6,11 +6,16 @@
 //! | at the latest | begin beyond what is committed, or below what was committed before it asked |
 //! | at a time | leave out a record of that time or later, or begin at an earlier one |
 //! | at the greatest timestamp | begin at an older record than one that was committed before it asked |
+//! | at one of these three, and reads committed records | begin behind a record of a transaction that is still open |
+//! | again, after an unclean election has truncated the log | go back below the point at which the logs diverge (KIP-320) |
 //!
 //! A leader that was replaced and does not know it yet answers from an older log. So only what every node knew that took
 //! itself for the leader counts as committed before.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
+
+use tribunal_contract::Time;
 
 use super::analysis::{Analysis, Cases};
 use super::{Op, OpKind, PartitionRef, Promises};
@@ -25,6 +30,8 @@ pub enum Begin {
     Latest,
     /// The record with the greatest timestamp, or the end if that record is not committed yet.
     MaxTimestamp,
+    /// Any offset up to the last stable one.
+    Stable,
     /// The first record with this timestamp or a later one, in milliseconds since the Unix epoch.
     Time(i64),
 }
@@ -38,13 +45,27 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
     }
     let records = polled(analysis, promises);
     let mut cases = Cases::new();
-    let mut begun = BTreeSet::new();
+    let (mut begun, mut numbers) = (BTreeSet::new(), BTreeSet::new());
     for Op { at, node, kind } in analysis.history.ops().iter().copied() {
+        if let OpKind::Reset { partition, offset, truncated: true } = kind
+            && let Some(diverged) = analysis.divergence(partition, at).filter(|diverged| offset < *diverged)
+        {
+            cases.add(analysis, Property::OffsetLookup, partition, || {
+                let (called, who) = (analysis.called(partition), analysis.names.of_node(node));
+                let detail = format!(
+                    "{called}: {who} goes back to {offset} after a truncation, and the logs diverge at {diverged}"
+                );
+                Violation { node: Some(node), ..analysis.violation(Property::OffsetLookup, partition, at, detail) }
+            });
+        }
         let OpKind::Assigned { partition, offset } = kind else { continue };
         let Some(&(asked, begin)) = promises.begins.get(&node).filter(|_| begun.insert((node, partition))) else {
             continue;
         };
-        let is_renewed = promises.renewed.contains(&analysis.history.partition(partition).topic);
+        let id = analysis.history.partition(partition);
+        // A consumer that has read the deleted topic needs no lookup to find the beginning of the new one.
+        let starts_over = !numbers.insert((node, id.partition)) && begin == Begin::Earliest;
+        let is_renewed = promises.renewed.contains(&id.topic) && !starts_over;
         if analysis.has_lost(partition) || is_renewed {
             // On a topic that was made again, the consumer asks later, for a later time. And ListOffsets names no topic id, so
             // a broker that lags behind answers for the deleted topic.
@@ -70,6 +91,8 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             Begin::Latest if offset > committed => Some(format!("{committed} is the end of what is committed")),
             Begin::Latest if offset < known => Some(format!("{known} was committed before it asked")),
             Begin::Latest => None,
+            Begin::Stable => first_open(analysis, partition, start..offset, at)
+                .map(|open| format!("the transaction of offset {open} is open")),
             Begin::MaxTimestamp => {
                 let newest = there(start, known).max_by_key(|&(_, offset, timestamp)| (timestamp, -offset));
                 newest.zip(first).filter(|(newest, first)| first.2 < newest.2).map(|(newest, first)| {
@@ -94,6 +117,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
                 Begin::Earliest => "the earliest offset".to_owned(),
                 Begin::Latest => "the latest offset".to_owned(),
                 Begin::MaxTimestamp => "the greatest timestamp".to_owned(),
+                Begin::Stable => "a stable offset".to_owned(),
                 Begin::Time(time) => format!("the first offset of time {time}"),
             };
             let (called, who) = (analysis.called(partition), analysis.names.of_node(node));
@@ -102,6 +126,15 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         });
     }
     cases.into(violations);
+}
+
+/// The first of these offsets whose transaction is still open at `at`: it is committed with a record that is sent later.
+fn first_open(analysis: &Analysis, partition: PartitionRef, offsets: Range<i64>, at: Time) -> Option<i64> {
+    let committed =
+        || analysis.acks.iter().filter(|ack| !analysis.may_be_left_out(ack.partition, ack.offset, ack.value));
+    let open: BTreeSet<usize> = committed().filter(|ack| ack.sent > at).filter_map(|ack| ack.transaction).collect();
+    let mut here = committed().filter(|ack| ack.partition == partition && offsets.contains(&ack.offset));
+    here.find(|ack| ack.transaction.is_some_and(|one| open.contains(&one))).map(|ack| ack.offset)
 }
 
 /// What clients have polled, in order.

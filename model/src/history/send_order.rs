@@ -6,7 +6,8 @@
 //! sent, so values may repeat. A value that two producers sent tells nothing, and a producer that restarts counts as
 //! another one, since it has another producer id. Without idempotence a record may be in the log again behind later ones;
 //! then only the first place of a value counts, and nothing where compaction or deletion may have removed that one. A batch that a
-//! leader took again, because its log begins above the first one, does not count either.
+//! leader took again, because its log begins above the first one, does not count either, nor does a record that a producer
+//! without idempotence has given up: its request may still be on its way.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +15,7 @@ use tribunal_contract::NodeId;
 use tribunal_protocol::Uuid;
 
 use super::analysis::{Analysis, Cases};
-use super::{OpKind, PartitionRef, Promises, ValueRef};
+use super::{Op, OpKind, PartitionRef, Promises, ValueRef};
 use crate::{Property, Violation};
 
 /// A producer and its incarnation.
@@ -42,6 +43,8 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
     }
     polled.sort();
     let sent = sent(analysis);
+    let failed = |op: &Op| if let OpKind::Failed { id, .. } = op.kind { Some((op.node, id)) } else { None };
+    let given_up: BTreeSet<(NodeId, u64)> = analysis.history.ops().iter().filter_map(failed).collect();
     let mut cases = Cases::new();
     let mut next: BTreeMap<(PartitionRef, Source), (u64, i64, ValueRef)> = BTreeMap::new();
     let mut oldest: BTreeMap<(PartitionRef, Source), u64> = BTreeMap::new();
@@ -74,7 +77,12 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             continue;
         }
         let is_compacted = promises.compacted.contains_key(&analysis.history.partition(partition).topic);
-        let mut is_first = || ids.len() == 1 && !is_compacted && seen.insert((partition, value));
+        let mut is_first = || {
+            ids.len() == 1
+                && !is_compacted
+                && !given_up.contains(&(producer, ids[0]))
+                && seen.insert((partition, value))
+        };
         if !(idempotent || promises.ordered.contains(&producer) && is_first()) {
             continue;
         }

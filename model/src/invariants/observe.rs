@@ -289,6 +289,7 @@ impl Invariants {
             partition.shrunk_at = at;
         }
         if state.unclean {
+            partition.unclean_elections += 1;
             (partition.void_below, partition.awaits_unclean_leader) = (state.leader_epoch, true);
         }
         partition.state = Some((offset, state.clone()));

@@ -35,6 +35,8 @@ pub(super) struct Elections {
     fences: BTreeMap<i32, i64>,
     /// The time at which an administrator, or the broker itself, last asked for its leaders to be moved.
     unsettled: BTreeMap<i32, Time>,
+    /// Whether nobody asks for elections of preferred replicas.
+    pub(super) never_preferred: bool,
     /// The number of quorum leaders that were looked at.
     seen: usize,
     /// The time since which no quorum leader has had contact to a majority.
@@ -55,8 +57,8 @@ impl Elections {
         }
         let before = std::mem::replace(known, new);
         let stays = state.replicas.contains(&before.leader);
-        // The preferred replica may take over at any time.
-        if before.leader >= 0 && before.leader != new.leader && stays && state.replicas.first() != Some(&new.leader) {
+        let is_wanted = !self.never_preferred && state.replicas.first() == Some(&new.leader);
+        if before.leader >= 0 && before.leader != new.leader && stays && !is_wanted {
             let (partition, from, to) = (state.partition, before.leader, new.leader);
             self.replaced.push(Replaced { at, partition, from, to });
         }

@@ -12,6 +12,7 @@ mod copies;
 mod deletions;
 mod leaders;
 mod log_starts;
+mod racks;
 mod replicas;
 mod retention;
 mod stops;
@@ -19,7 +20,7 @@ mod timeouts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_common::{Obs, QuorumRole, TopicIdPartition};
+use tribunal_common::{ClientKind, ClientObs, Obs, QuorumRole, TopicIdPartition};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::{Str, Uuid};
 
@@ -31,6 +32,7 @@ use copies::Copies;
 use deletions::Deletions;
 use leaders::Elections;
 use log_starts::LogStarts;
+use racks::Racks;
 use replicas::Followers;
 pub use retention::Kept;
 use stops::Stops;
@@ -114,6 +116,7 @@ pub struct Service {
     elections: Elections,
     followers: Followers,
     log_starts: LogStarts,
+    racks: Racks,
     retention: retention::Retention,
     stops: Stops,
     timeouts: Timeouts,
@@ -142,6 +145,7 @@ impl Service {
             elections: Elections::default(),
             followers: Followers::default(),
             log_starts: LogStarts::default(),
+            racks: Racks::default(),
             retention: retention::Retention::default(),
             stops: Stops::default(),
             timeouts: Timeouts::default(),
@@ -159,6 +163,16 @@ impl Service {
         self.topics.extend(self.topics.get(&old).cloned().map(|facts| (new, facts)));
     }
 
+    /// Tells the rack of each broker. Without racks, placement is not judged.
+    pub fn set_racks(&mut self, racks: impl IntoIterator<Item = (NodeId, String)>) {
+        self.racks.of = racks.into_iter().collect();
+    }
+
+    /// Tells whether an administrator or the controller's timer may elect preferred replicas. At first they may.
+    pub fn set_preferred_elections(&mut self, may: bool) {
+        self.elections.never_preferred = !may;
+    }
+
     /// Tells the `transaction.timeout.ms` of a transactional id. The timeouts of other ids are not judged.
     pub fn set_transaction_timeout(&mut self, id: Str, timeout: Span) {
         self.timeouts.asked.insert(id, timeout);
@@ -169,6 +183,11 @@ impl Service {
     pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, truth: &Truth) {
         self.log_starts.observe(at, node, obs);
         match obs {
+            // An application may elect leaders and place replicas as it likes.
+            Obs::Client(ClientObs::Opened(ClientKind::Admin | ClientKind::Connection)) => {
+                self.set_preferred_elections(true);
+                self.set_racks([]);
+            }
             Obs::Client(client) => self.clients.observe(at, node, client),
             Obs::HighWatermark { partition, value, leader: true } => {
                 if let Some(topic) = self.topics.get(&partition.topic).filter(|topic| topic.min_insync > 1) {
@@ -177,6 +196,7 @@ impl Service {
             }
             Obs::PartitionCommitted { state, .. } => {
                 self.elections.committed(at, state);
+                self.racks.committed(at, node, state, truth);
                 self.followers.committed(at, state);
             }
             Obs::BrokerFenced { offset, broker } => self.elections.fenced(at, *offset, *broker),
@@ -243,6 +263,7 @@ impl Service {
     pub fn look(&mut self, now: Time, truth: &Truth, scene: &impl Scene) -> Vec<Violation> {
         let look = Look { now, truth, scene, controller: controller(truth, scene) };
         let mut found: Vec<Violation> = self.copies.scarce.values().cloned().collect();
+        found.extend(self.racks.look(truth));
         self.stops.look(&look, &mut found);
         self.elections.look(&look, &self.limits, &mut found);
         found.extend(self.brokers.look(&look, &self.limits));

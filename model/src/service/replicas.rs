@@ -1,5 +1,5 @@
-//! high-watermark-advances, follower-rejoins and no-needless-shrink: what replication owes to replicas that are alive and
-//! connected.
+//! high-watermark-advances, follower-rejoins, no-needless-shrink and stalled-follower-leaves: what replication owes to
+//! replicas that are alive and connected.
 
 use std::collections::BTreeMap;
 
@@ -38,6 +38,8 @@ struct Behind {
     end: i64,
     /// The number of looks in a row before that at which it lacked records too, and since each of which it has appended.
     chases: u32,
+    /// The first look at which its log had this end.
+    since: Time,
 }
 
 impl Behind {
@@ -203,7 +205,10 @@ impl Followers {
                     if end < leader_end {
                         let chases =
                             before.get(&key).filter(|before| before.end < end).map_or(0, |before| before.chases + 1);
-                        self.behind.insert(key, Behind { end, chases });
+                        let since =
+                            before.get(&key).filter(|before| before.end == end).map_or(look.now, |before| before.since);
+                        self.behind.insert(key, Behind { end, chases, since });
+                        found.extend(stalled(look, limits, partition, leader, (follower, since)));
                     } else if before.get(&key).is_some_and(Behind::is_outrun) {
                         self.just_level.push(key);
                     }
@@ -306,6 +311,33 @@ impl Followers {
         };
         Some(ending(violation(Property::FollowerRejoins, Some(partition.id), look.now, follower, detail), since, text))
     }
+}
+
+/// A follower that is still in the ISR, although it has lacked records and fetched none from `since` on.
+fn stalled<S: Scene>(
+    look: &Look<'_, S>,
+    limits: &Limits,
+    partition: &Partition,
+    leader: NodeId,
+    (follower, since): (NodeId, Time),
+) -> Option<Violation> {
+    // A leader does not know what a follower has lost in a restart.
+    if look.now.since(since) <= limits.settle_replica || partition.replica(follower)?.settling {
+        return None;
+    }
+    let since = look.calm_with_controller([leader])?.max(since).max(partition.reigns.last()?.at);
+    let lasts = rounded(look.now.since(since));
+    (lasts > limits.settle_replica).then(|| {
+        let (names, end) = (&look.truth.names, partition.log_end(follower));
+        let what = format!("keeps {} in the ISR with log end {end}", names.of_node(follower));
+        let (called, who, own) = (names.of_partition(partition.id), names.of_node(leader), partition.log_end(leader));
+        let detail = format!("{called}: {who} {what} for {lasts:?}, and its own log ends at {own}");
+        ending(
+            violation(Property::StalledFollowerLeaves, Some(partition.id), look.now, leader, detail),
+            since + limits.lag,
+            what,
+        )
+    })
 }
 
 /// The offset below which the whole ISR has the leader's records; -1 if a member has others.

@@ -111,6 +111,7 @@ pub(crate) struct Partition {
     pub(crate) void_below: i32,
     /// Whether an unclean election is committed and its leader has not started yet. Nothing is checked meanwhile.
     pub(crate) awaits_unclean_leader: bool,
+    pub(crate) unclean_elections: u32,
     pub(crate) reigns: Vec<Reign>,
     pub(crate) cuts: Vec<Cut>,
     /// Each rise of the highest log start of any replica.
@@ -142,6 +143,7 @@ impl Partition {
             compaction: Compaction::default(),
             void_below: i32::MIN,
             awaits_unclean_leader: false,
+            unclean_elections: 0,
             reigns: Vec::new(),
             cuts: Vec::new(),
             starts: Vec::new(),

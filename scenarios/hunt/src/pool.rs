@@ -24,7 +24,7 @@ const NEWEST: u64 = 64;
 impl Pool {
     /// The scenario of a seed that draws from the space or the pool.
     pub(super) fn next(&self, seed: u64, name: &str) -> Scenario {
-        if let Some(scenario) = space::handovers::draw(seed, name) {
+        if let Some(scenario) = space::handovers::draw(seed, name).or_else(|| space::lasting::draw(seed, name)) {
             return scenario;
         }
         let mut stream = Stream::new(seed, "hunt", 0);

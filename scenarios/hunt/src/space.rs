@@ -15,6 +15,7 @@ mod expect;
 mod faults;
 pub(crate) mod groups;
 pub(crate) mod handovers;
+pub(crate) mod lasting;
 mod listeners;
 mod lookups;
 mod outboxes;
@@ -295,7 +296,9 @@ pub(super) fn make_right(scenario: &mut Scenario) {
         keep_partitions(scenario);
     }
     let ends = scenario.faults.iter().map(|fault| match fault {
-        ScenarioFault::Once(Fault { trigger: Trigger::At(at), after, .. }) => *at + *after,
+        ScenarioFault::Once(Fault { trigger: Trigger::At(at), after, action, .. }) => {
+            *at + *after + lasting::length(action)
+        }
         ScenarioFault::Once(_) => Span::ZERO,
         ScenarioFault::Random(storm) => storm.until.unwrap_or_default(),
     });

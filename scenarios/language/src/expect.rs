@@ -98,7 +98,7 @@ pub enum Milestone {
 /// The default of `never`: every anomaly of the history that Kafka promises to prevent, and what a cluster owes to those who
 /// can reach it while faults are on. Kafka's transactions are not isolated from each other, so cycles of dependencies are
 /// legal.
-pub(crate) const NEVER_BY_DEFAULT: [Property; 25] = [
+pub(crate) const NEVER_BY_DEFAULT: [Property; 27] = [
     Property::LostWrite,
     Property::Unseen,
     Property::InconsistentOffsets,
@@ -121,8 +121,10 @@ pub(crate) const NEVER_BY_DEFAULT: [Property; 25] = [
     Property::NoNeedlessElection,
     Property::NoNeedlessShrink,
     Property::NoNeedlessStop,
+    Property::ReplicasSpread,
     Property::RetainedAsSet,
     Property::ServedInTime,
+    Property::StalledFollowerLeaves,
     Property::TransactionTimesOut,
 ];
 

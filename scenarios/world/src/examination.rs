@@ -5,7 +5,7 @@
 //!
 //! | property | what is compared | file |
 //! |---|---|---|
-//! | `files-agree` | indexes with the batches of their segments; files and handles that should be gone | `files.rs` |
+//! | `files-agree` | indexes with the batches of their segments; sizes of batches; files and handles that should be gone | `files.rs` |
 //! | `offset-lookup` | ListOffsets by time with the records | `answers.rs` |
 //! | `answers-agree` | DescribeProducers and DescribeLogDirs with the batches | `answers.rs` |
 //! | `answers-agree` | DescribeConfigs with the plan, DescribeTopicPartitions and DescribeQuorum with ground truth | `descriptions.rs` |
@@ -48,6 +48,10 @@ pub(super) fn examine(kernel: &mut SimKernel, plan: &Plan, brokers: &[NodeId], n
     let (at, mut found) = (kernel.now(), BTreeMap::new());
     let controller = kernel.judge().invariants.truth().quorum_leader().map(|(_, node)| node);
     let clocks_hold = !plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)));
+    let altered = match kernel.machine(ADMIN) {
+        Some(Node::Admin(admin)) => admin.altered().cloned(),
+        _ => None,
+    };
     for &node in brokers {
         let Some(broker) = serving(kernel, node) else { continue };
         let mut note = |property, partition: Option<TopicIdPartition>, finding: Finding| {
@@ -88,6 +92,7 @@ pub(super) fn examine(kernel: &mut SimKernel, plan: &Plan, brokers: &[NodeId], n
                 Ok(Some(stored)) => {
                     let ask = &mut |version, body| ask(kernel, conn, version, body);
                     note(Property::FilesAgree, id, files::indexes(&folder, &stored, interval));
+                    note(Property::FilesAgree, id, files::sizes(&stored, max_message_bytes(plan, &replica.topic)));
                     note(Property::OffsetLookup, id, answers::lookups(&replica, &stored, ask));
                     note(Property::AnswersAgree, id, answers::producers(&replica, &stored, recent, ask));
                     note(Property::AnswersAgree, id, answers::size(&replica, &stored, ask));
@@ -97,11 +102,21 @@ pub(super) fn examine(kernel: &mut SimKernel, plan: &Plan, brokers: &[NodeId], n
         if let Some(states) = states {
             let ask = &mut |version, body| ask(kernel, conn, version, body);
             note(Property::AnswersAgree, None, descriptions::partitions(&states, ask));
-            note(Property::AnswersAgree, None, descriptions::settings(plan, node, ask));
+            note(Property::AnswersAgree, None, descriptions::settings(plan, altered.as_ref(), node, ask));
             note(Property::AnswersAgree, None, descriptions::quorum(plan, node, ask));
         }
     }
     found.into_values().collect()
+}
+
+/// The highest `max.message.bytes` that the plan gives a topic, if it has one from the start.
+fn max_message_bytes(plan: &Plan, name: &str) -> Option<u64> {
+    let first = plan.topics.iter().find(|topic| topic.name == name)?.max_message_bytes?;
+    let later = plan.faults.iter().filter_map(|fault| match &fault.action {
+        Action::AlterTopic(alter) if alter.topic == name => alter.max_message_bytes,
+        _ => None,
+    });
+    later.chain([first]).max()
 }
 
 fn serving(kernel: &SimKernel, node: NodeId) -> Option<&Broker> {

@@ -49,6 +49,7 @@ mod film;
 mod footage;
 mod group_records;
 mod healing;
+mod images;
 mod membership;
 mod moves;
 mod node;

@@ -25,6 +25,7 @@ use super::build::{self, ADMIN, ClientConfig};
 use super::court::Court;
 use super::examination::examine;
 use super::faults::{Faults, SimKernel};
+use super::images::Images;
 use super::node::Node;
 use super::service::{self, LOOK, World};
 use crate::apps::outbox::OutboxApp;
@@ -68,6 +69,9 @@ pub(super) struct Run<'p> {
     final_ends_at: Option<Time>,
     /// The time at which service is judged next. None before the workload begins.
     next_look: Option<Time>,
+    /// The number of partitions at the last look.
+    named_partitions: usize,
+    images: Images,
     /// Whether a group has not caught up.
     is_stuck: bool,
     extra: Vec<tribunal_model::Violation>,
@@ -189,6 +193,8 @@ impl<'p> Run<'p> {
             audited: false,
             final_ends_at: None,
             next_look: None,
+            named_partitions: 0,
+            images: Images::default(),
             is_stuck: false,
             extra: Vec::new(),
         }
@@ -338,11 +344,28 @@ impl<'p> Run<'p> {
     /// Judges the service of the cluster.
     fn look(&mut self) {
         let Some(mut service) = self.kernel.judge_mut().service.take() else { return };
+        self.name_internal_topics();
+        service::follow_settings(&mut service, self.plan, &self.faults.ids, &self.kernel);
         let truth = self.kernel.judge().invariants.truth();
-        let found = service.look(self.kernel.now(), truth, &World(&self.kernel));
+        let mut found = service.look(self.kernel.now(), truth, &World(&self.kernel));
+        found.extend(self.images.look(&self.kernel, &self.names));
         let court = self.kernel.judge_mut();
         court.service = Some(service);
         found.into_iter().for_each(|violation| court.found(violation));
+    }
+
+    /// Gives violations the names of the coordinators' topics, which brokers create when a client needs them.
+    fn name_internal_topics(&mut self) {
+        let partitions = self.kernel.judge().partitions.len();
+        if std::mem::replace(&mut self.named_partitions, partitions) == partitions {
+            return;
+        }
+        for name in ["__consumer_offsets", "__transaction_state"] {
+            if let Some(id) = self.newest_image().and_then(|image| image.topic_id(&name.into())) {
+                self.names.topic(id, name);
+                self.kernel.judge_mut().invariants.name_topic(id, name);
+            }
+        }
     }
 
     fn conditions(&self) -> impl Iterator<Item = (usize, &'p Target)> + use<'p> {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::plan::Plan;
-use tribunal_language::{Acks, Action, Cluster, From, Group, Isolation, Partitioner, Producer, Topic, Workload};
+use tribunal_language::{Acks, Action, After, Cluster, From, Group, Isolation, Partitioner, Producer, Topic, Workload};
 use tribunal_model::{Begin, Kept, Limits, Promises, Scene, Service, TopicFacts};
 use tribunal_protocol::{Str, Uuid};
 
@@ -80,6 +80,9 @@ impl Scene for World<'_> {
 /// The judge of a plan's service.
 pub(super) fn judge(plan: &Plan) -> Service {
     let mut service = Service::new(limits(plan));
+    let elects = plan.faults.iter().any(|fault| matches!(fault.action, Action::Elect(_)));
+    service.set_preferred_elections(elects || plan.cluster.leader_rebalance != After::Never);
+    service.set_racks(plan.cluster.broker_ids().map(NodeId).zip(plan.cluster.racks.iter().cloned()));
     for workload in &plan.workloads {
         let (ids, timeout) = match workload {
             Workload::Producer(producer) => (producer.transactional_ids(), producer.transaction_timeout),
@@ -131,13 +134,36 @@ fn producers(plan: &Plan) -> impl Iterator<Item = &Producer> {
 
 /// The facts of each topic that has an id.
 pub(super) fn topics(plan: &Plan, ids: &BTreeMap<Str, Uuid>) -> BTreeMap<Uuid, TopicFacts> {
-    let facts = |topic: &Topic| TopicFacts { min_insync: topic.min_insync, kept: Some(kept(plan, topic)) };
+    let facts = |topic: &Topic| TopicFacts { min_insync: topic.min_insync, kept: Some(kept(plan, topic, None)) };
     plan.topics.iter().filter_map(|topic| Some((*ids.get(topic.name.as_str())?, facts(topic)))).collect()
 }
 
+/// Tells the judge what retention must delete by now, in topics whose settings the plan alters. A setting counts once the metadata of
+/// all running brokers has it; `answers-agree` compares that with what the administrator has set.
+pub(super) fn follow_settings(service: &mut Service, plan: &Plan, ids: &BTreeMap<Str, Uuid>, kernel: &SimKernel) {
+    for fault in &plan.faults {
+        let Action::AlterTopic(alter) = &fault.action else { continue };
+        let topic = plan.topics.iter().find(|topic| topic.name == alter.topic);
+        let Some((topic, (name, &id))) = topic.zip(ids.get_key_value(alter.topic.as_str())) else { continue };
+        let known = kernel.machines().iter().filter_map(|(_, machine)| {
+            let Node::Broker(broker) = machine else { return None };
+            let config = broker.image()?.topic_config(name, broker.config());
+            Some((config.retention_ms.map(|ms| ms as u64), config.retention_bytes))
+        });
+        service.set_topic(
+            id,
+            TopicFacts { min_insync: topic.min_insync, kept: Some(kept(plan, topic, Some(known.unzip()))) },
+        );
+    }
+}
+
+/// Values of `retention.ms`, and of `retention.bytes`.
+type Retentions = (Vec<Option<u64>>, Vec<Option<u64>>);
+
 /// The records of a topic that retention must keep. Compaction never moves a log start. If the records' timestamps or
 /// the brokers' clocks say nothing about time, `retention.ms` may delete any record and need not delete one.
-fn kept(plan: &Plan, topic: &Topic) -> Kept {
+/// `known` are the settings that brokers have now; without them, any of the plan may be in effect.
+fn kept(plan: &Plan, topic: &Topic, known: Option<Retentions>) -> Kept {
     let from_file = producers(plan).any(|producer| producer.topic == topic.name && producer.file.is_some());
     let clocks_change = plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)));
     let tells_time = !from_file && !clocks_change;
@@ -154,6 +180,7 @@ fn kept(plan: &Plan, topic: &Topic) -> Kept {
         sizes.extend(alter.retention_bytes.map(Some));
     }
     let skew = plan.cluster.clock_skew.times(2);
+    let known = known.unwrap_or_else(|| (ages.clone(), sizes.clone()));
     // Where a setting is missing for a time, nothing has to go then.
     let all = |settings: &[Option<u64>]| settings.iter().copied().collect::<Option<Vec<u64>>>()?.into_iter().max();
     Kept {
@@ -163,8 +190,8 @@ fn kept(plan: &Plan, topic: &Topic) -> Kept {
             .min()
             .map(|age| if tells_time { Span::from_millis(*age) - skew } else { Span::ZERO }),
         bytes: sizes.iter().flatten().min().copied(),
-        oldest: all(&ages).filter(|_| tells_time).map(|age| Span::from_millis(age) + skew),
-        largest: all(&sizes),
+        oldest: all(&known.0).filter(|_| tells_time).map(|age| Span::from_millis(age) + skew),
+        largest: all(&known.1),
     }
 }
 
@@ -208,10 +235,14 @@ pub(super) fn promise(promises: &mut Promises, plan: &Plan, nodes: &ClientNodes<
                         From::MaxTimestamp => Begin::MaxTimestamp,
                         From::ByDuration(age) => Begin::Time((asked + ahead).as_millis() - age.as_millis() as i64),
                     };
-                    // The end of what such a consumer may read is the last stable offset, which open transactions hold back.
-                    if consumer.isolation == Isolation::ReadUncommitted || begin == Begin::Earliest {
-                        promises.begins.insert(node, (asked, begin));
-                    }
+                    // The end of what a reader of committed records may read is the last stable offset.
+                    let begin = match (consumer.isolation, begin) {
+                        (Isolation::ReadUncommitted, _) | (_, Begin::Earliest) => begin,
+                        // A late marker of the old protocol may end a transaction early (KAFKA-17754).
+                        _ if plan.cluster.transaction_version == 0 => continue,
+                        (Isolation::ReadCommitted, _) => Begin::Stable,
+                    };
+                    promises.begins.insert(node, (asked, begin));
                 }
             }
             Workload::Group(Group { group, from: From::Earliest, .. }) => {

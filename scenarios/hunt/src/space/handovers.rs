@@ -6,8 +6,8 @@
 use tribunal_common::TruncationMode;
 use tribunal_contract::Span;
 use tribunal_language::{
-    Acks, Action, Cluster, Consumer, Elect, Election, Partition, Producer, Rate, Reassign, Scenario, Target, Topic,
-    Workload,
+    Acks, Action, Cluster, Consumer, Elect, Election, Fault, From, Partition, Producer, Rate, Reassign, Scenario,
+    ScenarioFault, Target, Topic, Trigger, Workload,
 };
 
 use super::dice::Dice;
@@ -16,6 +16,8 @@ use super::{Gene, TOPICS, lay_out, without_faults};
 
 /// The percentage of seeds that draw one of these.
 const HANDOVERS: u64 = 20;
+/// The percentage of those with consumers that begin right after elections.
+const LOOKUPS: u64 = 25;
 /// Broker 1 is the controller and holds no replica, so that a slow link to it delays only metadata.
 const REPLICAS: [u32; 3] = [2, 3, 4];
 /// The time that a reassignment gets before its first replica is elected, in milliseconds.
@@ -35,7 +37,24 @@ pub(crate) fn draw(seed: u64, name: &str) -> Option<Scenario> {
     let topic = Topic { name: TOPICS[0].to_owned(), partitions: 1, replication: 3, min_insync, ..Topic::default() };
     let mut scenario = Scenario { name: name.to_owned(), ..without_faults(cluster, vec![topic], clients(dice)) };
     lay_out(&mut scenario, genes(dice), None);
+    if dice.percent(LOOKUPS) {
+        look_up_after_elections(&mut scenario, dice);
+    }
     Some(scenario)
+}
+
+/// Lets consumers ask for the latest offset when a leader is new, and does not know yet what was committed (KIP-207).
+fn look_up_after_elections(scenario: &mut Scenario, dice: &mut Dice) {
+    for fault in &scenario.faults {
+        // A neighbour may lose the later faults, and with them the time after them.
+        if let ScenarioFault::Once(Fault { trigger: Trigger::At(at), action: Action::Elect(_), .. }) = fault
+            && *at < Span::from_millis(3_500)
+        {
+            let start = *at + Span::from_millis(5 + dice.below(40));
+            let consumer = Consumer { topic: TOPICS[0].to_owned(), from: From::Latest, start, ..Consumer::default() };
+            scenario.workloads.push(Workload::Consumer(consumer));
+        }
+    }
 }
 
 fn clients(dice: &mut Dice) -> Vec<Workload> {

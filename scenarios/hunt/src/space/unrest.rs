@@ -141,7 +141,7 @@ fn comes_back(of: &Partition) -> impl Strategy<Value = (Option<Condition>, Span,
     ]
 }
 
-fn isolate(broker: Target, direction: Direction, heal: Span) -> Action {
+pub(super) fn isolate(broker: Target, direction: Direction, heal: Span) -> Action {
     Action::Partition { what: Cut { isolate: Some(broker), direction, ..Cut::default() }, heal: After::Span(heal) }
 }
 

@@ -1,6 +1,7 @@
 //! Creates the topics before a workload begins, then sends elections, reassignments and other admin requests, one at a
 //! time. A topic that is recreated is deleted, created, and looked up until it has another id.
 
+mod altered;
 mod creation;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -25,6 +26,8 @@ use tribunal_protocol::messages::metadata_request::{MetadataRequest, MetadataReq
 use tribunal_protocol::messages::metadata_response::MetadataResponse;
 use tribunal_protocol::{ErrorCode, Message, RequestBody, ResponseBody, Str, Uuid};
 
+use self::altered::Altered;
+
 /// The newest API versions, which the admin speaks.
 const ALTER_CONFIGS_VERSION: i16 = 1;
 const CREATE_PARTITIONS_VERSION: i16 = 3;
@@ -46,6 +49,8 @@ const TOPIC: i8 = 2;
 const SET: i8 = 0;
 /// A command is given up after this many brokers in turn have said that they do not lead its partition.
 const PATIENCE: u32 = 40;
+/// After more ticks than this, a broker may have forwarded a request twice.
+const PROMPT: u32 = 4;
 /// DeleteRecords waits for two fetches of each follower. Its answer must come before the admin turns to another broker.
 const DELETION_TIMEOUT_MS: i32 = 1_500;
 
@@ -228,6 +233,7 @@ pub struct AdminApp {
     commands: VecDeque<(i16, RequestBody)>,
     /// The number of brokers in turn that said that they do not lead the partition of the current command.
     misdirected: u32,
+    altered: Altered,
 }
 
 impl AdminApp {
@@ -245,6 +251,7 @@ impl AdminApp {
             former: BTreeMap::new(),
             commands: VecDeque::new(),
             misdirected: 0,
+            altered: Altered::default(),
         }
     }
 
@@ -280,6 +287,20 @@ impl AdminApp {
     pub fn reassigns(&self, topic: &Str, partition: i32, replicas: Option<&[i32]>) -> bool {
         let replicas = replicas.map(<[i32]>::to_vec);
         self.commands.contains(&AdminInput::Reassign { topic: topic.clone(), partition, replicas }.request())
+    }
+
+    /// The last value of each altered setting, by topic and name. `None` while commands wait, or if an answer was missing or late.
+    pub fn altered(&self) -> Option<&BTreeMap<(Str, Str), Str>> {
+        self.altered.certain().filter(|_| self.commands.is_empty())
+    }
+
+    /// Notes that the request in flight may take effect at any time.
+    fn doubt(&mut self) {
+        self.commands
+            .front()
+            .filter(|_| self.awaiting)
+            .into_iter()
+            .for_each(|(_, asked)| self.altered.unanswered(asked));
     }
 
     /// The bootstrap brokers.
@@ -322,6 +343,7 @@ impl AdminApp {
     }
 
     fn answered(&mut self, body: ResponseBody) {
+        self.commands.front().into_iter().for_each(|(_, asked)| self.altered.answered(asked, &body));
         match body {
             body if !self.creating.is_empty() => {
                 self.creating.pop_front_if(|_| creation::is_done(&body));
@@ -365,6 +387,7 @@ impl AdminApp {
         // A broker that lags may still name the topic before the last one.
         if let Some(id) = found.filter(|id| self.ids.get(&name) != Some(id) && !self.former.contains_key(id)) {
             if let Some(former) = self.ids.insert(name.clone(), id) {
+                self.altered.recreated(&name);
                 self.former.insert(former, name);
             }
             return;
@@ -392,6 +415,7 @@ impl AdminApp {
 
     /// Switches to the next broker.
     fn turn_on<F: Effects<Message, Obs>>(&mut self, fx: &mut F) {
+        self.doubt();
         if let Some(conn) = self.conn.take() {
             fx.close(conn);
         }
@@ -425,6 +449,9 @@ impl Machine for AdminApp {
                 }
                 fx.set_timer(TICK, PERIOD, PERIOD);
                 self.ticks += 1;
+                if self.ticks > PROMPT {
+                    self.doubt();
+                }
                 if self.ticks > PATIENCE || (self.misdirected > 0 && !self.awaiting) {
                     self.turn_on(fx);
                 } else {

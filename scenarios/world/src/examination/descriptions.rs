@@ -19,6 +19,11 @@ use crate::{build, topic_actions};
 /// The kinds of resources in DescribeConfigs.
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
+/// The source of a setting that a topic has itself (KIP-226).
+const OF_THE_TOPIC: i8 = 1;
+
+/// The last value of each altered setting, by topic and name, if that is certain.
+type Altered<'a> = Option<&'a BTreeMap<(Str, Str), Str>>;
 
 /// The partitions that a broker knows, each with its committed state if the broker has that one.
 pub(super) type States = BTreeMap<TopicIdPartition, Option<PartitionState>>;
@@ -59,9 +64,10 @@ pub(super) fn partitions(states: &States, ask: Ask<'_>) -> Finding {
     }
 }
 
-/// A topic has the settings that it was created with or was given later, and each value is of its type (KIP-569).
-pub(super) fn settings(plan: &Plan, node: NodeId, ask: Ask<'_>) -> Finding {
-    let topics = plan.topics.iter().take(SAMPLE).map(|topic| (TOPIC, topic.name.clone(), given(plan, topic)));
+/// A topic has the settings that it was created with or was given later, and each value is of its type (KIP-569). If it is certain
+/// what was `altered`, the topic has the last of those values, and no other setting of its own.
+pub(super) fn settings(plan: &Plan, altered: Altered<'_>, node: NodeId, ask: Ask<'_>) -> Finding {
+    let topics = plan.topics.iter().take(SAMPLE).map(|topic| (TOPIC, topic.name.clone(), given(plan, topic, altered)));
     let id = BTreeMap::from([(Str::from_static("node.id"), vec![Str::from(node.0.to_string())])]);
     for (resource_type, name, given) in topics.chain([(BROKER, node.0.to_string(), id)]) {
         let resource =
@@ -73,6 +79,13 @@ pub(super) fn settings(plan: &Plan, node: NodeId, ask: Ask<'_>) -> Finding {
             _ => Vec::new(),
         };
         let name = if resource_type == TOPIC { name } else { "itself".to_owned() };
+        let foreign = said.iter().find(|said| said.config_source == OF_THE_TOPIC && !given.contains_key(&said.name));
+        if let Some(foreign) = foreign.filter(|_| altered.is_some()) {
+            return Err(format!(
+                "describes {} as a setting of {name}, and nobody has set it since its creation",
+                foreign.name
+            ));
+        }
         for (key, values) in given {
             let value = said.iter().find(|said| said.name == key).and_then(|said| said.value.as_deref());
             // A ratio has more than one spelling.
@@ -99,11 +112,16 @@ pub(super) fn settings(plan: &Plan, node: NodeId, ask: Ask<'_>) -> Finding {
 }
 
 /// For each setting that a topic was created with: that value, and those that faults may have given it.
-fn given(plan: &Plan, topic: &Topic) -> BTreeMap<Str, Vec<Str>> {
+fn given(plan: &Plan, topic: &Topic, altered: Altered<'_>) -> BTreeMap<Str, Vec<Str>> {
     // Kafka describes no internal setting.
     let created =
         build::creatable_topic(topic).configs.into_iter().filter(|config| !config.name.starts_with("internal."));
     let mut given: BTreeMap<_, _> = created.map(|config| (config.name, Vec::from_iter(config.value))).collect();
+    if let Some(altered) = altered {
+        let own = altered.iter().filter(|((name, _), _)| name.as_str() == topic.name);
+        given.extend(own.map(|((_, key), value)| (key.clone(), vec![value.clone()])));
+        return given;
+    }
     let commands = plan.faults.iter().filter_map(|fault| match &fault.action {
         Action::AlterTopic(alter) if alter.topic == topic.name => Some(topic_actions::alter_topic(alter)),
         _ => None,

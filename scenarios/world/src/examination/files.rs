@@ -119,3 +119,17 @@ pub(super) fn leftovers(disk: &NodeDisk, replicas: &[Replica]) -> Finding {
         count => Err(format!("keeps {count} snapshots of the metadata")),
     }
 }
+
+/// No batch of a producer is larger than `max.message.bytes`. One that compaction has given a delete horizon may have grown.
+pub(super) fn sizes(stored: &Stored, limit: Option<u64>) -> Finding {
+    let Some(limit) = limit else { return Ok(()) };
+    let headers = stored.batches().map(|(.., header)| header);
+    let mut sent = headers.filter(|header| !header.attributes.is_control() && !header.attributes.has_delete_horizon());
+    sent.find(|header| header.total_size() as u64 > limit).map_or(Ok(()), |large| {
+        Err(format!(
+            "has a batch of {} bytes at offset {}, and max.message.bytes is {limit}",
+            large.total_size(),
+            large.base_offset
+        ))
+    })
+}

@@ -219,7 +219,7 @@ fn settings_and_voters_are_those_of_the_plan() {
         });
         let results = vec![configs::DescribeConfigsResult { configs: configs.into(), ..Default::default() }];
         let answer = configs::DescribeConfigsResponse { results, ..Default::default() };
-        descriptions::settings(&plan, NodeId(1), &mut |_, _| Some(answer.clone().into()))
+        descriptions::settings(&plan, None, NodeId(1), &mut |_, _| Some(answer.clone().into()))
     };
     assert_eq!([judged("5000", 2), judged("7000", 2)], [Ok(()), Ok(())]);
     says(judged("6000", 2), "retention.ms of orders as 6000, and it was set to 5000");

@@ -208,7 +208,7 @@ impl Run<'_> {
     }
 
     /// The metadata of the broker that knows most.
-    fn newest_image(&self) -> Option<&MetadataImage> {
+    pub(super) fn newest_image(&self) -> Option<&MetadataImage> {
         let images = self.kernel.machines().iter().filter_map(|(_, machine)| match machine {
             Node::Broker(broker) => broker.image(),
             _ => None,

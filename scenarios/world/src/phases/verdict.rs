@@ -52,7 +52,7 @@ impl Run<'_> {
             compacted: compacted(self.plan, &self.faults.ids),
             read_committed: self.read_committed.clone(),
             cycles: CYCLES.iter().any(|property| self.plan.expect.names(*property)),
-            pipelines: pipelines(self.plan, &self.faults.ids),
+            pipelines: pipelines(self.plan, &self.faults.ids, self.is_stuck),
             ..Promises::default()
         };
         let nodes = ClientNodes { producers: &self.producers, consumers: &self.consumers, groups: &self.groups };
@@ -215,13 +215,13 @@ const CYCLES: [Property; 8] = [
     Property::G2Item,
 ];
 
-/// The groups that write a record for each that they read.
-fn pipelines(plan: &Plan, ids: &BTreeMap<Str, Uuid>) -> Vec<Pipeline> {
+/// The groups that write a record for each that they read. What a stuck group has not written yet is not lost.
+fn pipelines(plan: &Plan, ids: &BTreeMap<Str, Uuid>, is_stuck: bool) -> Vec<Pipeline> {
     let pipeline = |workload: &Workload| match workload {
         Workload::Group(group) => {
             let to = group.to.as_ref()?;
             let from = group.topics.iter().filter_map(|topic| ids.get(topic.as_str()).copied()).collect();
-            let reads_all = group.from == tribunal_language::From::Earliest;
+            let reads_all = group.from == tribunal_language::From::Earliest && !is_stuck;
             Some(Pipeline { name: group.group.clone(), from, reads_all, to: *ids.get(to.as_str())? })
         }
         _ => None,

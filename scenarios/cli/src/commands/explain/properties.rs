@@ -134,7 +134,7 @@ fn reading(property: Property) -> &'static str {
         P::Panic => {
             "the message has file and line. `tribunal replay FOLDER --log brokerN` prints what the broker did before."
         }
-        P::HighWatermarkAdvances | P::FollowerRejoins | P::NoNeedlessShrink => {
+        P::HighWatermarkAdvances | P::FollowerRejoins | P::NoNeedlessShrink | P::StalledFollowerLeaves => {
             "compare, under \"Partitions\", the leader's high watermark with the log ends of its ISR, and look at the\n\
              fetches between the two brokers under \"Space-time\". The violation says since when nothing has disturbed them:\n\
              what happened at that time is the first suspect."
@@ -159,6 +159,7 @@ fn reading(property: Property) -> &'static str {
             "\"Availability\" shows since when the partition has not served, history.jsonl what the producer was told, and\n\
              \"Space-time\" its requests."
         }
+        P::ReplicasSpread => "the message names the replicas; `racks` in the plan has the rack of each broker.",
         P::RetainedAsSet => {
             "the violation names the log start, the broker that moved it, and the setting. \"Partitions\" shows the log\n\
              starts of the other replicas."

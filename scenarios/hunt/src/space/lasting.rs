@@ -1,0 +1,182 @@
+//! Scenarios with one fault that lasts longer than every bound of service.
+//!
+//! Other faults end within seconds, and healing then cures a cluster that would never have got on. Here timeouts are short and
+//! traffic is light, so that a cheap run shows what the rest of the cluster does meanwhile. Short faults come first, because a
+//! timer that is not set again or a setting that is not applied needs a past.
+
+use tribunal_common::CleanupPolicy;
+use tribunal_contract::Span;
+use tribunal_language::{
+    Action, After, AlterTopic, Cluster, Consumer, Cut, Direction, Elect, Election, Partition, Pause, Producer, Rate,
+    RecordKeys, RecreateTopic, Scenario, Target, Topic, Workload,
+};
+
+use super::commit_steps::stop;
+use super::dice::Dice;
+use super::unrest::{isolate, slow_link};
+use super::{Gene, SMALL_SEGMENT, TOPICS, lay_out, without_faults};
+
+/// The percentage of seeds that draw one of these.
+const LASTING: u64 = 15;
+/// The length of the fault.
+const LASTS: Span = Span::from_secs(12);
+
+/// The scenario of a seed, if it draws one of these.
+pub(crate) fn draw(seed: u64, name: &str) -> Option<Scenario> {
+    let dice = &mut Dice::new(seed, "lasting fault");
+    if !dice.percent(LASTING) {
+        return None;
+    }
+    let (mut cluster, topic) = (cluster(dice), topic(dice));
+    super::vary_paths(seed, &mut cluster);
+    let genes = genes(&topic, dice);
+    let mut scenario = Scenario { name: name.to_owned(), ..without_faults(cluster, vec![topic], clients(dice)) };
+    super::transactions::draw(seed, &mut scenario);
+    lay_out(&mut scenario, genes, None);
+    super::lookups::draw(seed, &mut scenario);
+    Some(scenario)
+}
+
+/// The time for which a run must go on after the start of this action. Only a lasting fault is waited for.
+pub(super) fn length(action: &Action) -> Span {
+    match action {
+        Action::Crash { restart: After::Span(LASTS), .. }
+        | Action::Partition { heal: After::Span(LASTS), .. }
+        | Action::Pause { lasts: LASTS, .. }
+        | Action::Shutdown { restart: After::Span(LASTS), .. } => LASTS,
+        _ => Span::ZERO,
+    }
+}
+
+fn cluster(dice: &mut Dice) -> Cluster {
+    let millis = Span::from_millis;
+    let (brokers, controllers) = dice.pick(&[(3, 3), (4, 1), (4, 1), (4, 3), (5, 5)]);
+    let racks = (0..dice.pick(&[0, brokers])).map(|broker| format!("r{}", broker % 3 + 1));
+    Cluster {
+        brokers,
+        controllers,
+        racks: racks.collect(),
+        session_timeout: millis(dice.pick(&[1_000, 3_000])),
+        heartbeat_interval: millis(250),
+        replica_lag: millis(800),
+        replica_fetch_wait: millis(250),
+        election_timeout: millis(400),
+        fetch_timeout: millis(1_200),
+        request_timeout: millis(500),
+        retention_check: millis(500),
+        segment_bytes: SMALL_SEGMENT,
+        snapshot_every: dice.pick(&[5, 100]),
+        offsets_min_insync: dice.pick(&[1, 2]),
+        ..Cluster::default()
+    }
+}
+
+fn topic(dice: &mut Dice) -> Topic {
+    use CleanupPolicy::{Compact, CompactDelete, Delete};
+    let unclean_election = dice.percent(10);
+    let (retention_ms, retention_bytes) =
+        dice.pick(&[(None, None), (None, None), (Some(2_000), None), (None, Some(SMALL_SEGMENT))]);
+    Topic {
+        name: TOPICS[0].to_owned(),
+        partitions: dice.pick(&[1, 1, 1, 2, 5]),
+        replication: 3,
+        min_insync: if unclean_election { 1 } else { dice.pick(&[1, 2]) },
+        unclean_election,
+        cleanup: dice.pick(&[Delete, Delete, Delete, Compact, CompactDelete]),
+        retention_ms,
+        retention_bytes,
+        ..Topic::default()
+    }
+}
+
+fn clients(dice: &mut Dice) -> Vec<Workload> {
+    use tribunal_language::From::{Earliest, Latest};
+    let (request, delivery) = dice.pick(&[(600, 1_000), (600, 3_000), (600, 20_000), (2_000, 20_000)]);
+    let idempotent = dice.percent(60);
+    let producer = Producer {
+        topic: TOPICS[0].to_owned(),
+        rate: Some(Rate { count: dice.pick(&[5, 20]), per: Span::from_secs(1) }),
+        record_keys: RecordKeys::Distinct(dice.pick(&[20, 1_000])),
+        batch_size: dice.pick(&[256, 2_048]),
+        idempotent: Some(idempotent),
+        max_in_flight: if idempotent { 5 } else { 1 },
+        request_timeout: Span::from_millis(request),
+        delivery_timeout: Span::from_millis(delivery),
+        ..Producer::default()
+    };
+    let consumer =
+        Consumer { topic: TOPICS[0].to_owned(), from: dice.pick(&[Earliest, Latest]), ..Consumer::default() };
+    vec![Workload::Producer(producer), Workload::Consumer(consumer)]
+}
+
+fn genes(topic: &Topic, dice: &mut Dice) -> Vec<Gene> {
+    let partition = Partition { topic: topic.name.clone(), index: 0 };
+    let (leader, follower) = (Target::Leader(partition.clone()), Target::Follower(partition.clone()));
+    let pause = |broker, lasts| Action::Pause { what: Pause { broker }, lasts };
+    let apart = |one, other| {
+        let what = Cut { groups: Some(vec![vec![one], vec![other]]), ..Cut::default() };
+        Action::Partition { what, heal: After::Span(LASTS) }
+    };
+    let mut genes = Vec::new();
+    let mut after = |millis, action| genes.push(Gene::new(Span::from_millis(millis), None, Span::ZERO, action));
+    if dice.percent(30) {
+        let (retention_ms, retention_bytes) = dice.pick(&[(Some(1_000), None), (None, Some(0))]);
+        after(
+            0,
+            Action::AlterTopic(AlterTopic {
+                topic: topic.name.clone(),
+                retention_ms,
+                retention_bytes,
+                ..AlterTopic::default()
+            }),
+        );
+    }
+    if dice.percent(15) {
+        after(200, Action::RecreateTopic(RecreateTopic { topic: topic.name.clone() }));
+    }
+    if dice.percent(70) {
+        let short = Span::from_millis(1_500);
+        after(200, if dice.percent(60) { pause(leader.clone(), short) } else { stop(leader.clone(), short, dice) });
+        if dice.percent(50) {
+            after(2_500, Action::Elect(Elect { partition: partition.clone(), kind: Election::Preferred }));
+        }
+    }
+    // After a long rest, nothing that the short faults have done is an excuse.
+    let rest = dice.pick(&[300, 2_000, 8_000]);
+    if topic.unclean_election {
+        after(rest, pause(Target::Followers(partition), Span::from_secs(4)));
+        after(3_000, stop(leader, LASTS, dice));
+        return genes;
+    }
+    let victim = dice.pick(&[&leader, &follower, &Target::Controller]).clone();
+    let lasting = match dice.below(8) {
+        0..3 => apart(leader.clone(), follower),
+        3 => apart(dice.pick(&[&leader, &follower]).clone(), Target::Controller),
+        4 => pause(victim, LASTS),
+        5 => stop(victim, LASTS, dice),
+        _ => isolate(victim, dice.pick(&[Direction::Both, Direction::In, Direction::Out]), LASTS),
+    };
+    after(rest, lasting);
+    // The request with which the leader reacts times out.
+    if dice.percent(40) {
+        after(500, slow_link([leader, Target::Controller], 600, 900, 1_000));
+    }
+    genes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{mutate, space};
+
+    #[test]
+    fn runs_outlast_their_fault_and_have_valid_neighbours() {
+        let drawn: Vec<Scenario> = (0..2_000).filter_map(|seed| draw(seed, "drawn")).collect();
+        assert!((240..360).contains(&drawn.len()), "{} of 2,000", drawn.len());
+        for (parent, seed) in drawn.iter().zip(0..) {
+            assert!(parent.duration > LASTS);
+            space::written(parent, "drawn.toml").unwrap();
+            space::written(&mutate::neighbour(parent, seed, "child"), "drawn.toml").unwrap();
+        }
+    }
+}
