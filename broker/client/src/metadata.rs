@@ -160,6 +160,11 @@ impl Metadata {
         }
     }
 
+    /// A number that grows with each new partition and each new leader epoch.
+    pub(crate) fn progress(&self) -> i64 {
+        self.slots.iter().map(|slot| i64::from(slot.epoch) + 1).sum()
+    }
+
     /// Takes over an answer.
     pub(crate) fn update(&mut self, response: &MetadataResponse) {
         self.brokers.clear();

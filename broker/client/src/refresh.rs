@@ -1,4 +1,7 @@
 //! Metadata refresh: the decision when to ask, and which broker.
+//!
+//! A client asks the broker that answers soonest, which is mostly the same one. If that broker is cut off from the controller,
+//! it names a deposed leader for as long as the cut lasts. So when errors go on and answers bring no news, all brokers are asked in turn.
 
 use tribunal_common::{Fx, timers};
 use tribunal_contract::{Lane, NodeId, Span, TimerId};
@@ -9,6 +12,11 @@ use crate::links::{Links, Readiness};
 use crate::metadata::Metadata;
 use crate::{NetConfig, backoff};
 
+/// The doubts at which all brokers are asked. With the default `retry.backoff.ms`, errors in quick succession take 3 s to raise them.
+const MAX_DOUBTS: u8 = 30;
+/// The doubts of an error that comes after the back-off has ended, such as a timeout. An earlier error counts once.
+const DOUBTS_OF_A_LATE_ERROR: u8 = 10;
+
 /// The refresh of one client. At most one metadata request is in flight, and two requests are at least
 /// `retry.backoff.ms` apart, however many errors ask for a refresh.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -18,6 +26,8 @@ pub(crate) struct Refresh {
     again: bool,
     /// The number of rounds in a row in which no broker answered.
     failures: u8,
+    /// The weight of the errors since an answer last brought news.
+    doubts: u8,
     /// The brokers not tried yet in this round.
     untried: Vec<NodeId>,
     timer: TimerId,
@@ -43,6 +53,7 @@ impl Refresh {
             stage: Stage::Fresh,
             again: false,
             failures: 0,
+            doubts: 0,
             untried: Vec::new(),
             timer: TimerId { class: timers::CLIENT_METADATA, index: u32::from(lane.0) },
         }
@@ -54,11 +65,12 @@ impl Refresh {
 
     /// Asks for a refresh because the metadata is incomplete or wrong.
     pub(crate) fn want(&mut self) {
-        match &mut self.stage {
-            Stage::Fresh => self.stage = Stage::Wanted,
-            Stage::Resting { wanted } => *wanted = true,
-            Stage::Wanted | Stage::Chosen(_) | Stage::Asked(_) => {}
-        }
+        let (stage, doubts) = match self.stage {
+            Stage::Fresh => (Stage::Wanted, DOUBTS_OF_A_LATE_ERROR),
+            Stage::Resting { wanted: false } => (Stage::Resting { wanted: true }, 1),
+            Stage::Resting { wanted: true } | Stage::Wanted | Stage::Chosen(_) | Stage::Asked(_) => return,
+        };
+        (self.stage, self.doubts) = (stage, MAX_DOUBTS.min(self.doubts + doubts));
     }
 
     /// Asks for a refresh for a new topic. Unlike after an error there is no wait, unless no broker answers.
@@ -144,6 +156,10 @@ impl Refresh {
     }
 
     fn rest<F: Fx>(&mut self, config: &NetConfig, fx: &mut F) {
+        // Every broker has had its turn.
+        if self.doubts == MAX_DOUBTS {
+            self.doubts = 0;
+        }
         let (base, max) = (config.retry_backoff, config.retry_backoff_max);
         self.failures = backoff::bump(self.failures, base, max);
         let (min, max) = backoff::range(base, max, self.failures);
@@ -164,19 +180,27 @@ impl Refresh {
             self.failed(config, node, fx);
             return false;
         }
+        let before = metadata.progress();
         metadata.update(response);
+        let has_asked_all = self.doubts == MAX_DOUBTS && self.untried.is_empty();
+        if has_asked_all || metadata.progress() != before {
+            self.doubts = 0;
+        }
         self.succeeded(config, fx);
         true
     }
 
     fn succeeded<F: Fx>(&mut self, config: &NetConfig, fx: &mut F) {
         self.failures = 0;
-        self.untried.clear();
+        let asks_all = self.doubts == MAX_DOUBTS;
+        if !asks_all {
+            self.untried.clear();
+        }
         if std::mem::take(&mut self.again) {
             self.stage = Stage::Wanted;
             return;
         }
-        self.stage = Stage::Resting { wanted: false };
+        self.stage = Stage::Resting { wanted: asks_all };
         let (min, max) = backoff::range(config.retry_backoff, config.retry_backoff_max, 1);
         fx.set_timer(self.timer, min, max);
     }

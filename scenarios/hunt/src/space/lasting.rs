@@ -29,7 +29,7 @@ pub(crate) fn draw(seed: u64, name: &str) -> Option<Scenario> {
     }
     let (mut cluster, topic) = (cluster(dice), topic(dice));
     super::vary_paths(seed, &mut cluster);
-    let genes = genes(&topic, dice);
+    let genes = genes(&topic, cluster.session_timeout, dice);
     let mut scenario = Scenario { name: name.to_owned(), ..without_faults(cluster, vec![topic], clients(dice)) };
     super::transactions::draw(seed, &mut scenario);
     lay_out(&mut scenario, genes, None);
@@ -109,7 +109,7 @@ fn clients(dice: &mut Dice) -> Vec<Workload> {
     vec![Workload::Producer(producer), Workload::Consumer(consumer)]
 }
 
-fn genes(topic: &Topic, dice: &mut Dice) -> Vec<Gene> {
+fn genes(topic: &Topic, session: Span, dice: &mut Dice) -> Vec<Gene> {
     let partition = Partition { topic: topic.name.clone(), index: 0 };
     let (leader, follower) = (Target::Leader(partition.clone()), Target::Follower(partition.clone()));
     let pause = |broker, lasts| Action::Pause { what: Pause { broker }, lasts };
@@ -135,10 +135,13 @@ fn genes(topic: &Topic, dice: &mut Dice) -> Vec<Gene> {
         after(200, Action::RecreateTopic(RecreateTopic { topic: topic.name.clone() }));
     }
     if dice.percent(70) {
-        let short = Span::from_millis(1_500);
+        let short = session + Span::from_millis(500);
         after(200, if dice.percent(60) { pause(leader.clone(), short) } else { stop(leader.clone(), short, dice) });
         if dice.percent(50) {
-            after(2_500, Action::Elect(Elect { partition: partition.clone(), kind: Election::Preferred }));
+            after(
+                short.as_millis() + 1_000,
+                Action::Elect(Elect { partition: partition.clone(), kind: Election::Preferred }),
+            );
         }
     }
     // After a long rest, nothing that the short faults have done is an excuse.
