@@ -117,9 +117,9 @@ impl Context {
     pub(crate) fn error_at(&mut self, path: &str, message: impl Into<String>, label: impl Into<String>) {
         let range = self.span(path);
         let known = self.diagnostics.0.iter().filter(|known| known.source == self.source).map(|known| &known.range);
-        let follows = match self.has(path) {
+        let follows = match self.has(path) && !self.has(&format!("{path}[0]")) {
             true => known.clone().any(|known| *known == range),
-            // The check concerns a table that has a mistake inside.
+            // The check concerns a table or a list that has a mistake inside.
             false => known.clone().any(|known| range.start <= known.start && known.end <= range.end),
         };
         if follows {

@@ -221,6 +221,7 @@ pub fn parse_target(text: &str) -> Result<Target, String> {
                 "follower:…",
                 "controller",
                 "coordinator:…",
+                "client producer 0",
                 "member 0 of …",
                 "members:…",
                 "app:…",

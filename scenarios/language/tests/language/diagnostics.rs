@@ -310,6 +310,7 @@ fn an_unreadable_value_is_one_mistake() {
         "clock = { broker = \"any\", offset = \"8d\" }",
         "clock = { broker = \"any\", drift_ppm = \"fast\" }",
         "slow_disk = { broker = \"any\", factor = \"much\" }\nfor = \"1s\"",
+        "partition = { groups = [[\"broker 1\"], [\"producer 0\"]] }\nheal_after = \"1s\"",
     ] {
         let text = format!(
             "name = \"x\"\n[[topic]]\nname = \"t\"\n[[workload]]\nkind = \"producer\"\ntopic = \"t\"\n\
