@@ -28,11 +28,23 @@ def with_brokers():
     return sorted({name[:4] for name, flags in entries if not re.search("TEST_F_(LOCAL|MANUAL)", flags)})
 
 
+def in_parts(number):
+    """The test itself, or for that of all admin APIs its subtests: the first one that fails would end the others."""
+    if number != "0081":
+        return [number]
+    source = (LIBRDKAFKA / "tests/0081-admin.c").read_text()
+    calls = source.split("static void do_test_apis(", 1)[1]
+    return sorted({f"{number}-{part}" for part in re.findall(r"do_test_(\w+)\(", calls)} - {f"{number}-apis"})
+
+
 def run_librdkafka(name, config, folder):
-    """Runs the tests of one number in a process of their own. Returns whether they passed."""
+    """Runs the tests of one number, or one subtest, in a process of their own. Returns whether they passed."""
+    number, _, part = name.partition("-")
     paths = ":".join(str(LIBRDKAFKA / part) for part in ["src", "src-cpp", "tests/interceptor_test"])
-    env = {**os.environ, "LD_LIBRARY_PATH": paths, "TESTS": name, "TEST_KAFKA_VERSION": "4.1.1", "RDKAFKA_TEST_CONF": str(config),
+    env = {**os.environ, "LD_LIBRARY_PATH": paths, "TESTS": number, "TEST_KAFKA_VERSION": "4.1.1", "RDKAFKA_TEST_CONF": str(config),
            "KAFKA_VERSION": "4.1.1"}
+    if part:
+        env["SUBTESTS"] = f"do_test_{part}:"
     with open(folder / f"{name}.log", "wb") as log:
         try:
             done = subprocess.run(["./test-runner", "-p1", "-L"], cwd=LIBRDKAFKA / "tests", env=env, stdout=log, stderr=log,
@@ -50,6 +62,7 @@ def librdkafka(folder, wanted, left_out):
         config = folder / "test.conf"
         config.write_text(f"bootstrap.servers={cluster.bootstrap}\ntest.timeout.multiplier=3\ntest.topic.random=true\n")
         names = [name for name in with_brokers() if name not in left_out and (not wanted or name in wanted)]
+        names = [part for name in names for part in in_parts(name) if part not in left_out]
         names.sort(key=lambda name: name != "0113")
         with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
             return dict(zip(names, pool.map(lambda name: run_librdkafka(name, config, folder), names)))
