@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use tribunal_common::{ClientObs, Obs, TopicIdPartition};
+use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::{Begin, History, Kept, Names, Promises, Property, Violation};
 
@@ -49,6 +49,12 @@ impl Told {
         names.node(PRODUCER, "producer");
         names.node(CONSUMER, "consumer");
         self.history.judge(promises, &names, Some(self.trial.invariants.truth())).violations
+    }
+
+    /// The violation of `offset-lookup`, if the consumer has asked for this beginning.
+    fn lookup(&self, begin: Begin, promises: Promises) -> Option<String> {
+        let found = self.judged(&Promises { begins: BTreeMap::from([(CONSUMER, (Time(0), begin))]), ..promises });
+        found.into_iter().find(|one| one.property == Property::OffsetLookup).map(|one| one.detail)
     }
 
     #[track_caller]
@@ -230,4 +236,50 @@ fn a_record_that_another_leader_replaced_is_not_missed() {
         told.judged(&Promises { kept: BTreeMap::from([(P.topic, kept)]), ..Promises::default() }).len()
     };
     assert_eq!((deleted(false), deleted(true)), (1, 0));
+}
+
+#[test]
+fn a_reader_of_committed_records_begins_before_an_open_transaction() {
+    let begins = |offset: i64| {
+        let mut told = Told::new();
+        told.add(PRODUCER, ClientObs::TransactionBegun { number: 0 });
+        told.acknowledges(0, 4);
+        told.add(CONSUMER, ClientObs::Assigned { partition: P, offset });
+        told.acknowledges(1, 5);
+        told.add(PRODUCER, ClientObs::TransactionEnded { number: 0, outcome: TransactionOutcome::Committed });
+        told.lookup(Begin::Stable, Promises::default())
+    };
+    assert_eq!(begins(4), None);
+    assert!(begins(5).unwrap().ends_with("begins at 5: the transaction of offset 4 is open"));
+}
+
+#[test]
+fn a_consumer_of_a_deleted_topic_reads_its_successor_from_the_beginning() {
+    let begins = |offset: i64| {
+        let mut told = Told::new();
+        let deleted = TopicIdPartition { topic: tribunal_protocol::Uuid(999), ..P };
+        told.add(CONSUMER, ClientObs::Assigned { partition: deleted, offset: 0 });
+        told.add(CONSUMER, ClientObs::Assigned { partition: P, offset });
+        told.polls(P, 0..10);
+        told.lookup(Begin::Earliest, Promises { renewed: BTreeSet::from([P.topic]), ..Promises::default() })
+    };
+    assert_eq!(begins(0), None);
+    assert!(begins(3).unwrap().ends_with("begins at 3: leaves out offset 0"));
+}
+
+#[test]
+fn after_an_unclean_election_a_consumer_goes_back_to_the_divergence() {
+    use crate::common::{append, committed, exposes, leads, with};
+    let resets = |offset: i64| {
+        let mut told = Told::new();
+        for obs in [committed(2, 1, 1, &[1]), append(10, 1), exposes(11)] {
+            told.trial.holds(1, obs);
+        }
+        told.trial.holds(2, with(committed(3, 2, 2, &[2]), |state| state.unclean = true));
+        told.trial.holds(2, leads(2, 10));
+        told.add(CONSUMER, ClientObs::Reset { partition: P, offset, truncated: true });
+        told.lookup(Begin::Earliest, Promises::default())
+    };
+    assert_eq!(resets(10), None);
+    assert!(resets(0).unwrap().ends_with("goes back to 0 after a truncation, and the logs diverge at 10"));
 }

@@ -353,6 +353,13 @@ fn nobody_is_replaced_without_a_reason() {
     preferred.world.silent.clear();
     preferred.tells(1, committed(3, 1, 3, &[1, 2, 3]));
     assert_eq!(preferred.looks(1), []);
+    preferred.service.set_preferred_elections(false);
+    preferred.tells(1, committed(4, 3, 4, &[1, 2, 3]));
+    preferred.silences(1);
+    preferred.looks(1);
+    preferred.world.silent.clear();
+    preferred.tells(1, committed(5, 1, 5, &[1, 2, 3]));
+    assert!(preferred.looks(1)[0].detail.starts_with("orders/0: b1 replaces b3"), "nobody has asked for it");
 }
 
 #[test]
@@ -593,4 +600,58 @@ fn a_committed_record_has_reached_min_insync_replicas() {
         cluster.tells(2, Obs::LogOpened { log: ORDERS, start: 0, kept: 0 });
     };
     assert_eq!(commits(&loses_it), None);
+}
+
+#[test]
+fn a_follower_that_fetches_nothing_leaves_the_isr() {
+    let stalled = || {
+        let mut cluster = Cluster::new();
+        (1..=2).for_each(|node| cluster.tells(node, append(0, 1)));
+        cluster.silences(3);
+        cluster
+    };
+    stalled().breaks(
+        Property::StalledFollowerLeaves,
+        "orders/0: b1 keeps b3 in the ISR with log end 0 for 1s, and its own log ends at 1",
+    );
+    let mut shrunk = stalled();
+    shrunk.tells(1, committed(2, 1, 1, &[1, 2]));
+    shrunk.world.high_watermark = 1;
+    shrunk.keeps();
+    let mut without_controller = stalled();
+    without_controller.silences(2);
+    assert_eq!(without_controller.looks(4), []);
+}
+
+#[test]
+fn new_replicas_are_on_as_many_racks_as_there_are() {
+    let placed = |replicas: [i32; 2], unfenced: i32| {
+        let mut cluster = Cluster::new();
+        cluster.service.set_racks((1..).map(NodeId).zip(["a", "a", "b"].map(str::to_owned)));
+        for (offset, broker) in (10..).step_by(2).zip(1..=unfenced) {
+            cluster.tells(1, Obs::BrokerRegistered { offset, broker, epoch: offset });
+            cluster.tells(1, Obs::BrokerUnfenced { offset: offset + 1, broker });
+        }
+        let created = crate::common::with(committed(20, 1, 0, &replicas), |state| {
+            (state.partition.partition, state.partition_epoch, state.replicas) = (1, 0, replicas.to_vec());
+        });
+        cluster.tells(1, created);
+        cluster.looks(1).pop().map(|found| found.detail)
+    };
+    assert_eq!(placed([1, 2], 3).as_deref(), Some("orders/1: its replicas b1, b2 are on 1 of 2 racks"));
+    assert_eq!((placed([1, 3], 3), placed([1, 2], 2)), (None, None));
+}
+
+#[test]
+fn a_record_of_a_transaction_is_due_while_every_partition_can_be_written_to() {
+    let is_late = |other_has_no_leader: bool| {
+        let mut cluster = Cluster::new();
+        if other_has_no_leader {
+            cluster.tells(1, crate::common::with(committed(2, -1, 0, &[]), |state| state.partition.partition = 1));
+        }
+        cluster.tells(PRODUCER, Obs::Client(ClientObs::TransactionBegun { number: 0 }));
+        cluster.tells(PRODUCER, Obs::Client(ClientObs::Send { id: 0, partition: ORDERS, key: None, value: None }));
+        cluster.looks(20).iter().any(|violation| violation.property == Property::ServedInTime)
+    };
+    assert_eq!((is_late(false), is_late(true)), (true, false));
 }

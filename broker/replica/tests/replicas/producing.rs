@@ -258,3 +258,29 @@ fn an_old_request_may_have_every_codec_but_zstd() {
         assert_eq!(world.produced(asked).unwrap().error_code, error.code(), "{codec:?} in version {version}");
     }
 }
+
+#[test]
+fn a_topic_with_a_compression_type_has_every_batch_in_that_codec() {
+    use Compression::{Gzip, Lz4, None, Snappy, Zstd};
+    const CODECS: [Compression; 5] = [None, Gzip, Snappy, Lz4, Zstd];
+    let value = "a".repeat(2_000);
+    let plain = Batch::validated(batch_of(&value)).unwrap();
+    for (sent, kept) in CODECS.into_iter().flat_map(|sent| CODECS.map(|kept| (sent, kept))) {
+        let mut world = World::new(1, 1, TruncationMode::Fetch);
+        world.set(|settings| settings.compression = Some(kept));
+        world.produce_bytes(1, 1, plain.compressed(sent).bytes);
+        let stored = Batch::validated(world.contents(1, "orders-0/00000000000000000000.log").into()).unwrap();
+        assert_eq!(stored.header.attributes.compression(), Ok(kept));
+        let record = stored.decompressed_records().unwrap().next().unwrap().unwrap();
+        assert_eq!(record.value.unwrap(), value, "{sent:?} as {kept:?}");
+    }
+}
+
+#[test]
+fn a_batch_that_is_too_large_in_the_codec_of_its_topic_is_refused() {
+    let mut world = World::new(1, 1, TruncationMode::Fetch);
+    world.set(|settings| (settings.compression, settings.max_message_bytes) = (Some(Compression::None), 1_000));
+    let small = Batch::validated(batch_of(&"a".repeat(2_000))).unwrap().compressed(Compression::Gzip);
+    let asked = world.produce_bytes(1, 1, small.bytes);
+    assert_eq!((world.produced(asked).unwrap().error_code, world.end(1)), (ErrorCode::MessageTooLarge.code(), 0));
+}

@@ -203,7 +203,7 @@ fn settings_and_voters_are_those_of_the_plan() {
         &Scenario::parse(Source::new("altered.toml", text)).unwrap_or_else(|wrong| panic!("{wrong}")),
         0,
     );
-    let judged = |retention: &str, config_type| {
+    let after = |altered: Option<&BTreeMap<_, _>>, retention: &str, config_type, own: &str| {
         let all = [
             ("min.insync.replicas", "1"),
             ("unclean.leader.election.enable", "false"),
@@ -215,12 +215,18 @@ fn settings_and_voters_are_those_of_the_plan() {
             name: name.into(),
             value: Some(value.into()),
             config_type,
+            config_source: if name == own { 1 } else { 5 },
             ..Default::default()
         });
         let results = vec![configs::DescribeConfigsResult { configs: configs.into(), ..Default::default() }];
         let answer = configs::DescribeConfigsResponse { results, ..Default::default() };
-        descriptions::settings(&plan, None, NodeId(1), &mut |_, _| Some(answer.clone().into()))
+        descriptions::settings(&plan, altered, NodeId(1), &mut |_, _| Some(answer.clone().into()))
     };
+    let altered = BTreeMap::from([(("orders".into(), "retention.ms".into()), "7000".into())]);
+    assert_eq!(after(Some(&altered), "7000", 2, ""), Ok(()));
+    says(after(Some(&altered), "5000", 2, ""), "as 5000, and it was set to 7000");
+    says(after(Some(&altered), "7000", 2, "node.id"), "node.id as a setting of orders, and nobody has set it");
+    let judged = |retention, config_type| after(None, retention, config_type, "");
     assert_eq!([judged("5000", 2), judged("7000", 2)], [Ok(()), Ok(())]);
     says(judged("6000", 2), "retention.ms of orders as 6000, and it was set to 5000");
     says(judged("5000", 5), "as false, which is not of its type 5");
@@ -228,4 +234,10 @@ fn settings_and_voters_are_those_of_the_plan() {
         descriptions::quorum(&plan, NodeId(1), &mut |_, _| Some(DescribeQuorumResponse::default().into())),
         "and voters []",
     );
+}
+
+#[test]
+fn no_stored_batch_exceeds_the_limit_of_its_topic() {
+    assert_eq!(files::sizes(&stored(), Some(SIZE.into())), Ok(()));
+    says(files::sizes(&stored(), Some(71)), "a batch of 72 bytes at offset 0, and max.message.bytes is 71");
 }

@@ -5,7 +5,7 @@ use tribunal_language::plan::Plan;
 use tribunal_language::{Scenario, Source};
 use tribunal_reports::{FaultRecord, RunFolder};
 use tribunal_world::KernelWorld;
-use tribunal_world::run::{How, Trial, World, judge};
+use tribunal_world::run::{EndsAt, How, Trial, World, judge};
 
 /// A scenario with three brokers and a topic with this replication. Each fault is an inline table.
 fn scenario(controllers: u32, replication: u32, faults: &[&str]) -> Scenario {
@@ -172,4 +172,25 @@ fn a_dispensable_broker_may_die_for_good() {
     let mut all_in_sync = one_of_three;
     all_in_sync.expect.eventually.in_sync_within = Some(tribunal_contract::Span::from_secs(5));
     assert_eq!(broken(&all_in_sync, true), (Vec::new(), 0));
+}
+
+/// The follower is down. A correct leader has the only copy that can be elected; with the bug it has the only copy at all.
+#[test]
+fn a_leader_that_has_committed_without_its_copies_is_not_spared() {
+    let faults = [
+        r#"{ at = "1s", reassign = { partition = "orders/0", replicas = [2, 3] } }"#,
+        r#"{ at = "3s", crash = { broker = "follower:orders/0" }, restart_after = "5s" }"#,
+        r#"{ at = "6s", crash = { broker = "leader:orders/0", disk = "wiped" }, restart_after = "1s" }"#,
+    ];
+    let mut scenario = scenario(1, 2, &faults);
+    scenario.topics[0].min_insync = 2;
+    let is_wiped = |bugs: &[tribunal_common::Bug]| {
+        let out = tempfile::tempdir().unwrap();
+        let folder = RunFolder::create(&out.path().join("run")).unwrap();
+        let how = How { bugs, folder: Some(&folder), ends_at: EndsAt::None, ..How::default() };
+        KernelWorld.run(&Plan::generate(&scenario, 0), &how).unwrap();
+        let told = std::fs::read_to_string(out.path().join("run/faults.jsonl")).unwrap();
+        serde_json::from_str::<FaultRecord>(told.lines().last().unwrap()).unwrap().spared.is_empty()
+    };
+    assert_eq!((is_wiped(&[]), is_wiped(&[tribunal_common::Bug::Kafka15583])), (false, true));
 }
