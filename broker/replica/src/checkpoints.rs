@@ -335,27 +335,35 @@ impl Replicas {
                 return;
             }
             let Some(partition) = self.partitions[at as usize].as_mut() else { continue };
-            let before = partition.log.start_offset();
             let max_age = io.cfg.producer_id_expiration.as_millis() as i64;
             partition.log.expire_producers(io.now, max_age);
             partition.drop_old_guards();
-            let now = if planted!(io.cfg.bugs, EarlyRetention) { io.now + io.cfg.retention_interval } else { io.now };
-            let retained = partition.log.retain(now, partition.high_watermark, io.disk);
-            let start = partition.log.start_offset();
-            if start != before {
-                io.fx.observe(Obs::LogStart { log: partition.id, start, emptied: false });
-            }
-            match retained {
-                Err(error) => self.fail(&error, io),
-                Ok(0) => {}
-                Ok(_) => {
-                    if let Err(error) = start_sync(partition, at, io) {
-                        self.fail(&error, io);
-                    } else if partition.log.start().segment < start {
-                        self.write_log_starts_later(io);
-                    }
-                    self.tell_sessions(at, io);
+            self.retain(at, io);
+        }
+    }
+
+    /// Deletes the old segments of one log. Amid a swap that has to wait, and the cleaner does it afterwards: a busy cleaner
+    /// could be amid a swap at every check.
+    pub(crate) fn retain<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+        let Some(partition) = self.partitions[at as usize].as_mut() else { return };
+        partition.retention_waits = partition.log.is_swapping();
+        let before = partition.log.start_offset();
+        let now = if planted!(io.cfg.bugs, EarlyRetention) { io.now + io.cfg.retention_interval } else { io.now };
+        let retained = partition.log.retain(now, partition.high_watermark, io.disk);
+        let start = partition.log.start_offset();
+        if start != before {
+            io.fx.observe(Obs::LogStart { log: partition.id, start, emptied: false });
+        }
+        match retained {
+            Err(error) => self.fail(&error, io),
+            Ok(0) => {}
+            Ok(_) => {
+                if let Err(error) = start_sync(partition, at, io) {
+                    self.fail(&error, io);
+                } else if partition.log.start().segment < start {
+                    self.write_log_starts_later(io);
                 }
+                self.tell_sessions(at, io);
             }
         }
     }

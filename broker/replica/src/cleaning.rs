@@ -119,6 +119,7 @@ impl Replicas {
                 // The log may be truncated or deleted before that, and other logs still need the cleaner.
                 return io.fx.set_timer(CLEANER, io.cfg.cleaner.backoff, io.cfg.cleaner.backoff);
             }
+            Ok(Cleaned::More | Cleaned::Done) if partition.retention_waits => self.retain(at, io),
             Ok(Cleaned::More | Cleaned::Done) => {}
             Err(LogError::Uncleanable { offset }) => {
                 let why = "a batch is unreadable or has more keys than `log.cleaner.dedupe.buffer.size` holds, so the log is \

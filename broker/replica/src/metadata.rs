@@ -193,6 +193,7 @@ impl Replicas {
             append_watchers: Vec::new(),
             sessions: Vec::new(),
             commit_watchers: Vec::new(),
+            retention_waits: false,
             guards: BTreeMap::new(),
         }));
         self.index.insert(id, at);

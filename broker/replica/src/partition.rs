@@ -124,6 +124,8 @@ pub struct Partition {
     /// The connections of produces and consumer fetches that are parked until the high watermark or the flushed offset
     /// moves.
     pub(crate) commit_watchers: Vec<ConnId>,
+    /// Whether the last check of retention has met a swap of the cleaner.
+    pub(crate) retention_waits: bool,
     /// The transactions that have not begun here and whose producers have sent records, by producer id.
     pub(crate) guards: BTreeMap<i64, Expected>,
 }
