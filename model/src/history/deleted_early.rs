@@ -1,6 +1,8 @@
 //! retained-as-set, as the history sees it: an acknowledged record was deleted before it had the age of `retention.ms`,
 //! and neither its partition's size nor an administrator explains it.
 
+use tribunal_contract::Span;
+
 use super::Promises;
 use super::analysis::{Analysis, Cases};
 use crate::{CauseStep, Kept, Property, Violation};
@@ -25,12 +27,13 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         }
         cases.add(analysis, Property::RetainedAsSet, ack.partition, || {
             let (called, who) = (analysis.called(ack.partition), analysis.names.of_node(node));
+            let lived = Span::from_millis(lived.as_millis());
             let detail = format!(
                 "{called} offset {} is deleted by {who} {lived:?} after it was sent, and retention.ms is {age:?}",
                 ack.offset
             );
             let sent = CauseStep { at: ack.sent, node: ack.producer, text: "sends it".to_owned() };
-            let cut = CauseStep { at, node, text: format!("begins its log at {start}") };
+            let cut = CauseStep { at, node, text: format!("deletes what is before offset {start} by retention") };
             let violation = analysis.violation(Property::RetainedAsSet, ack.partition, at, detail);
             Violation { node: Some(node), cause: vec![sent, cut], ..violation }
         });

@@ -280,7 +280,8 @@ fn told_by_trace(kind: TraceKind, trace: &Trace) -> Option<(&'static str, String
         TraceKind::Fault { label, .. } => {
             let label = trace.labels.get(usize::from(label)).map_or("", String::as_str);
             match label {
-                "Partition" => ("cut-off", "is cut off".to_owned()),
+                // The trace has both ends of each link, also those on the side of the majority.
+                "Partition" => ("cut-off", "has a link cut".to_owned()),
                 "Pause" => ("paused", "pauses".to_owned()),
                 "Reset" => ("reset", "has its connections reset".to_owned()),
                 // A snapshot and the end of a fault do no harm, so neither is a step.

@@ -10,7 +10,9 @@ use crate::faults::SimKernel;
 
 /// Adds the first difference to a violation by a snapshot, if another broker still has its file of the same end.
 pub(crate) fn compare(violation: &mut Violation, kernel: &SimKernel, brokers: &[NodeId], names: &Names) {
-    let Some(node) = violation.node.filter(|_| violation.property == Property::QuorumStateMachineSafety) else {
+    // One of `images.rs` has a cause, and names its field already.
+    let is_by_checksum = violation.property == Property::QuorumStateMachineSafety && violation.cause.is_empty();
+    let Some(node) = violation.node.filter(|_| is_by_checksum) else {
         return;
     };
     let disk = kernel.disk(node);
