@@ -8,7 +8,7 @@ use tribunal_common::{Fx, Io, Obs, planted, timers};
 use tribunal_contract::{Disk, Span, TimerId};
 use tribunal_log::{CleanBy, Cleaned, LogError};
 
-use crate::partition::Partition;
+use crate::partition::{Partition, Phase, Role};
 use crate::replicas::{Replicas, start_sync};
 
 const CLEANER: TimerId = TimerId { class: timers::CLEANER, index: 0 };
@@ -19,7 +19,8 @@ impl Replicas {
     /// Sets the cleaner's timer, if it is not set and the log has closed segments that were never compacted.
     pub(crate) fn watch_dirt<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
         let dirty = self.partitions[at as usize].as_ref().is_some_and(|partition| partition.log.has_dirty_segments());
-        if dirty && !self.cleaner_timer {
+        // A cleaning that waits for a sync must go on after that, and not after a back-off.
+        if dirty && !self.cleaner_timer && !self.iter().any(|partition| partition.log.is_cleaning()) {
             self.set_cleaner(io.cfg.cleaner.backoff, io);
         }
     }
@@ -103,6 +104,7 @@ impl Replicas {
         if let Some((from, to)) = partition.log.replaces_next() {
             fx.observe(Obs::LogCleaned { log, from, to });
         }
+        let was_swapping = partition.log.is_swapping();
         let mut first = !partition.log.cleaning_has_kept();
         let step = partition.log.clean(u64::from(io.cfg.cleaner.step_bytes), io.disk, |header| {
             fx.observe(Obs::BatchCleaned { log, batch: crate::mark(header), first: core::mem::take(&mut first) });
@@ -119,7 +121,7 @@ impl Replicas {
                 // The log may be truncated or deleted before that, and other logs still need the cleaner.
                 return io.fx.set_timer(CLEANER, io.cfg.cleaner.backoff, io.cfg.cleaner.backoff);
             }
-            Ok(Cleaned::More | Cleaned::Done) if partition.retention_waits => self.retain(at, io),
+            Ok(Cleaned::More | Cleaned::Done) if was_swapping => self.swapped(at, io),
             Ok(Cleaned::More | Cleaned::Done) => {}
             Err(LogError::Uncleanable { offset }) => {
                 let why = "a batch is unreadable or has more keys than `log.cleaner.dedupe.buffer.size` holds, so the log is \
@@ -129,6 +131,19 @@ impl Replicas {
             Err(error) => return self.fail(&error, io),
         }
         self.set_cleaner(PAUSE, io);
+    }
+
+    /// A swap has ended. Retention and a follower that must discard its records may have waited for that.
+    fn swapped<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+        let Some(partition) = self.partitions[at as usize].as_ref() else { return };
+        let rests = matches!(&partition.role, Role::Follower(following) if following.phase == Phase::Backoff);
+        let leader = partition.leader;
+        if partition.retention_waits {
+            self.retain(at, io);
+        }
+        if rests && !self.is_stopped() {
+            self.fetcher_backoff_over(leader, io);
+        }
     }
 
     /// A sync round of a log is complete: a cleaning that waited for it goes on.
