@@ -171,7 +171,7 @@ impl Metadata {
         self.brokers.extend(response.brokers.iter().filter(|b| b.node_id >= 0).map(|b| NodeId(b.node_id as u32)));
         self.brokers.sort_unstable();
         self.brokers.dedup();
-        // A broker that has just started knows no broker and no topic. That does not say that the topics are gone.
+        // A broker that knows no other one may have read only the beginning of the metadata log.
         if !self.brokers.is_empty() {
             self.update_search(response);
         }

@@ -167,7 +167,7 @@ impl Refresh {
         self.stage = Stage::Resting { wanted: true };
     }
 
-    /// Handles the answer of `node`. Updates `metadata` unless the answer is an error. Returns whether it did.
+    /// Handles the answer of `node`. Updates `metadata` unless the answer is an error or blank. Returns whether it did.
     pub(crate) fn answered<F: Fx>(
         &mut self,
         config: &NetConfig,
@@ -176,7 +176,9 @@ impl Refresh {
         metadata: &mut Metadata,
         fx: &mut F,
     ) -> bool {
-        if response.error_code != ErrorCode::None.code() {
+        // A broker that has just started knows no broker and no topic. That does not say that the topics are gone.
+        let is_blank = response.brokers.is_empty() && response.topics.iter().all(|topic| topic.error_code != 0);
+        if is_blank || response.error_code != ErrorCode::None.code() {
             self.failed(config, node, fx);
             return false;
         }
