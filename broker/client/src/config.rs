@@ -45,6 +45,9 @@ pub struct NetConfig {
     pub retry_backoff_max: Span,
     /// `metadata.max.age.ms`.
     pub metadata_max_age: Span,
+    /// Whether all brokers are asked for metadata in turn when errors go on and answers bring no news. It is on by default, and
+    /// Kafka's clients have no such setting.
+    pub asks_all_brokers: bool,
     /// `allow.auto.create.topics`. For a producer, it also decides whether the broker may create a topic that the
     /// producer sends to.
     pub allow_auto_create: bool,
@@ -61,6 +64,7 @@ impl NetConfig {
             retry_backoff: Span::from_millis(100),
             retry_backoff_max: Span::from_secs(1),
             metadata_max_age: Span::from_secs(300),
+            asks_all_brokers: true,
             allow_auto_create: true,
         }
     }

@@ -105,7 +105,7 @@ impl Consumer {
     pub fn new(config: ConsumerConfig) -> Consumer {
         Consumer {
             metadata: Metadata::default(),
-            refresh: Refresh::new(config.lane),
+            refresh: Refresh::new(config.lane, &config.net),
             control: Links::new(config.lane, &config.net),
             fetches: Links::new(config.fetch_lane, &config.net),
             sessions: BTreeMap::new(),

@@ -113,7 +113,7 @@ impl Producer {
     pub fn new(config: ProducerConfig) -> Producer {
         Producer {
             metadata: Metadata::default(),
-            refresh: Refresh::new(config.lane),
+            refresh: Refresh::new(config.lane, &config.net),
             links: Links::new(config.lane, &config.net),
             identity: Identity::new(config.lane),
             transactor: config

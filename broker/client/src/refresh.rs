@@ -28,6 +28,8 @@ pub(crate) struct Refresh {
     failures: u8,
     /// The weight of the errors since an answer last brought news.
     doubts: u8,
+    /// [`NetConfig::asks_all_brokers`].
+    may_doubt: bool,
     /// The brokers not tried yet in this round.
     untried: Vec<NodeId>,
     timer: TimerId,
@@ -48,12 +50,13 @@ enum Stage {
 }
 
 impl Refresh {
-    pub(crate) fn new(lane: Lane) -> Refresh {
+    pub(crate) fn new(lane: Lane, config: &NetConfig) -> Refresh {
         Refresh {
             stage: Stage::Fresh,
             again: false,
             failures: 0,
             doubts: 0,
+            may_doubt: config.asks_all_brokers,
             untried: Vec::new(),
             timer: TimerId { class: timers::CLIENT_METADATA, index: u32::from(lane.0) },
         }
@@ -70,7 +73,10 @@ impl Refresh {
             Stage::Resting { wanted: false } => (Stage::Resting { wanted: true }, 1),
             Stage::Resting { wanted: true } | Stage::Wanted | Stage::Chosen(_) | Stage::Asked(_) => return,
         };
-        (self.stage, self.doubts) = (stage, MAX_DOUBTS.min(self.doubts + doubts));
+        self.stage = stage;
+        if self.may_doubt {
+            self.doubts = MAX_DOUBTS.min(self.doubts + doubts);
+        }
     }
 
     /// Asks for a refresh for a new topic. Unlike after an error there is no wait, unless no broker answers.

@@ -64,6 +64,8 @@ enum Machine {
 fn net(brokers: Vec<NodeId>) -> NetConfig {
     let wait = Span::from_millis(100);
     NetConfig {
+        // The count of errors would multiply the states.
+        asks_all_brokers: false,
         reconnect_backoff: wait,
         reconnect_backoff_max: wait,
         retry_backoff: wait,
