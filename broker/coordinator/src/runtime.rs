@@ -14,6 +14,8 @@ use crate::tenant::{Steps, Tenant};
 
 /// The number of bytes of a log that are read in one step.
 const LOAD_BYTES: usize = 1 << 20;
+/// The time after which a read that has failed is tried again.
+const READ_AGAIN: Span = Span::from_secs(1);
 
 /// The coordinator of one broker. It has a shard for each partition of the tenant's internal topic that the broker
 /// leads.
@@ -96,12 +98,15 @@ impl<T: Tenant> Runtime<T> {
     /// Reads a part of a shard's log.
     fn load<D: Disk, F: Fx>(&mut self, partition: i32, replicas: &mut Replicas, io: &mut Io<'_, D, F>) {
         let Some(shard) = self.shards.get_mut(&partition) else { return };
-        let Phase::Loading(from) = shard.phase else { return };
+        let before = shard.phase;
+        let (Phase::Loading(from) | Phase::Unread(from)) = before else { return };
         if from < shard.end {
             let read = replicas.read_internal(shard.id, (from, shard.end), LOAD_BYTES, io);
             let replayed = read.and_then(|batches| shard.replay(batches, from, io.cfg.bugs));
             shard.phase = match replayed {
                 Ok((next, _)) if next > from => Phase::Loading(next),
+                // No other replica takes over from the only one, and its disk may recover.
+                Err(ErrorCode::KafkaStorageError) if !replicas.is_offline() => Phase::Unread(from),
                 // The log has records here, but none can be read, so the log is damaged.
                 Ok(_) | Err(_) => Phase::Failed,
             };
@@ -109,6 +114,9 @@ impl<T: Tenant> Runtime<T> {
                 (Phase::Failed, _) => {
                     Some("it is damaged, so this broker does not coordinate what is in it".to_owned())
                 }
+                (Phase::Unread(_), _) if shard.phase != before => Some(
+                    "a read has failed, so this broker does not coordinate what is in it until one succeeds".to_owned(),
+                ),
                 (_, Ok((next, odd @ 1..))) => {
                     Some(format!("{odd} rotten or unknown records before offset {next} are skipped"))
                 }
@@ -118,7 +126,8 @@ impl<T: Tenant> Runtime<T> {
                 io.fx.observe(tribunal_common::Obs::RecordsUnread { log: shard.id, from, why: Str::from(why) });
             }
             let timer = TimerId { class: T::TIMERS.load, index: partition as u32 };
-            return io.fx.set_timer(timer, Span::from_nanos(1), Span::from_nanos(1));
+            let pause = if matches!(shard.phase, Phase::Unread(_)) { READ_AGAIN } else { Span::from_nanos(1) };
+            return io.fx.set_timer(timer, pause, pause);
         }
         shard.phase = Phase::Catching;
         self.advance(partition, replicas, io);

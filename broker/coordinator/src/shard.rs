@@ -19,6 +19,8 @@ pub(crate) enum Phase {
     Serving,
     /// It could not read the log. Another broker may be able to.
     Failed,
+    /// A read from this offset has failed, and is tried again later.
+    Unread(i64),
 }
 
 /// A write that is not committed.
@@ -98,7 +100,7 @@ impl<T: Tenant> Shard<T> {
         match self.phase {
             Phase::Serving => Ok(()),
             Phase::Loading(_) | Phase::Catching => Err(ErrorCode::CoordinatorLoadInProgress),
-            Phase::Failed => Err(ErrorCode::NotCoordinator),
+            Phase::Failed | Phase::Unread(_) => Err(ErrorCode::NotCoordinator),
         }
     }
 }
