@@ -80,7 +80,7 @@ found() {
         status=0
         "$release" run "${scenarios[@]}" --bug "$bug" --seeds "$seeds" --no-report --out "$work/$bug" \
             --message-format json >"$work/bug.jsonl" || status=$?
-        # Exit code 100 also means a scenario that did not show what it must, which is no find.
+        # Exit code 100 also means a scenario that missed its expectations, which is no find.
         line=$(grep -m 1 '"verdict":"violated"' "$work/bug.jsonl" || true)
         [[ -n $line ]] && break
     done

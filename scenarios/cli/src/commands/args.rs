@@ -16,7 +16,7 @@ use super::lookup_args::{CompletionsArgs, ExplainArgs, ListArgs, ManArgs, NewArg
 use super::serve_args::RegistryArgs;
 use super::serve_args::ServeArgs;
 
-/// Runs Kafka-like brokers in a simulated world, breaks them as scenario files say, judges what they promised.
+/// Simulates a Kafka cluster deterministically, injects faults, and checks safety and liveness properties.
 #[derive(Debug, Parser)]
 #[command(name = "tribunal", version, after_help = EXIT_CODES, max_term_width = 110)]
 pub(crate) struct Cli {
@@ -30,10 +30,10 @@ pub(crate) enum Command {
     /// Runs scenarios at their seeds: the regressions and the catalog, or the files given
     #[command(after_help = EXIT_CODES)]
     Run(RunArgs),
-    /// Draws scenarios, or runs the given ones at fresh seeds, until something breaks
+    /// Searches for failures in generated scenarios, or in the given ones at fresh seeds
     #[command(after_help = EXIT_CODES)]
     Hunt(HuntArgs),
-    /// Plants a bug of Kafka's history, hunts it, shrinks the find, replays it, explains it
+    /// Plants a historical Kafka bug, then finds, shrinks, replays and explains the failure
     #[command(after_help = EXIT_CODES)]
     Demo(DemoArgs),
     /// Finds the smallest plan that still fails in the same way, and saves it as a regression
@@ -42,25 +42,25 @@ pub(crate) enum Command {
     /// Shows the first event at which two runs differ
     #[command(after_help = EXIT_CODES)]
     Diff(DiffArgs),
-    /// Combines the records of a hunt's parts
+    /// Combines the results of a sharded hunt
     #[command(after_help = EXIT_CODES)]
     Merge(MergeArgs),
     /// Repeats one run: a run's folder, a plan, a scenario with a seed, or what `serve --record` has recorded
     #[command(after_help = EXIT_CODES)]
     Replay(ReplayArgs),
-    /// Explores every interleaving of small configurations of the real machines
+    /// Model-checks the broker's state machines: every interleaving of a small configuration
     #[command(after_help = EXIT_CODES)]
     Check(CheckArgs),
     /// Checks scenario and plan files without running them
     #[command(after_help = EXIT_CODES)]
     Validate(ValidateArgs),
-    /// Lists scenarios, faults, properties, bugs, observations, or every key of the language
+    /// Lists scenarios, faults, properties, bugs, observations, or scenario keys
     List(ListArgs),
     /// Explains a property, bug, fault, observation, rare path, key or exit code
     Explain(ExplainArgs),
     /// Writes a commented scenario to start from
     New(NewArgs),
-    /// Makes the report of a run again, compares runs, or makes the page of a hunt
+    /// Regenerates the report of a run or a hunt, or compares runs
     Report(ReportArgs),
     /// Converts a run for other tools
     Export(ExportArgs),
@@ -71,10 +71,10 @@ pub(crate) enum Command {
     Bench(BenchArgs),
     /// Starts real brokers that any Kafka client can use, until Ctrl-C
     Serve(ServeArgs),
-    /// Starts a schema registry with Confluent's interface on a cluster that runs already, until Ctrl-C
+    /// Starts a schema registry with Confluent's REST API on an existing cluster, until Ctrl-C
     #[cfg(feature = "registry")]
     Registry(RegistryArgs),
-    /// Prints the completions of the command line for a shell
+    /// Prints shell completions
     Completions(CompletionsArgs),
     /// Prints the manual page, of `tribunal` or of one of its commands
     Man(ManArgs),
@@ -119,7 +119,7 @@ pub(crate) struct ReplayArgs {
     /// Leave out the plan's Nth fault, counted from 1; may be given several times
     #[arg(long = "drop-fault", value_name = "N", value_parser = parse_count, help_heading = "Selection")]
     pub(crate) drop_faults: Vec<NonZeroUsize>,
-    /// End the run at a time after the workload's zero, such as 4.2s, or at the number of an event, as `diff` prints it;
+    /// End the run at a time after the workload starts, such as 4.2s, or at the number of an event, as `diff` prints it;
     /// a recording counts times from its start, and events as --log prints them
     #[arg(long, value_name = "T|EVENT", value_parser = parse_until, help_heading = "Running")]
     pub(crate) until: Option<Until>,
@@ -133,7 +133,7 @@ pub(crate) struct ReplayArgs {
 /// The end of a replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Until {
-    /// At this time after the workload's zero.
+    /// At this time after the workload starts.
     After(Span),
     /// At the event with this number.
     Event(u64),
@@ -176,13 +176,13 @@ pub(crate) struct HowArgs {
     /// Run everything twice and compare the trace hashes
     #[arg(long, help_heading = "Running")]
     pub(crate) check_determinism: bool,
-    /// Hold every step of partition replicas against the abstract model of KIP-320 (see `check`)
+    /// Check every step of partition replicas against the abstract model of KIP-320 (see `check`)
     #[arg(long, help_heading = "Running")]
     pub(crate) check_refinement: bool,
     /// Do not write report.html, charts and tables into run folders
     #[arg(long, help_heading = "Output")]
     pub(crate) no_report: bool,
-    /// Folder for the folders of runs [default: target/tribunal; for replays target/tribunal/replay]
+    /// Parent folder for run folders [default: target/tribunal; for replays target/tribunal/replay]
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub(crate) out: Option<PathBuf>,
     #[command(flatten)]
@@ -191,7 +191,7 @@ pub(crate) struct HowArgs {
 
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct OutputArgs {
-    /// Text for people, or one JSON value a line
+    /// Text for people, or one JSON value per line
     #[arg(long, value_enum, default_value_t = MessageFormat::Human, value_name = "FORMAT", help_heading = "Output")]
     pub(crate) message_format: MessageFormat,
 }
@@ -203,16 +203,16 @@ pub(crate) struct CheckArgs {
     /// Also the large configurations, which take up to an hour each
     #[arg(long, conflicts_with = "configurations", help_heading = "Selection")]
     pub(crate) nightly: bool,
-    /// Plant a historical bug in every machine; may be given several times (see `list bugs`)
+    /// Plant a historical bug in every state machine; may be given several times (see `list bugs`)
     #[arg(long = "bug", value_name = "ID", value_parser = parse_bug, help_heading = "Checking")]
     pub(crate) bugs: Vec<Bug>,
     /// Order in which states are visited [default: depth; breadth with --bug]
     #[arg(long, value_enum, help_heading = "Checking")]
     pub(crate) order: Option<CheckOrder>,
-    /// Stop after so many generated states [default: the configuration's own limit]
+    /// Stop after this many generated states [default: the configuration's own limit]
     #[arg(long, value_name = "STATES", value_parser = clap::value_parser!(u64).range(1..), help_heading = "Checking")]
     pub(crate) limit: Option<u64>,
-    /// Stop after so many seconds for each configuration
+    /// Stop after this many seconds for each configuration
     #[arg(long, value_name = "SECONDS", value_parser = parse_seconds, help_heading = "Checking")]
     pub(crate) time: Option<u64>,
     /// Show the states of one configuration in a browser instead of checking it
@@ -254,7 +254,7 @@ pub(crate) struct ReportArgs {
     /// Put the runs side by side on one page
     #[arg(long)]
     pub(crate) compare: bool,
-    /// Also write pictures as PNG, beside the SVG
+    /// Also write plots as PNG, beside the SVG
     #[arg(long, help_heading = "Output")]
     pub(crate) png: bool,
     /// Folder for the comparison [default: target/tribunal/compare]
@@ -302,7 +302,7 @@ pub(crate) struct SweepArgs {
     /// Number of runs at a time [default: one for each core]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
-    /// Also write pictures as PNG, beside the SVG
+    /// Also write plots as PNG, beside the SVG
     #[arg(long, help_heading = "Output")]
     pub(crate) png: bool,
     /// Folder for comparisons [default: target/tribunal/sweeps]
@@ -317,10 +317,10 @@ pub(crate) struct BenchArgs {
     /// What to measure
     #[arg(value_enum, default_value_t = Benched::All)]
     pub(crate) what: Benched,
-    /// Number of measurements of each figure; the median counts
+    /// Number of measurements of each figure; the median is reported
     #[arg(long, value_name = "N", default_value = "5", value_parser = parse_count, help_heading = "Running")]
     pub(crate) rounds: NonZeroUsize,
-    /// Measure only ours: no turmoil and madsim beside the kernel, no Apicurio beside the schema registry
+    /// Skip the comparisons with turmoil, madsim and Apicurio
     #[arg(long, help_heading = "Running")]
     pub(crate) no_references: bool,
     /// With `check` and `zoo`: these bugs only
@@ -350,24 +350,24 @@ impl DemoArgs {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Benched {
-    /// The model checker: states a second, memory, and the planted bugs it finds
+    /// The model checker: states per second, memory, and the planted bugs it finds
     Check,
     /// Consumer groups: a rebalance of a hundred members, memory, the start of a coordinator, the cost of a run
     Groups,
-    /// Comparisons of epochs and versions in the brokers: each is switched off, and the checker must notice; in `all`
-    /// left out
+    /// Comparisons of epochs and versions in the brokers: each is switched off, and the checker must notice; not in
+    /// `all`
     Guards,
-    /// What `serve --scenario` and `--record` cost, and the speed of a replay; in `all` left out
+    /// What `serve --scenario` and `--record` cost, and the speed of a replay; not in `all`
     Dock,
-    /// The cost of an event with up to 100 brokers, 10,000 partitions and 100 groups, with a plot; in `all` left out
+    /// The cost of an event with up to 100 brokers, 10,000 partitions and 100 groups, with a plot; not in `all`
     Scale,
-    /// The judge of histories: a million operations in transactions, every anomaly
+    /// The history checker: a million operations in transactions, every anomaly
     History,
-    /// What sequential I/O and zero copy bring on this machine; in `all` left out
+    /// The gain from sequential I/O and zero copy on this machine; not in `all`
     Io,
-    /// Messages of the kernel, compared with turmoil and madsim
+    /// Message throughput of the simulation kernel, compared with turmoil and madsim
     Kernel,
-    /// Draining an outbox, the cost of retry topics, and of applications as async functions; in `all` left out
+    /// Draining an outbox, the cost of retry topics, and of applications as async functions; not in `all`
     Patterns,
     /// The standard scenario: real brokers, every property on
     Scenario,
@@ -375,16 +375,16 @@ pub(crate) enum Benched {
     Idle,
     /// Brokers behind real sockets, compared with Apache Kafka 4.1.1, once; needs tests/interop/install.sh
     Serve,
-    /// A short part of `serve`: the silence after a leader is killed; in `all` left out
+    /// A short part of `serve`: the outage after a leader is killed; not in `all`
     Failover,
-    /// Starts and shutdowns of real brokers with 1,000 partitions, and with a log of 10 GiB; in `all` left out
+    /// Starts and shutdowns of real brokers with 1,000 partitions, and with a log of 10 GiB; not in `all`
     Start,
-    /// The schema registry: registrations and lookups a second; in `all` left out
+    /// The schema registry: registrations and lookups per second; not in `all`
     #[cfg(feature = "registry")]
     Registry,
-    /// All of them but serve
+    /// All except `serve` and those marked otherwise
     All,
-    /// Hunts for each planted bug: seeds and seconds to find it, size after shrinking; in `all` left out
+    /// Hunts for each planted bug: seeds and seconds to find it, size after shrinking; not in `all`
     Zoo,
 }
 

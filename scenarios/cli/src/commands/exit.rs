@@ -27,7 +27,7 @@ exits! {
     Usage = 2, "wrong usage, or no command";
     NothingSelected = 4, "nothing was selected";
     BadFile = 96, "a bad scenario or plan file";
-    Violation = 100, "a violation, or a scenario that did not show what it must";
+    Violation = 100, "a violation, or a scenario that missed its expectations";
     CommandFailed = 110, "the command of `serve` failed";
     Inconclusive = 120, "inconclusive: a limit was reached";
     NotDeterministic = 121, "not deterministic";

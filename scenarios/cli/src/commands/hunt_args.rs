@@ -12,27 +12,27 @@ use tribunal_model::Property;
 
 #[derive(Debug, Args)]
 pub(crate) struct HuntArgs {
-    /// Scenario files, folders of them, or built-in names [default: scenarios drawn from the seed]
+    /// Scenario files, folders of them, or built-in names [default: scenarios generated from the seed]
     pub(crate) paths: Vec<PathBuf>,
     /// These seeds, the end not included [default: from a number taken from the clock]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
     pub(crate) seeds: Option<Seeds>,
-    /// One part of the seeds, such as hash:1/4. Give every part the same seeds, and `merge` them afterwards
+    /// One shard of the seeds, such as hash:1/4. Give every shard the same seeds, and `merge` them afterwards
     #[arg(long, value_name = "hash:M/N", value_parser = parse_part, requires = "seeds", help_heading = "Selection")]
     pub(crate) partition: Option<Part>,
     /// Time limit, such as 5m [default: 60s without --seeds]
     #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Running")]
     pub(crate) budget: Option<Duration>,
-    /// Number of runs at a time [default: one for each core]; finds do not depend on it
+    /// Number of runs at a time [default: one for each core]; results do not depend on it
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
-    /// Fail runs that break this property, even if their scenario does not name it; `list properties` has the names
+    /// Fail runs that violate this property, even if their scenario does not name it; `list properties` has the names
     #[arg(long, value_name = "PROPERTY", value_parser = parse_property, help_heading = "Running")]
     pub(crate) never: Vec<Property>,
-    /// End with the first failure
+    /// Stop at the first failure
     #[arg(long, help_heading = "Running")]
     pub(crate) fail_fast: bool,
-    /// Do not shrink finds
+    /// Do not shrink failures
     #[arg(long, help_heading = "Running")]
     pub(crate) no_shrink: bool,
     /// Folder for shrunk failures
@@ -50,7 +50,7 @@ pub(crate) struct MachineArgs {
     /// Write JUnit XML to this file
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub(crate) junit: Option<PathBuf>,
-    /// Print GitHub annotations, and write the step summary where $GITHUB_STEP_SUMMARY says
+    /// Print GitHub annotations, and write the step summary to $GITHUB_STEP_SUMMARY
     #[arg(long, help_heading = "Output")]
     pub(crate) github: bool,
 }
@@ -81,7 +81,7 @@ pub(crate) struct DiffArgs {
     pub(crate) a: PathBuf,
     /// Another run's folder or plan file
     pub(crate) b: PathBuf,
-    /// Number of events shown around the place
+    /// Number of events shown around the first difference
     #[arg(long, value_name = "N", default_value = "5", help_heading = "Output")]
     pub(crate) context: usize,
     #[command(flatten)]
@@ -90,10 +90,10 @@ pub(crate) struct DiffArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct MergeArgs {
-    /// Records that `hunt` wrote: hunt.json files, or their folders
+    /// Results that `hunt` wrote: hunt.json files, or their folders
     #[arg(required = true)]
     pub(crate) shards: Vec<PathBuf>,
-    /// File for the combined record [default: target/tribunal/hunt/merged.json]
+    /// File for the combined result [default: target/tribunal/hunt/merged.json]
     #[arg(long, value_name = "FILE", help_heading = "Output")]
     pub(crate) out: Option<PathBuf>,
     #[command(flatten)]

@@ -30,33 +30,33 @@ pub(crate) struct ServeArgs {
     /// Folder for the brokers' data [default: a temporary folder, removed at the end]
     #[arg(long, value_name = "DIR")]
     pub(crate) data: Option<PathBuf>,
-    /// Let brokers with new folders vote at once, although others have the cluster's metadata: what only the lost folders
-    /// held is lost then
+    /// Let brokers with new folders vote at once, although others have the cluster's metadata: data that only the
+    /// lost folders held is lost
     #[arg(long)]
     pub(crate) allow_empty_voters: bool,
     /// Create a topic if it does not exist: NAME:PARTITIONS:REPLICAS, such as orders:3:3; may be given several times
     #[arg(long, value_name = "NAME[:PARTITIONS[:REPLICAS]]")]
     pub(crate) create: Vec<NewTopic>,
-    /// Break the cluster as this scenario says: its brokers, topics, faults and expectations; times count from ready
+    /// Take brokers, topics, faults and expectations from this scenario; its times start when the cluster is ready
     #[arg(long, value_name = "FILE", conflicts_with_all = ["brokers", "racks", "node_id"], help_heading = "Faults")]
     pub(crate) scenario: Option<PathBuf>,
     /// Plant a historical bug in every broker; may be given several times (see `list bugs`)
     #[arg(long = "bug", value_name = "ID", value_parser = parse_bug, requires = "scenario", help_heading = "Faults")]
     pub(crate) bugs: Vec<Bug>,
-    /// Also start a console, such as 127.0.0.1:9644: a page that shows the cluster and breaks it, the same as JSON for
+    /// Also start a console, such as 127.0.0.1:9644: a page that shows the cluster and injects faults, a JSON API for
     /// tests, and /metrics for Prometheus
     #[arg(long, value_name = "HOST:PORT", value_parser = listen_address, conflicts_with = "node_id", help_heading = "Faults")]
     pub(crate) console: Option<SocketAddr>,
-    /// Also start a schema registry with Confluent's interface, such as 127.0.0.1:8081; its schemas are in the topic
+    /// Also start a schema registry with Confluent's REST API, such as 127.0.0.1:8081; its schemas are in the topic
     /// _schemas
     #[cfg(feature = "registry")]
     #[arg(long, value_name = "HOST:PORT", value_parser = listen_address)]
     pub(crate) registry: Option<SocketAddr>,
-    /// Record what comes into the brokers, so that `tribunal replay DIR` runs them again without clients, network and
+    /// Record the brokers' inputs, so that `tribunal replay DIR` runs them again without clients, network and
     /// clock, and writes their report
     #[arg(long, value_name = "DIR", help_heading = "Recording")]
     pub(crate) record: Option<PathBuf>,
-    /// The largest size of the recording; the brokers go on
+    /// Maximum size of the recording; the brokers keep running when it is reached
     #[arg(long, value_name = "SIZE", default_value = "4GiB", value_parser = parse_size, requires = "record", help_heading = "Recording")]
     pub(crate) record_limit: u64,
     /// What the recording keeps at its limit
@@ -69,7 +69,7 @@ pub(crate) struct ServeArgs {
         help_heading = "Recording"
     )]
     pub(crate) record_keep: RecordKeep,
-    /// What the recording tells of the keys, values and header values of records
+    /// What the recording stores of the keys, values and header values of records
     #[arg(
         long,
         value_enum,
@@ -123,13 +123,13 @@ pub(crate) enum RecordValues {
 #[cfg(feature = "registry")]
 #[derive(Debug, Args)]
 pub(crate) struct RegistryArgs {
-    /// Brokers of the cluster that keeps the schemas, ours or Apache Kafka's from 4.1 on
+    /// Brokers of the cluster that keeps the schemas, Tribunal's or Apache Kafka's from 4.1 on
     #[arg(long, value_name = "HOST:PORT,…", default_value = "127.0.0.1:9092", value_delimiter = ',')]
     pub(crate) bootstrap: Vec<String>,
     /// Address of the registry. Port 0 takes any free port
     #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:8081", value_parser = listen_address)]
     pub(crate) listen: SocketAddr,
-    /// Address at which other registries reach this one, to pass changes on [default: where it listens]
+    /// Address at which other registries reach this one, to forward writes [default: where it listens]
     #[arg(long, value_name = "HOST:PORT", value_parser = advertised_address)]
     pub(crate) advertised: Option<Advertised>,
     /// Allow an address that other machines can reach: nothing is encrypted and nobody is authenticated

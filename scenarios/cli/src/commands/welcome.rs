@@ -2,13 +2,13 @@
 
 /// The page. Its exit code is 2, so that a script whose command is missing does not pass.
 pub(super) const PAGE: &str = "\
-tribunal runs Kafka-like brokers in a simulated world, breaks them, and judges what they promised.
+tribunal simulates a Kafka cluster, injects faults, and checks safety and liveness properties.
 
 Start here
-  tribunal demo                 find, shrink and explain a bug of Kafka's history, in seconds
+  tribunal demo                 find, shrink and explain a historical Kafka bug, in seconds
   tribunal run                  run every built-in scenario at its seeds
   tribunal new my-scenario      write a scenario with comments, to edit and run
-  tribunal hunt --budget 1m     run scenarios that nobody wrote, until something breaks
+  tribunal hunt --budget 1m     search generated scenarios for failures
   tribunal check replica        try every interleaving of a small configuration
   tribunal serve                start real brokers on 127.0.0.1 for any Kafka client
 
