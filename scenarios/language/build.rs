@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 
 fn main() {
     let crate_folder = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").expect("cargo sets it"));
-    let scenarios = crate_folder.parent().expect("the crate is a folder of scenarios/");
+    // `builtin` holds links, which `cargo package` replaces with copies. A checkout without links uses their targets.
+    let linked = crate_folder.join("builtin");
+    let scenarios = if linked.join("catalog").is_dir() { linked } else { crate_folder.join("..") };
     let out = PathBuf::from(std::env::var_os("OUT_DIR").expect("cargo sets it"));
     let mut text = String::from("/// Path as people know it, and text, of every file that is built in.\n");
     text += "const BUILT_IN: &[(&str, &str)] = &[\n";
@@ -24,8 +26,8 @@ fn main() {
 }
 
 fn files(folder: &Path) -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(folder).map(|all| all.filter_map(Result::ok).map(|entry| entry.path()));
-    let mut files: Vec<PathBuf> = entries.map(Iterator::collect).unwrap_or_default();
+    let entries = std::fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
+    let mut files: Vec<PathBuf> = entries.filter_map(Result::ok).map(|entry| entry.path()).collect();
     files.retain(|path| path.extension().is_some_and(|end| end == "toml" || end == "csv"));
     files.sort();
     files

@@ -19,7 +19,6 @@
 #![allow(clippy::disallowed_methods, clippy::disallowed_types, reason = "a benchmark measures wall time")]
 
 #[cfg(madsim)]
-#[path = "../../echo.rs"]
 mod echo;
 
 #[cfg(madsim)]

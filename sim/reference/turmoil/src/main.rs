@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use tokio::spawn;
 use turmoil::net;
 
-#[path = "../../echo.rs"]
 mod echo;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
