@@ -1,4 +1,4 @@
-//! Everything that ARCHITECTURE.md and the crates' front pages name exists.
+//! Everything that ARCHITECTURE.md, the design notes and the crates' front pages name exists.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -43,9 +43,12 @@ fn quoted(text: &str) -> Vec<&str> {
 }
 
 #[test]
-fn every_path_that_architecture_and_contributing_name_exists() {
+fn every_path_in_the_developer_docs_exists() {
     let tree = tree();
-    for (page, least) in [("ARCHITECTURE.md", 50), ("CONTRIBUTING.md", 5)] {
+    let notes: Vec<_> =
+        tree.iter().filter(|path| path.starts_with("docs/design/")).map(|path| (path.as_str(), 1)).collect();
+    assert!(!notes.is_empty(), "no design notes");
+    for (page, least) in [("ARCHITECTURE.md", 50), ("CONTRIBUTING.md", 5)].into_iter().chain(notes) {
         let text = read(&root().join(page));
         let is_path = |name: &&str| name.bytes().all(|b| b.is_ascii_alphanumeric() || b"/_-.".contains(&b));
         let names = quoted(&text).into_iter().filter(|name| name.contains('/') && !name.starts_with("target/"));
@@ -108,7 +111,7 @@ fn broker_and_simulator_do_not_know_each_other() {
 #[test]
 fn every_function_of_the_walk_is_in_its_file() {
     let text = read(&root().join("ARCHITECTURE.md"));
-    let (_, walk) = text.split_once("\n## A record's way\n").expect("there is a walk");
+    let (_, walk) = text.split_once("\n## A record's path\n").expect("there is a walk");
     let walk = walk.split("\n## ").next().unwrap_or_default();
     let mut steps = 0;
     for row in walk.lines().filter(|line| line.starts_with("| ") && line.contains(".rs`")) {
