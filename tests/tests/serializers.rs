@@ -57,7 +57,7 @@ restart_after = "1s"
 
 #[test]
 fn the_guides_program_runs_as_it_is_written() {
-    let page = include_str!("../../scenarios/guide/registry.md");
+    let page = include_str!("../../docs/registry.md");
     assert!(page.contains(include_str!("serializers/orders.rs")), "the page shows tests/tests/serializers/orders.rs");
     let done = Arc::new(AtomicU32::new(0));
     let count = done.clone();

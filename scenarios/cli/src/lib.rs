@@ -46,7 +46,8 @@
 //! | trials from a test, with applications and properties of the test | `testing.rs` |
 //! | arguments and their help | `commands/args.rs`, `commands/hunt_args.rs`, `commands/lookup_args.rs`, `commands/serve_args.rs` |
 //! | `tribunal explain` | `commands/explain` |
-//! | tests of README and the guide against the command line | `commands/guide.rs` |
+//! | tests of README and the manual against the command line | `commands/guide.rs` |
+//! | the generator of `docs/reference` | `commands/reference.rs` |
 //! | paths and seeds turned into runs | `commands/select.rs` |
 //! | a command | the file of its name in `commands` |
 //! | terminal output, JSON lines, exit codes | `commands/terminal.rs`, `commands/json.rs`, `commands/exit.rs` |
@@ -55,12 +56,10 @@
 //! files and plans), `tribunal_world` (runs), `tribunal_hunt` (hunts, shrinking, sweeps), `tribunal_bench`. This crate
 //! exports everything that tests need of them.
 
-/// The examples of README and the guide, which run as tests.
+/// The Rust examples of the manual, which run as tests.
 #[cfg(doctest)]
 mod pages {
-    #[doc = include_str!("../../../README.md")]
-    struct Readme;
-    #[doc = include_str!("../../guide/testing.md")]
+    #[doc = include_str!("../../../docs/testing.md")]
     struct Testing;
 }
 

@@ -9,7 +9,7 @@ from cluster import Failed
 from places import HERE, INSTALLED, REPO, TRIBUNAL
 
 # The page, and the address of the brokers in it.
-PAGE = REPO / "scenarios/guide/serving.md"
+PAGE = REPO / "docs/serving.md"
 ADDRESS = "127.0.0.1:9092"
 # By the language of a snippet: how it is run, and what it must print.
 RUN = {
@@ -51,11 +51,12 @@ def judge(bootstrap, folder):
 
 def minute(folder):
     """README's test fails under its scenario as README shows it, is replayed, and passes with README's remedy."""
-    section = (REPO / "README.md").read_text().split("\n## Your own program in the dock\n")[1].split("\n## ")[0]
+    section = (REPO / "README.md").read_text().split("\n## Fault-test your application\n")[1].split("\n## ")[0]
     blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```", section, re.MULTILINE | re.DOTALL))
+    test = (REPO / "docs/examples/test_orders.py").read_text()
     folder.mkdir(parents=True)
-    (folder / "test_orders.py").write_text(blocks["python"])
-    (folder / "lost-answer.toml").write_text(blocks["toml"])
+    (folder / "test_orders.py").write_text(test)
+    (folder / "lost-response.toml").write_text(blocks["toml"])
 
     def run(line, code, shown=""):
         words = line.replace("serve", "serve --listen 127.0.0.1:0").replace("pytest", f"{PYTHON} -m pytest").split()
@@ -68,6 +69,6 @@ def minute(folder):
     run(serve[0], 110, serve[1])
     run(replay[0], 0, replay[1])
     remedy = 'Producer({**cluster, "enable.idempotence": True})'
-    (folder / "test_orders.py").write_text(blocks["python"].replace("Producer(cluster)", remedy))
+    (folder / "test_orders.py").write_text(test.replace("Producer(cluster)", remedy))
     run(serve[0].replace("recording", "second"), 0, "strikes")
     print("README's test fails under its scenario, is replayed, and passes with idempotence", flush=True)

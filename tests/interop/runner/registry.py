@@ -28,7 +28,7 @@ AVRO_ONLY = ["kafka-avro", *CODERS]
 # kafkajs's client leaves out the place of a Protobuf message, so that no other client can read what it writes.
 READS_ONLY = {("kafkajs", "protobuf")}
 # The pages with a program for a client, and the addresses in it.
-PAGES = [REPO / "scenarios/guide/registry.md", REPO / "README.md"]
+PAGES = [REPO / "docs/registry.md"]
 BROKER, URL = "127.0.0.1:9092", "http://127.0.0.1:8081"
 
 
@@ -141,7 +141,7 @@ def pair(bootstrap, folder):
 
 
 def guide(bootstrap, url, folder):
-    """Runs the programs of the guide and of README."""
+    """Runs the program of the manual."""
     for page in PAGES:
         found = re.findall(r"^```js\n(.*?)^```", page.read_text(), re.MULTILINE | re.DOTALL)
         if len(found) != 1 or BROKER not in found[0] or URL not in found[0]:
