@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"example.com/orders/tribunal"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"tribunal-kafka/tribunal"
 )
 
 func TestEveryOrderSurvivesACrash(t *testing.T) {

@@ -1,7 +1,7 @@
 const assert = require("node:assert");
 const test = require("node:test");
 const { Kafka } = require("kafkajs");
-const tribunal = require("./tribunal.js");
+const tribunal = require("tribunal-kafka");
 
 test("every order survives a crash", async (t) => {
   const cluster = await tribunal.start(t, "--brokers", "3", "--create", "orders:1:3");

@@ -1,5 +1,5 @@
 import pytest
-import tribunal
+import tribunal_kafka as tribunal
 from confluent_kafka import Consumer, Producer
 
 

@@ -1,0 +1,3 @@
+module tribunal-kafka
+
+go 1.22
