@@ -105,3 +105,14 @@ fuzzing() {
     covered="${#FUZZ_TARGETS[@]} targets for $FUZZ_SECONDS s"
     fetch_fuzz && build_fuzz && fuzz
 }
+
+# Builds the packages from the release build, and installs and runs each outside the checkout.
+packages() {
+    rm -rf "$work/dist"
+    packaging/dist.sh --binary "$release" --out "$work/dist" && .ci/packages.sh "$work/dist"
+}
+
+# The installs that compile: `cargo package`, `cargo install --git`, a git dev-dependency and `pip install .`.
+crates() {
+    .ci/packages.sh --source
+}

@@ -9,10 +9,10 @@ spec:
   completionMode: Indexed
   completions: 16
   parallelism: 16
-  backoffLimit: 4
+  backoffLimitPerIndex: 2 # A failed shard does not stop the others.
   template:
     spec:
-      restartPolicy: OnFailure
+      restartPolicy: Never
       containers:
         - name: hunt
           image: tribunal:latest
@@ -20,7 +20,7 @@ spec:
           args:
             - |
               tribunal hunt --seeds 0..1000000 --budget 50m \
-                --partition "hash:$((JOB_COMPLETION_INDEX + 1))/16" \
+                --partition "hash:$((JOB_COMPLETION_INDEX + 1))/16" --junit "/farm/part-$((JOB_COMPLETION_INDEX + 1)).xml" \
                 --out "/farm/part-$((JOB_COMPLETION_INDEX + 1)).json" --regressions /farm/regressions
               status=$?
               # A find is a result, not a failure of the Job.

@@ -10,7 +10,8 @@ mkdir -p "$out"
 part=$SLURM_ARRAY_TASK_ID parts=$SLURM_ARRAY_TASK_COUNT
 status=0
 "${TRIBUNAL:-tribunal}" hunt --seeds "$seeds" --budget "$budget" --partition "hash:$part/$parts" \
-    -j "${SLURM_CPUS_PER_TASK:-1}" --out "$out/part-$part.json" --regressions "$out/regressions" || status=$?
+    -j "${SLURM_CPUS_PER_TASK:-1}" --out "$out/part-$part.json" --junit "$out/part-$part.xml" \
+    --regressions "$out/regressions" || status=$?
 [[ $status -eq 0 || $status -eq 100 ]] || exit "$status"
 # A name can be taken by one task only, so the tasks that are done can be counted.
 mkdir "$out/done-$part"

@@ -57,6 +57,12 @@ const TASKS: &[Task] = &[
         commands: &["cargo doc --workspace --no-deps --locked"],
         then: None,
     },
+    Task {
+        name: "dist",
+        about: "the tarball, wheel, npm package, JUnit jar and Go module, in target/dist; `--binary FILE` skips the build",
+        commands: &["packaging/dist.sh ARGS"],
+        then: None,
+    },
     Task { name: "ci", about: "everything that must be green, 70 minutes", commands: &[".ci/run"], then: None },
 ];
 

@@ -1,0 +1,7 @@
+module example.com/orders
+
+go 1.22
+
+require tribunal-kafka v0.0.0
+
+replace tribunal-kafka => ../../../../packaging/go
