@@ -58,11 +58,11 @@ tribunal_common::named! {
             QuorumStateMachineSafety = "quorum-state-machine-safety", "Every node applies the same metadata record at an offset, snapshots of one end are equal, and a snapshot loses nothing of the metadata.";
             QuorumVoteSafety = "quorum-vote-safety", "A voter votes for at most one candidate in an epoch, even across a restart.";
             ReplacedReplicasHeld = "replaced-replicas-held", "A reassignment removes replicas only when every replica that stays is in sync, and one of them holds every committed record (KIP-455).";
-            RefinesKip320 = "refines-kip-320", "Each step of a partition's replicas is one that the abstract model of KIP-320 allows (judged with --check-refinement).";
+            RefinesKip320 = "refines-kip-320", "Each step of a partition's replicas is one that the abstract model of KIP-320 allows (checked with --check-refinement).";
             SchemaIdsKept = "schema-ids-kept", "An id of a schema registry never stands for two schemas, and equal schemas have one id.";
             SchemaVersionsKept = "schema-versions-kept", "The versions of a subject grow by one, and none is given to another schema, not even after a soft delete. Only a permanent delete frees its number.";
             SchemasCompatible = "schemas-compatible", "A schema registry registers no schema that the subject's compatibility level refuses.";
-            SchemasKept = "schemas-kept", "An id that a schema registry has answered is known to that registry, to every one that starts later, and to the topic at the end.";
+            SchemasKept = "schemas-kept", "An id that a schema registry has returned is known to that registry, to every one that starts later, and to the topic at the end.";
             SequencesContiguous = "sequences-contiguous", "In every log, the sequence numbers of an idempotent producer are consecutive, and each further epoch begins with 0.";
             StaticMemberKept = "static-member-kept", "A new coordinator knows a static member by the member id under which it was last assigned partitions, or by a newer one (KIP-345).";
             StrongIsr = "strong-isr", "Every in-sync replica holds everything below any presumed leader's high watermark.";
@@ -99,7 +99,7 @@ tribunal_common::named! {
             LostWrite = "lost-write", "An acknowledged value below the highest one read is never polled.";
             MessageKept = "message-kept", "A message that an application with an outbox has accepted is acknowledged or in its table, where one that has failed for good is reported. A transactional outbox has a message if and only if it has the business row.";
             NonmonotonicPoll = "nonmonotonic-poll", "From one poll of a consumer to the next, offsets go back or repeat.";
-            NonmonotonicSend = "nonmonotonic-send", "From one transaction of a producer to the next, or from one record to the next if its order is promised, offsets go back or repeat.";
+            NonmonotonicSend = "nonmonotonic-send", "From one transaction of a producer to the next, or from one record to the next if its order is guaranteed, offsets go back or repeat.";
             OffsetLookup = "offset-lookup", "A consumer begins at the offset that its reset policy names: the log start, the log end, or the first record from a time on (KIP-79, KIP-207). After a truncation it goes back to where the logs diverge (KIP-320). At the end, leaders answer lookups by time as their files say.";
             OneSender = "one-sender", "No poller of an outbox sends a message while another one may still be delivering it, except right after a pause of their process.";
             PollSkip = "poll-skip", "From one poll of a consumer to the next, a record known to exist is skipped.";
@@ -119,7 +119,7 @@ tribunal_common::named! {
             NoNeedlessShrink = "no-needless-shrink", "No replica leaves the ISR while nothing keeps it from its leader and the controller, unless it appends and the leader appends faster.";
             NoNeedlessStop = "no-needless-stop", "A broker stops, refuses to start or takes its log directory offline only on command, if its disk has failed since the process started, or after corruption or a failed sync.";
             ReplicasSpread = "replicas-spread", "The controller places the replicas of a new partition on as many racks as it can (KIP-36).";
-            RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound. Ages are not judged if clocks jump or timestamps come from a file.";
+            RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound. Ages are not checked if clocks jump or timestamps come from a file.";
             ServedInTime = "served-in-time", "A producer that sends valid records to a partition with enough in-sync replicas has one acknowledged within a bound. With transactions, every other partition must be writable too.";
             StalledFollowerLeaves = "stalled-follower-leaves", "A follower that lacks records and fetches none leaves the ISR within a bound, while its leader can reach the controller.";
             TransactionTimesOut = "transaction-times-out", "A coordinator that can write ends a transaction within a bound after its `transaction.timeout.ms` (KIP-98).";

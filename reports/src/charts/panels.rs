@@ -7,7 +7,7 @@ use super::panel::{Axis, Band, Cell, Draw, Layer, Panel, Scene, Tick};
 use crate::data::Data;
 use crate::operations::Outcome;
 use crate::run::Role;
-use crate::series::{Distribution, QUANTILES, Series, Share};
+use crate::series::{Distribution, QUANTILE_NAMES, Series, Share};
 
 const BLUE: u8 = 0;
 const ORANGE: u8 = 1;
@@ -146,14 +146,14 @@ fn latency(data: &Data, series: &Series) -> Panel {
 
 fn quantiles(data: &Data, series: &Series) -> Panel {
     let layer = |n: usize| Layer {
-        name: if QUANTILES[n] == 1.0 { "slowest".to_owned() } else { format!("{}", QUANTILES[n]) },
+        name: QUANTILE_NAMES[n].to_owned(),
         colour: [5, 0, 1, 3][n],
         draw: if n == 0 { Draw::Dashes } else { Draw::Line },
         points: broken(series.latency.by_bin.iter().map(|bin| (bin.bin, bin.quantiles_ms[n])), data),
     };
-    let layers: Vec<Layer> = (0..QUANTILES.len()).rev().map(layer).collect();
+    let layers: Vec<Layer> = (0..QUANTILE_NAMES.len()).rev().map(layer).collect();
     let y = log_axis("latency (ms)", layers.iter().flat_map(|layer| layer.points.iter().map(|(_, y)| *y)));
-    panel("quantiles", "Latency of acknowledged sends, quantiles", time_axis(data), y, layers)
+    panel("quantiles", "Latency of acknowledged sends, percentiles", time_axis(data), y, layers)
 }
 
 /// Points at the middle of bins. A missing bin breaks the line.

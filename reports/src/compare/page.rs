@@ -15,9 +15,9 @@ struct Metric {
 }
 
 const METRICS: [Metric; 6] = [
-    Metric { id: "p50", title: "Latency of sends, median", unit: "ms", log: true, of: |run| Some(run.p50_ms) },
-    Metric { id: "p99", title: "Latency of sends, 0.99", unit: "ms", log: true, of: |run| Some(run.p99_ms) },
-    Metric { id: "max", title: "Latency of sends, slowest", unit: "ms", log: true, of: |run| Some(run.max_ms) },
+    Metric { id: "p50", title: "Latency of sends, p50", unit: "ms", log: true, of: |run| Some(run.p50_ms) },
+    Metric { id: "p99", title: "Latency of sends, p99", unit: "ms", log: true, of: |run| Some(run.p99_ms) },
+    Metric { id: "max", title: "Latency of sends, max", unit: "ms", log: true, of: |run| Some(run.max_ms) },
     Metric {
         id: "acknowledged",
         title: "Sends that were acknowledged",
@@ -106,8 +106,7 @@ impl Comparison {
         };
         let rows: Vec<Vec<String>> = self.groups.iter().map(row).collect();
         let knob = if self.knob.is_empty() { "run" } else { &self.knob };
-        let header =
-            ["#runs", "#median", "#0.99", "#slowest", "#acknowledged", "#unavailable", "#failover", "did not hold"];
+        let header = ["#runs", "#p50", "#p99", "#max", "#acknowledged", "#unavailable", "#failover", "did not hold"];
         let header: Vec<&str> = std::iter::once(knob).chain(header).collect();
         let hint = "<p class=\"hint\">Means over runs, ± half of the 95 % confidence interval.</p>";
         format!("{}{hint}", table(&header, &rows))
@@ -126,7 +125,7 @@ impl Comparison {
         });
         let rows: Vec<Vec<String>> = rows.collect();
         let header =
-            ["", "#seed", "#median", "#0.99", "#slowest", "#acknowledged", "#unavailable", "#failover", "did not hold"];
+            ["", "#seed", "#p50", "#p99", "#max", "#acknowledged", "#unavailable", "#failover", "did not hold"];
         table(&header, &rows)
     }
 

@@ -132,10 +132,10 @@ fn panels(hunt: &HuntRecord) -> Vec<Panel> {
     let high = 10f64.powf((high * 1.01).log10().ceil()).max(low * 10.0);
     let latency = Panel::of_layers(
         "latency-over-seeds",
-        "Latency of acknowledgements across seeds: the slowest holds the failover",
+        "Acknowledgement latency across seeds: max includes the failover",
         axis("seed", from, last, false),
         axis("latency (ms)", low, high, true),
-        vec![layer("slowest", 3, Draw::Crosses, slowest.clone()), layer("median", 0, Draw::Circles, medians.clone())],
+        vec![layer("max", 3, Draw::Crosses, slowest.clone()), layer("p50", 0, Draw::Circles, medians.clone())],
     );
     let share = |mut points: Vec<(f64, f64)>| -> Vec<(f64, f64)> {
         points.sort_by(|a, b| a.1.total_cmp(&b.1));
@@ -144,10 +144,10 @@ fn panels(hunt: &HuntRecord) -> Vec<Panel> {
     };
     let distribution = Panel::of_layers(
         "latency-distribution",
-        "Runs by their median and slowest acknowledgement",
+        "Runs by p50 and max acknowledgement latency",
         axis("latency (ms)", low, high, true),
         axis("share of runs", 0.0, 1.0, false),
-        vec![layer("slowest", 3, Draw::Dashes, share(slowest)), layer("median", 0, Draw::Line, share(medians))],
+        vec![layer("max", 3, Draw::Dashes, share(slowest)), layer("p50", 0, Draw::Line, share(medians))],
     );
     let mut panels = vec![new, latency, distribution];
     panels.retain(|panel| panel.layers.iter().any(|layer| !layer.points.is_empty()));

@@ -11,7 +11,7 @@ use crate::causal::chain_line;
 use crate::charts::{Panel, Scene};
 use crate::data::Data;
 use crate::operations::Outcome;
-use crate::series::{Distribution, QUANTILES, Series};
+use crate::series::{Distribution, QUANTILE_NAMES, Series};
 
 /// The page of a run.
 ///
@@ -75,7 +75,7 @@ fn head(data: &Data) -> String {
         let _ = write!(out, "<p id=\"about\">{}</p>", escaped(&data.run.about));
     }
     match verdict.verdict.as_str() {
-        "held" => out += "<p>Every promise held.</p>",
+        "held" => out += "<p>No property was violated unexpectedly.</p>",
         "inconclusive" => {
             let _ =
                 write!(out, "<p>A limit was reached: {}</p>", escaped(verdict.limit.as_deref().unwrap_or("unknown")));
@@ -154,7 +154,7 @@ fn latency(series: &Series) -> String {
         rows.extend(latency.by_client.iter().map(|(client, of)| row(format!("send, {client}"), of)));
     }
     rows.retain(|row| row[1] != "0");
-    let names: Vec<String> = QUANTILES.iter().map(|q| format!("#{q}")).collect();
+    let names: Vec<String> = QUANTILE_NAMES.iter().map(|name| format!("#{name}")).collect();
     let mut header = vec!["operation", "#count", "#mean"];
     header.extend(names.iter().map(String::as_str));
     let hint = "<p class=\"hint\">A send is measured from when it was due to its acknowledgement, a delivery from then to \

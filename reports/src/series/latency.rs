@@ -11,6 +11,9 @@ use crate::operations::{Operation, Operations, Outcome};
 /// The quantiles that reports show.
 pub const QUANTILES: [f64; 4] = [0.5, 0.95, 0.99, 1.0];
 
+/// The label of each of [`QUANTILES`].
+pub(crate) const QUANTILE_NAMES: [&str; 4] = ["p50", "p95", "p99", "max"];
+
 /// The latencies of operations.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Latency {

@@ -15,6 +15,7 @@ pub use activity::{Activity, Down, LinkSeries, SyncBin};
 pub use availability::{Availability, Share, UNAVAILABLE_AFTER_S, Window};
 pub use groups::{CommitLag, GroupSeries, Owned, Rebalance};
 pub use lag::{Lag, LagSeries};
+pub(crate) use latency::QUANTILE_NAMES;
 pub(crate) use latency::send_histogram;
 pub use latency::{BinQuantiles, Distribution, Latency, QUANTILES, RawPoint};
 pub use rate::{Rate, RateSeries};

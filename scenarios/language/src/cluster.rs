@@ -176,7 +176,7 @@ impl Keys for Cluster {
         );
         v.key(
             "racks",
-            "broker.rack of each broker, such as [\"a\", \"a\", \"b\"]: replicas of a topic are spread over racks, and faults strike \"rack:a\".",
+            "broker.rack of each broker, such as [\"a\", \"a\", \"b\"]: replicas of a topic are spread over racks, and faults can target \"rack:a\".",
             &mut self.racks,
         );
         v.key(
@@ -225,7 +225,7 @@ impl Keys for Cluster {
         v.key("offsets_partitions", "offsets.topic.num.partitions; Kafka's is 50", &mut self.offsets_partitions);
         v.key(
             "offsets_min_insync",
-            "min.insync.replicas of __consumer_offsets: a commit is on so many replicas when it is answered.",
+            "min.insync.replicas of __consumer_offsets: a commit is on this many replicas when it is acknowledged.",
             &mut self.offsets_min_insync,
         );
         v.key(
@@ -256,14 +256,18 @@ impl Keys for Cluster {
             &mut self.cleaner_backoff,
         );
         v.key("latency", "Latency of a message from one node to another.", &mut self.latency);
-        v.key("bandwidth", "Bytes a second from one node to another; unlimited if left out.", &mut self.bandwidth);
+        v.key("bandwidth", "Bytes per second from one node to another; unlimited if left out.", &mut self.bandwidth);
         v.key("sync_latency", "Duration of a sync of the disk.", &mut self.sync_latency);
         v.key(
             "link_spread",
             "How much slower than that a link may be, at most, in percent; each link draws its own.",
             &mut self.link_spread,
         );
-        v.key("disk_throughput", "Bytes a second that syncs write; unlimited if left out.", &mut self.disk_throughput);
+        v.key(
+            "disk_throughput",
+            "Bytes per second that syncs write; unlimited if left out.",
+            &mut self.disk_throughput,
+        );
         v.key(
             "fault_atlas",
             "Whether faults are left out that no replication survives, such as the loss of a record's last copy.",

@@ -158,7 +158,7 @@ impl Keys for Expect {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
         v.key(
             "never",
-            "Anomalies of the history, and failures of service, that no run may show. A list replaces the default one. Invariants are always judged and need not be named.",
+            "Anomalies of the history, and failures of service, that no run may show. A list replaces the default one. Invariants are always checked and need not be named.",
             &mut self.never,
         );
         v.key(

@@ -106,7 +106,7 @@ tables! {
     SlowLink, "a table such as { between = [\"broker 1\", \"broker 2\"], latency = \"50ms..200ms\" }", |this, v| {
         v.required("between", "Two nodes, in both directions.", &mut this.between);
         v.key("latency", "How long a message takes.", &mut this.latency);
-        v.key("bandwidth", "Bytes a second, for which messages queue; unchanged if left out.", &mut this.bandwidth);
+        v.key("bandwidth", "Bytes per second, for which messages queue; unchanged if left out.", &mut this.bandwidth);
     };
 }
 

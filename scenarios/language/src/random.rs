@@ -134,8 +134,8 @@ impl Keys for RandomFaults {
             &mut self.kinds,
         );
         v.key("mean_interval", "Mean time from one fault to the next.", &mut self.mean_interval);
-        v.key("from", "No fault strikes before this time.", &mut self.from);
-        v.key("until", "No fault strikes from this time on; the end of the safety phase if left out.", &mut self.until);
+        v.key("from", "No fault starts before this time.", &mut self.from);
+        v.key("until", "No fault starts from this time on; the end of the safety phase if left out.", &mut self.until);
         v.key("restart_after", "Time that a stopped broker is down.", &mut self.restart_after);
         v.key("heal_after", "Length of a partition, a pause, a slow disk or link.", &mut self.heal_after);
         v.key("max_down", "Maximum number of brokers that are down or paused at a time.", &mut self.max_down);

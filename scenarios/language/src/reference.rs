@@ -88,6 +88,9 @@ targets
   all                  every broker
   client producer 0    a client, numbered over all workloads of its kind
   clients              every client
+  coordinator:billing  the coordinator of that group or transactional id
+  member 0 of billing  one member of that group
+  members:billing      every member of that group
   app:bank             the application of that name: a producer with an outbox, or one that a test adds
 ";
 
@@ -117,7 +120,7 @@ impl Visitor for Lister {
     }
 
     fn required<T: Value>(&mut self, name: &'static str, about: &'static str, _: &mut T) {
-        self.line::<T>(name, &format!("(needed) {about}"), None);
+        self.line::<T>(name, &format!("(required) {about}"), None);
     }
 
     fn tables<T: Entry>(&mut self, name: &'static str, about: &'static str, _: &mut Vec<T>) {

@@ -67,15 +67,15 @@ tables! {
         v.key("partition", "Partition that the request names; any if left out.", &mut this.partition);
         v.key("group", "Group or transactional id that the request is about; any if left out.", &mut this.group);
         v.key("client_id", "client.id of the client; any if left out.", &mut this.client_id);
-        v.key("nth", "First matching request that is struck, counted from 1 over all brokers, without those that an earlier fault strikes.", &mut this.nth);
-        v.key("times", "Number of requests that are struck from there on; 0 is all of them.", &mut this.times);
-        v.key("error", "Error in the answer, by Kafka's name: for every partition of the request.", &mut this.error);
+        v.key("nth", "First matching request that is affected, counted from 1 over all brokers, without those that an earlier fault affects.", &mut this.nth);
+        v.key("times", "Number of requests affected from there on; 0 is all of them.", &mut this.times);
+        v.key("error", "Error in the response, by Kafka's name: for every partition of the request.", &mut this.error);
         v.key("delay", "Or time that the request arrives later.", &mut this.delay);
-        v.key("close", "Or whether the connection is closed without an answer.", &mut this.close);
-        v.key("throttle", "Or throttle time that the answer asks the client to keep (KIP-219).", &mut this.throttle);
+        v.key("close", "Or whether the connection is closed without a response.", &mut this.close);
+        v.key("throttle", "Or throttle time in the response (KIP-219).", &mut this.throttle);
         v.key(
             "applied",
-            "With `error` and `close`: whether the request takes effect first, so that only its answer is lost.",
+            "With `error` and `close`: whether the request takes effect first, so that only its response is lost.",
             &mut this.applied,
         );
     };

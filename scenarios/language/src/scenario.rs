@@ -72,8 +72,8 @@ pub(crate) struct ScenarioKeys {
 
 impl Keys for ScenarioKeys {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
-        v.required("name", "The promise; it names the folder of the runs.", &mut self.name);
-        v.key("about", "The promise in a sentence.", &mut self.about);
+        v.required("name", "Name of the scenario, and of the folder of its runs.", &mut self.name);
+        v.key("about", "What the scenario tests, in a sentence.", &mut self.about);
         v.key("seeds", "Which seeds `run` uses, the end not included; \"0..5\" if left out.", &mut self.seeds);
         v.key(
             "duration",

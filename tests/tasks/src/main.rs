@@ -1,8 +1,6 @@
 //! `cargo xtask TASK` runs a task of a contributor. It prints the commands that it runs, so that they can also be
 //! typed.
 
-mod pages;
-
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
@@ -11,8 +9,6 @@ struct Task {
     name: &'static str,
     about: &'static str,
     commands: &'static [&'static str],
-    /// Runs after the commands. Returns whether it succeeded.
-    then: Option<fn(&Path) -> std::io::Result<bool>>,
 }
 
 const TASKS: &[Task] = &[
@@ -24,46 +20,38 @@ const TASKS: &[Task] = &[
             "cargo clippy --workspace --all-targets --locked -- -D warnings",
             "cargo clippy -p tribunal --no-default-features --locked -- -D warnings",
         ],
-        then: None,
     },
     Task {
         name: "test",
         about: "every test; with the names of crates, theirs",
         commands: &["cargo test --locked PACKAGES"],
-        then: None,
     },
     Task {
         name: "catalog",
         about: "every scenario and regression, each run twice; or those that are named",
         commands: &["cargo run --release --locked -- run --profile ci ARGS"],
-        then: None,
     },
     Task {
         name: "deny",
         about: "licences, bans and sources of dependencies; with `advisories` what is known against them, from the network",
         commands: &["cargo deny --locked check bans licenses sources ARGS"],
-        then: None,
     },
     Task {
         name: "pages",
-        about: "the commands of README and the guide print what the pages show",
-        // With examples the command line has the features of the tests, and shares their build.
-        commands: &["cargo build --workspace --bins --examples --locked"],
-        then: Some(pages::compare),
+        about: "the commands of README and the manual print what the pages show",
+        commands: &["cargo test --workspace --locked --test command_line -- --include-ignored manual::"],
     },
     Task {
         name: "doc",
         about: "the documentation of all crates",
         commands: &["cargo doc --workspace --no-deps --locked"],
-        then: None,
     },
     Task {
         name: "dist",
         about: "the tarball, wheel, npm package, JUnit jar and Go module, in target/dist; `--binary FILE` skips the build",
         commands: &["packaging/dist.sh ARGS"],
-        then: None,
     },
-    Task { name: "ci", about: "everything that must be green, 70 minutes", commands: &[".ci/run"], then: None },
+    Task { name: "ci", about: "everything that must be green, 70 minutes", commands: &[".ci/run"] },
 ];
 
 fn main() -> ExitCode {
@@ -79,12 +67,7 @@ fn main() -> ExitCode {
     let rest: Vec<String> = arguments.collect();
     let commands = task.commands.iter().map(|command| words(command, &rest));
     let done = commands.map(|words| run(&words)).find(|ran| !matches!(ran, Ok(true)));
-    let outcome = match (done, task.then) {
-        (Some(stopped), _) => stopped,
-        (None, Some(then)) => then(&root()).map_err(|error| error.to_string()),
-        (None, None) => Ok(true),
-    };
-    match outcome {
+    match done.unwrap_or(Ok(true)) {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {

@@ -37,8 +37,8 @@ pub(super) fn demo(args: &DemoArgs, world: Option<&dyn World>) -> Exit {
 fn story(args: &DemoArgs, world: &dyn World) -> Result<Exit, RunError> {
     let started = Instant::now();
     let out = Path::new(DEFAULT_OUT).join("demo");
-    print(&format!("1. Every broker gets a bug of Kafka's history, {}: {}\n", BUG.id(), BUG.about()));
-    print("2. A hunt that is not told about it draws clusters, workloads and faults until a promise breaks\n");
+    print(&format!("1. Every broker gets a historical Kafka bug, {}: {}\n", BUG.id(), BUG.about()));
+    print("2. A hunt that is not told about it generates clusters, workloads and faults until a property fails\n");
     let options = HuntOptions {
         seeds: Seeds { start: args.seed, end: args.seed + 10_000 },
         part: (1, 1),

@@ -13,10 +13,10 @@ use super::{Exit, json, print};
 
 /// An entry of a list.
 #[derive(Serialize)]
-struct Item {
+pub(super) struct Item {
     r#type: &'static str,
-    name: String,
-    about: String,
+    pub(super) name: String,
+    pub(super) about: String,
 }
 
 /// Prints the lists.
@@ -66,8 +66,7 @@ const PATTERNS: [(&str, &str); 6] = [
 
 fn patterns() -> String {
     let lines: String = PATTERNS.iter().map(|(need, scenario)| format!("  {need:<48}  {scenario}\n")).collect();
-    let more =
-        "scenarios/guide/patterns.md says what each promises, and scenarios/guide/use-cases.md has whole applications";
+    let more = "docs/patterns.md says what each guarantees, and docs/use-cases.md has whole applications";
     format!("\nif your application must …\n{lines}{more}\n")
 }
 
@@ -80,12 +79,13 @@ fn title(what: Listed) -> &'static str {
         Listed::Observations => "observations, for `sometimes` and `when = { event = … }`",
         Listed::Properties => "properties, for [expect]",
         Listed::RarePaths => "rare paths, for `rare_paths` of [cluster]",
-        Listed::Regressions => "regressions: runs that failed once, and the promise that holds since",
+        Listed::Regressions => "regressions: runs that failed once, and what must hold now",
         Listed::Scenarios => "scenarios of the catalog",
     }
 }
 
-fn items(what: Listed) -> Vec<Item> {
+/// The entries of a list.
+pub(super) fn items(what: Listed) -> Vec<Item> {
     let item = |r#type, name: &str, about: &str| Item { r#type, name: name.to_owned(), about: about.to_owned() };
     match what {
         Listed::Bugs => Bug::ALL.iter().map(|bug| item("bug", bug.id(), bug.about())).collect(),

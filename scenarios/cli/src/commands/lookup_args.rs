@@ -40,6 +40,9 @@ pub(crate) struct CompletionsArgs {
 pub(crate) struct ManArgs {
     /// The command whose page is printed [default: tribunal itself]
     pub(crate) command: Option<String>,
+    /// Instead, write the reference of commands, scenario keys, faults, properties and more into this folder
+    #[arg(long, value_name = "DIR", conflicts_with = "command")]
+    pub(crate) markdown: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -18,6 +18,15 @@ pub(super) fn completions(args: &CompletionsArgs) -> Exit {
 /// Prints a manual page.
 pub(super) fn man(args: &ManArgs) -> Exit {
     let human = OutputArgs { message_format: MessageFormat::Human };
+    if let Some(folder) = &args.markdown {
+        return match super::reference::write(folder) {
+            Ok(()) => Exit::AllHeld,
+            Err(error) => {
+                say_error(error, human);
+                Exit::Failed
+            }
+        };
+    }
     let mut page = Cli::command();
     page.build();
     if let Some(name) = &args.command {

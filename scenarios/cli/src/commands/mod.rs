@@ -17,6 +17,7 @@ mod lookup_args;
 mod manual;
 mod merge;
 mod recording;
+mod reference;
 #[cfg(feature = "registry")]
 mod registry;
 mod replay;

@@ -118,8 +118,8 @@ fn shown(outcome: &SweepOutcome) -> String {
     };
     let mut rows = vec![[
         comparison.knob.clone(),
-        "median".into(),
-        "0.99".into(),
+        "p50".into(),
+        "p99".into(),
         "unavailable".into(),
         "failover".into(),
         "did not hold".into(),

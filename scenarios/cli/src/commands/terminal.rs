@@ -189,7 +189,7 @@ fn idle(path: &str, line: u32, fate: Fate) -> String {
         }
         Fate::NotDue | Fate::Struck => "Its trigger did not come true before the cluster was healed.",
     };
-    format!("warning: the fault at {path}:{line} struck in no run\n  {why}\n")
+    format!("warning: the fault at {path}:{line} was injected in no run\n  {why}\n")
 }
 
 fn summary_text(summary: &Summary) -> String {

@@ -8,6 +8,8 @@ mod explanations;
 mod hunts;
 mod idle_faults;
 mod live_faults;
+mod manual;
+mod markdown_links;
 mod newcomer;
 mod pipelines;
 mod processes;

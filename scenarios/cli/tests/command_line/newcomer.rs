@@ -45,7 +45,7 @@ fn a_property_is_explained_with_bugs_and_report() {
     let folder = scratch("explain");
     let told = tribunal(&folder, &["explain", "elr-holds-high-watermark"]);
     assert_eq!(told.status.code(), Some(0), "{}", err(&told));
-    for part in ["(property)", "KAFKA-15583", "Judged after every event", "In the report: "] {
+    for part in ["(property)", "KAFKA-15583", "Checked after every event", "In the report: "] {
         assert!(out(&told).contains(part), "{part}: {}", out(&told));
     }
     // The explanation of the bug is true: it breaks that property in that scenario.

@@ -9,6 +9,11 @@ use serde_json::Value;
 /// The path of the binary, built like these tests.
 pub(crate) const TRIBUNAL: &str = env!("CARGO_BIN_EXE_tribunal");
 
+/// The root of the repository.
+pub(crate) fn repository() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
+}
+
 /// An empty folder for a test.
 pub(crate) fn scratch(test: &str) -> PathBuf {
     let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("command_line").join(test);

@@ -80,7 +80,7 @@ impl Keys for PlanKeys {
         v.required("format", "Version of this format.", &mut self.format);
         v.required("tribunal", "Version of the tool that made it.", &mut self.tribunal);
         v.required("scenario", "The scenario's name.", &mut self.scenario);
-        v.key("about", "The promise in a sentence.", &mut self.about);
+        v.key("about", "What the scenario tests, in a sentence.", &mut self.about);
         v.required("path", "The scenario's file.", &mut self.path);
         v.required("seed", "Of all that the world draws.", &mut self.seed);
         v.required("duration", "Of the safety phase.", &mut self.duration);

@@ -63,7 +63,7 @@ impl Outbox {
 
 tables! {
     Outbox, "a table such as { name = \"bank\", store = \"all\" }", |this, v| {
-        v.key("name", "Name of the application; faults strike its process and disk as \"app:outbox\".", &mut this.name);
+        v.key("name", "Name of the application; faults target its process and disk as \"app:outbox\".", &mut this.name);
         v.key(
             "store",
             "\"all\": each message is written with its business row in one transaction; \"failed\": it is sent at once, and stored if its delivery fails.",

@@ -120,7 +120,7 @@ pub(super) fn text(bug: Bug) -> String {
         Some(_) => format!("Reported as https://issues.apache.org/jira/browse/{}\n", bug.id()),
         None if bug.id().starts_with("KIP-") => {
             let number: String = bug.id()[4..].chars().take_while(char::is_ascii_digit).collect();
-            format!("Mended by KIP-{number}\n")
+            format!("Fixed by KIP-{number}\n")
         }
         None => String::new(),
     };

@@ -22,10 +22,10 @@ pub(super) fn text(code: u8) -> Option<String> {
         Exit::Violation => {
             "Each FAIL line has a command that repeats the run, and a report. `tribunal shrink FOLDER` makes it small,\n\
              `tribunal explain PROPERTY` says how to read its report. A scenario with `must` or `sometimes` also fails if no\n\
-             seed showed what it asks for: run more seeds, or look at whether its faults still strike."
+             seed showed what it asks for: run more seeds, or look at whether its faults are still injected."
         }
         Exit::CommandFailed => {
-            "`serve -- COMMAND` ran a command that ended with an error, or was stopped. The brokers kept their promises, so what\n\
+            "`serve -- COMMAND` ran a command that ended with an error, or was stopped. No broker property failed, so what\n\
              failed is in the command. The lines on stderr say which faults it met, and when."
         }
         Exit::Inconclusive => {

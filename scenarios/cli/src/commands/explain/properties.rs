@@ -29,7 +29,7 @@ pub(super) fn text(property: Property) -> String {
         false => format!("Planted bugs that break it (`--bug ID`):\n{broke}"),
     };
     let sentence = property.about();
-    format!("{sentence}\nJudged {judged}, {asked}.\n{broke}In the report: {}\n", reading(property))
+    format!("{sentence}\nChecked {judged}, {asked}.\n{broke}In the report: {}\n", reading(property))
 }
 
 /// The first places to look at in the report.
@@ -50,7 +50,7 @@ fn reading(property: Property) -> &'static str {
         }
         P::DeletedAsAsked => {
             "the steps under the verdict name the broker and the offset. Compare, under \"Partitions\", its log start\n\
-             with the high watermark, and look for what moved the start before: retention, or the leader's answer to a fetch."
+             with the high watermark, and look for what moved the start before: retention, or the leader's fetch response."
         }
         P::StrongIsr | P::ValidHighWatermark | P::ElrHoldsHighWatermark => {
             "compare, under \"Partitions\", the high watermark of the leader with the log end of the replica that\n\
@@ -83,7 +83,7 @@ fn reading(property: Property) -> &'static str {
         }
         P::MessageKept | P::OneSender | P::OutboxStuck => {
             "look up the value in history.jsonl: each send of the application's producers, and its outcome. \"Faults\" shows\n\
-             when the application or its disk was struck; observations.jsonl has what it accepted, reported and found at the end."
+             when the application or its disk had a fault; observations.jsonl has what it accepted, reported and found at the end."
         }
         P::GroupMissed | P::GroupRepeated => {
             "look up the offset in observations.jsonl: the commit that passed it, the generation in which it was\n\
@@ -115,7 +115,7 @@ fn reading(property: Property) -> &'static str {
         | P::SchemasKept
         | P::RegistriesAgree
         | P::RegistryStuck => {
-            "observations.jsonl has every answer of the registries. Follow the id or the subject that the violation names,\n\
+            "observations.jsonl has every response of the registries. Follow the id or the subject that the violation names,\n\
              and look for two registries that registered at the same time."
         }
         P::G0 | P::G0Process | P::G0Realtime | P::G1c | P::G1cProcess | P::G1cRealtime | P::GSingle | P::G2Item => {
@@ -166,7 +166,7 @@ fn reading(property: Property) -> &'static str {
         }
         P::OffsetLookup => {
             "look up the consumer's first record in history.jsonl, and the timestamps of the records before it.\n\
-             `tribunal replay FOLDER --log brokerN` prints the answer to its ListOffsets request."
+             `tribunal replay FOLDER --log brokerN` prints the response to its ListOffsets request."
         }
         P::NonmonotonicSend | P::IntNonmonotonicSend | P::IntSendSkip => {
             "find both records in history.jsonl. `DuplicateBatch` in observations.jsonl, or an election between the two\n\

@@ -1,0 +1,230 @@
+//! `tribunal man --markdown`: the pages of `docs/reference`, from the definitions behind `--help` and `tribunal list`.
+
+use std::fs;
+use std::path::Path;
+
+use clap::{Arg, Command, CommandFactory};
+use tribunal_language::{Expect, faults, reference};
+use tribunal_model::{Property, PropertyKind};
+
+use super::Exit;
+use super::args::Cli;
+use super::list::items;
+use super::lookup_args::Listed;
+
+/// The first line of every page. A file without it is somebody's own, and is never overwritten.
+const NOTICE: &str = "<!-- Generated. To update: cargo run -- man --markdown docs/reference -->";
+
+/// Writes every page into `folder`.
+pub(super) fn write(folder: &Path) -> Result<(), String> {
+    let pages = [
+        ("bugs.md", bugs_page()),
+        ("commands.md", commands_page()),
+        ("faults.md", faults_page()),
+        ("observations.md", observations_page()),
+        ("properties.md", properties_page()),
+        ("scenario-keys.md", keys_page()),
+    ]
+    .map(|(name, page)| (folder.join(name), page));
+    for (path, _) in &pages {
+        if fs::read(path).is_ok_and(|old| !old.starts_with(NOTICE.as_bytes())) {
+            return Err(format!("{} is not a generated page; move it, or choose another folder", path.display()));
+        }
+    }
+    fs::create_dir_all(folder).map_err(|error| format!("{}: {error}", folder.display()))?;
+    pages.iter().try_for_each(|(path, page)| {
+        fs::write(path, format!("{NOTICE}\n\n{page}")).map_err(|error| format!("{}: {error}", path.display()))
+    })
+}
+
+fn commands_page() -> String {
+    let mut cli = Cli::command().disable_help_subcommand(true);
+    cli.build();
+    let about = |command: &Command| escaped(&command.get_about().map(ToString::to_string).unwrap_or_default());
+    let commands = || cli.get_subcommands().filter(|command| !command.is_hide_set());
+    let mut page = String::from("# Commands\n\n`tribunal COMMAND --help` prints the same options.\n");
+    page += &table(["Command", "Purpose"], commands().map(|command| [link(command.get_name()), about(command)]));
+    page += "\n## Exit codes\n\n`tribunal explain CODE` says what to do next.\n";
+    page +=
+        &table(["Code", "Meaning"], Exit::ALL.iter().map(|(exit, about)| [(*exit as u8).to_string(), escaped(about)]));
+    for command in commands() {
+        let usage = command.clone().render_usage();
+        page += &format!("\n## {}\n\n{}.\n\n```text\n{usage}\n```\n", command.get_name(), about(command));
+        let arguments = command.get_arguments().filter(|arg| !arg.is_hide_set() && arg.get_id() != "help");
+        page += &table(["Argument", "Meaning"], arguments.map(argument_row));
+    }
+    page
+}
+
+fn argument_row(arg: &Arg) -> [String; 2] {
+    let short = arg.get_short().map(|short| format!("`-{short}`, ")).unwrap_or_default();
+    let mut meaning = escaped(&arg.get_help().map(ToString::to_string).unwrap_or_default());
+    if arg.get_action().takes_values() {
+        for default in arg.get_default_values() {
+            meaning += &format!(" [default: {}]", default.to_string_lossy());
+        }
+        for value in arg.get_possible_values().iter().filter(|value| !value.is_hide_set()) {
+            let help = value.get_help().map(|help| format!(": {help}")).unwrap_or_default();
+            meaning += &format!("<br>`{}`{}", value.get_name(), escaped(&help));
+        }
+    }
+    [format!("{short}`{arg}`"), meaning]
+}
+
+fn properties_page() -> String {
+    let mut page = String::from(
+        "# Properties\n\nA property is named either for a guarantee, such as `strong-isr`, or for an anomaly, such as \
+         `lost-write`.\n`tribunal explain NAME` says where to look in the report of a run that violates it.\n\n\
+         A property that is enabled *by default* is in the default `never` list of [`[expect]`](scenario-keys.md#expect).\n\
+         Your own `never` list replaces that one.\n",
+    );
+    let defaults = Expect::default().never;
+    for (kind, title) in [
+        (PropertyKind::Invariant, "Invariants: checked after every event"),
+        (PropertyKind::Service, "Service: checked during faults"),
+        (PropertyKind::Liveness, "Liveness: checked after healing"),
+        (PropertyKind::Validation, "History and final state: checked at the end"),
+    ] {
+        let rows = Property::ALL.iter().filter(|property| property.kind() == kind).map(|property| {
+            let enabled = match (property.always_on(), defaults.contains(property)) {
+                (true, _) => "always",
+                (false, true) => "by default",
+                (false, false) => "if named",
+            };
+            [code(property.name()), enabled.to_owned(), escaped(property.about())]
+        });
+        page += &format!("\n## {title}\n{}", table(["Property", "Enabled", "Meaning"], rows));
+    }
+    page
+}
+
+fn bugs_page() -> String {
+    let intro = "`--bug ID` plants one of these. `tribunal explain ID` names a scenario that catches it.";
+    format!("# Planted bugs\n\n{intro}\n{}", list_table(Listed::Bugs))
+}
+
+fn observations_page() -> String {
+    format!(
+        "# Observations\n\nBrokers and clients report these events. Require one with `sometimes`, bound it with `at_most`, \
+         or trigger a fault\nwith `when = {{ event = \"NAME\" }}`.\n{}\n## Rare paths\n\n\
+         `rare_paths` in `[cluster]` makes brokers take these correct but unusual code paths.\n{}",
+        list_table(Listed::Observations),
+        list_table(Listed::RarePaths)
+    )
+}
+
+fn keys_page() -> String {
+    let mut page = String::from(
+        "# Scenario keys\n\nEvery key of a scenario file, as `tribunal list keys` prints them. \
+         [Faults](faults.md) has the keys of each fault action.\n",
+    );
+    let (listing, faults) = (reference(), faults());
+    for section in sections(&listing) {
+        if section.name() != "targets" && !faults.iter().any(|(name, _)| *name == section.name()) {
+            let (title, about) = section.title.split_once("    ").unwrap_or((section.title, ""));
+            let title = if title.is_empty() { "Top level".to_owned() } else { code(title) };
+            page += format!("\n## {title}\n\n{}", escaped(about)).trim_end();
+            page += &format!("\n{}", section.key_tables());
+        }
+    }
+    page
+}
+
+fn faults_page() -> String {
+    let mut page =
+        String::from("# Faults\n\nA [`[[fault]]`](scenario-keys.md#fault) has a trigger and one of these actions.\n");
+    let (listing, faults) = (reference(), faults());
+    page += &table(["Action", "Effect"], faults.iter().map(|(name, about)| [link(name), escaped(about)]));
+    for section in sections(&listing) {
+        if let Some((name, about)) = faults.iter().find(|(name, _)| *name == section.name()) {
+            page += &format!("\n## {name}\n\n{}\n{}", escaped(about), section.key_tables());
+        } else if section.name() == "targets" {
+            let targets = section.lines.iter().filter_map(|line| line.split_once("  "));
+            let rows = targets.map(|(target, about)| [code(target), escaped(about.trim())]);
+            page += &format!("\n## Targets\n{}", table(["Target", "Selects"], rows));
+        }
+    }
+    page
+}
+
+/// A paragraph of `tribunal list keys`.
+struct Section<'a> {
+    /// Empty for the top-level keys.
+    title: &'a str,
+    lines: Vec<&'a str>,
+}
+
+fn sections(listing: &str) -> impl Iterator<Item = Section<'_>> {
+    listing.split("\n\n").map(|text| Section {
+        title: text.lines().find(|line| !line.starts_with(' ')).unwrap_or_default(),
+        lines: text.lines().filter_map(|line| line.strip_prefix("  ")).collect(),
+    })
+}
+
+impl Section<'_> {
+    fn name(&self) -> &str {
+        self.title.split(' ').next().unwrap_or_default()
+    }
+
+    /// One table of keys, or one for each kind of workload.
+    fn key_tables(&self) -> String {
+        let starts_kind = |line: &str| self.name() == "[[workload]]" && line.starts_with("kind = ");
+        let mut text = String::new();
+        for mut lines in self.lines.chunk_by(|_, next| !starts_kind(next)) {
+            if starts_kind(lines[0]) {
+                let [_, _, about] = key_row(lines[0]);
+                text += &format!("\n### kind = {about}\n");
+                lines = &lines[1..];
+            }
+            text += &table(["Key", "Default", "Meaning"], lines.iter().map(|line| key_row(line)));
+        }
+        text
+    }
+}
+
+/// Splits `key = default  meaning`. The default is optional, and ends at the first space outside quotes and brackets.
+fn key_row(line: &str) -> [String; 3] {
+    let (key, rest) = line.split_once(' ').unwrap_or((line, ""));
+    let Some(rest) = rest.strip_prefix("= ") else {
+        return [code(key), String::new(), escaped(rest.trim())];
+    };
+    let (mut quoted, mut depth) = (false, 0_i32);
+    let end = rest.find(|c: char| {
+        match c {
+            '"' => quoted = !quoted,
+            '[' | '{' if !quoted => depth += 1,
+            ']' | '}' if !quoted => depth -= 1,
+            _ => {}
+        }
+        c == ' ' && !quoted && depth == 0
+    });
+    let (default, about) = rest.split_at(end.unwrap_or(rest.len()));
+    [code(key), code(default), escaped(about.trim())]
+}
+
+fn list_table(what: Listed) -> String {
+    table(["Name", "Meaning"], items(what).iter().map(|item| [code(&item.name), escaped(&item.about)]))
+}
+
+fn table<const N: usize>(header: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
+    let mut text = format!("\n| {} |\n|{}\n", header.join(" | "), "---|".repeat(N));
+    for row in rows {
+        text += &format!("| {} |\n", row.map(|cell| cell.replace('|', "\\|").replace('\n', " ")).join(" | "));
+    }
+    text
+}
+
+/// Escapes what Markdown would take for a tag or for emphasis, outside code spans.
+fn escaped(text: &str) -> String {
+    let escape = |part: &str| part.replace('<', "\\<").replace('*', "\\*").replace("__", "\\_\\_");
+    let parts = text.split('`').enumerate().map(|(at, part)| if at % 2 == 0 { escape(part) } else { part.to_owned() });
+    parts.collect::<Vec<String>>().join("`")
+}
+
+fn code(text: &str) -> String {
+    format!("`{text}`")
+}
+
+fn link(heading: &str) -> String {
+    format!("[`{heading}`](#{heading})")
+}
