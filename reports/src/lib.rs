@@ -23,6 +23,7 @@
 //!
 //! The crate knows the formats of the files. It does not know how a run works.
 
+pub mod cases;
 pub mod causal;
 pub mod charts;
 pub mod compare;

@@ -1,7 +1,6 @@
 //! The result of a hunt in the formats of other programs: JUnit XML, GitHub annotations, GitHub step summaries.
 
-use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
-
+use crate::cases::{Case, Failure, Suite};
 use crate::causal::chain_line;
 use crate::hunt::{FailureRecord, HuntRecord};
 
@@ -13,37 +12,33 @@ pub const MAX_ANNOTATIONS: usize = 10;
 /// # Errors
 /// If the writer fails, with its message.
 pub fn junit(record: &HuntRecord) -> Result<String, String> {
-    let mut suite = TestSuite::new("hunt");
-    let failures = record.failures_in_order();
-    if failures.is_empty() {
-        let mut case = TestCase::new(format!("{} seeds", record.runs_done()), TestCaseStatus::success());
-        case.set_classname("hunt");
-        suite.add_test_case(case);
+    suite(record).junit()
+}
+
+/// A case for each failure, or one passing case.
+pub fn suite(record: &HuntRecord) -> Suite {
+    let case = |found: &FailureRecord| Case {
+        name: found.signature.clone(),
+        time: None,
+        failure: Some(Failure {
+            kind: found.property.clone(),
+            message: found.first.detail.clone(),
+            body: body(found),
+            file: found.first.shrunk.as_ref().map(|shrunk| shrunk.path.clone()),
+            line: None,
+        }),
+    };
+    let mut cases: Vec<Case> = record.failures_in_order().into_iter().map(case).collect();
+    if cases.is_empty() {
+        cases.push(Case { name: format!("{} seeds", record.runs_done()), ..Case::default() });
     }
-    for failure in failures {
-        let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
-        status.set_message(failure.first.detail.clone());
-        status.set_type(failure.property.clone());
-        status.set_description(body(failure));
-        let mut case = TestCase::new(failure.signature.clone(), status);
-        case.set_classname("hunt");
-        suite.add_test_case(case);
-    }
-    let mut report = Report::new("tribunal");
-    report.add_test_suite(suite);
-    report.to_string().map_err(|error| error.to_string())
+    Suite { name: "hunt", cases }
 }
 
 /// Workflow commands that annotate the regression file of each failure, or its scenario file. There are at most
 /// [`MAX_ANNOTATIONS`]; if there are more failures, the last command gives the number of the rest.
 pub fn annotations(record: &HuntRecord) -> Vec<String> {
-    let failures = record.failures_in_order();
-    let room = if failures.len() > MAX_ANNOTATIONS { MAX_ANNOTATIONS - 1 } else { failures.len() };
-    let mut lines: Vec<String> = failures[..room].iter().map(|failure| annotation(failure)).collect();
-    if room < failures.len() {
-        lines.push(format!("::error title=tribunal::and {} more distinct failures", failures.len() - room));
-    }
-    lines
+    suite(record).annotations()
 }
 
 /// Markdown for a step's summary.
@@ -92,18 +87,6 @@ fn body(failure: &FailureRecord) -> String {
         text += &format!("{}\n", chain_line(&failure.first.chain));
     }
     text + &format!("seeds: {}\nreplay: {}\n", failure.seeds.len(), replay(failure))
-}
-
-fn annotation(failure: &FailureRecord) -> String {
-    let property = |text: &str| message(text).replace(':', "%3A").replace(',', "%2C");
-    let file = failure.first.shrunk.as_ref().map(|shrunk| format!("file={},", property(&shrunk.path)));
-    let title = property(&failure.signature);
-    format!("::error {}title={title}::{}", file.unwrap_or_default(), message(body(failure).trim_end()))
-}
-
-/// Escapes a text for a workflow command.
-fn message(text: &str) -> String {
-    text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A")
 }
 
 #[cfg(test)]

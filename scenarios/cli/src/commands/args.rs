@@ -10,7 +10,8 @@ use tribunal_language::{Seeds, parse_bug, parse_seed, parse_seeds, parse_span};
 use tribunal_world::run::RunOptions;
 
 use super::exit::EXIT_CODES;
-use super::hunt_args::{DiffArgs, HuntArgs, MergeArgs, ShrinkArgs};
+use super::hunt_args::{DiffArgs, HuntArgs, MachineArgs, MergeArgs, ShrinkArgs};
+use super::init::InitArgs;
 use super::lookup_args::{CompletionsArgs, ExplainArgs, ListArgs, ManArgs, NewArgs};
 #[cfg(feature = "registry")]
 use super::serve_args::RegistryArgs;
@@ -60,6 +61,8 @@ pub(crate) enum Command {
     Explain(ExplainArgs),
     /// Writes a commented scenario to start from
     New(NewArgs),
+    /// Writes a starter scenario and a CI file into your repository; overwrites nothing
+    Init(InitArgs),
     /// Regenerates the report of a run or a hunt, or compares runs
     Report(ReportArgs),
     /// Converts a run for other tools
@@ -97,6 +100,8 @@ pub(crate) struct RunArgs {
     /// Number of runs at a time [default: one for each core]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub(crate) machines: MachineArgs,
 }
 
 #[derive(Debug, Args)]
@@ -217,8 +222,10 @@ pub(crate) struct CheckArgs {
     pub(crate) time: Option<u64>,
     /// Show the states of one configuration in a browser instead of checking it
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "localhost:3000",
-          conflicts_with_all = ["order", "limit", "time"], help_heading = "Checking")]
+          conflicts_with_all = ["order", "limit", "time", "junit", "github"], help_heading = "Checking")]
     pub(crate) explore: Option<String>,
+    #[command(flatten)]
+    pub(crate) machines: MachineArgs,
     /// Folder for counterexamples [default: target/tribunal/check]
     #[arg(long, value_name = "DIR", help_heading = "Output")]
     pub(crate) out: Option<PathBuf>,

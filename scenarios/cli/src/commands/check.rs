@@ -14,7 +14,7 @@ use tribunal_world::{Followed, follow_into};
 
 use super::args::{CheckArgs, CheckOrder, MessageFormat, OutputArgs, ReplayArgs};
 use super::configurations::selected;
-use super::{Exit, complain, json, print, say_error};
+use super::{Exit, ci, json, print, say_error};
 
 /// The result of a search, as JSON.
 #[derive(Serialize)]
@@ -47,7 +47,7 @@ pub(super) fn check(args: &CheckArgs) -> Exit {
     let output = args.output;
     let configs = match selected(args) {
         Ok(configs) => configs,
-        Err(wrong) => return complain(&wrong, output),
+        Err(wrong) => return args.machines.refuse("check", &wrong, output),
     };
     if let Some(address) = &args.explore {
         let [(config, _)] = &configs[..] else {
@@ -65,9 +65,10 @@ pub(super) fn check(args: &CheckArgs) -> Exit {
             }
         };
     }
-    let mut worst = Exit::AllHeld;
+    let (mut worst, mut cases) = (Exit::AllHeld, Vec::new());
     for (config, text) in &configs {
-        let exit = one(config, text, args);
+        let (exit, text) = one(config, text, args);
+        cases.push(ci::case(&config.name, exit, &text));
         worst = match (worst, exit) {
             (Exit::Violation, _) | (_, Exit::Violation) => Exit::Violation,
             (Exit::Failed, _) | (_, Exit::Failed) => Exit::Failed,
@@ -75,10 +76,10 @@ pub(super) fn check(args: &CheckArgs) -> Exit {
             _ => exit,
         };
     }
-    worst
+    args.machines.finish("check", cases, worst, output)
 }
 
-fn one(config: &CheckConfig, text: &str, args: &CheckArgs) -> Exit {
+fn one(config: &CheckConfig, text: &str, args: &CheckArgs) -> (Exit, String) {
     let human = args.output.message_format == MessageFormat::Human;
     let order = match args.order {
         Some(CheckOrder::Breadth) => Order::Breadth,
@@ -108,8 +109,8 @@ fn one(config: &CheckConfig, text: &str, args: &CheckArgs) -> Exit {
             match write_plan(&script, &config.name, args.out.as_deref()) {
                 Ok(path) => Some(path),
                 Err(error) => {
-                    say_error(error, args.output);
-                    return Exit::Failed;
+                    say_error(&error, args.output);
+                    return (Exit::Failed, error);
                 }
             }
         }
@@ -142,7 +143,7 @@ fn announce(world: &World, limit: u64, human: bool) {
     }
 }
 
-fn report(world: &World, found: &Found, plan: Option<&Path>, output: OutputArgs) -> Exit {
+fn report(world: &World, found: &Found, plan: Option<&Path>, output: OutputArgs) -> (Exit, String) {
     let config = &world.config;
     let mut record = CheckRecord {
         r#type: "check",
@@ -220,7 +221,7 @@ fn report(world: &World, found: &Found, plan: Option<&Path>, output: OutputArgs)
         MessageFormat::Human => print(&text),
         MessageFormat::Json => json::print(&record),
     }
-    exit
+    (exit, text)
 }
 
 fn counterexample(world: &World, found: &Found, plan: Option<&Path>, covered: &str) -> String {

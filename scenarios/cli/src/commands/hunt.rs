@@ -114,25 +114,7 @@ pub(super) fn report(record: &HuntRecord, machines: &MachineArgs, output: Output
         MessageFormat::Human => print(&hunt_text::summary(record)),
         MessageFormat::Json => json::print(&json::Tagged { r#type: "hunt", value: record }),
     }
-    let wrong = |path: &Path, error: std::io::Error| RunError::new(format!("{}: {error}", path.display()));
-    if let Some(path) = &machines.junit {
-        let text = machine::junit(record).map_err(RunError::new)?;
-        let folder = path.parent().unwrap_or(Path::new(""));
-        std::fs::create_dir_all(folder)
-            .and_then(|()| std::fs::write(path, text))
-            .map_err(|error| wrong(path, error))?;
-    }
-    if machines.github {
-        machine::annotations(record).iter().for_each(|line| print(&format!("{line}\n")));
-        if let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").map(PathBuf::from) {
-            let written =
-                std::fs::OpenOptions::new().create(true).append(true).open(&path).and_then(|mut file| {
-                    std::io::Write::write_all(&mut file, machine::step_summary(record).as_bytes())
-                });
-            written.map_err(|error| wrong(&path, error))?;
-        }
-    }
-    Ok(())
+    machines.write(&machine::suite(record), &machine::step_summary(record)).map_err(RunError::new)
 }
 
 /// Shrinks and saves the first failure of each signature.

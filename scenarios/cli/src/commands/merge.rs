@@ -10,21 +10,25 @@ use super::hunt::{exit_of, report};
 use super::hunt_args::MergeArgs;
 use super::{Exit, print, say_error};
 
-/// Combines the parts of a hunt.
+/// Combines the parts of a hunt. A part that is missing or unreadable fails the command, after the findings of the others
+/// are reported.
 pub(super) fn merge(args: &MergeArgs) -> Exit {
     let output = args.output;
     let mut whole: Option<(HuntRecord, PathBuf)> = None;
+    let mut complete = true;
     for shard in &args.shards {
         let path = if shard.is_dir() { shard.join("hunt.json") } else { shard.clone() };
         let record = match HuntRecord::read(&path) {
             Ok(record) => record,
             Err(ReportError::Io { path, source }) if source.kind() == std::io::ErrorKind::NotFound => {
                 say_error(format!("{}: no such file; a hunt writes its record to --out", path.display()), output);
-                return Exit::BadFile;
+                complete = false;
+                continue;
             }
             Err(error) => {
                 say_error(error, output);
-                return Exit::BadFile;
+                complete = false;
+                continue;
             }
         };
         match &mut whole {
@@ -38,12 +42,19 @@ pub(super) fn merge(args: &MergeArgs) -> Exit {
         }
     }
     let Some((whole, _)) = whole else {
-        say_error("there is nothing to merge", output);
-        return Exit::NothingSelected;
+        return Exit::BadFile;
     };
     let missing = whole.missing();
     if !missing.is_empty() {
         say_error(format!("parts are missing: {}", missing.join(", ")), output);
+    }
+    if !complete || !missing.is_empty() {
+        // Without findings, the results of some parts would read as a pass.
+        if !whole.failures.is_empty()
+            && let Err(error) = report(&whole, &args.machines, output)
+        {
+            say_error(error, output);
+        }
         return Exit::BadFile;
     }
     let out = args.out.clone().unwrap_or_else(|| Path::new(DEFAULT_OUT).join("hunt/merged.json"));

@@ -3,6 +3,7 @@
 mod args;
 mod bench;
 mod check;
+mod ci;
 mod configurations;
 mod demo;
 mod diff;
@@ -11,6 +12,7 @@ mod explain;
 mod hunt;
 mod hunt_args;
 mod hunt_text;
+mod init;
 mod json;
 mod list;
 mod lookup_args;
@@ -49,6 +51,7 @@ use select::Selection;
 use tribunal_language::files::{FileError, LoadError};
 use tribunal_language::nearest::nearest;
 use tribunal_language::template;
+use tribunal_reports::cases::Case;
 use tribunal_world::run::{Reporter, RunOptions, RunRequest, World, execute};
 
 pub use exit::{EXIT_CODES, Exit};
@@ -69,6 +72,7 @@ pub fn main(world: Option<&dyn World>) -> ExitCode {
         Command::Diff(args) => diff::diff(&args, world),
         Command::Explain(args) => explain::explain(&args),
         Command::Hunt(args) => hunt::hunt(&args, world),
+        Command::Init(args) => init::init(&args),
         Command::List(args) => list::list(args),
         Command::Man(args) => manual::man(&args),
         Command::Merge(args) => merge::merge(&args),
@@ -107,22 +111,36 @@ fn run(args: &RunArgs, world: Option<&dyn World>) -> Exit {
                 let runs = requests.len();
                 print(&format!("no file is named, so the built-in regressions and scenarios run: {runs} runs\n"));
             }
-            all(&requests, &args.options(), world, output)
+            let mut cases = Vec::new();
+            let exit = collect(&requests, &args.options(), world, output, &mut cases);
+            args.machines.finish("run", cases, exit, output)
         }
-        Err(wrong) => complain(&wrong, output),
+        Err(wrong) => args.machines.refuse("run", &wrong, output),
     }
 }
 
 fn all(requests: &[RunRequest], options: &RunOptions, world: Option<&dyn World>, output: OutputArgs) -> Exit {
+    collect(requests, options, world, output, &mut Vec::new())
+}
+
+/// Executes runs, prints them, and adds a case for each scenario.
+fn collect(
+    requests: &[RunRequest],
+    options: &RunOptions,
+    world: Option<&dyn World>,
+    output: OutputArgs,
+    cases: &mut Vec<Case>,
+) -> Exit {
     let Some(world) = world else {
         say_error("this build has no world to run plans in", output);
         return Exit::Failed;
     };
-    let mut reporter: Box<dyn Reporter> = match output.message_format {
+    let reporter: Box<dyn Reporter> = match output.message_format {
         MessageFormat::Human => Box::new(TerminalReporter::new(std::io::stdout().is_terminal())),
         MessageFormat::Json => Box::new(JsonReporter::new(std::io::stdout())),
     };
-    match execute(requests, options, world, &mut *reporter) {
+    let mut reporter = ci::Collector::new(reporter, cases);
+    match execute(requests, options, world, &mut reporter) {
         Ok(summary) => Exit::of(&summary),
         Err(error) => {
             drop(reporter);

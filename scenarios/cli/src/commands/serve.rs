@@ -19,10 +19,12 @@ use super::args::{MessageFormat, OutputArgs, distinct};
 use super::select::Wrong;
 use super::serve_args::{Advertised, RecordKeep, RecordValues, ServeArgs, listen_address};
 use super::serving::run;
-use super::{Exit, complain, recording};
+use super::{Exit, ci, recording};
 
 /// A second signal within this time counts as the same press, because terminals, npm and `timeout` send signals twice.
 const ONE_PRESS: Duration = Duration::from_secs(1);
+
+const HUMAN: OutputArgs = OutputArgs { message_format: MessageFormat::Human };
 
 /// Starts brokers, and serves until Ctrl-C or SIGTERM.
 pub(super) fn serve(args: &ServeArgs) -> Exit {
@@ -65,7 +67,7 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
     };
     let script = match args.scenario.as_deref().map(Script::load).transpose() {
         Ok(script) => script,
-        Err(wrong) => return complain(&Wrong::File(wrong), OutputArgs { message_format: MessageFormat::Human }),
+        Err(wrong) => return args.machines.refuse("serve", &Wrong::File(wrong), HUMAN),
     };
     let mut config = match config(args, script.as_ref(), &data) {
         Ok(config) => config,
@@ -92,11 +94,18 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
         }
     }
     let recording = config.recording.clone();
-    let exit = runtime.block_on(run(args, config, script, started));
+    let name = script.as_ref().map_or("serve".to_owned(), |script| script.plan.scenario.clone());
+    let mut text = String::new();
+    let exit = runtime.block_on(run(args, config, script, started, &mut text));
     if let (Some(recording), Some(folder)) = (recording, &args.record) {
         eprintln!("{}", recording::told(&recording, folder));
     }
-    exit
+    let mut case = ci::case(&name, exit, &text);
+    case.time = Some(started.elapsed());
+    if let Some(failure) = &mut case.failure {
+        failure.file = args.scenario.as_ref().map(|path| path.display().to_string());
+    }
+    args.machines.finish("serve", vec![case], exit, HUMAN)
 }
 
 /// Refuses an address that other machines can reach, unless that is allowed.

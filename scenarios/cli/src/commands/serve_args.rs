@@ -9,6 +9,8 @@ use tribunal_common::Bug;
 use tribunal_language::{parse_bug, parse_size};
 use tribunal_server::admin::NewTopic;
 
+use super::hunt_args::MachineArgs;
+
 #[derive(Debug, Args)]
 pub(crate) struct ServeArgs {
     /// Brokers in this process, each with its own port, folder and vote in the controller quorum
@@ -85,6 +87,8 @@ pub(crate) struct ServeArgs {
     /// What to log to standard error: error, warn, info, debug, trace, or a filter as for RUST_LOG
     #[arg(long, value_name = "FILTER", help_heading = "Output")]
     pub(crate) log: Option<String>,
+    #[command(flatten)]
+    pub(crate) machines: MachineArgs,
     /// Run only this broker in this process; --peers names the others
     #[arg(long, value_name = "ID", requires = "peers", conflicts_with = "brokers", help_heading = "Several processes")]
     pub(crate) node_id: Option<i32>,

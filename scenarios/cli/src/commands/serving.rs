@@ -36,8 +36,14 @@ enum Ended {
     Signal(bool),
 }
 
-/// Starts the brokers, and serves until a signal, the end of the command, or a failure.
-pub(super) async fn run(args: &ServeArgs, mut config: ClusterConfig, script: Option<Script>, started: Instant) -> Exit {
+/// Starts the brokers, and serves until a signal, the end of the command, or a failure. `text` gets the verdict.
+pub(super) async fn run(
+    args: &ServeArgs,
+    mut config: ClusterConfig,
+    script: Option<Script>,
+    started: Instant,
+    text: &mut String,
+) -> Exit {
     let mut signals = match Signals::new() {
         Ok(signals) => signals,
         Err(error) => return fail(Exit::Failed, format!("cannot listen for Ctrl-C: {error}")),
@@ -60,7 +66,7 @@ pub(super) async fn run(args: &ServeArgs, mut config: ClusterConfig, script: Opt
         Ok(registry) => registry,
         Err(error) => {
             let exit = fail(Exit::Failed, error);
-            return stop(Served::Plain(cluster), args, &mut signals, exit).await;
+            return stop(Served::Plain(cluster), args, &mut signals, exit, text).await;
         }
     };
     let console = match args.console {
@@ -70,7 +76,7 @@ pub(super) async fn run(args: &ServeArgs, mut config: ClusterConfig, script: Opt
             Err(error) => {
                 let exit =
                     fail(Exit::Failed, format!("the console cannot listen on {listen}: {error}; choose another"));
-                return stop(Served::Plain(cluster), args, &mut signals, exit).await;
+                return stop(Served::Plain(cluster), args, &mut signals, exit, text).await;
             }
         },
     };
@@ -91,7 +97,7 @@ pub(super) async fn run(args: &ServeArgs, mut config: ClusterConfig, script: Opt
         Ok(command) => command,
         Err(why) => {
             let exit = fail(Exit::Usage, why);
-            return stop(served, args, &mut signals, exit).await;
+            return stop(served, args, &mut signals, exit, text).await;
         }
     };
     let ended = tokio::select! {
@@ -111,7 +117,7 @@ pub(super) async fn run(args: &ServeArgs, mut config: ClusterConfig, script: Opt
     };
     // A command that still runs is killed when it is dropped.
     drop(command);
-    stop(served, args, &mut signals, exit).await
+    stop(served, args, &mut signals, exit, text).await
 }
 
 /// Lets the command end after a signal. Ctrl-C has reached it too, SIGTERM has to be passed on.
@@ -208,7 +214,7 @@ impl Served {
 
 /// Ends the cluster. Temporary data is dropped, other data is closed in order. `exit` is the result so far; a broken promise
 /// counts more.
-async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exit) -> Exit {
+async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exit, text: &mut String) -> Exit {
     let keeps_data = args.data.is_some();
     if keeps_data {
         eprintln!("stopping: logs are closed; Ctrl-C again ends at once");
@@ -229,7 +235,7 @@ async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exi
     let unclosed = "logs were not closed and will be checked at the next start";
     tokio::select! {
         (killed, verdict) = stopped => {
-            let exit = verdict.filter(|verdict| verdict.judged).map_or(exit, |verdict| judge(&verdict, exit));
+            let exit = verdict.filter(|verdict| verdict.judged).map_or(exit, |verdict| judge(&verdict, exit, text));
             match killed.is_empty() {
                 true => exit,
                 false => fail(Exit::Failed, format!("brokers {killed:?} did not end in time: their {unclosed}")),
@@ -240,13 +246,14 @@ async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exi
 }
 
 /// Says what a scenario has shown. `exit` is the result of everything else.
-fn judge(verdict: &Verdict, exit: Exit) -> Exit {
+fn judge(verdict: &Verdict, exit: Exit, text: &mut String) -> Exit {
+    let mut say = |line: String| *text += &format!("{line}\n");
     for (property, sentence) in &verdict.violations {
-        eprintln!("VIOLATION {property}: {sentence}");
+        say(format!("VIOLATION {property}: {sentence}"));
     }
-    verdict.missing.iter().for_each(|what| eprintln!("MISSING {what}"));
-    verdict.unstruck.iter().for_each(|what| eprintln!("warning: {what}"));
-    verdict.caveat().iter().for_each(|what| eprintln!("warning: {what}"));
+    verdict.missing.iter().for_each(|what| say(format!("MISSING {what}")));
+    verdict.unstruck.iter().for_each(|what| say(format!("warning: {what}")));
+    verdict.caveat().iter().for_each(|what| say(format!("warning: {what}")));
     let struck = verdict.faults;
     let faults = if struck == 1 { "1 fault".to_owned() } else { format!("{struck} faults") };
     let allowed = if verdict.allowed > 0 { format!(", {} allowed violations", verdict.allowed) } else { String::new() };
@@ -256,7 +263,8 @@ fn judge(verdict: &Verdict, exit: Exit) -> Exit {
         Exit::AllHeld => ("PASS", "every promise of the brokers held", exit),
         _ => ("FAIL", "every promise of the brokers held, but see the error above", exit),
     };
-    eprintln!("{word} {faults}, {held}{allowed}");
+    say(format!("{word} {faults}, {held}{allowed}"));
+    eprint!("{text}");
     exit
 }
 

@@ -109,7 +109,7 @@ pub(super) fn faults(faults: u64) -> String {
 }
 
 /// The text of a run.
-fn run_text(run: &RunOutcome, word: &str) -> String {
+pub(super) fn run_text(run: &RunOutcome, word: &str) -> String {
     let head = format!("{} seed {:#x}", head(word, run.wall, run.simulated, &run.scenario), run.seed);
     let counted = counted(run.operations, run.faults, run.trace_hash);
     let identical = if run.identical { " · identical" } else { "" };
@@ -165,7 +165,7 @@ fn shown(scenario: &ScenarioOutcome) -> String {
 }
 
 /// The text of what a scenario did not show over its seeds.
-fn lacking(scenario: &ScenarioOutcome, word: &str) -> String {
+pub(super) fn lacking(scenario: &ScenarioOutcome, word: &str) -> String {
     let head = head(word, scenario.wall, scenario.simulated, &scenario.scenario);
     let mut text = format!("{head} over {} seeds\n", thousands(scenario.runs));
     for name in &scenario.never_shown {

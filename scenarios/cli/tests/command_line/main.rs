@@ -2,6 +2,7 @@
 //! waiting test lets another one run.
 
 mod checks;
+mod ci;
 mod cycles;
 mod dock;
 mod explanations;

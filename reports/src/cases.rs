@@ -1,0 +1,100 @@
+//! Test cases in the formats of CI systems: JUnit XML, GitHub annotations and a GitHub step summary.
+
+use std::time::Duration;
+
+use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+
+use crate::machine::MAX_ANNOTATIONS;
+
+/// The results of one command.
+#[derive(Clone, Debug, Default)]
+pub struct Suite {
+    /// The command, such as `run`.
+    pub name: &'static str,
+    /// One for each scenario, configuration or finding.
+    pub cases: Vec<Case>,
+}
+
+/// One result.
+#[derive(Clone, Debug, Default)]
+pub struct Case {
+    /// Its name, which stays the same from one CI run to the next.
+    pub name: String,
+    /// The wall time, if it was measured.
+    pub time: Option<Duration>,
+    /// `None` if it passed.
+    pub failure: Option<Failure>,
+}
+
+/// Why a case did not pass.
+#[derive(Clone, Debug, Default)]
+pub struct Failure {
+    /// The violated property, or another short class.
+    pub kind: String,
+    /// One line.
+    pub message: String,
+    /// The full text, with the command that reproduces it.
+    pub body: String,
+    /// The file to annotate.
+    pub file: Option<String>,
+    /// The line of that file, from 1.
+    pub line: Option<u32>,
+}
+
+impl Suite {
+    fn failures(&self) -> impl Iterator<Item = (&str, &Failure)> {
+        self.cases.iter().filter_map(|case| Some((case.name.as_str(), case.failure.as_ref()?)))
+    }
+
+    /// JUnit XML.
+    ///
+    /// # Errors
+    /// If the writer fails, with its message.
+    pub fn junit(&self) -> Result<String, String> {
+        let mut suite = TestSuite::new(self.name);
+        for Case { name, time, failure } in &self.cases {
+            let status = failure.as_ref().map_or_else(TestCaseStatus::success, |failure| {
+                let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
+                status.set_message(&failure.message).set_type(&failure.kind).set_description(&failure.body);
+                status
+            });
+            let mut case = TestCase::new(name, status);
+            case.set_classname(self.name).time = *time;
+            suite.add_test_case(case);
+        }
+        let mut report = Report::new("tribunal");
+        report.add_test_suite(suite);
+        report.to_string().map_err(|error| error.to_string())
+    }
+
+    /// At most [`MAX_ANNOTATIONS`] workflow commands. If there are more failures, the last one counts the rest.
+    pub fn annotations(&self) -> Vec<String> {
+        let failed = self.failures().count();
+        let room = if failed > MAX_ANNOTATIONS { MAX_ANNOTATIONS - 1 } else { failed };
+        let mut lines: Vec<String> = self.failures().take(room).map(annotation).collect();
+        if room < failed {
+            lines.push(format!("::error title=tribunal::and {} more distinct failures", failed - room));
+        }
+        lines
+    }
+
+    /// Markdown for a step's summary. Users' text is in indented blocks, where Markdown interprets nothing.
+    pub fn step_summary(&self) -> String {
+        let failed = self.failures().count();
+        let mut text = format!("### tribunal {}: {} passed, {failed} failed\n", self.name, self.cases.len() - failed);
+        for (name, failure) in self.failures() {
+            let block = format!("\n{name}\n{}", failure.body.trim_end());
+            text += &block.replace(['\r', '\n'], "\n    ");
+            text.push('\n');
+        }
+        text
+    }
+}
+
+fn annotation((name, failure): (&str, &Failure)) -> String {
+    let message = |text: &str| text.replace('%', "%25").replace('\r', "%0D").replace('\n', "%0A");
+    let property = |text: &str| message(text).replace(':', "%3A").replace(',', "%2C");
+    let file = failure.file.as_ref().map(|file| format!("file={},", property(file))).unwrap_or_default();
+    let line = failure.line.map(|line| format!("line={line},")).unwrap_or_default();
+    format!("::error {file}{line}title={}::{}", property(name), message(failure.body.trim_end()))
+}

@@ -1,0 +1,59 @@
+//! `init`, `--junit` and `--github`.
+
+use std::fs;
+use std::path::Path;
+
+use crate::support::{err, out, scratch, tribunal};
+
+/// The exit code, the standard output and the JUnit XML of a command.
+fn in_ci(folder: &Path, command: &str, rest: &[&str]) -> (i32, String, String) {
+    let output = tribunal(folder, &[&[command, "--junit", "ci/junit.xml", "--github"], rest].concat());
+    let xml = fs::read_to_string(folder.join("ci/junit.xml")).unwrap_or_else(|_| panic!("{}", err(&output)));
+    (output.status.code().unwrap(), out(&output), xml)
+}
+
+#[test]
+fn init_writes_a_passing_scenario_and_overwrites_nothing() {
+    let folder = scratch("init");
+    assert!(tribunal(&folder, &["init"]).status.success());
+    assert!(folder.join(".github/workflows/tribunal.yml").exists());
+    let (code, text, xml) = in_ci(&folder, "run", &["tribunal", "--seed", "0", "--no-report"]);
+    assert_eq!((code, text.contains("::error")), (0, false), "{text}");
+    assert!(xml.contains(r#"<testcase name="starter""#) && xml.contains(r#"failures="0""#), "{xml}");
+
+    let own = ["tribunal/starter.toml", ".gitlab-ci.yml"].map(|name| folder.join(name));
+    own.iter().for_each(|path| fs::write(path, "mine").unwrap());
+    assert!(out(&tribunal(&folder, &["init"])).contains("- local: .gitlab/tribunal.yml"));
+    assert_eq!(own.map(|path| fs::read_to_string(path).unwrap()), ["mine", "mine"]);
+
+    let (code, text, xml) = in_ci(&folder, "run", &["tribunal"]);
+    assert_eq!(code, 96);
+    assert!(text.starts_with("::error file=tribunal/starter.toml,line=1,") && xml.contains("not TOML"), "{text}");
+}
+
+#[test]
+fn a_violation_is_a_failed_case_with_its_replay_command() {
+    let arguments = ["writes-below-min-insync-are-refused", "--bug", "KAFKA-15583", "--no-report"];
+    let (code, text, xml) = in_ci(&scratch("ci-run"), "run", &arguments);
+    assert_eq!(code, 100);
+    assert!(text.contains("::error file=scenarios/catalog/writes-below-min-insync-are-refused.toml,"), "{text}");
+    assert!(xml.contains(r#"failures="1""#) && xml.contains("replay: tribunal replay"), "{xml}");
+}
+
+#[test]
+fn an_unfinished_check_is_no_pass() {
+    let (code, _, xml) = in_ci(&scratch("ci-check"), "check", &["producer", "--limit", "10"]);
+    assert_eq!(code, 120);
+    assert!(xml.contains(r#"<testcase name="producer""#) && xml.contains("LIMIT"), "{xml}");
+}
+
+#[test]
+fn serve_reports_the_result_of_its_command() {
+    let folder = scratch("ci-serve");
+    fs::write(folder.join("s.toml"), "name = \"quiet\"\n").unwrap();
+    for (command, exit, failures) in [("true", 0, 0), ("false", 110, 1)] {
+        let (code, _, xml) = in_ci(&folder, "serve", &["--listen=127.0.0.1:0", "--scenario=s.toml", "--", command]);
+        assert_eq!(code, exit);
+        assert!(xml.contains(r#"name="quiet""#) && xml.contains(&format!("failures=\"{failures}\"")), "{xml}");
+    }
+}
