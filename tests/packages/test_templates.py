@@ -12,15 +12,15 @@ REPO = Path(__file__).resolve().parents[2]
 TARBALL = Path(os.environ["TARBALL"])
 SCENARIO = """
 name = "orders"
-topic = [{ name = "orders", partitions = 1, replication = %d, min_insync = %d }]
+topic = [{ name = "orders", partitions = 1, replication = 3, min_insync = 2 }]
 workload = [
-    { kind = "producer", topic = "orders", acks = "all", rate = "50/s", for = "2s" },
+    { kind = "producer", topic = "orders", acks = "%s", rate = "50/s", for = "8s" },
     { kind = "consumer", topic = "orders" },
 ]
-fault = [{ at = "1s", crash = { broker = "leader:orders/0", power = "lost" }, restart_after = "1s" }]
+fault = [{ at = "1s", partition = { isolate = "leader:orders/0" }, heal_after = "5s" }]
 expect = { never = ["lost-write"] }
 """
-SAFE, LOSSY = SCENARIO % (3, 2), SCENARIO % (1, 1)
+SAFE, LOSSY = SCENARIO % "all", SCENARIO % "1"
 # What the CI services set for the second of four shards.
 VARIABLES = {
     "GITHUB_RUN_NUMBER": "7", "SHARD": "2", "SHARDS": "4", "CI_PIPELINE_IID": "7", "CI_NODE_INDEX": "2", "CI_NODE_TOTAL": "4",
