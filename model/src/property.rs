@@ -147,6 +147,16 @@ impl Property {
         Property::ALL.iter().copied().find(|property| property.name() == name)
     }
 
+    /// Another name for [`Property::from_name`].
+    pub fn new(name: &str) -> Option<Property> {
+        Property::from_name(name)
+    }
+
+    /// Another name for [`Property::name`].
+    pub fn as_str(self) -> &'static str {
+        self.name()
+    }
+
     /// Whether every run checks it, even if the scenario's `never` does not name it. Without that key, a scenario names
     /// most other validations too, and all of service.
     pub fn always_on(self) -> bool {

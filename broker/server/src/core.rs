@@ -74,7 +74,7 @@ struct World {
     failure: Option<Str>,
     /// The lines to be logged after the event.
     lines: watching::Lines,
-    /// What a judge is told. `None` without a judge.
+    /// The reports for the checks and the recording. `None` without both.
     reporter: Option<Reporter>,
     /// What a recording has of the effects. `None` if nobody records.
     answers: Option<Answers>,
@@ -250,14 +250,14 @@ impl Process {
 
     /// Handles one event. The times are that of the machine and that of the broker's own clock.
     pub(crate) fn step(&mut self, (now, clock): (Time, Time), event: Event<Message, BrokerInput>) {
-        let Process { broker, disk, world, .. } = self;
+        let Process { broker, disk, world, recorder } = self;
         if let Some(reporter) = &mut world.reporter {
             reporter.hear(&event);
         }
         broker.step(clock, event, disk, world);
         world.lines.write(broker);
         if let Some(reporter) = &mut world.reporter {
-            reporter.report(now, broker);
+            reporter.report(now, broker, recorder.as_mut());
         }
     }
 
@@ -288,6 +288,7 @@ impl Process {
     fn stop_recording(&mut self) {
         self.recorder = None;
         self.world.answers = None;
+        self.world.reporter = self.world.reporter.take().and_then(Reporter::without_recording);
         self.disk.stop_recording();
     }
 
@@ -328,6 +329,7 @@ impl Drop for Process {
 
 impl World {
     fn new(dial: UnboundedSender<(NodeId, Lane)>, witness: Option<Witness>, answers: Option<Answers>) -> World {
+        let is_recorded = answers.as_ref().is_some_and(|answers| !answers.is_replay());
         World {
             links: HashMap::new(),
             timers: Timers::default(),
@@ -336,7 +338,7 @@ impl World {
             halted: None,
             failure: None,
             lines: watching::Lines::default(),
-            reporter: witness.map(|witness| Reporter::new(witness, answers.as_ref().is_some_and(Answers::is_replay))),
+            reporter: (witness.is_some() || is_recorded).then(|| Reporter::new(witness, answers.is_some())),
             answers,
         }
     }

@@ -146,6 +146,7 @@ pub(crate) fn let_vote(folder: &Path) -> io::Result<()> {
 fn write(path: &Path, node_id: i32, cluster_id: &Str, directory: Uuid) -> io::Result<()> {
     let tmp = path.with_extension("properties.tmp");
     let mut file = File::create(&tmp)?;
+    writeln!(file, "#tribunal {}", crate::build::id())?;
     write!(file, "version=1\ncluster.id={cluster_id}\nnode.id={node_id}\ndirectory.id={directory}\n")?;
     // This runs before the broker starts, so blocking delays nobody.
     file.sync_data()?;

@@ -27,6 +27,7 @@
 pub mod admin;
 mod broker;
 mod budget;
+pub mod build;
 mod cluster;
 mod conn;
 mod core;

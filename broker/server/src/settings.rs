@@ -342,6 +342,17 @@ pub enum WrongSetting {
     Value(String),
 }
 
+/// Applies one `NAME=VALUE`.
+///
+/// # Errors
+/// Those of [`set_all`], as a sentence.
+pub fn set(config: &mut ClusterConfig, setting: &str) -> Result<(), String> {
+    set_all(config, &[setting]).map_err(|wrong| match wrong {
+        WrongSetting::Unknown(name) => format!("there is no setting `{name}`"),
+        WrongSetting::Value(why) => why,
+    })
+}
+
 /// The position of a setting within its family. Settings without a family have the same position.
 fn precedence(name: &str) -> usize {
     FAMILIES.iter().find_map(|family| family.iter().position(|member| *member == name)).unwrap_or(0)

@@ -10,6 +10,8 @@ use tribunal_protocol::messages::produce_request::ProduceRequest;
 use tribunal_protocol::messages::produce_response::ProduceResponse;
 use tribunal_protocol::{Message, RequestBody, ResponseBody, Str, Uuid};
 
+use crate::recording::Recorder;
+
 /// Something that has happened. Reports of all brokers come in one order, in which a cause is before its effects: a
 /// broker reports a step before the messages of the step leave it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,7 +103,8 @@ pub type Witness = SyncSender<Report>;
 
 /// The reports of one broker.
 pub(crate) struct Reporter {
-    witness: Witness,
+    /// `None` if only a recording takes the reports.
+    witness: Option<Witness>,
     /// The observations of the present step.
     seen: Vec<Obs>,
     named: BTreeSet<Uuid>,
@@ -126,7 +129,7 @@ struct Produce {
 const LAST_OFFSET_DELTA: std::ops::Range<usize> = 23..27;
 
 impl Reporter {
-    pub(crate) fn new(witness: Witness, with_messages: bool) -> Reporter {
+    pub(crate) fn new(witness: Option<Witness>, with_messages: bool) -> Reporter {
         Reporter {
             witness,
             seen: Vec::new(),
@@ -204,8 +207,20 @@ impl Reporter {
     }
 
     /// Reports the step that has just ended.
-    pub(crate) fn report(&mut self, at: Time, broker: &Broker) {
+    pub(crate) fn report(&mut self, at: Time, broker: &Broker, mut recorder: Option<&mut Recorder>) {
         let id = broker.config().node_id;
+        let mut send = |mut report: Report| {
+            if let Some(recorder) = &mut recorder {
+                recorder.report(&mut report);
+                if matches!(report, Report::Sent { .. }) {
+                    return;
+                }
+            }
+            if let Some(witness) = &self.witness {
+                // Without a judge nobody needs the reports.
+                let _ = witness.send(report);
+            }
+        };
         if !self.seen.is_empty() {
             for observation in &self.seen {
                 // A broker that starts from a snapshot reports no record of a topic, and only opens its logs.
@@ -218,14 +233,14 @@ impl Reporter {
                 let known = broker.image().and_then(|image| Some((image, &image.topic(topic)?.name)));
                 if let Some((image, name)) = known.filter(|_| self.named.insert(topic)) {
                     let min_insync = image.topic_config(name, broker.config()).min_insync_replicas;
-                    self.send(Report::Named { topic, name: name.clone(), min_insync });
+                    send(Report::Named { topic, name: name.clone(), min_insync });
                 }
             }
             let observations = std::mem::take(&mut self.seen);
-            self.send(Report::Observed { broker: id, at, observations });
+            send(Report::Observed { broker: id, at, observations });
         }
         if let Some(messages) = self.sent.as_mut().filter(|sent| !sent.is_empty()).map(std::mem::take) {
-            self.send(Report::Sent { broker: id, messages });
+            send(Report::Sent { broker: id, messages });
         }
         for (name, told) in std::mem::take(&mut self.acknowledged) {
             // Older versions name topics.
@@ -234,13 +249,13 @@ impl Reporter {
                 false => broker.image().and_then(|image| image.topic_id(&name)),
             };
             if let Some(topic) = topic {
-                self.send(Report::Acknowledged(Acknowledged { at, topic, ..told }));
+                send(Report::Acknowledged(Acknowledged { at, topic, ..told }));
             }
         }
     }
 
-    fn send(&self, report: Report) {
-        // Without a judge nobody needs the reports.
-        let _ = self.witness.send(report);
+    /// The reporter that is still needed once the recording has ended.
+    pub(crate) fn without_recording(self) -> Option<Reporter> {
+        self.witness.is_some().then_some(Reporter { sent: None, ..self })
     }
 }

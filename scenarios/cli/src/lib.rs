@@ -67,5 +67,17 @@ mod allocator;
 pub mod commands;
 pub mod testing;
 
-pub use tribunal_language::{self as language, files, plan};
+/// The id of this build, as `--version` prints it: `VERSION+COMMIT.DIGEST`.
+pub const BUILD: &str = env!("TRIBUNAL_BUILD");
+
+/// Plans of runs, and counterexamples of the model checker.
+pub mod plan {
+    pub use tribunal_language::plan::*;
+    pub use tribunal_world::Script;
+}
+
+pub use commands as cli;
+pub use tribunal_bench as bench;
+pub use tribunal_hunt::{self as hunt, shrink, sweep};
+pub use tribunal_language::{self as language, files};
 pub use tribunal_world::{self as world, apps, run};

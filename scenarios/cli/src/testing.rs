@@ -13,6 +13,8 @@
 //! command that repeats it. For a test with its own applications or properties, that is the test itself with
 //! `TRIBUNAL_SEED`.
 
+mod entry;
+
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::ops::Range;
@@ -120,7 +122,14 @@ impl Trials {
     ///     })
     ///     .run();
     /// ```
-    pub fn app<T>(mut self, name: &str, main: impl Fn(Context) -> T + Send + Sync + 'static) -> Trials
+    ///
+    /// It also takes the constructor of a state machine, as [`Trials::machine`] does. A closure must then state its parameter's
+    /// type: `|starts: u32|`.
+    pub fn app<A, T>(self, name: &str, main: impl entry::Entry<A, T>) -> Trials {
+        main.add_to(self, name)
+    }
+
+    fn function<T>(mut self, name: &str, main: impl Fn(Context) -> T + Send + Sync + 'static) -> Trials
     where
         T: Future<Output: Outcome> + 'static,
     {

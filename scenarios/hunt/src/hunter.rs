@@ -113,6 +113,7 @@ impl<'h> Hunter<'h> {
         let catalog = if files.is_empty() { Catalog::built_in() } else { Ok(Catalog::default()) };
         let catalog = catalog.map_err(|wrong| RunError::new(wrong.to_string()))?;
         let mut record = HuntRecord::new(ObsKind::ALL.iter().map(|kind| kind.name().to_owned()));
+        record.tribunal = tribunal_language::build::id().to_owned();
         record.paths = files.iter().map(|scenario| scenario.path.clone()).collect();
         record.bugs = options.bugs.iter().map(|bug| bug.id().to_owned()).collect();
         let (part, parts) = options.part;

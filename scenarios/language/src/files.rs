@@ -103,7 +103,16 @@ fn in_folder(folder: &'static str) -> impl Iterator<Item = Source> {
     BUILT_IN.iter().filter(move |(path, _)| wanted(path)).map(|(path, text)| Source::new(*path, *text))
 }
 
-fn builtin(path: &str) -> Option<Source> {
+/// The path that a renamed built-in file has now. Each line of the list has a released name and the present one.
+fn renamed(path: &str) -> Option<String> {
+    let (folder, name) = path.strip_suffix(".toml")?.rsplit_once('/')?;
+    let mut names = include_str!("former_names.txt").lines().filter_map(|line| line.split_once(' '));
+    names.find(|(former, _)| *former == name).map(|(_, present)| format!("{folder}/{present}.toml"))
+}
+
+/// The built-in file that has this path, or had it in an earlier release.
+pub fn builtin(path: &str) -> Option<Source> {
+    let path = renamed(path).unwrap_or_else(|| path.to_owned());
     BUILT_IN.iter().find(|(name, _)| *name == path).map(|(name, text)| Source::new(*name, *text))
 }
 

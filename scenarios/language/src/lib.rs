@@ -20,6 +20,7 @@
 //! file is meant for the simulated one or for a cluster that real clients connect to ([`Scenario::parse_live`]).
 
 mod action;
+pub mod build;
 pub(crate) mod check;
 mod cluster;
 pub mod command;
@@ -82,6 +83,8 @@ pub use sweep::{Sweep, SweepPoint};
 pub use target::{ClientKind, Partition, Target, parse_partition, parse_target};
 pub use template::template;
 pub use topic_action::{AlterTopic, Before, DeleteRecords, RecreateTopic};
+pub use tribunal_common::ObsKind as ObservationName;
+pub use tribunal_model::Property as PropertyName;
 pub use trigger::{Condition, Trigger};
 pub use units::{
     After, Offset, Rate, Seeds, SizeRange, SpanRange, parse_rate, parse_seed, parse_seeds, parse_size, parse_span,

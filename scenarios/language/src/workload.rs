@@ -40,6 +40,11 @@ impl Workload {
         }
     }
 
+    /// The first of its topics.
+    pub fn topic(&self) -> &str {
+        self.topics().first().map_or("", String::as_str)
+    }
+
     /// The outbox, if these are the messages of one.
     pub fn outbox(&self) -> Option<(&Producer, &Outbox)> {
         let Workload::Producer(producer) = self else { return None };

@@ -42,7 +42,7 @@ impl Script {
     pub fn of(world: &World, text: &str, path: &[Action], violation: &Violation) -> Script {
         Script {
             format: FORMAT,
-            tribunal: env!("CARGO_PKG_VERSION").to_owned(),
+            tribunal: tribunal_language::build::id().to_owned(),
             check: world.config.name.clone(),
             bugs: world.config.bugs.iter().map(|bug| bug.id().to_owned()).collect(),
             property: violation.property.name().to_owned(),
@@ -54,6 +54,11 @@ impl Script {
                 _ => Vec::new(),
             },
         }
+    }
+
+    /// The build that found the counterexample.
+    pub fn build(&self) -> &str {
+        &self.tribunal
     }
 
     /// Whether a plan file is a script.
@@ -74,7 +79,7 @@ impl Script {
                 "a plan of format {}, made by tribunal {}; tribunal {} reads format {FORMAT}",
                 script.format,
                 script.tribunal,
-                env!("CARGO_PKG_VERSION")
+                tribunal_language::build::id()
             ));
         }
         if Property::from_name(&script.property).is_none() {

@@ -99,7 +99,7 @@ impl Film<'_> {
         folder.write_text("plan.toml", &script.to_toml())?;
         folder.write_verdict(&VerdictRecord {
             format: FORMAT,
-            tribunal: env!("CARGO_PKG_VERSION").to_owned(),
+            tribunal: tribunal_language::build::id().to_owned(),
             scenario: script.check.clone(),
             path: path.to_owned(),
             // A schedule has no seed.

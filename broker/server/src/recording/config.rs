@@ -1,4 +1,6 @@
 //! The configuration of a broker as bytes. A new setting has to be added here, or nothing compiles.
+//!
+//! Settings are stored by name. One that a recording lacks has its default, so a new setting needs no new format.
 
 use bytes::{Bytes, BytesMut};
 use tribunal_common::{
@@ -7,9 +9,88 @@ use tribunal_common::{
 };
 use tribunal_core::BrokerConfig;
 
-use super::fields::{Field, choices, structures};
+use super::fields::{Field, choices};
 
-structures! {
+/// The settings of format 5, which stores their values in this order without names. This list never changes.
+const FORMAT_5: &str = "\
+    node_id cluster_id voters may_have_lost_disk advertised rack log_dir directory incarnation election_timeout \
+    quorum_fetch_timeout quorum_fetch_wait retry_backoff request_timeout snapshot_every heartbeat_interval \
+    session_timeout replica_lag replica_fetch_wait replica_fetch_backoff replica_fetch_bytes fetch_sessions_from \
+    checkpoint_interval log_start_interval file_delete_delay retention_interval producer_id_expiration \
+    rebalance_interval truncation topic.num_partitions topic.replication_factor topic.min_insync_replicas \
+    topic.unclean_leader_election topic.auto_create log.segment_bytes log.segment_ms log.index_interval_bytes \
+    log.retention_ms log.retention_bytes log.max_message_bytes log.flush log.timestamp_before_max_ms \
+    log.timestamp_after_max_ms log.cleanup_policy cleaner.min_dirty_ratio_ppm cleaner.min_lag_ms cleaner.max_lag_ms \
+    cleaner.delete_retention_ms cleaner.backoff cleaner.dedupe_buffer_bytes cleaner.step_bytes \
+    groups.topic_partitions groups.topic_replication_factor groups.topic_segment_bytes \
+    groups.initial_rebalance_delay_ms groups.max_bytes groups.min_session_timeout_ms groups.max_session_timeout_ms \
+    groups.max_size groups.offset_metadata_max_bytes groups.commit_timeout groups.offsets_retention_ms \
+    groups.offsets_retention_check groups.consumer.enabled groups.consumer.session_timeout_ms \
+    groups.consumer.heartbeat_interval_ms groups.consumer.min_session_timeout_ms \
+    groups.consumer.max_session_timeout_ms groups.consumer.min_heartbeat_interval_ms \
+    groups.consumer.max_heartbeat_interval_ms groups.consumer.max_size groups.consumer.assignors \
+    groups.consumer.migration transactions.topic_partitions transactions.topic_replication_factor \
+    transactions.topic_min_isr transactions.topic_segment_bytes transactions.max_timeout_ms \
+    transactions.id_expiration_ms transactions.expiration_interval transactions.abort_interval transactions.verify \
+    transactions.version unstable_versions bugs";
+
+pub(super) fn put(config: &BrokerConfig, out: &mut BytesMut) {
+    let mut named = Vec::new();
+    config.list("", &mut named);
+    named.put(out);
+}
+
+pub(super) fn take(format: u32, from: &mut Bytes) -> Option<BrokerConfig> {
+    let mut config = BrokerConfig::new(1, vec![1]);
+    if format == 5 {
+        FORMAT_5.split(' ').try_for_each(|path| config.set(path, from))?;
+    } else {
+        for (path, mut value) in <Vec<(String, Bytes)>>::take(from)? {
+            // If a setting that this build does not know matters, the replay notices other effects.
+            let _ = config.set(&path, &mut value);
+        }
+    }
+    Some(config)
+}
+
+/// A value, or a structure of settings with paths such as `log.segment_bytes`.
+trait Setting {
+    fn list(&self, path: &str, all: &mut Vec<(String, Bytes)>);
+    /// `None` if the path or the value is unknown.
+    fn set(&mut self, path: &str, from: &mut Bytes) -> Option<()>;
+}
+
+impl<T: Field> Setting for T {
+    fn list(&self, path: &str, all: &mut Vec<(String, Bytes)>) {
+        let mut value = BytesMut::new();
+        self.put(&mut value);
+        all.push((path.trim_start_matches('.').to_owned(), value.freeze()));
+    }
+
+    fn set(&mut self, _: &str, from: &mut Bytes) -> Option<()> {
+        T::take(from).map(|value| *self = value)
+    }
+}
+
+macro_rules! settings {
+    ($($Type:ident { $($field:ident),* })*) => {$(
+        impl Setting for $Type {
+            fn list(&self, path: &str, all: &mut Vec<(String, Bytes)>) {
+                let $Type { $($field),* } = self;
+                $(Setting::list($field, &format!("{path}.{}", stringify!($field)), all);)*
+            }
+
+            fn set(&mut self, path: &str, from: &mut Bytes) -> Option<()> {
+                match path.split_once('.').unwrap_or((path, "")) {
+                    $((stringify!($field), rest) => Setting::set(&mut self.$field, rest, from),)*
+                    _ => None,
+                }
+            }
+        }
+    )*};
+}
+
+settings! {
     BrokerConfig {
         node_id, cluster_id, voters, may_have_lost_disk, advertised, rack, log_dir, directory, incarnation,
         election_timeout, quorum_fetch_timeout, quorum_fetch_wait, retry_backoff, request_timeout, snapshot_every,
@@ -91,7 +172,17 @@ mod tests {
             config.bugs = bugs;
         }
         let mut out = BytesMut::new();
-        config.put(&mut out);
-        assert_eq!(BrokerConfig::take(&mut out.freeze()), Some(config));
+        put(&config, &mut out);
+        assert_eq!(take(6, &mut out.freeze()), Some(config));
+    }
+
+    #[test]
+    fn missing_and_unknown_settings_leave_defaults() {
+        let (mut named, mut out) = (Vec::new(), BytesMut::new());
+        7_u32.list("log.unknown", &mut named);
+        Span(9).list("replica_lag", &mut named);
+        named.put(&mut out);
+        let expected = BrokerConfig { replica_lag: Span(9), ..BrokerConfig::new(1, vec![1]) };
+        assert_eq!(take(6, &mut out.freeze()), Some(expected));
     }
 }

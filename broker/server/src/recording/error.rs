@@ -38,7 +38,7 @@ pub enum RecordingError {
         /// The file.
         path: PathBuf,
     },
-    /// Another version has made the recording.
+    /// The recording has a format that this build does not know.
     Version {
         /// The file.
         path: PathBuf,
@@ -98,9 +98,9 @@ impl fmt::Display for RecordingError {
             }
             RecordingError::Version { path, by } => write!(
                 f,
-                "{} was recorded by {by}, and this is tribunal {}: only the same version does the same again, so replay it with that one",
+                "{} was recorded by {by}, and this is tribunal {}, which does not know its format: replay it with that build",
                 path.display(),
-                env!("CARGO_PKG_VERSION")
+                crate::build::id()
             ),
             RecordingError::Damaged(Damage { path, at, after }) => {
                 write!(f, "{} is not as it was written, at byte {at}: copy it again", path.display())?;

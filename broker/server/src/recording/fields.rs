@@ -3,7 +3,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use tribunal_contract::{ConnId, DiskError, Event, FileId, Lane, NodeId, Span, SyncOp, TimerId};
 use tribunal_core::BrokerInput;
-use tribunal_protocol::{ApiKey, Message, Reader, RequestBody, ResponseBody, Str, Uuid};
+use tribunal_protocol::{ApiKey, EncodeError, Message, Reader, RequestBody, ResponseBody, Str, Uuid};
 
 /// A value that a recording can hold.
 pub(crate) trait Field: Sized {
@@ -177,7 +177,7 @@ macro_rules! structures {
     )*};
 }
 
-/// Lists of names without further fields, by their place in the list.
+/// Lists of names without further fields, by their place in the list. A new name goes last.
 macro_rules! choices {
     ($($Type:ident { $($variant:ident),* })*) => {$(
         impl $crate::recording::fields::Field for $Type {
@@ -246,15 +246,7 @@ impl<T: Field> Field for Result<T, DiskError> {
 /// so that its replay fails.
 impl Field for Message {
     fn put(&self, out: &mut BytesMut) {
-        let is_request = matches!(self, Message::Request { .. });
-        is_request.put(out);
-        (self.api_key() as i16).put(out);
-        self.version().put(out);
-        let encoded = match self {
-            Message::Request { version, body } => body.encode(*version, out),
-            Message::Response { version, body } => body.encode(*version, out),
-        };
-        if let Err(error) = encoded {
+        if let Err(error) = put_message(self, out) {
             tracing::error!("a message cannot be recorded: {error}");
         }
     }
@@ -268,6 +260,14 @@ impl Field for Message {
             true => Message::Request { version, body: RequestBody::decode(api, version, &mut reader).ok()? },
             false => Message::Response { version, body: ResponseBody::decode(api, version, &mut reader).ok()? },
         })
+    }
+}
+
+pub(super) fn put_message(msg: &Message, out: &mut BytesMut) -> Result<(), EncodeError> {
+    (matches!(msg, Message::Request { .. }), (msg.api_key() as i16, msg.version())).put(out);
+    match msg {
+        Message::Request { version, body } => body.encode(*version, out),
+        Message::Response { version, body } => body.encode(*version, out),
     }
 }
 

@@ -23,7 +23,9 @@ use super::answers::Digest;
 use super::{Damage, RecordingError};
 
 /// The format of the file. It changes with the meaning of any byte.
-const FORMAT: &str = "5";
+const FORMAT: u32 = 6;
+/// The first format that was released. Every format since stays readable.
+const OLDEST_FORMAT: u32 = 5;
 /// The words that every recording begins with, of any format and version.
 const MARK: &str = "tribunal recording, format ";
 /// The length of an entry without its contents.
@@ -37,7 +39,7 @@ const TOO_MUCH: usize = 32 << 20;
 
 /// The first line of a file.
 fn first_line() -> String {
-    format!("{MARK}{FORMAT}, by tribunal {}\n", env!("CARGO_PKG_VERSION"))
+    format!("{MARK}{FORMAT}, by tribunal {}\n", crate::build::id())
 }
 
 /// The checks of the next entry depend on this.
@@ -171,6 +173,9 @@ fn write_all(shared: &Shared, mut file: File) -> io::Result<()> {
 /// Reads a file.
 #[derive(Debug)]
 pub(super) struct Entries {
+    pub(super) format: u32,
+    /// The build that wrote the file.
+    pub(super) build: String,
     file: Bytes,
     path: PathBuf,
     chain: Chain,
@@ -191,15 +196,16 @@ impl Entries {
         let file = map(path).map_err(|error| RecordingError::Unreadable { path: path.to_owned(), error })?;
         let line = file[..file.len().min(200)].split_inclusive(|byte| *byte == b'\n').next().unwrap_or_default();
         let line = String::from_utf8_lossy(line).into_owned();
-        match line.strip_prefix(MARK) {
-            None => Err(RecordingError::Foreign { path: path.to_owned() }),
-            Some(_) if line == first_line() => {
-                Ok(Entries { file, path: path.to_owned(), chain: Chain::new(&line), at: line.len() })
+        let path = path.to_owned();
+        let Some((format, build)) = line.strip_prefix(MARK).and_then(|rest| rest.split_once(", by tribunal ")) else {
+            return Err(RecordingError::Foreign { path });
+        };
+        let build = build.trim_end().escape_debug().to_string();
+        match format.parse() {
+            Ok(format @ OLDEST_FORMAT..=FORMAT) => {
+                Ok(Entries { format, build, file, path, chain: Chain::new(&line), at: line.len() })
             }
-            Some(theirs) => {
-                let by = theirs.trim_end().split_once("by ").map_or("another tribunal", |(_, by)| by).to_owned();
-                Err(RecordingError::Version { path: path.to_owned(), by })
-            }
+            _ => Err(RecordingError::Version { path, by: format!("tribunal {build}") }),
         }
     }
 

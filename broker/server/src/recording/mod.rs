@@ -12,6 +12,7 @@
 //! | values as bytes | `fields.rs`, `config.rs` |
 //! | the effects of a machine, and the answers to them | `answers.rs`, `disk.rs` |
 //! | running the machines again, without copies of the records | `replay.rs`, `originals.rs` |
+//! | what the brokers reported, for other builds | `outputs.rs`, `observations.rs`, `replay/stored.rs` |
 //! | recordings without the payloads of records | `vault.rs` |
 //!
 //! Events of all brokers have numbers in one order, in which a cause is before its effects.
@@ -22,7 +23,9 @@ mod disk;
 mod error;
 mod fields;
 mod file;
+mod observations;
 mod originals;
+mod outputs;
 mod parts;
 mod recorder;
 mod relay;
@@ -82,6 +85,7 @@ pub struct Recording {
     written: AtomicU64,
     parts: Mutex<Parts>,
     sent: Mutex<relay::Sent>,
+    outputs: outputs::Encoder,
     /// The number of the next event.
     next: AtomicU64,
     /// The first event that is not recorded, once the limit is reached.
@@ -114,6 +118,7 @@ impl Recording {
             written: AtomicU64::new(0),
             parts: Mutex::default(),
             sent: Mutex::default(),
+            outputs: outputs::Encoder::default(),
             next: AtomicU64::new(0),
             end: AtomicU64::new(u64::MAX),
             starts: Mutex::default(),

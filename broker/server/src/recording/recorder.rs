@@ -10,9 +10,11 @@ use tribunal_protocol::Message;
 
 use super::fields::Field;
 use super::file::Writer;
+use super::outputs::Place;
 use super::parts::Share;
-use super::{Answers, Moment, Recording, Storage, hash, kind};
+use super::{Answers, Moment, Recording, Storage, config, hash, kind};
 use crate::faults::Strike;
+use crate::witness::Report;
 
 /// Records the process of one broker.
 #[derive(Debug)]
@@ -26,6 +28,7 @@ pub(crate) struct Recorder {
     present: Option<(Moment, Time)>,
     head: BytesMut,
     event: BytesMut,
+    outputs: BytesMut,
     pub(crate) power_lost: bool,
 }
 
@@ -42,7 +45,7 @@ impl Recorder {
         head.put_u8(kind::START);
         start.put(Moment::default(), &mut head);
         (share.part, is_new).put(&mut head);
-        cfg.put(&mut head);
+        config::put(cfg, &mut head);
         let mut recorder = Recorder {
             recording,
             writer: Some(writer),
@@ -51,6 +54,7 @@ impl Recorder {
             present: None,
             head,
             event,
+            outputs: BytesMut::new(),
             power_lost: false,
         };
         recorder.write([&[]; 3]);
@@ -77,10 +81,20 @@ impl Recorder {
             _ => 0_u64.put(&mut self.event),
         }
         event.put(&mut self.event);
+        if let Event::Msg { msg, .. } = event {
+            self.recording.outputs.note(msg, Place { event: moment.event, part: self.share.part });
+        }
         if let Event::Up { .. } = event {
             (caller.name.to_owned(), caller.host.to_owned()).put(&mut self.event);
         }
         true
+    }
+
+    /// Notes a report of the event that is being handled. It takes the messages out of the report.
+    pub(crate) fn report(&mut self, report: &mut Report) {
+        if let Some((moment, _)) = self.present {
+            self.recording.outputs.put(report, Place { event: moment.event, part: self.share.part }, &mut self.outputs);
+        }
     }
 
     /// The next event, unless the part is dropped, or the event is beyond the limit, which is then noted.
@@ -122,11 +136,14 @@ impl Recorder {
             let mut sent = self.recording.sent.lock().unwrap_or_else(PoisonError::into_inner);
             sent.add(moment.event, self.share.part, answer);
         }
-        let hash = hash(&tape.answers, answers) as u32;
+        let hash = hash(&tape.answers, answers);
         let (read, told) = (tape.answers.kept(), answers.kept());
         self.begin_entry(if panicked { kind::PANIC } else { kind::EVENT }, moment);
         (clock.0.wrapping_sub(moment.at.0) as i64).put(&mut self.head);
-        self.head.put_u32_le(hash);
+        self.head.put_u64_le(hash);
+        (self.outputs.len() as u64).put(&mut self.head);
+        self.head.put_slice(&self.outputs);
+        self.outputs.clear();
         (self.event.len() as u64, read.len() as u64).put(&mut self.head);
         let event = std::mem::take(&mut self.event);
         let written = self.write([&event, read, told]);

@@ -1,5 +1,7 @@
 //! Runs the machines of a recording again.
 
+mod stored;
+
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -14,9 +16,10 @@ use super::disk::{Storage, Tape};
 use super::fields::Field;
 use super::file::Entries;
 use super::originals::Originals;
+use super::outputs::Decoder;
 use super::parts::Beginning;
 use super::relay::UnderWay;
-use super::{Damage, Difference, Moment, RecordingError, files_of, hash, kind};
+use super::{Damage, Difference, Moment, RecordingError, config, files_of, hash, kind};
 use crate::core::Process;
 use crate::faults::Strike;
 use crate::link::Link;
@@ -37,6 +40,8 @@ pub struct Replay {
     /// The brokers whose effects are told.
     told: Vec<i32>,
     ending: Option<Ending>,
+    /// Reads the stored outputs. `None` if the machines run.
+    decoder: Option<Decoder>,
 }
 
 /// An event that a machine has handled again.
@@ -99,7 +104,10 @@ struct Recorded {
     moment: Moment,
     clock: Time,
     panicked: bool,
-    hash: u32,
+    /// Format 5 has only the lower half.
+    hash: u64,
+    /// Empty in format 5.
+    outputs: Bytes,
     event: Bytes,
     read: Bytes,
     told: Bytes,
@@ -115,7 +123,7 @@ impl Replay {
     /// brokers in `told` do is told with each step.
     ///
     /// # Errors
-    /// If the folder has no recording of this version, or a file of it cannot be read.
+    /// If the folder has no recording in a known format, or a file of it cannot be read.
     pub fn open(folder: &Path, witness: Option<Witness>, told: &[i32]) -> Result<Replay, RecordingError> {
         let files = files_of(folder).map_err(|error| RecordingError::Unreadable { path: folder.to_owned(), error })?;
         if files.is_empty() {
@@ -133,7 +141,18 @@ impl Replay {
         let began = players.iter().map(|player: &Player| player.last).min_by_key(|start| start.event);
         let began = began.unwrap_or_default().at;
         let under_way = UnderWay::between(players.iter().map(|player| player.cfg.node_id).collect());
-        Ok(Replay { players, empty, next: 0, beginning, under_way, began, witness, told: told.to_vec(), ending: None })
+        Ok(Replay {
+            players,
+            empty,
+            next: 0,
+            beginning,
+            under_way,
+            began,
+            witness,
+            told: told.to_vec(),
+            ending: None,
+            decoder: None,
+        })
     }
 
     /// The brokers, ascending.
@@ -215,6 +234,12 @@ impl Replay {
             match std::mem::replace(&mut player.next, Next::Unknown) {
                 Next::Event(recorded) => {
                     let event = moment.event;
+                    if let Some(decoder) = &mut self.decoder {
+                        let (witness, tell) = (self.witness.as_ref(), self.told.contains(&broker));
+                        let told = player.read_outputs(recorded, decoder, &mut self.under_way, witness, tell);
+                        let told = told.ok_or_else(|| player.entries.damaged())?;
+                        return Ok(Some(Step { broker, event, at: moment.at, told }));
+                    }
                     return match player.play(recorded, &mut self.under_way, self.witness.as_ref()) {
                         (true, told) => Ok(Some(Step { broker, event, at: moment.at, told })),
                         (false, told) => {
@@ -231,7 +256,15 @@ impl Replay {
                         let _ = witness.send(Report::Struck { at: moment.at, strike });
                     }
                 }
-                Next::Start(_) => player.start(self.witness.as_ref(), self.told.contains(&broker)),
+                Next::Start(_) => {
+                    if let Some(witness) = &self.witness {
+                        // Without a judge nobody needs the reports.
+                        let _ = witness.send(Report::Started { broker, is_new: player.is_new });
+                    }
+                    if self.decoder.is_none() {
+                        player.start(self.witness.as_ref(), self.told.contains(&broker));
+                    }
+                }
                 Next::End { power_lost, .. } => {
                     player.next = Next::Over;
                     player.process = None;
@@ -281,7 +314,7 @@ impl Player {
         let read = (|| {
             let is_start = start.try_get_u8() == Ok(kind::START);
             let last = Moment::take(Moment::default(), &mut start)?;
-            Some((last, Field::take(&mut start)?, BrokerConfig::take(&mut start)?)).filter(|_| is_start)
+            Some((last, Field::take(&mut start)?, config::take(entries.format, &mut start)?)).filter(|_| is_start)
         })();
         let (last, (part, is_new), cfg) = read.ok_or_else(|| entries.damaged())?;
         let (path, next) = (path.to_owned(), Next::Start(last));
@@ -312,11 +345,23 @@ impl Player {
         Some(match kind {
             kind::EVENT | kind::PANIC => {
                 let clock = Time(moment.at.0.wrapping_add(i64::take(&mut entry)? as u64));
-                let hash = entry.try_get_u32_le().ok()?;
+                let (hash, outputs) = match self.entries.format {
+                    5 => (entry.try_get_u32_le().ok()?.into(), Bytes::new()),
+                    _ => (entry.try_get_u64_le().ok()?, Field::take(&mut entry)?),
+                };
                 let (event, read) = <(u64, u64)>::take(&mut entry)?;
                 let mut cut = |len: u64| Some(entry.split_to(usize::try_from(len).ok().filter(|n| *n <= entry.len())?));
                 let (event, read) = (cut(event)?, cut(read)?);
-                Next::Event(Recorded { moment, clock, panicked: kind == kind::PANIC, hash, event, read, told: entry })
+                Next::Event(Recorded {
+                    moment,
+                    clock,
+                    panicked: kind == kind::PANIC,
+                    hash,
+                    outputs,
+                    event,
+                    read,
+                    told: entry,
+                })
             }
             kind::END => Next::End { moment, power_lost: bool::take(&mut entry)? },
             kind::STRIKE => Next::Strike(moment, Box::new(Field::take(&mut entry)?)),
@@ -327,10 +372,6 @@ impl Player {
 
     /// Starts the process.
     fn start(&mut self, witness: Option<&Witness>, tell: bool) {
-        if let Some(witness) = witness {
-            // Without a judge nobody needs the reports.
-            let _ = witness.send(Report::Started { broker: self.cfg.node_id, is_new: self.is_new });
-        }
         let storage = Storage::replayed(Tape::new(Answers::replayed(tell), Some(self.originals.clone())));
         self.process = Some(Process::replayed(self.cfg.clone(), storage, Answers::replayed(tell), witness.cloned()));
     }
@@ -379,7 +420,7 @@ impl Player {
         told.extend(world.take_told());
         self.hash = hash(disk, world);
         let is_same = disk.is_used_up() && world.is_used_up() && panicked == recorded.panicked;
-        (is_same && self.hash as u32 == recorded.hash, told)
+        (is_same && self.hash as u32 == recorded.hash as u32, told)
     }
 }
 
@@ -402,13 +443,14 @@ mod tests {
         let mut start = entries.next().unwrap().unwrap();
         let _ = start.get_u8();
         let moment = Moment::take(Moment::default(), &mut start).unwrap();
-        let (place, mut cfg) = (<(u32, bool)>::take(&mut start).unwrap(), BrokerConfig::take(&mut start).unwrap());
+        let (place, mut cfg) =
+            (<(u32, bool)>::take(&mut start).unwrap(), config::take(entries.format, &mut start).unwrap());
         change(&mut cfg);
         let mut out = BytesMut::new();
         out.put_u8(kind::START);
         moment.put(Moment::default(), &mut out);
         place.put(&mut out);
-        cfg.put(&mut out);
+        config::put(&cfg, &mut out);
         writer.write(&[&out]).unwrap();
         while let Some(entry) = entries.next().unwrap() {
             writer.write(&[&entry]).unwrap();
@@ -440,5 +482,9 @@ mod tests {
         let Err(RecordingError::Different(difference)) = other else { panic!("{other:?}") };
         assert_eq!((difference.broker, difference.event), (1, 1));
         assert!(difference.told.iter().any(|line| line.contains("77s")), "{:?}", difference.told);
+        let mut stored = Replay::open(&folder.path().join("other"), None, &[]).unwrap();
+        assert!(stored.use_stored_outputs());
+        while stored.step().unwrap().is_some() {}
+        assert_eq!(stored.ending(), Some(&Ending::Whole));
     }
 }

@@ -29,6 +29,10 @@ fn replay(folder: &Path) -> Result<(u64, Ending, u64), RecordingError> {
     while replay.step()?.is_some() {
         events += 1;
     }
+    let mut stored = Replay::open(folder, None, &[])?;
+    assert!(stored.use_stored_outputs());
+    while stored.step().unwrap().is_some() {}
+    assert_eq!((stored.ending(), stored.hash()), (replay.ending(), replay.hash()));
     Ok((events, replay.ending().unwrap().clone(), replay.hash()))
 }
 
@@ -102,6 +106,12 @@ fn a_replay_does_what_the_brokers_did() {
     while replay.step().unwrap().is_some() {}
     assert_eq!(replay.ending(), Some(&Ending::Whole));
     let replayed: Vec<Report> = replayed.try_iter().collect();
+    let (again, stored) = sync_channel(1 << 20);
+    let mut replay = Replay::open(&to, Some(again), &[]).unwrap();
+    assert!(replay.use_stored_outputs());
+    while replay.step().unwrap().is_some() {}
+    let stored: Vec<Report> = stored.try_iter().collect();
+    assert_eq!(stored.len(), replayed.len());
     for id in 1..=3 {
         let of = |reports: &[Report]| {
             let (to, from) = sync_channel(reports.len());
@@ -110,7 +120,7 @@ fn a_replay_does_what_the_brokers_did() {
         };
         let (then, now) = (of(&served), of(&replayed));
         assert!(then.len() > 10);
-        assert!(then == now, "the reports of broker {id} differ");
+        assert!(then == now && then == of(&stored), "the reports of broker {id} differ");
     }
 }
 
@@ -246,9 +256,7 @@ fn a_changed_recording_is_refused() {
         let error = replay(&to).unwrap_err();
         assert!(matches!(error, RecordingError::Damaged(_)), "byte {at}: {error}");
     }
-    let line = String::from_utf8_lossy(&bytes[..60]).into_owned();
-    let newer = [line.replace("tribunal 0.1", "tribunal 7.1").as_bytes(), &bytes[60..]].concat();
-    fs::write(file(&to), newer).unwrap();
+    fs::write(file(&to), "tribunal recording, format 70, by tribunal 7.1.0\n").unwrap();
     let error = replay(&to).unwrap_err().to_string();
     assert!(error.contains("was recorded by tribunal 7.1.0, and this is tribunal 0.1.0"), "{error}");
     fs::write(file(&to), "events").unwrap();

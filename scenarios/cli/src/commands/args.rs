@@ -19,7 +19,7 @@ use super::serve_args::ServeArgs;
 
 /// Simulates a Kafka cluster deterministically, injects faults, and checks safety and liveness properties.
 #[derive(Debug, Parser)]
-#[command(name = "tribunal", version, after_help = EXIT_CODES, max_term_width = 110)]
+#[command(name = "tribunal", version = crate::BUILD, after_help = EXIT_CODES, max_term_width = 110)]
 pub(crate) struct Cli {
     /// None shows where to start.
     #[command(subcommand)]
@@ -131,6 +131,9 @@ pub(crate) struct ReplayArgs {
     /// Print what a broker did, event by event: broker2, or broker2=trace; may be given several times
     #[arg(long = "log", value_name = "BROKER", value_parser = parse_log, help_heading = "Output")]
     pub(crate) logs: Vec<u32>,
+    /// List the stored events of a recording without replaying them; --log selects brokers
+    #[arg(long, help_heading = "Output")]
+    pub(crate) events: bool,
     #[command(flatten)]
     pub(crate) how: HowArgs,
 }

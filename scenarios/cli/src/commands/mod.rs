@@ -18,6 +18,7 @@ mod list;
 mod lookup_args;
 mod manual;
 mod merge;
+mod other_build;
 mod recording;
 mod reference;
 #[cfg(feature = "registry")]
@@ -60,6 +61,8 @@ pub use terminal::TerminalReporter;
 
 /// Runs the command of the process's arguments. `world` runs plans; without it, commands that run plans fail.
 pub fn main(world: Option<&dyn World>) -> ExitCode {
+    tribunal_language::build::set_id(crate::BUILD);
+    tribunal_server::build::set_id(crate::BUILD);
     let Some(command) = Cli::try_parse().unwrap_or_else(|error| suggested(error).exit()).command else {
         print(welcome::PAGE);
         return Exit::Usage.into();

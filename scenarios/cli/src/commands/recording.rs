@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use serde::Serialize;
 use tribunal_common::Bug;
-use tribunal_contract::Span;
+use tribunal_contract::{Span, Time};
 use tribunal_live::{FAULTS, Judges, Origin, Script};
 use tribunal_reports::causal::ChainStep;
 use tribunal_reports::{FaultRecord, ReportError, ReportOptions, RunFolder, write_report};
@@ -83,6 +83,10 @@ struct Replayed {
     /// The reason that the replay ends before the brokers did.
     #[serde(skip_serializing_if = "Option::is_none")]
     cut: Option<String>,
+    /// The build that made the recording.
+    made_by: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    diverged: Option<Diverged>,
     judged: bool,
     /// The reason that it is not judged.
     #[serde(skip)]
@@ -96,6 +100,62 @@ struct Replayed {
     folder: Option<PathBuf>,
     #[serde(skip_serializing_if = "Option::is_none")]
     report: Option<PathBuf>,
+}
+
+impl Replayed {
+    /// Whether the replay stopped where this build's effects differ.
+    fn is_partial(&self) -> bool {
+        self.diverged.as_ref().is_some_and(|diverged| !diverged.stored_outputs)
+    }
+}
+
+/// The first event at which this build's brokers differ from those of the build that made a recording.
+#[derive(Serialize)]
+struct Diverged {
+    event: u64,
+    /// The number of steps before it.
+    #[serde(skip)]
+    agreed: u64,
+    /// Whether the recorded brokers' outputs are checked instead. Otherwise the replay ends before the event.
+    stored_outputs: bool,
+    message: String,
+}
+
+impl Diverged {
+    /// Tries another build's recording, and switches `replay` to the stored outputs if it diverges and has them.
+    fn find(args: &Asked<'_>, replay: &mut Replay) -> Result<Option<Diverged>, RecordingError> {
+        let Some(build) = replay.build().filter(|build| *build != crate::BUILD).map(str::to_owned) else {
+            return Ok(None);
+        };
+        let (mut probe, mut agreed) = (Replay::open(args.what, None, &[])?, 0);
+        let event = loop {
+            match probe.step() {
+                Ok(Some(step)) if goes_on(args.until, &step, probe.began()) => agreed += 1,
+                Err(RecordingError::Different(difference)) => break difference.event,
+                _ => return Ok(None),
+            }
+        };
+        let stored_outputs = replay.use_stored_outputs();
+        let commit = build.rsplit('+').next().unwrap_or_default();
+        let remedy = match stored_outputs {
+            true => "the checks and the report use what the recorded brokers did".to_owned(),
+            false => {
+                format!("a build of commit {commit} replays the rest, and `replay --events` lists every stored event")
+            }
+        };
+        let message =
+            format!("recorded by tribunal {build}; this build's effects differ from event {event} on: {remedy}");
+        Ok(Some(Diverged { event, agreed, stored_outputs, message }))
+    }
+}
+
+/// Whether `--until` asks for more after this step.
+fn goes_on(until: Option<Until>, step: &Step, began: Time) -> bool {
+    match until {
+        None => true,
+        Some(Until::After(span)) => step.at.since(began) < span,
+        Some(Until::Event(number)) => step.event < number,
+    }
 }
 
 #[derive(Serialize)]
@@ -112,17 +172,28 @@ pub(super) fn replay(what: &Path, hash: Option<&str>, args: &ReplayArgs) -> Exit
         let why = "a recording is replayed as it is: only --until and the options of the output go with it";
         return complain(&Wrong::Usage(why.into()), output);
     }
+    if args.events {
+        return list(what, args).map_or_else(|unseen| unseen.say(output), |()| Exit::AllHeld);
+    }
     // The folder of a long recording is large, so it is written only for a report or where it is asked for.
     let out = how.out.clone().or_else(|| (!how.no_report).then(usual_out));
     match run(&Asked { what, until: args.until, logs: &args.logs, out, report: !how.no_report }) {
-        Ok((replayed, _)) if args.until.is_none() && hash.is_some_and(|hash| !hash.ends_with(&replayed.hash)) => {
+        Ok((replayed, _))
+            if args.until.is_none()
+                && !replayed.is_partial()
+                && hash.is_some_and(|hash| !hash.ends_with(&replayed.hash)) =>
+        {
             let (run, recording) = (args.what.display(), what.display());
             let why = format!("{run} was made of another recording than {recording} is now, or with --until");
             say_error(format!("{why}; name the recording itself"), output);
             Exit::NotReproduced
         }
         Ok((replayed, took)) => {
-            let exit = if replayed.violations.is_empty() { Exit::AllHeld } else { Exit::Violation };
+            let exit = match replayed.violations.is_empty() {
+                false => Exit::Violation,
+                true if replayed.is_partial() => Exit::NotReproduced,
+                true => Exit::AllHeld,
+            };
             match output.message_format {
                 MessageFormat::Human => print(&text(&replayed, took)),
                 MessageFormat::Json => json::print(&json::Tagged { r#type: "replayed", value: replayed }),
@@ -193,15 +264,43 @@ impl Unseen {
     }
 }
 
-fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
-    let logs: Vec<i32> = args.logs.iter().map(|id| *id as i32).collect();
-    // The first look is for who was there, which the judge has to know.
-    let seen = Replay::open(args.what, None, &[])?;
-    let (brokers, began) = (seen.brokers(), seen.began());
+/// Opens a recording, which must have the brokers of `--log`. Returns it with their ids.
+fn open(what: &Path, logs: &[u32]) -> Result<(Replay, Vec<i32>), Unseen> {
+    let logs: Vec<i32> = logs.iter().map(|id| *id as i32).collect();
+    let replay = Replay::open(what, None, &[])?;
+    let brokers = replay.brokers();
     if let Some(id) = logs.iter().find(|id| !brokers.contains(id)) {
         let why = format!("there is no broker {id} in the recording: it has {brokers:?}");
         return Err(Unseen::Wrong(Wrong::Usage(why)));
     }
+    Ok((replay, logs))
+}
+
+/// Prints the stored events.
+fn list(what: &Path, args: &ReplayArgs) -> Result<(), Unseen> {
+    let (replay, logs) = open(what, &args.logs)?;
+    let began = replay.began();
+    Ok(replay.list(|step| {
+        let after = step.at.since(began);
+        match args.how.output.message_format {
+            _ if !logs.is_empty() && !logs.contains(&step.broker) => {}
+            MessageFormat::Human => log(step.broker, step.event, after, &step.told),
+            MessageFormat::Json => json::print(&serde_json::json!({
+                "type": "event",
+                "event": step.event,
+                "seconds": after.as_secs_f64(),
+                "broker": step.broker,
+                "text": step.told.concat(),
+            })),
+        }
+        goes_on(args.until, &step, began)
+    })?)
+}
+
+fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
+    // The first look is for who was there, which the judge has to know.
+    let (seen, logs) = open(args.what, args.logs)?;
+    let (brokers, began) = (seen.brokers(), seen.began());
     let scenario = args.what.join(SCENARIO);
     let mut script = match scenario.exists() {
         true => Script::load(&scenario).map_err(|wrong| Unseen::Wrong(Wrong::File(wrong)))?,
@@ -216,12 +315,10 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
     let mut replay = Replay::open(args.what, Some(witness), &logs)?;
     let started = Instant::now();
     let (mut events, mut last) = (0, began);
-    let is_wanted = |step: &Step| match args.until {
-        None => true,
-        Some(Until::After(span)) => step.at.since(began) < span,
-        Some(Until::Event(number)) => step.event < number,
-    };
-    loop {
+    let diverged = Diverged::find(args, &mut replay)?;
+    diverged.iter().for_each(|diverged| eprintln!("note: {}", diverged.message));
+    let partial = diverged.as_ref().filter(|diverged| !diverged.stored_outputs);
+    while partial.is_none_or(|partial| events < partial.agreed) {
         let step = match replay.step() {
             Ok(Some(step)) => step,
             Ok(None) => break,
@@ -233,7 +330,7 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
         };
         (events, last) = (events + 1, step.at);
         log(step.broker, step.event, step.at.since(began), &step.told);
-        if !is_wanted(&step) {
+        if !goes_on(args.until, &step, began) {
             break;
         }
     }
@@ -252,11 +349,23 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
         hash,
         bugs: Bug::ALL.iter().filter(|bug| seen.bugs().has(**bug)).map(|bug| bug.id().to_owned()).collect(),
         faults: faults(args.what)?,
-        notes: cut.iter().cloned().chain((!script.judged).then(|| unjudged.to_owned())).collect(),
+        notes: cut
+            .iter()
+            .chain(diverged.iter().map(|diverged| &diverged.message))
+            .cloned()
+            .chain((!script.judged).then(|| unjudged.to_owned()))
+            .collect(),
     };
     let folder = args.out.as_ref().map(|out| RunFolder::create(&RunFolder::path_of(out, &origin.name, hash)));
     let folder = folder.transpose()?;
-    let (verdict, record) = judges.conclude(&script, folder.as_ref().map(|folder| (folder, origin)))?;
+    let (verdict, mut record) = judges.conclude(&script, folder.as_ref().map(|folder| (folder, origin)))?;
+    if let (Some(partial), Some(folder), Some(record)) = (partial, &folder, &mut record)
+        && record.violations.is_empty()
+    {
+        record.verdict = "inconclusive".to_owned();
+        record.limit = Some(format!("only the events before event {} are replayed", partial.event));
+        folder.write_verdict(record)?;
+    }
     verdict.caveat().iter().for_each(|what| eprintln!("warning: {what}"));
     let report = folder.as_ref().filter(|_| args.report).map(|folder| write_report(folder, ReportOptions::default()));
     let replayed = Replayed {
@@ -265,6 +374,8 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
         seconds: last.since(began).as_secs_f64(),
         hash: format!("{hash:016x}"),
         cut,
+        made_by: seen.build().map(str::to_owned),
+        diverged,
         judged: verdict.judged,
         unjudged,
         violations: verdict.violations.into_iter().map(|(property, detail)| Violation { property, detail }).collect(),
@@ -291,14 +402,16 @@ fn log(broker: i32, event: u64, after: Span, told: &[String]) {
 fn text(replayed: &Replayed, took: f64) -> String {
     let Replayed { events, brokers, seconds, hash, cut, judged, violations, chain, report, .. } = replayed;
     let brokers = if *brokers == 1 { "1 broker".to_owned() } else { format!("{brokers} brokers") };
-    let mut text = format!(
-        "replayed {events} events of {brokers}, {seconds:.1} s, in {took:.2} s: the same effects, hash {hash}\n"
-    );
+    let is_stored = replayed.diverged.as_ref().is_some_and(|diverged| diverged.stored_outputs);
+    let effects = if is_stored { "the stored outputs" } else { "the same effects" };
+    let mut text =
+        format!("replayed {events} events of {brokers}, {seconds:.1} s, in {took:.2} s: {effects}, hash {hash}\n");
     text.extend(cut.iter().map(|why| format!("it ends there: {why}\n")));
     text.extend(violations.iter().map(|broken| format!("VIOLATION {}: {}\n", broken.property, broken.detail)));
     text.extend(chain.iter().map(|step| format!("  {:7.3} s  {:<10} {}\n", step.time_s, step.node, step.text)));
     text.extend(report.iter().map(|page| format!("report: {}\n", page.display())));
     text.push_str(match (judged, violations.is_empty()) {
+        (_, true) if replayed.is_partial() => "INCOMPLETE this build cannot replay the rest of the recording",
         (false, _) => replayed.unjudged,
         (true, true) => "PASS every promise of the brokers held",
         (true, false) => "FAIL a promise of the brokers broke",

@@ -7,41 +7,48 @@ use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::{Trace, TraceEvent};
 use tribunal_world::run::{How, RunError, RunOptions, RunRequest, World, run_caught};
 
-use super::args::{DEFAULT_OUT, MessageFormat, ReplayArgs, Until};
-use super::{Exit, all, check, complain, diff, print, recording, say_error, select};
+use super::args::{DEFAULT_OUT, ReplayArgs, Until};
+use super::{Exit, all, check, complain, diff, other_build, print, recording, say_error, select};
 
 pub(super) fn replay(args: &ReplayArgs, world: Option<&dyn World>) -> Exit {
     let output = args.how.output;
     if let Some((folder, hash)) = recording::behind(&args.what) {
         return recording::replay(&folder, hash.as_deref(), args);
     }
+    if args.events {
+        let why = format!("{} is not a recording: --events needs the folder of `serve --record`", args.what.display());
+        return complain(&select::Wrong::Usage(why), output);
+    }
     match select::script(&args.what) {
         Ok(Some(_)) if args.until.is_some() || !args.logs.is_empty() => {
             let why = "a counterexample of `check` is followed to its end: no --until, no --log";
             return complain(&select::Wrong::Usage(why.into()), output);
         }
-        Ok(Some(script)) => return check::replay(&script, args),
+        Ok(Some(script)) => {
+            other_build::note(script.build(), output);
+            return check::replay(&script, args);
+        }
         Ok(None) => {}
         Err(wrong) => return complain(&wrong, output),
     }
     let chosen = select::replay(&args.what, args.seed);
-    let (request, bugs) = match chosen
+    let (mut request, bugs) = match chosen
         .and_then(|(request, bugs)| Ok((select::without(request, &args.drop_faults)?, bugs)))
         .and_then(|(request, bugs)| check_logs(args, request).map(|request| (request, bugs)))
     {
         Ok(chosen) => chosen,
         Err(wrong) => return complain(&wrong, output),
     };
-    let plan = request.subject.plan();
-    if plan.found.is_some()
-        && plan.tribunal != env!("CARGO_PKG_VERSION")
-        && output.message_format == MessageFormat::Human
-    {
-        let (theirs, ours) = (&plan.tribunal, env!("CARGO_PKG_VERSION"));
-        eprintln!("note: found by tribunal {theirs}, and this is {ours}: traces of the two are not compared");
-    }
     let options = args.options(bugs);
-    match (world, args.until.is_some() || !args.logs.is_empty()) {
+    let compared = world.map(|world| other_build::compare(args, &mut request, &options.bugs, world));
+    let compared = match compared.transpose() {
+        Ok(compared) => compared.flatten(),
+        Err(error) => {
+            say_error(error, output);
+            return Exit::Failed;
+        }
+    };
+    let exit = match (world, args.until.is_some() || !args.logs.is_empty()) {
         (Some(world), true) => match in_part(args, request, options, world) {
             Ok(exit) => exit,
             Err(Unseen::Wrong(wrong)) => complain(&wrong, output),
@@ -51,7 +58,8 @@ pub(super) fn replay(args: &ReplayArgs, world: Option<&dyn World>) -> Exit {
             }
         },
         _ => all(&[request], &options, world, output),
-    }
+    };
+    compared.map_or(exit, |compared| compared.conclude(exit, output))
 }
 
 enum Unseen {

@@ -148,9 +148,7 @@ pub(super) fn files(paths: &[PathBuf]) -> Result<Vec<Source>, Wrong> {
             Ok(source) => all.push(source),
             Err(error) => {
                 let name = path.to_str().unwrap_or_default();
-                let known =
-                    |source: &Source| KINDS.iter().any(|kind| source.name() == format!("scenarios/{kind}/{name}.toml"));
-                let named = built_in().find(known);
+                let named = KINDS.iter().find_map(|kind| files::builtin(&format!("scenarios/{kind}/{name}.toml")));
                 all.push(named.ok_or_else(|| or_did_they_mean(path, error))?);
             }
         }
@@ -217,9 +215,7 @@ pub(super) fn replay(what: &Path, seed: Option<u64>) -> Result<(RunRequest, Vec<
     let source = files(&[what.to_owned()])?.remove(0);
     let subject = match (Selection::of(source).map_err(LoadError::from)?, seed) {
         (Selection::Plan(plan, path), None) => {
-            // A regression has the trace hash of its find, which is valid only for the same version.
-            let ours = plan.tribunal == env!("CARGO_PKG_VERSION");
-            let recorded = plan.found.as_ref().filter(|_| ours).map(|found| found.trace_hash);
+            let recorded = plan.found.as_ref().map(|found| found.trace_hash);
             let bugs = plan.found.as_ref().map(|found| found.bugs.clone()).unwrap_or_default();
             return Ok((RunRequest { subject: Subject::Plan(plan, path), recorded, required: false }, bugs));
         }

@@ -3,6 +3,7 @@
 
 mod checks;
 mod ci;
+mod compatibility;
 mod cycles;
 mod dock;
 mod explanations;

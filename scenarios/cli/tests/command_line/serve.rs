@@ -84,7 +84,7 @@ impl Served {
 }
 
 /// The answer of a broker; none if it is down or ends before it answers.
-fn try_call(broker: SocketAddr, version: i16, body: impl Into<RequestBody>) -> Option<ResponseBody> {
+pub(crate) fn try_call(broker: SocketAddr, version: i16, body: impl Into<RequestBody>) -> Option<ResponseBody> {
     let body = body.into();
     let mut stream = TcpStream::connect(broker).ok()?;
     stream.write_all(&encode_request(1, None, version, &body).unwrap()).ok()?;

@@ -111,6 +111,7 @@ pub fn shrink(plan: &Plan, bugs: &[Bug], max_runs: u64, world: &dyn World) -> Re
         fault.line = 0;
     }
     let (_, trace_hash) = explained(&best, bugs, EndsAt::None, world)?;
+    best.tribunal = tribunal_language::build::id().to_owned();
     best.found = Some(Found { signature: violation.signature.to_string(), bugs: bugs.to_vec(), trace_hash });
     let (before, after) = (Size::of(plan), Size::of(&best));
     Ok(Some(Shrunk { plan: best, violation, before, after, runs, wall: started.elapsed() }))

@@ -144,7 +144,7 @@ impl Plan {
             // All other mistakes follow from the format.
             cx.diagnostics.0.clear();
             let message = format!("a plan of format {}, made by tribunal {}", keys.format, keys.tribunal);
-            let label = format!("tribunal {} reads format {FORMAT}", env!("CARGO_PKG_VERSION"));
+            let label = format!("tribunal {} reads format {FORMAT}", crate::build::id());
             cx.error_at("format", message, label);
         }
         let plan = keys.filter(|_| !other_format).map(|keys| keys.resolve(&mut cx));

@@ -38,7 +38,7 @@ impl Plan {
             }
         }
         Plan {
-            tribunal: env!("CARGO_PKG_VERSION").to_owned(),
+            tribunal: crate::build::id().to_owned(),
             scenario: scenario.name.clone(),
             about: scenario.about.clone(),
             path: scenario.path.clone(),

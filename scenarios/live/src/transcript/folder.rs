@@ -76,7 +76,7 @@ impl Transcript {
         };
         let verdict = VerdictRecord {
             format: FORMAT,
-            tribunal: env!("CARGO_PKG_VERSION").to_owned(),
+            tribunal: tribunal_language::build::id().to_owned(),
             scenario: origin.name,
             replay: CommandLine::new("replay").word(&origin.path).finish(),
             path: origin.path,

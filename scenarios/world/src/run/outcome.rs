@@ -200,7 +200,7 @@ impl RunOutcome {
         let violations = |all: &[Violation]| all.iter().map(Violation::record).collect();
         VerdictRecord {
             format: tribunal_reports::FORMAT,
-            tribunal: env!("CARGO_PKG_VERSION").to_owned(),
+            tribunal: tribunal_language::build::id().to_owned(),
             scenario: self.scenario.clone(),
             path: self.path.clone(),
             seed: format!("{:#x}", self.seed),

@@ -1,0 +1,201 @@
+//! The promises of `docs/upgrading.md`, checked against the fixtures in `tests/compatibility`. No test here requires that this
+//! build has the traces or effects of a release.
+
+#[path = "../../../../tests/compatibility/148cc45/program.rs"]
+mod program_148cc45;
+#[path = "../../../../tests/compatibility/846490e0/program.rs"]
+mod program_846490e0;
+mod recordings;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Output, Stdio};
+
+use serde_json::Value;
+use tribunal::BUILD;
+use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use tribunal_protocol::messages::{FetchRequest, ListTransactionsRequest, OffsetFetchRequest};
+use tribunal_protocol::{ResponseBody, Str};
+
+use super::dock::{Served, ask, brokers, said};
+use super::serve::{at_last, produce, try_call, values};
+use super::support::{TRIBUNAL, err, lines, out, scratch, tribunal};
+
+/// The first one had no groups, transactions, recordings or HTTP routes.
+const RELEASES: [&str; 2] = ["148cc45", "846490e0"];
+
+fn fixture(release: &str, name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/compatibility").join(release).join(name)
+}
+
+fn read(path: PathBuf) -> String {
+    let text = fs::read_to_string(&path).unwrap();
+    assert!(!text.is_empty(), "{path:?}");
+    text
+}
+
+/// A copy of what a release has stored.
+fn stored(release: &str, test: &str) -> PathBuf {
+    let folder = scratch(&format!("{release}-{test}"));
+    assert!(Command::new("cp").arg("-R").args([&fixture(release, "stored/."), &folder]).status().unwrap().success());
+    folder
+}
+
+/// Runs a command, which must end with one of these codes.
+#[track_caller]
+fn exits(folder: &Path, line: &str, codes: &[i32]) -> Output {
+    let output = tribunal(folder, &line.split(' ').collect::<Vec<_>>());
+    assert!(output.status.code().is_some_and(|code| codes.contains(&code)), "{folder:?}: {line}: {output:?}");
+    output
+}
+
+fn serve(folder: &Path, arguments: &str) -> (Served, String) {
+    let mut command = Command::new(TRIBUNAL);
+    command.args(["serve", "--listen", "127.0.0.1:0"]).args(arguments.split(' '));
+    command.current_dir(folder).stdout(Stdio::piped());
+    Served::start(command)
+}
+
+fn has_word(text: &str, word: &str) -> bool {
+    text.split(|c: char| !c.is_alphanumeric() && !"-_".contains(c)).any(|found| found == word)
+}
+
+#[test]
+fn flags_keys_and_names_remain() {
+    let folder = scratch("released-names");
+    let listed = exits(&folder, "list --message-format json", &[0]);
+    let listed: Vec<Value> = out(&listed).lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let keys = out(&exits(&folder, "list keys", &[0]));
+    let mut missing = Vec::new();
+    for release in RELEASES {
+        for line in read(fixture(release, "flags.txt")).lines() {
+            let (command, words) = line.split_once(' ').unwrap();
+            let help = out(&exits(&folder, &format!("{command} --help"), &[0]));
+            missing
+                .extend(words.split(' ').filter(|word| !has_word(&help, word)).map(|word| format!("{command} {word}")));
+        }
+        let is_key = |key: &str| keys.lines().any(|line| line.split_whitespace().next() == Some(key));
+        missing.extend(read(fixture(release, "keys.txt")).lines().filter(|key| !is_key(key)).map(str::to_owned));
+        let mut validate = "validate".to_owned();
+        for line in read(fixture(release, "names.txt")).lines() {
+            match line.split_once(' ').unwrap() {
+                ("scenario" | "regression" | "sweep", name) => validate += &format!(" {name}"),
+                (kind, name) if listed.iter().any(|item| item["type"] == kind && item["name"] == name) => {}
+                _ => missing.push(line.to_owned()),
+            }
+        }
+        exits(&folder, &validate, &[0]);
+    }
+    assert!(missing.is_empty(), "{missing:?}");
+}
+
+#[test]
+fn routes_remain() {
+    for release in &RELEASES[1..] {
+        let (_served, ready) =
+            serve(&scratch("released-routes"), "--data d --console 127.0.0.1:0 --registry 127.0.0.1:0");
+        for line in read(fixture(release, "routes.txt")).lines() {
+            let mut words = line.splitn(5, ' ');
+            let [server, status, method, path, body] = std::array::from_fn(|_| words.next().unwrap_or_default());
+            let (found, response) = ask(said(&ready, server), method, path, "Content-Type: application/json\r\n", body);
+            assert_eq!(found.to_string(), status, "{line}: {response}");
+        }
+    }
+}
+
+#[test]
+fn data_directories_keep_their_records() {
+    for release in RELEASES {
+        let (served, ready) = serve(&stored(release, "records"), "--data data");
+        assert_eq!(at_last(&brokers(&ready), |broker| produce(broker, "fourth")), 3);
+        assert_eq!(at_last(&brokers(&ready), values), ["first", "second", "third", "fourth"]);
+        assert!(served.interrupt().status.success());
+    }
+}
+
+#[test]
+fn data_directories_keep_groups_transactions_and_schemas() {
+    for release in &RELEASES[1..] {
+        let (_served, ready) = serve(&stored(release, "state"), "--data data --registry 127.0.0.1:0");
+        let offset = at_last(&brokers(&ready), |broker| {
+            let request = OffsetFetchRequest { group_id: Str::from("billing"), topics: None, ..Default::default() };
+            let ResponseBody::OffsetFetch(response) = try_call(broker, 7, request)? else { return None };
+            (response.error_code == 0).then(|| response.topics[0].partitions[0].committed_offset)
+        });
+        assert_eq!(offset, 2);
+        let transaction =
+            at_last(&brokers(&ready), |broker| match try_call(broker, 0, ListTransactionsRequest::default())? {
+                ResponseBody::ListTransactions(response) => response.transaction_states.first().cloned(),
+                _ => None,
+            });
+        assert_eq!((&*transaction.transactional_id, &*transaction.transaction_state), ("payments", "CompleteCommit"));
+        let fetched = at_last(&brokers(&ready), |broker| {
+            let partitions = vec![FetchPartition { partition_max_bytes: 1 << 20, ..Default::default() }];
+            let topics = vec![FetchTopic { topic: Str::from("tx"), partitions, ..Default::default() }];
+            let request = FetchRequest { max_bytes: 1 << 20, isolation_level: 1, topics, ..Default::default() };
+            let ResponseBody::Fetch(response) = try_call(broker, 11, request)? else { return None };
+            Some(response.responses[0].partitions[0].clone()).filter(|partition| partition.error_code == 0)
+        });
+        let aborted: Vec<i64> = fetched.aborted_transactions.iter().flatten().map(|one| one.first_offset).collect();
+        assert_eq!((fetched.last_stable_offset, aborted), (4, vec![0]));
+        let (_, schema) = ask(said(&ready, "schema.registry.url"), "GET", "/subjects/t-value/versions/1", "", "");
+        assert_eq!(schema["schema"], "\"string\"");
+    }
+}
+
+#[test]
+fn run_folders_hunt_records_and_plans_open() {
+    for release in RELEASES {
+        let folder = stored(release, "runs");
+        for what in ["run", "hunt.json"] {
+            let page = out(&exits(&folder, &format!("report {what}"), &[0]));
+            assert!(read(folder.join(page.trim())).contains("lost-write"));
+        }
+        for format in ["csv", "edn", "jsonl", "perfetto", "shiviz"] {
+            exits(&folder, &format!("export run --as {format}"), &[0]);
+        }
+        exits(&folder, "diff run run", &[0]);
+        exits(&folder, "merge hunt.json", &[100]);
+        assert!(out(&exits(&folder, "replay run --no-report", &[100])).contains("\nreproduced: lost-write fails"));
+        // These depend on exact timing, so another build may miss the violation.
+        for plan in ["plan.toml", "counterexample.toml"] {
+            assert!(err(&exits(&folder, &format!("replay {plan} --no-report"), &[100, 122])).contains("another build"));
+        }
+    }
+}
+
+#[test]
+fn another_builds_plan_is_compared_by_property() {
+    let folder = stored(RELEASES[0], "diverged");
+    let mut plan = tribunal::plan::Plan::load(&folder.join("run/plan.toml")).unwrap();
+    for (build, property, code) in
+        [("0.1.0", "lost-write", 100), ("0.1.0", "log-matching", 122), (BUILD, "lost-write", 122)]
+    {
+        plan.tribunal = build.to_owned();
+        plan.found =
+            Some(tribunal::plan::Found { signature: format!("{property}: x"), bugs: Vec::new(), trace_hash: 1 });
+        fs::write(folder.join("plan.toml"), plan.to_toml()).unwrap();
+        let replayed = exits(&folder, "replay plan.toml --no-report --message-format json", &[code]);
+        let fails_again = lines(&replayed, "other-build").first().and_then(|line| line["fails_again"].as_bool());
+        assert_eq!(fails_again, (build != BUILD).then_some(code == 100));
+    }
+}
+
+#[test]
+fn new_files_name_the_build() {
+    let folder = scratch("build-id");
+    fs::copy(fixture("", "scenario.toml"), folder.join("scenario.toml")).unwrap();
+    assert_eq!(out(&exits(&folder, "--version", &[0])), format!("tribunal {BUILD}\n"));
+    let hunted = out(&exits(&folder, "hunt scenario.toml --seeds 0..1", &[100]));
+    exits(&folder, "run scenario.toml", &[100]);
+    serve(&folder, "--data data --record recording").0.interrupt();
+    for file in [
+        hunted.split_whitespace().rfind(|word| word.ends_with(".json")).unwrap(),
+        "target/tribunal/latest/plan.toml",
+        "target/tribunal/latest/verdict.json",
+        "data/broker-1/meta.properties",
+        "recording/broker-1-0001.events",
+    ] {
+        assert!(String::from_utf8_lossy(&fs::read(folder.join(file)).unwrap()).contains(BUILD), "{file}");
+    }
+}

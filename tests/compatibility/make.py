@@ -1,0 +1,149 @@
+"""Writes the fixtures of a release: make.py BINARY FOLDER [PART...]."""
+
+import contextlib
+import http.client
+import json
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from confluent_kafka import Consumer, Producer, TopicPartition
+
+BINARY, FOLDER = (Path(argument).resolve() for argument in sys.argv[1:3])
+STORED = FOLDER / "stored"
+ANY = "127.0.0.1:0"
+SCHEMA = json.dumps({"schema": '"string"'})
+ROUTES = {
+    "console": [
+        *(f"GET /{path}" for path in ["", "state", "metrics", "wait?until=in-sync"]),
+        'POST /faults {"pause": {"broker": "leader:t/0"}, "for": "1h"}',
+        "DELETE /faults",
+    ],
+    "schema.registry.url": [
+        f"POST /subjects/s/versions {SCHEMA}",
+        f"POST /subjects/s {SCHEMA}",
+        f"POST /compatibility/subjects/s/versions {SCHEMA}",
+        f"POST /compatibility/subjects/s/versions/1 {SCHEMA}",
+        *(f'PUT /config{s} {{"compatibility": "FULL"}}' for s in ["", "/s"]),
+        *(f'PUT /mode{s} {{"mode": "READWRITE"}}' for s in ["", "/s"]),
+        *(f"GET /{path}" for path in ["", "contexts", "subjects", "schemas", "schemas/types"]),
+        *(f"GET /{path}" for path in ["config", "config/s", "mode", "mode/s"]),
+        *(f"GET /subjects/s/versions{end}" for end in ["", "/latest", "/1/schema", "/1/referencedby"]),
+        *(f"GET /schemas/ids/1{end}" for end in ["", "/schema", "/subjects", "/versions"]),
+        *(f"DELETE /{path}" for path in ["config/s", "mode/s", "subjects/s/versions/1", "subjects/s?permanent=true"]),
+    ],
+}
+
+
+def tribunal(line):
+    return subprocess.run([BINARY, *line.split()], stdout=subprocess.PIPE, text=True, check=False).stdout
+
+
+def write(name, lines):
+    (FOLDER / name).write_text("".join(f"{line}\n" for line in lines))
+
+
+@contextlib.contextmanager
+def serve(line):
+    command = [BINARY, "serve", "--listen", ANY, "--create", "t:1", *line.split()]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+        try:
+            yield dict(re.findall(r"(\S+)=(\S+?),?\s", process.stdout.readline()))
+        finally:
+            process.send_signal(signal.SIGINT)
+
+
+def request(url, method, path, body=""):
+    connection = http.client.HTTPConnection(url.split("/")[2], timeout=60)
+    connection.request(method, path, body, {"Content-Type": "application/json"})
+    return connection.getresponse().status
+
+
+def produce(served):
+    config = {"bootstrap.servers": served["bootstrap.servers"]}
+    producer = Producer(config)
+    for value in ["first", "second", "third"]:
+        producer.produce("t", value)
+        assert producer.flush(30) == 0
+    return config
+
+
+def transact(config):
+    producer = Producer({**config, "transactional.id": "payments"})
+    producer.init_transactions(60)
+    for value, end in [("aborted", producer.abort_transaction), ("committed", producer.commit_transaction)]:
+        producer.begin_transaction()
+        producer.produce("tx", value)
+        producer.flush(30)
+        end(30)
+    consumer = Consumer({**config, "group.id": "billing", "enable.auto.commit": False, "auto.offset.reset": "earliest"})
+    consumer.subscribe(["t"])
+    assert len(consumer.consume(3, 60)) == 3
+    consumer.commit(offsets=[TopicPartition("t", 0, 2)], asynchronous=False)
+    consumer.close()
+
+
+def interface():
+    flags = []
+    for command in re.findall(r"^  ([a-z]+)  ", tribunal("-h"), re.MULTILINE):
+        if command != "help":
+            text = " ".join(tribunal(f"{command} -h").split())
+            values = ", ".join(re.findall(r"\[possible values: (.*?)\]", text)).replace(",", "").split()
+            options = re.findall(r"^ {2,6}(?:(-\w), )?(--[\w-]+)", tribunal(f"{command} -h"), re.MULTILINE)
+            flags.append(" ".join([command, *(flag for pair in options for flag in pair if flag), *values]))
+    write("flags.txt", flags)
+    items = map(json.loads, tribunal("list --message-format json").splitlines())
+    write("names.txt", (f"{item['type']} {item['name']}" for item in items))
+    write("keys.txt", sorted(set(re.findall(r"^ +([a-z_]+) ", tribunal("list keys"), re.MULTILINE))))
+
+
+def runs():
+    shutil.copy(Path(__file__).with_name("scenario.toml"), ".")
+    tribunal("run scenario.toml --no-report")
+    shutil.copytree("target/tribunal/latest", STORED / "run")
+    for line, name in [
+        ("shrink target/tribunal/latest", "plan.toml"),
+        ("check replica --bug KIP-101", "counterexample.toml"),
+    ]:
+        path = Path(re.findall(r"tribunal replay (\S+)", tribunal(line))[-1])
+        shutil.copy(path / "plan.toml" if path.is_dir() else path, STORED / name)
+    shutil.copy(re.findall(r"\S+\.json", tribunal("hunt scenario.toml --seeds 0..2"))[-1], STORED / "hunt.json")
+
+
+SMALL = (
+    "--create tx:1 --config offsets.topic.num.partitions=1 --config transaction.state.log.num.partitions=1"
+    " --config group.initial.rebalance.delay.ms=0"
+)
+
+
+def data():
+    has_registry = "--registry" in tribunal("serve -h")
+    with serve(f"--data data {SMALL} --registry {ANY}" if has_registry else "--data data") as served:
+        config = produce(served)
+        if has_registry:
+            transact(config)
+            assert request(served["schema.registry.url"], "POST", "/subjects/t-value/versions", SCHEMA) == 200
+    shutil.copytree("data", STORED / "data")
+
+
+def recording():
+    with serve(f"--brokers 2 --data recorded --record recording {SMALL}") as served:
+        transact(produce(served))
+    shutil.copytree("recording", STORED / "recording")
+
+
+def routes():
+    with serve(f"--console {ANY} --registry {ANY}") as served:
+        asked = [(server, route) for server in reversed(ROUTES) for route in ROUTES[server]]
+        write("routes.txt", (f"{to} {request(served[to], *route.split(' ', 2))} {route}" for to, route in asked))
+
+
+STORED.mkdir(parents=True, exist_ok=True)
+with tempfile.TemporaryDirectory() as scratch, contextlib.chdir(scratch):
+    for part in [interface, runs, data, recording, routes]:
+        if part.__name__ in sys.argv[3:] or not sys.argv[3:]:
+            part()
