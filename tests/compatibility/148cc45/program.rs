@@ -133,6 +133,6 @@ mod paths {
     use tribunal::plan::{Plan, Script};
     use tribunal::run::{RunOptions, RunRequest, execute};
     use tribunal::shrink::{Shrunk, shrink};
-    use tribunal::sweep::sweep;
+    use tribunal::sweep::{SweepOutcome, SweepRequest};
     use tribunal::world::{App, Extras, KernelWorld};
 }

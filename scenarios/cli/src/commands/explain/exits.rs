@@ -36,8 +36,8 @@ pub(super) fn text(code: u8) -> Option<String> {
              draws randomness, or iterates a HashMap. `tribunal diff` shows the first event at which two runs differ."
         }
         Exit::NotReproduced => {
-            "The run differs from the recorded one. Usually the build differs: check out the version that recorded it, or\n\
-             record it again with this one."
+            "The run differs from the recorded one. With a file from another build, its property no longer fails, or a recording\n\
+             was replayed only in part: use the build that the message names, or hunt again with this one."
         }
     };
     Some(format!("{}.\n{next}\n", super::first_upper(about)))
