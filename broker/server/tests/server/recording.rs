@@ -67,6 +67,12 @@ fn file(recording: &Path) -> PathBuf {
     recording.join("broker-1-0001.events")
 }
 
+/// The length of a file's first line and first entry, which has the broker's settings.
+fn before_events(file: &[u8]) -> usize {
+    let line = file.iter().position(|byte| *byte == b'\n').unwrap() + 1;
+    line + 10 + u32::from_le_bytes(*file[line..].first_chunk().unwrap()) as usize
+}
+
 /// What each broker reported, in its order.
 fn of_broker(reports: &Receiver<Report>, id: i32) -> Vec<Report> {
     reports
@@ -236,7 +242,8 @@ fn a_replay_is_the_same_each_time_and_ends_where_the_file_was_cut() {
     assert_eq!(ending, Ending::Whole);
     assert_eq!(replay(&to).unwrap(), (events, ending, hash));
     let bytes = fs::read(file(&to)).unwrap();
-    for len in [bytes.len() - 1, bytes.len() / 2, bytes.len() / 3] {
+    let of_events = bytes.len() - before_events(&bytes);
+    for len in [1, of_events / 2, of_events * 2 / 3].map(|cut| bytes.len() - cut) {
         fs::write(file(&to), &bytes[..len]).unwrap();
         let (left, ending, _) = replay(&to).unwrap();
         assert!(left <= events && left > 0);
@@ -268,12 +275,14 @@ fn a_changed_recording_is_refused() {
 #[test]
 fn a_recording_ends_at_its_limit_and_the_broker_goes_on() {
     let folder = tempdir().unwrap();
-    let to = record_one(folder.path(), 1_000);
+    let whole = fs::read(file(&record_one(&folder.path().join("whole"), LIMIT))).unwrap();
+    let limit = before_events(&whole) as u64 + 700;
+    let to = record_one(folder.path(), limit);
     let (events, ending, _) = replay(&to).unwrap();
     assert!(events > 0);
     assert_eq!(ending, Ending::Limit);
     let len = fs::metadata(file(&to)).unwrap().len();
-    assert!((1_000..2_000).contains(&len), "{len} bytes");
+    assert!((limit..limit + 1_000).contains(&len), "{len} bytes");
     assert!(matches!(
         Recording::create(&to, LIMIT, Keep::First, Default::default()),
         Err(RecordingError::Taken { .. })

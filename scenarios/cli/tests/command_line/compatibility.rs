@@ -93,7 +93,7 @@ fn flags_keys_and_names_remain() {
 fn routes_remain() {
     for release in &RELEASES[1..] {
         let (_served, ready) =
-            serve(&scratch("released-routes"), "--data d --console 127.0.0.1:0 --registry 127.0.0.1:0");
+            serve(&scratch("released-routes"), "--data d --create t:1 --console 127.0.0.1:0 --registry 127.0.0.1:0");
         for line in read(fixture(release, "routes.txt")).lines() {
             let mut words = line.splitn(5, ' ');
             let [server, status, method, path, body] = std::array::from_fn(|_| words.next().unwrap_or_default());
