@@ -160,8 +160,8 @@ hide_rust() {
 scratch=$(mktemp -d)
 if [[ $1 == --source ]]; then
     checks=(cargo_package cargo_install dev_dependency pip_source)
-    # Cargo may reuse a packaged crate of the same version from an earlier run, unless the target directory is new.
-    export CARGO_TARGET_DIR=${PACKAGES_TARGET_DIR:-$scratch/target} CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_PROFILE_DEV_DEBUG=false
+    # In a used target directory, Cargo takes stale builds of git and packaged crates for current ones.
+    export CARGO_TARGET_DIR=$scratch/target CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_PROFILE_DEV_DEBUG=false
     cp "$repo/rust-toolchain.toml" "$scratch"
 else
     checks=(tarball wheel npm junit go templates)
