@@ -38,6 +38,7 @@ pub mod machine;
 mod observations;
 pub mod operations;
 pub mod page;
+pub mod program_hunt;
 pub mod replicas;
 mod report;
 mod run;

@@ -14,7 +14,7 @@ use tribunal_protocol::{ErrorCode, Frames, RequestBody, ResponseBody, Str, decod
 /// The CreateTopics version.
 const VERSION: i16 = 7;
 /// The maximum size of an answer, in bytes.
-const MAX_ANSWER: usize = 1 << 20;
+const MAX_ANSWER: usize = tribunal_protocol::frame::MAX_FRAME;
 /// The time that the controller has for the request, in milliseconds.
 const TIMEOUT_MS: i32 = 10_000;
 /// The time between two attempts, while brokers are missing.
@@ -170,7 +170,20 @@ async fn create_now(broker: SocketAddr, topics: &[CreatableTopic]) -> Result<(),
 /// # Errors
 /// If the broker cannot be reached, or its answer makes no sense.
 pub async fn call(broker: SocketAddr, version: i16, request: RequestBody) -> io::Result<ResponseBody> {
-    let client = Str::from_static("tribunal");
+    call_as("tribunal", broker, version, request).await
+}
+
+/// Like [`call`], with this `client.id`.
+///
+/// # Errors
+/// If the broker cannot be reached, or its response makes no sense.
+pub async fn call_as(
+    client: &'static str,
+    broker: SocketAddr,
+    version: i16,
+    request: RequestBody,
+) -> io::Result<ResponseBody> {
+    let client = Str::from_static(client);
     let frame = encode_request(0, Some(&client), version, &request).map_err(|error| invalid(error.to_string()))?;
     let mut stream = TcpStream::connect(broker).await?;
     stream.write_all(&frame).await?;

@@ -2,7 +2,6 @@
 
 use std::io;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -17,7 +16,8 @@ use tribunal_protocol::{
 
 use crate::budget::{Budget, Share};
 use crate::core::Core;
-use crate::faults::{End, Instead, RequestFault, Verdict, Wire};
+use crate::faults::{End, Wire};
+use crate::inject::Connection;
 use crate::link::{Call, Link};
 use crate::peers::{Callers, lane_of};
 
@@ -76,6 +76,7 @@ pub(crate) async fn serve_inbound(core: Rc<Core>, callers: Rc<Callers>, stream: 
         host,
         conn: None,
         early: None,
+        late: None,
         unstable: limits.unstable,
     };
     let share = callers.unfinished.share();
@@ -90,6 +91,10 @@ pub(crate) async fn serve_inbound(core: Rc<Core>, callers: Rc<Callers>, stream: 
             Ended::Decode(error) => tracing::debug!("a connection is closed: {error}"),
             Ended::Protocol(why) => tracing::debug!("a connection is closed: {why}"),
         }
+    }
+    if let Some(late) = inbound.late {
+        drop(stream);
+        let _ = late.await;
     }
     if let Some(conn) = conn {
         core.down(conn, conn.initiator);
@@ -162,6 +167,8 @@ struct Inbound<'a> {
     conn: Option<ConnId>,
     /// The first request of a client, while it waits for the broker to start.
     early: Option<Bytes>,
+    /// The task that delivers a request after the connection has ended.
+    late: Option<tokio::task::JoinHandle<()>>,
     /// Whether versions that may still change are served.
     unstable: bool,
 }
@@ -223,14 +230,19 @@ impl Handler for Inbound<'_> {
         let verdict = match lane_of(conn) {
             None => {
                 let name = |id| self.core.look(|broker| Some(broker.image()?.topic(id)?.name.clone()));
-                wire.judge(header.client_id.as_ref(), version, &body, &name)
+                let (entry, hit) = wire.judge(header.client_id.as_ref(), version, &body, &name);
+                self.link.log_response(entry);
+                hit
             }
             Some(_) => None,
         };
         let msg = Message::Request { version, body };
         match verdict {
             None => self.core.step(Event::Msg { conn, peer: conn.initiator, msg }),
-            Some(verdict) => self.strike(conn, verdict, answered, msg),
+            Some(hit) => {
+                let (core, link, network) = (self.core.clone(), self.link.clone(), self.callers.network.clone());
+                self.late = Connection { core, link, network, conn }.inject(hit, answered, msg);
+            }
         }
         Ok(())
     }
@@ -247,39 +259,6 @@ impl Inbound<'_> {
             // After that time the connection is closed.
             let _ = tokio::time::timeout(2 * Duration::from_nanos(session.as_nanos()), started).await;
             link.hold(false);
-        });
-    }
-
-    /// Lets a fault happen to a request.
-    fn strike(&self, conn: ConnId, (verdict, fault): (Verdict, Arc<RequestFault>), answered: bool, msg: Message) {
-        self.core.note_strike(&verdict.strike(conn, &msg));
-        let Verdict { delay, dropped, instead } = verdict;
-        let peer = conn.initiator;
-        match instead {
-            Some(Instead::Answer(body)) if dropped && answered => {
-                return self.link.send(Message::Response { version: msg.version(), body: *body });
-            }
-            _ if dropped => return self.link.close(),
-            // A client that expects no answer can only be told by the end of its connection.
-            Some(Instead::Answer(_) | Instead::Close) if !answered => {
-                self.core.step(Event::Msg { conn, peer, msg });
-                return self.link.close();
-            }
-            Some(instead) if answered => self.link.replace_answer(instead),
-            _ => {}
-        }
-        if delay.is_zero() {
-            return self.core.step(Event::Msg { conn, peer, msg });
-        }
-        self.link.hold(true);
-        let (core, link, network) = (self.core.clone(), self.link.clone(), self.callers.network.clone());
-        tokio::task::spawn_local(async move {
-            // The request goes on after its delay, or when the fault is healed.
-            let _ = tokio::time::timeout(delay, network.accepted(&fault)).await;
-            link.hold(false);
-            if core.has(conn) {
-                core.step(Event::Msg { conn, peer, msg });
-            }
         });
     }
 }
@@ -352,7 +331,7 @@ async fn run(
         if !link.is_empty() && !core.end_turn() {
             return Ok(());
         }
-        let sends = wire.sends();
+        let sends = if link.is_muted() { 0 } else { wire.sends() };
         let sent = link.flush(stream, sends)?;
         if sent > 0 {
             wire.sent(sent);

@@ -34,6 +34,7 @@ mod core;
 mod error;
 pub mod faults;
 mod identity;
+mod inject;
 mod link;
 mod peers;
 pub mod recording;

@@ -13,7 +13,7 @@ use tribunal_contract::Caller;
 use tribunal_protocol::{ApiKey, Message, Str, encode_request, encode_response};
 
 use crate::Traffic;
-use crate::faults::{Instead, throttle};
+use crate::faults::{Entry, Instead, merge, throttle};
 use crate::recording::Vault;
 
 /// The maximum number of bytes of unwritten answers. Beyond it, no further request of the connection is served. So a
@@ -44,6 +44,10 @@ struct State {
     instead: Option<Instead>,
     /// Whether a request is held back. Others wait behind it.
     held: bool,
+    /// Whether responses are held back.
+    muted: bool,
+    /// The place of the request being served in the request log.
+    logged: Option<Entry>,
     /// The payloads for the stand-ins in answers. `None` if there are no stand-ins, or the peer is a broker.
     vault: Option<Arc<Vault>>,
     /// Who counts the answer to the request being served, and when the request was taken up.
@@ -97,6 +101,7 @@ impl Link {
                 match state.instead.take() {
                     None => {}
                     Some(Instead::Answer(other)) => body = *other,
+                    Some(Instead::Merge(errors)) => merge(&mut body, *errors),
                     Some(Instead::Throttle(millis)) => throttle(&mut body, millis),
                     Some(Instead::Close) => {
                         state.closed = true;
@@ -110,6 +115,9 @@ impl Link {
                 }
                 if let Some((traffic, asked)) = state.timed.take() {
                     traffic.note(&body, asked, Instant::now());
+                }
+                if let Some(entry) = state.logged.take() {
+                    entry.responded(&body);
                 }
                 encode_response(call.correlation_id, version, &body)
             }
@@ -167,6 +175,21 @@ impl Link {
     pub(crate) fn hold(&self, held: bool) {
         self.state.borrow_mut().held = held;
         self.wake.notify_one();
+    }
+
+    /// Holds back responses, or lets them go.
+    pub(crate) fn mute(&self, muted: bool) {
+        self.state.borrow_mut().muted = muted;
+        self.wake.notify_one();
+    }
+
+    pub(crate) fn is_muted(&self) -> bool {
+        self.state.borrow().muted
+    }
+
+    /// Notes where the next response is logged.
+    pub(crate) fn log_response(&self, entry: Option<Entry>) {
+        self.state.borrow_mut().logged = entry;
     }
 
     /// Notes that a request is being served and will be answered. `traffic` counts the answer.

@@ -5,6 +5,7 @@
 mod cycle;
 mod html;
 mod hunt;
+mod program_hunt;
 mod run;
 mod spacetime;
 mod timeline;

@@ -17,6 +17,7 @@ mod clients;
 mod faults;
 mod groups;
 mod listeners;
+pub(crate) mod live;
 mod outboxes;
 mod overlaps;
 mod registry;

@@ -9,7 +9,7 @@ use super::member_action::{Decommission, Join, Reassign, Unregister};
 use super::nearest::suggestion;
 use super::network_action::{Cut, Direction, Reset, SlowLink};
 use super::random::RandomFaults;
-use super::request_action::RequestFault;
+use super::request_options::{RequestKeys, RequestOptions};
 use super::topic_action::{AlterTopic, DeleteRecords, RecreateTopic};
 use super::trigger::{Condition, Trigger};
 use super::units::After;
@@ -68,7 +68,7 @@ struct FaultKeys {
     pause: Option<Pause>,
     reassign: Option<Reassign>,
     recreate_topic: Option<RecreateTopic>,
-    request: Option<RequestFault>,
+    request: Option<RequestKeys>,
     reset: Option<Reset>,
     restart_loop: Option<RestartLoop>,
     rolling_restart: Option<RollingRestart>,
@@ -279,7 +279,7 @@ impl FaultKeys {
             "partition" => Action::Partition { what: cut(cx, table, self.partition.take()?)?, heal },
             "pause" => Action::Pause { what: self.pause.take()?, lasts },
             "reassign" => Action::Reassign(reassign(cx, table, self.reassign.take()?)?),
-            "request" => Action::Request(request(cx, table, self.request.take()?)?),
+            "request" => Action::Request(self.request.take()?.resolve(cx, &table.path_of(name))?),
             "reset" => Action::Reset(self.reset.take()?),
             "restart_loop" => Action::RestartLoop(self.restart_loop.take()?),
             "rolling_restart" => Action::RollingRestart(self.rolling_restart.take()?),
@@ -335,7 +335,7 @@ impl FaultKeys {
             Action::Partition { what, heal } => (keys.partition, keys.heal_after) = (Some(what), Some(heal)),
             Action::Pause { what, lasts } => (keys.pause, keys.lasts) = (Some(what), Some(lasts)),
             Action::Reassign(what) => keys.reassign = Some(what),
-            Action::Request(what) => keys.request = Some(what),
+            Action::Request(what) => keys.request = Some(RequestKeys(what, RequestOptions::default())),
             Action::Reset(what) => keys.reset = Some(what),
             Action::RestartLoop(what) => keys.restart_loop = Some(what),
             Action::RollingRestart(what) => keys.rolling_restart = Some(what),
@@ -374,27 +374,6 @@ fn reassign(cx: &mut Context, table: &Table<'_>, reassign: Reassign) -> Option<R
             None
         }
         _ => Some(reassign),
-    }
-}
-
-/// Requires that exactly one thing happens to a request.
-fn request(cx: &mut Context, table: &Table<'_>, request: RequestFault) -> Option<RequestFault> {
-    let path = table.path_of("request");
-    match request.effects()[..] {
-        [] => {
-            cx.error_at(&path, "a request to which nothing happens", "needs `error`, `delay`, `close` or `throttle`");
-            None
-        }
-        [only] if request.applied && matches!(only, "delay" | "throttle") => {
-            cx.error_at(&format!("{path}.applied"), format!("`applied` does not go with `{only}`"), "leave it out");
-            None
-        }
-        [_] => Some(request),
-        [first, second, ..] => {
-            let message = format!("a request has one fault, this one has `{first}` and `{second}`");
-            cx.error_at(&format!("{path}.{second}"), message, "write two [[fault]] tables");
-            None
-        }
     }
 }
 

@@ -11,6 +11,7 @@ use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
 use super::diagnostic::{Diagnostic, Diagnostics};
+use super::live::Live;
 use super::nearest::suggestion;
 use super::source::Source;
 
@@ -70,6 +71,7 @@ pub(crate) struct Context {
     /// Whether the file is a plan, in which everything is explicit, or a scenario.
     pub(crate) plan: bool,
     pub(crate) clients: Clients,
+    pub(crate) live: Live,
     pub(crate) spans: BTreeMap<String, Range<usize>>,
     pub(crate) diagnostics: Diagnostics,
 }
@@ -91,6 +93,7 @@ impl Context {
             source,
             plan,
             clients: Clients::Workloads,
+            live: Live::default(),
             spans: BTreeMap::new(),
             diagnostics: Diagnostics::default(),
         }

@@ -11,6 +11,7 @@
 //! | the keys of tables, with meaning, default and unit | `cluster.rs`, `workload/producer.rs`, `workload/consumer.rs`, `group.rs`, `expect.rs`, `units.rs` |
 //! | applications whose records fail | `listener.rs`, `recovery.rs`, `workload/outbox.rs`, `retries.rs` |
 //! | faults: actions, triggers, targets | `action.rs`, `disk_action.rs`, `network_action.rs`, `member_action.rs`, `request_action.rs`, `trigger.rs`, `target.rs` |
+//! | the tables of live clusters | `live.rs`, `request_options.rs` |
 //! | reading and writing keys | `keys.rs` |
 //! | checks, and the form of their messages | `check.rs`, `check/faults.rs`, `diagnostic.rs` |
 //! | generating plans from scenarios; plans as files | `plan/generate.rs`, `plan/file.rs` |
@@ -32,6 +33,7 @@ pub mod files;
 mod group;
 pub(crate) mod keys;
 mod listener;
+pub mod live;
 mod member_action;
 mod names;
 pub mod nearest;
@@ -43,6 +45,7 @@ mod recovery;
 mod reference;
 mod registry;
 mod request_action;
+mod request_options;
 mod retries;
 mod scenario;
 mod source;

@@ -9,7 +9,7 @@ use super::member_action::{Decommission, Join, Reassign, Unregister};
 use super::network_action::{Cut, Reset, SlowLink};
 use super::random::RandomFaults;
 use super::recovery::{ErrorHandler, RetryTopics};
-use super::request_action::RequestFault;
+use super::request_options::RequestKeys;
 use super::scenario::ScenarioKeys;
 use super::topic_action::{AlterTopic, DeleteRecords, RecreateTopic};
 use super::trigger::WhenKeys;
@@ -34,7 +34,7 @@ pub fn reference() -> String {
     section::<Cut>(&mut out, "partition = { … }");
     section::<Reset>(&mut out, "reset = { … }");
     section::<SlowLink>(&mut out, "slow_link = { … }");
-    section::<RequestFault>(&mut out, "request = { … }");
+    section::<RequestKeys>(&mut out, "request = { … }");
     section::<DiskFault>(&mut out, "disk = { … }");
     section::<SlowDisk>(&mut out, "slow_disk = { … }");
     section::<StallDisk>(&mut out, "stall_disk = { … }");

@@ -75,7 +75,7 @@ tables! {
         v.key("throttle", "Or throttle time in the response (KIP-219).", &mut this.throttle);
         v.key(
             "applied",
-            "With `error` and `close`: whether the request takes effect first, so that only its response is lost.",
+            "With `error`, `close`, `delay`, a failover or a kill: whether the request takes effect first.",
             &mut this.applied,
         );
     };

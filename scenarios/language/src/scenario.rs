@@ -13,6 +13,7 @@ use super::diagnostic::{Diagnostic, Diagnostics};
 use super::expect::Expect;
 use super::fault::ScenarioFault;
 use super::keys::{Clients, Context, Keys, Table, Visitor, Writer, read_keys};
+use super::live::Live;
 use super::records::{checksum, parse_records};
 use super::source::Source;
 use super::sweep::{Sweep, SweepKeys};
@@ -68,6 +69,7 @@ pub(crate) struct ScenarioKeys {
     faults: Vec<ScenarioFault>,
     expect: Expect,
     sweep: SweepKeys,
+    live: Live,
 }
 
 impl Keys for ScenarioKeys {
@@ -83,6 +85,7 @@ impl Keys for ScenarioKeys {
         v.table("cluster", "The cluster; may be left out.", &mut self.cluster);
         v.tables("topic", "A topic, created before the workload begins.", &mut self.topics);
         v.tables("workload", "Clients and what they do; `kind` is the first key.", &mut self.workloads);
+        self.live.keys(v);
         v.tables("fault", "A fault: its trigger and one action.", &mut self.faults);
         v.table("expect", "What runs must, may and must not show; may be left out.", &mut self.expect);
         v.table("sweep", "A key over several values, for `tribunal sweep`; `run` ignores it.", &mut self.sweep);
@@ -105,7 +108,7 @@ impl Scenario {
     pub fn parse_live(source: Source) -> Result<(Scenario, Places), Diagnostics> {
         let mut cx = Context { clients: Clients::Real, ..Context::new(source, false) };
         let scenario = Scenario::read(&mut cx, false)?;
-        Ok((scenario, Places { source: cx.source, spans: cx.spans }))
+        Ok((scenario, Places { source: cx.source, spans: cx.spans, live: cx.live }))
     }
 
     /// Parses a scenario. With `swept`, also parses the scenario at each value of its sweep.
@@ -160,6 +163,7 @@ impl Scenario {
             faults,
             expect: self.expect.clone(),
             sweep: SweepKeys::default(),
+            live: Live::default(),
         }
         .keys(&mut writer);
         writer.finish()
@@ -186,9 +190,15 @@ impl Scenario {
 pub struct Places {
     source: Source,
     spans: BTreeMap<String, Range<usize>>,
+    live: Live,
 }
 
 impl Places {
+    /// The tables that only a live cluster has.
+    pub fn live(&self) -> &Live {
+        &self.live
+    }
+
     /// Whether the file has a key, given by its path, such as `fault[0].crash.power`.
     pub fn has(&self, path: &str) -> bool {
         self.spans.contains_key(path)
@@ -222,6 +232,8 @@ pub(crate) fn parse_file<T: Keys>(cx: &mut Context) -> Option<T> {
 impl ScenarioKeys {
     /// Fills in values that follow from other keys.
     fn resolve(mut self, cx: &mut Context) -> Scenario {
+        check::live::check(cx, &self.live);
+        cx.live = Live { requests: std::mem::take(&mut cx.live.requests), ..self.live };
         if !cx.has("cluster.controllers") {
             self.cluster.controllers = self.cluster.default_controllers();
         }

@@ -1,21 +1,17 @@
 //! The effect of each action on real brokers.
 
-use std::sync::Arc;
-
 use tokio::time::Instant;
 use tribunal_contract::DiskError;
 use tribunal_host::wall_clock;
 use tribunal_language::{
-    Action, After, Before, Cut, DeleteRecords, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, Power, RequestFault,
-    Stop, Target,
+    Action, After, Before, Cut, DeleteRecords, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, Power, Stop, Target,
 };
 use tribunal_server::Death;
-use tribunal_server::faults::{self, Effect, End, Slowness};
+use tribunal_server::faults::{self, End, Slowness};
 use tribunal_world::creatable_topic;
 
 use crate::dock::{Dock, Task, real};
 use crate::errands::Errand;
-use crate::ledger::ARMED;
 use crate::links::between;
 use crate::undo::Undo;
 
@@ -28,6 +24,9 @@ impl Dock {
     /// # Errors
     /// If it concerns nobody at this moment, or would take the last whole copy of a record.
     pub(crate) fn act(&mut self, action: &Action, subject: Option<i32>, chance: u64) -> Result<String, String> {
+        if let Some(done) = self.apps.act(action) {
+            return done;
+        }
         let done = self.apply(action, subject, chance)?;
         action.targets().into_iter().filter_map(Target::app).for_each(|id| self.ledger.awaits_client(id));
         Ok(done)
@@ -134,26 +133,7 @@ impl Dock {
                 self.run_errand(name, Errand::Recreate(topic));
                 Ok(format!("{name} {}", again.topic))
             }
-            Action::Request(request) => {
-                let fault = Arc::new(request_fault(request)?);
-                self.cluster.network().refuse(fault.clone());
-                self.ledger.awaits_request(fault.clone());
-                let effect = match fault.effect {
-                    Effect::Close { .. } => "close",
-                    Effect::Delay(_) => "delay",
-                    Effect::Error { error, .. } => error.name(),
-                    Effect::Throttle(_) => "throttle",
-                };
-                let what = format!("{name} {} ({effect})", request.api.name());
-                self.begin(what.clone(), vec![Undo::Accept(fault.clone())], None);
-                let (news, strikes) = (self.news.0.clone(), format!("{what} strikes"));
-                tokio::spawn(async move {
-                    fault.begun.notified().await;
-                    // The dock may have closed meanwhile.
-                    let _ = news.send(strikes);
-                });
-                Ok(format!("{what}{ARMED}"))
-            }
+            Action::Request(request) => Ok(self.arm(request, &Default::default()).1),
             Action::Reset(reset) => {
                 let [a, b] = self.pair(&reset.between, subject, chance)?;
                 for (from, to) in between(&a, &b).into_iter().filter(|(from, to)| from < to) {
@@ -330,25 +310,4 @@ fn ends(target: &Target, ends: &[End]) -> String {
         (false, true) => format!("{} and the clients", named(&brokers)),
         (false, false) => named(&brokers),
     }
-}
-
-/// The fault of requests that a file describes.
-fn request_fault(request: &RequestFault) -> Result<faults::RequestFault, String> {
-    let applied = request.applied;
-    let effect = match (request.error, request.delay, request.throttle) {
-        (Some(error), ..) => Effect::Error { error, applied },
-        (None, Some(delay), _) => Effect::Delay(real(delay)),
-        (None, None, Some(throttle)) => Effect::Throttle(real(throttle)),
-        (None, None, None) => Effect::Close { applied },
-    };
-    Ok(faults::RequestFault {
-        version: request.version.map(i16::try_from).transpose().map_err(|_| "there is no such version".to_owned())?,
-        topic: request.topic.clone(),
-        partition: request.partition.map(|index| index as i32),
-        group: request.group.clone(),
-        client_id: request.client_id.clone(),
-        nth: u64::from(request.nth),
-        times: if request.times == 0 { u64::MAX } else { u64::from(request.times) },
-        ..faults::RequestFault::new(request.api, effect)
-    })
 }

@@ -2,24 +2,29 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
 use tribunal_contract::Span;
-use tribunal_host::wall_clock;
+use tribunal_host::{lock, wall_clock};
+use tribunal_language::live::Live;
 use tribunal_language::plan::Plan;
-use tribunal_language::{Stop, Trigger};
+use tribunal_language::{Action, Stop, Trigger};
 use tribunal_model::Property;
-use tribunal_server::faults::End;
+use tribunal_server::faults::{End, RequestFault};
 use tribunal_server::{Cluster, Death};
 use tribunal_sim::stable_hash;
 
 use crate::atlas::Atlas;
 use crate::console::{Ask, Asks, Console};
 use crate::errands::Errand;
+use crate::handle::{Handle, Job};
 use crate::judge::Judges;
 use crate::ledger::Ledger;
+use crate::requests::needs_log;
+use crate::service::apps::Apps;
 use crate::undo::Undo;
 use crate::{Script, Verdict};
 
@@ -79,6 +84,7 @@ enum Happening {
     Due,
     Ended(i32, String),
     Fired(tribunal_world::Fired),
+    Job(Job),
     Said(String),
 }
 
@@ -95,7 +101,7 @@ pub struct Dock {
     /// The planned faults whose time has come.
     struck: BTreeSet<usize>,
     /// Those of them that had nobody to strike, in sentences.
-    missed: Vec<String>,
+    pub(crate) missed: Vec<String>,
     /// The faults that had somebody to strike, planned or by the console.
     pub(crate) ledger: Ledger,
     unjudged: Vec<Property>,
@@ -114,12 +120,29 @@ pub struct Dock {
     asks: Option<Asks>,
     /// What errands have to say once they are done.
     pub(crate) news: (UnboundedSender<String>, UnboundedReceiver<String>),
+    pub(crate) handle: Handle,
+    jobs: UnboundedReceiver<Job>,
+    pub(crate) live: Live,
+    /// The request faults that were armed, by their index in `live`.
+    pub(crate) armed: BTreeMap<usize, Arc<RequestFault>>,
+    pub(crate) registry_requests: u32,
+    pub(crate) apps: Apps,
+    /// The number of times that an app has failed since the service last made progress.
+    pub(crate) app_failures: u32,
+    /// The violations of `[[delivery]]`.
+    pub(crate) undelivered: Vec<(String, String)>,
+    /// The topics that attached tests have asked for.
+    pub(crate) attached: BTreeSet<String>,
 }
 
 impl Dock {
     /// Takes a cluster that is ready. From now on times count, and triggers watch. `say` is told in a line what happens.
     pub fn open(cluster: Cluster, judges: Judges, script: &Script, say: impl Fn(&str) + Send + 'static) -> Dock {
         judges.look().open(wall_clock());
+        if script.live().requests.iter().any(|(_, request, options)| needs_log(request, options)) {
+            cluster.network().log();
+        }
+        let (handle, jobs) = unbounded_channel();
         let mut dock = Dock {
             cluster,
             judges,
@@ -141,10 +164,24 @@ impl Dock {
             events: VecDeque::new(),
             asks: None,
             news: unbounded_channel(),
+            handle: Handle(handle),
+            jobs,
+            live: script.live().clone(),
+            armed: BTreeMap::new(),
+            apps: Apps::default(),
+            app_failures: 0,
+            registry_requests: 0,
+            undelivered: Vec::new(),
+            attached: BTreeSet::new(),
         };
         for (fault, planned) in script.plan.faults.iter().enumerate() {
             if let Trigger::At(at) = planned.trigger {
-                dock.schedule(dock.zero + real(at) + real(planned.after), Task::Strike { fault, subject: None });
+                let (after, task) = (real(at) + real(planned.after), Task::Strike { fault, subject: None });
+                match planned.action {
+                    // A client may send its first request before any timer fires.
+                    Action::Request(_) if after.is_zero() => dock.perform(task),
+                    _ => dock.schedule(dock.zero + after, task),
+                }
             }
         }
         dock.rotate();
@@ -168,6 +205,7 @@ impl Dock {
             let happening = tokio::select! {
                 () = until(due) => Happening::Due,
                 Some(fired) = self.judges.fired.recv() => Happening::Fired(fired),
+                Some(job) = self.jobs.recv() => Happening::Job(job),
                 Some(news) = self.news.1.recv() => Happening::Said(news),
                 Some(ask) = asked(self.asks.as_mut()) => Happening::Asked(ask),
                 (broker, reason) = self.cluster.failed() => Happening::Ended(broker, reason),
@@ -184,6 +222,7 @@ impl Dock {
                     let subject = Some(fired.subject.0 as i32);
                     self.schedule(Instant::now() + real(after), Task::Strike { fault: fired.fault, subject });
                 }
+                Happening::Job(job) => job(self),
                 Happening::Said(news) => self.say(&news),
                 Happening::Ended(broker, reason) if self.failing.contains(&broker) => {
                     self.say(&format!("broker {broker} has ended: {reason}"));
@@ -221,7 +260,11 @@ impl Dock {
                 let planned = self.plan.faults[fault].clone();
                 let chance = stable_hash(&(self.plan.seed, fault as u64, "target"));
                 let line = if planned.line > 0 { format!(", line {}", planned.line) } else { String::new() };
-                match self.act(&planned.action, subject, chance) {
+                let done = match &planned.action {
+                    Action::Request(request) => Ok(self.arm_planned(planned.line, request)),
+                    action => self.act(action, subject, chance),
+                };
+                match done {
                     Ok(what) => self.strikes(&what, &line),
                     Err(why) => {
                         let name = planned.action.name();
@@ -286,6 +329,19 @@ impl Dock {
         fault
     }
 
+    /// Notes something that a fault has caused and that must be undone. It does not count as a fault.
+    pub(crate) fn begin_consequence(&mut self, what: String, undo: Undo, lasts: Span) {
+        let fault = self.begin(what, vec![undo], Some(lasts));
+        self.active.entry(fault).and_modify(|active| active.place = usize::MAX);
+    }
+
+    /// Whether no fault is due to begin or to end, and no request is delayed.
+    pub(crate) fn is_healed(&self) -> bool {
+        let delays = |fault: &Arc<RequestFault>| lock(&fault.period).is_some_and(|(_, end)| end > wall_clock());
+        self.tasks.values().all(|task| matches!(task, Task::Rotate | Task::Flap { .. }))
+            && !self.armed.values().any(delays)
+    }
+
     /// Ends a fault. Returns false if there is none with this number.
     pub(crate) fn end(&mut self, fault: u64) -> bool {
         let Some(Active { what, undo, place }) = self.active.remove(&fault) else { return false };
@@ -337,7 +393,7 @@ impl Dock {
         });
     }
 
-    fn running(&self) -> Vec<SocketAddr> {
+    pub(crate) fn running(&self) -> Vec<SocketAddr> {
         self.cluster.addresses().filter(|(id, _)| self.cluster.is_up(*id)).map(|(_, address)| address).collect()
     }
 
@@ -362,6 +418,7 @@ impl Dock {
 
     /// Ends the run and judges it. Brokers whose data stays are shut down in order, others end at once.
     pub async fn close(mut self, keeps_data: bool) -> Verdict {
+        self.apps = Apps::default();
         let unstruck = self.unstruck();
         let mut late = None;
         if let Some(within) = self.in_sync_within {
@@ -382,7 +439,9 @@ impl Dock {
             Vec::new()
         };
         let (expect, unjudged) = (&self.plan.expect, self.unjudged);
-        self.judges.finish(|judge| Verdict { faults, unjudged, unstruck, killed, ..Verdict::of(judge, expect, late) })
+        let mut verdict = self.judges.finish(|judge| Verdict::of(judge, expect, late));
+        verdict.violations.extend(self.undelivered);
+        Verdict { faults, unjudged, unstruck, killed, ..verdict }
     }
 
     /// The faults without an effect so far, in sentences.

@@ -16,6 +16,9 @@
 //! | triggers, tasks and the order of things | `dock.rs` |
 //! | which faults have struck, and when | `ledger.rs` |
 //! | the effect of each action, and its end | `actions.rs`, `links.rs`, `undo.rs` |
+//! | request faults, and events at a held request | `requests.rs`, `request_events.rs` |
+//! | the user's processes, their input and their output | `service/mod.rs`, `process.rs` |
+//! | the search for faults that break a user's program | `hunt/mod.rs` |
 //! | requests of an administrator | `errands.rs` |
 //! | restarts for a recording that keeps its end | `rotation.rs` |
 //! | properties, triggers and roles, from the brokers' reports | `judge.rs`, `roles.rs` |
@@ -32,20 +35,30 @@ mod atlas;
 mod console;
 mod dock;
 mod errands;
+mod handle;
+pub mod hunt;
 mod judge;
 mod ledger;
 mod links;
+mod process;
+mod request_events;
+mod requests;
 mod roles;
 mod rotation;
 mod script;
+mod service;
 mod transcript;
 mod undo;
 mod verdict;
+mod waiting;
 
 pub use console::Console;
 pub use dock::Dock;
 pub use judge::Judges;
 pub use ledger::FAULTS;
+pub use process::Reaper;
 pub use script::Script;
+pub use service::Service;
+pub use service::apps::Environment;
 pub use transcript::Origin;
 pub use verdict::Verdict;

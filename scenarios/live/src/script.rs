@@ -6,6 +6,7 @@ use std::path::Path;
 use tribunal_common::{Bug, ObsKind};
 use tribunal_contract::Span;
 use tribunal_language::files::{self, LoadError};
+use tribunal_language::live::Live;
 use tribunal_language::plan::Plan;
 use tribunal_language::{
     Action, Condition, Diagnostic, Diagnostics, DiskLoss, FaultKind, Places, Scenario, ScenarioFault, Source, Target,
@@ -13,9 +14,14 @@ use tribunal_language::{
 };
 use tribunal_model::{Property, PropertyKind};
 use tribunal_protocol::{ApiKey, Str};
-use tribunal_server::faults::{can_refuse, can_throttle, names_groups, names_partitions, names_whole_topics};
+use tribunal_server::admin::NewTopic;
+use tribunal_server::faults::{
+    can_refuse, can_refuse_part, can_throttle, names_groups, names_partitions, names_whole_topics,
+};
 use tribunal_server::{ClusterConfig, Member};
 use tribunal_world::broker_config;
+
+use crate::service::apps::{aimed_at_process, is_declared};
 
 /// The keys of `[cluster]` that describe a simulated machine, each with what there is instead.
 const SIMULATED: [(&str, &str); 8] = [
@@ -124,6 +130,10 @@ impl Script {
                 }
             }
         }
+        for (index, topic) in places.live().serve.create.iter().flatten().enumerate() {
+            let why = topic.parse::<NewTopic>().err();
+            wrong.extend(why.map(|why| places.mistake(&format!("serve.create[{index}]"), "this is no topic", why)));
+        }
         wrong.extend(expectation_mistakes(&scenario, &places));
         if !wrong.is_empty() {
             return Err(Diagnostics(wrong));
@@ -141,6 +151,16 @@ impl Script {
             judged: true,
             places,
         })
+    }
+
+    /// The tables that only a live cluster has.
+    pub fn live(&self) -> &Live {
+        self.places.live()
+    }
+
+    /// The topics of `[serve] create`.
+    pub fn created(&self) -> Vec<NewTopic> {
+        self.live().serve.create.iter().flatten().flat_map(|topic| topic.parse()).collect()
     }
 
     /// What the file itself forbids, without the language's defaults.
@@ -215,6 +235,14 @@ fn stranger(places: &Places, path: &str) -> Diagnostic {
 
 fn action_mistake(places: &Places, path: &str, action: &Action) -> Option<Diagnostic> {
     let at = |key: &str| format!("{path}.{}.{key}", action.name());
+    if let Some((target, ..)) = aimed_at_process(action).filter(|_| places.has("app[0]")) {
+        if !is_declared(&places.live().apps, target) {
+            let label = "name an [[app]], or one of its instances from 0, such as \"app:billing/0\"";
+            return Some(places.mistake(&at("broker"), format!("there is no process `{target}`"), label));
+        }
+        let key = ["power", "disk", "metadata", "mid_step", "zombie"].into_iter().find(|key| places.has(&at(key)))?;
+        return Some(places.mistake(&at(key), format!("`{key}` is for brokers"), "leave it out"));
+    }
     let is_of_links = matches!(action, Action::Partition { .. } | Action::Reset(_) | Action::SlowLink { .. });
     let is_one_client = |target: &Target| match target {
         Target::App(_) => !is_of_links,
@@ -250,6 +278,7 @@ fn action_mistake(places: &Places, path: &str, action: &Action) -> Option<Diagno
             }
             let impossible = (request.error.is_some() && !can_refuse(api)).then_some("error");
             let impossible = impossible.or((request.throttle.is_some() && !can_throttle(api)).then_some("throttle"));
+            let impossible = impossible.or((places.has(&at("partial")) && !can_refuse_part(api)).then_some("partial"));
             impossible.map(|key| {
                 let message = format!("`{key}` is not possible for {}", api.name());
                 places.mistake(&at(key), message, "`delay` and `close` are possible for every API")
@@ -294,7 +323,9 @@ fn expectation_mistakes(scenario: &Scenario, places: &Places) -> Vec<Diagnostic>
 /// What the file asks of simulated clients, in sentences.
 fn left_out(scenario: &Scenario, places: &Places) -> Vec<String> {
     let mut all = Vec::new();
-    let clients: u32 = scenario.workloads.iter().map(Workload::clients).sum();
+    let has_service = places.has("app[0]") || places.has("delivery[0]");
+    let feeds = |workload: &Workload| has_service && matches!(workload, Workload::Producer(of) if of.outbox.is_none());
+    let clients: u32 = scenario.workloads.iter().filter(|workload| !feeds(workload)).map(Workload::clients).sum();
     if clients > 0 {
         all.push(format!("the file's {clients} simulated clients: the clients are those that connect"));
     }

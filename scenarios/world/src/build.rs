@@ -43,6 +43,12 @@ pub(super) struct Client {
     pub(super) config: ClientConfig,
 }
 
+/// The plan's producers, except those with an outbox.
+pub fn producers(plan: &Plan) -> Vec<ProducerAppConfig> {
+    let configs = clients(plan).into_iter().map(|client| client.config);
+    configs.filter_map(|config| if let ClientConfig::Producer(config) = config { Some(config) } else { None }).collect()
+}
+
 pub(super) fn kernel_config(plan: &Plan, record_trace: bool) -> Config {
     let mut config = Config::new(plan.seed);
     config.record_trace = record_trace;

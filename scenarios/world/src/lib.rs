@@ -65,7 +65,7 @@ mod topic_actions;
 mod triggers;
 mod zombie;
 
-pub use build::{broker_config, creatable_topic};
+pub use build::{broker_config, creatable_topic, producers};
 pub use cuts::shaped;
 use tribunal_language::plan::Plan;
 use tribunal_reports::ReportError;

@@ -50,13 +50,12 @@ def judge(bootstrap, folder):
 
 
 def minute(folder):
-    """README's test fails under its scenario as README shows it, is replayed, and passes with README's remedy."""
+    """README's hunt breaks its test as shown. The finding is replayed, and passes with README's remedy."""
     section = (REPO / "README.md").read_text().split("\n## Fault-test your application\n")[1].split("\n## ")[0]
     blocks = dict(re.findall(r"^```(\w+)\n(.*?)^```", section, re.MULTILINE | re.DOTALL))
     test = (REPO / "docs/examples/test_orders.py").read_text()
     folder.mkdir(parents=True)
     (folder / "test_orders.py").write_text(test)
-    (folder / "lost-response.toml").write_text(blocks["toml"])
 
     def run(line, code, shown=""):
         words = line.replace("serve", "serve --listen 127.0.0.1:0").replace("pytest", f"{PYTHON} -m pytest").split()
@@ -65,10 +64,13 @@ def minute(folder):
         if done.returncode != code or not all(piece in done.stdout for piece in re.split("[…\n]", shown)):
             raise Failed(f"README's `{line}` ended with {done.returncode}:\n{done.stdout[-3_000:]}")
 
-    serve, replay = (part.split("\n", 1) for part in blocks["text"].split("$ tribunal ")[1:])
-    run(serve[0], 110, serve[1])
-    run(replay[0], 0, replay[1])
+    hunt, shown = blocks["text"].removeprefix("$ tribunal ").split("\n", 1)
+    run(hunt, 110, shown)
+    [saved] = folder.glob("scenarios/regressions/*.toml")
+    serve = f"serve --scenario {saved.relative_to(folder)} --record recording -- pytest -q test_orders.py"
+    run(serve, 110, "FAIL 1 fault")
+    run("replay recording", 0, "report.html")
     remedy = 'Producer({**cluster, "enable.idempotence": True})'
     (folder / "test_orders.py").write_text(test.replace("Producer(cluster)", remedy))
-    run(serve[0].replace("recording", "second"), 0, "strikes")
+    run(serve.replace("recording", "second"), 0, "strikes")
     print("README's test fails under its scenario, is replayed, and passes with idempotence", flush=True)

@@ -20,6 +20,7 @@ use tribunal_registry_node::Relayed;
 
 use self::bodies::Bodies;
 pub(crate) use self::leader::Standing;
+use crate::Outages;
 
 /// The number of requests on their way to the registry's machine. The machine itself bounds those that wait in it.
 pub(crate) const IN_TRANSIT: usize = 1_024;
@@ -41,12 +42,18 @@ pub(crate) enum Task {
 struct Gate {
     requests: mpsc::Sender<Asked>,
     bodies: Arc<Bodies>,
+    outages: Arc<Outages>,
     standing: watch::Receiver<Standing>,
 }
 
 /// Serves until the task is aborted.
-pub(crate) async fn serve(listener: TcpListener, requests: mpsc::Sender<Asked>, standing: watch::Receiver<Standing>) {
-    serve_through(listener, Gate { requests, bodies: Arc::default(), standing }).await;
+pub(crate) async fn serve(
+    listener: TcpListener,
+    requests: mpsc::Sender<Asked>,
+    standing: watch::Receiver<Standing>,
+    outages: Arc<Outages>,
+) {
+    serve_through(listener, Gate { requests, bodies: Arc::default(), outages, standing }).await;
 }
 
 async fn serve_through(listener: TcpListener, gate: Gate) {
@@ -72,6 +79,9 @@ async fn handle(State(gate): State<Gate>, request: HttpRequest) -> Response {
 }
 
 async fn ask(gate: &Gate, request: HttpRequest) -> Result<Answer, Refusal> {
+    if gate.outages.refuses() {
+        return Err(Refusal::http(503, "HTTP 503 Service Unavailable"));
+    }
     let (parts, body) = request.into_parts();
     let has_body = matches!(parts.method, Method::POST | Method::PUT);
     if has_body && !is_json(&parts.headers) {

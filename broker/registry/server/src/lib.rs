@@ -16,11 +16,14 @@
 //! It does not know what a schema is: every decision is made in `tribunal-registry` and `tribunal-registry-node`.
 
 mod http;
+mod outage;
 mod world;
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
+pub use outage::Outages;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 pub use tribunal_registry::TOPIC;
@@ -31,6 +34,7 @@ pub struct Running {
     address: SocketAddr,
     status: watch::Receiver<Status>,
     standing: watch::Receiver<http::Standing>,
+    outages: Arc<Outages>,
     tasks: Vec<tokio::task::JoinHandle<()>>,
 }
 
@@ -68,8 +72,14 @@ impl Running {
             None => given,
         });
         let world = tokio::spawn(world::run(bootstrap, advertised, inbox, report, elections));
-        let http = tokio::spawn(http::serve(listener, requests, standing.clone()));
-        Ok(Running { address, status, standing, tasks: vec![world, http] })
+        let outages = Arc::<Outages>::default();
+        let http = tokio::spawn(http::serve(listener, requests, standing.clone(), outages.clone()));
+        Ok(Running { address, status, standing, outages, tasks: vec![world, http] })
+    }
+
+    /// Its injected outages.
+    pub fn outages(&self) -> &Outages {
+        &self.outages
     }
 
     /// The address at which it listens.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tribunal_host::lock;
 
-use super::RequestFault;
+use super::{RequestFault, RequestLog};
 use crate::Traffic;
 
 /// The number of client ids that are remembered.
@@ -85,6 +85,7 @@ pub struct Network {
     clients: Mutex<HashSet<End>>,
     /// The requests of clients, once somebody has asked for them.
     pub(crate) traffic: OnceLock<Arc<Traffic>>,
+    pub(super) log: OnceLock<Arc<RequestLog>>,
 }
 
 impl Default for Network {
@@ -95,6 +96,7 @@ impl Default for Network {
             clients: Mutex::default(),
             has_others: AtomicBool::default(),
             traffic: OnceLock::new(),
+            log: OnceLock::new(),
         }
     }
 }
@@ -103,6 +105,11 @@ impl Network {
     /// The requests of clients since the first call. Before it nothing is counted.
     pub fn traffic(&self) -> &Traffic {
         self.traffic.get_or_init(Arc::default)
+    }
+
+    /// The log of requests, which begins with the first call.
+    pub fn log(&self) -> &Arc<RequestLog> {
+        self.log.get_or_init(Arc::default)
     }
 
     /// Whether it is certain that no client with this `client.id` has sent a request.

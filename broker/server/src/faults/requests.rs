@@ -4,11 +4,13 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc, oneshot};
 use tribunal_contract::{ConnId, Span, Time};
 use tribunal_host::{lock, wall_clock};
 use tribunal_protocol::{ApiKey, ErrorCode, Message, RequestBody, ResponseBody, Str, Uuid};
 
+use super::log::{Logged, Names, selects};
+use super::partial::part;
 use super::refusal::refuse;
 use super::selectors::{groups, partitions, whole_topics};
 
@@ -33,6 +35,36 @@ pub enum Effect {
     Throttle(Duration),
 }
 
+/// What an [`Effect::Delay`] holds back.
+#[derive(Debug)]
+pub enum Hold {
+    /// The request. It is lost if its sender disconnects meanwhile.
+    Request,
+    /// The response. The request takes effect at once.
+    Response,
+    /// The request, whose sender is disconnected at once. It arrives nevertheless.
+    Disconnected,
+    /// The request, until the receiver of this channel releases it, however long that takes.
+    Until(mpsc::UnboundedSender<Held>),
+}
+
+/// A request that waits in front of a broker. Dropping it closes its connection.
+#[derive(Debug)]
+pub struct Held {
+    /// The broker.
+    pub broker: i32,
+    /// The request.
+    pub request: Logged,
+    pub(crate) release: oneshot::Sender<()>,
+}
+
+impl Held {
+    /// Lets the broker have the request, if both are still there.
+    pub fn release(self) {
+        let _ = self.release.send(());
+    }
+}
+
 /// A fault of some requests of clients. Requests between brokers are never concerned.
 #[derive(Debug)]
 pub struct RequestFault {
@@ -54,6 +86,12 @@ pub struct RequestFault {
     pub times: u64,
     /// What happens to them.
     pub effect: Effect,
+    /// What a delay holds back.
+    pub hold: Hold,
+    /// Whether an error is only for `topic` and `partition`.
+    pub partial: bool,
+    /// The share of the matching requests that count for `nth` and `times`, from 1 to 100.
+    pub percent: u64,
     /// The number of matching requests so far, at all brokers.
     pub matched: AtomicU64,
     /// Notified when the first request is struck.
@@ -81,7 +119,9 @@ pub struct Strike {
 #[derive(Debug, Default)]
 pub(crate) struct Verdict {
     /// How long the request is held back.
-    pub(crate) delay: Duration,
+    pub(crate) delay: Option<Duration>,
+    /// What the broker gets of a request that has failed in part.
+    pub(crate) rest: Option<RequestBody>,
     /// Whether the broker does not get the request.
     pub(crate) dropped: bool,
     /// What takes the place of the answer.
@@ -109,6 +149,8 @@ pub(crate) enum Instead {
     Close,
     /// Another answer.
     Answer(Box<ResponseBody>),
+    /// The broker's response, with these errors in it.
+    Merge(Box<ResponseBody>),
     /// The broker's answer, with this throttle time in milliseconds.
     Throttle(i32),
 }
@@ -126,6 +168,9 @@ impl RequestFault {
             nth: 1,
             times: u64::MAX,
             effect,
+            hold: Hold::Request,
+            partial: false,
+            percent: 100,
             matched: AtomicU64::new(0),
             begun: Notify::new(),
             period: Mutex::default(),
@@ -134,7 +179,7 @@ impl RequestFault {
 
     /// The number of requests that it has struck.
     pub fn struck(&self) -> u64 {
-        self.matched.load(Ordering::Relaxed).saturating_sub(self.nth - 1).min(self.times)
+        self.counted(self.matched.load(Ordering::Relaxed)).saturating_sub(self.nth - 1).min(self.times)
     }
 
     /// Whether it will strike no further request, and holds none back.
@@ -142,51 +187,47 @@ impl RequestFault {
         self.struck() >= self.times && lock(&self.period).is_some_and(|(_, end)| end <= wall_clock())
     }
 
-    /// Whether it strikes this request, which counts as an occurrence if it matches.
-    fn strikes(
-        &self,
-        client_id: Option<&Str>,
-        version: i16,
-        body: &RequestBody,
-        name: &dyn Fn(Uuid) -> Option<Str>,
-    ) -> bool {
-        let matches = self.api == body.api_key()
-            && self.version.is_none_or(|wanted| wanted == version)
-            && self.client_id.as_deref().is_none_or(|wanted| client_id.is_some_and(|id| **id == *wanted))
-            && self.group.as_deref().is_none_or(|wanted| groups(body).iter().any(|group| ***group == *wanted))
-            && self.names_partition(body, name);
-        if !matches {
-            return false;
-        }
-        let number = self.matched.fetch_add(1, Ordering::Relaxed) + 1;
+    /// How many of so many matching requests count.
+    fn counted(&self, matched: u64) -> u64 {
+        (matched * self.percent).div_ceil(100)
+    }
+
+    /// Counts a matching request. Returns whether the fault applies to it.
+    fn occurs(&self) -> bool {
+        let before = self.matched.fetch_add(1, Ordering::Relaxed);
+        let number = self.counted(before + 1);
         if number == self.nth {
             self.begun.notify_one();
         }
-        number >= self.nth && number - self.nth < self.times
-    }
-
-    fn names_partition(&self, body: &RequestBody, name: &dyn Fn(Uuid) -> Option<Str>) -> bool {
-        if self.topic.is_none() && self.partition.is_none() {
-            return true;
-        }
-        partitions(body).into_iter().chain(whole_topics(body)).any(|(topic, id, partitions)| {
-            let topic = if topic.is_empty() { name(id) } else { Some(topic) };
-            self.topic.as_deref().is_none_or(|wanted| topic.is_some_and(|topic| *topic == *wanted))
-                && self.partition.is_none_or(|wanted| partitions.contains(&wanted))
-        })
+        number > self.counted(before) && number >= self.nth && number - self.nth < self.times
     }
 
     /// What happens to a request. `name` gives the names of topics.
     pub(crate) fn judge(
         &self,
-        client_id: Option<&Str>,
+        client_id: &str,
         version: i16,
         body: &RequestBody,
         name: &dyn Fn(Uuid) -> Option<Str>,
+        known: &Names,
     ) -> Option<Verdict> {
-        if !self.strikes(client_id, version, body, name) {
+        let is_selected = |topic: &Str, id: Uuid, partitions: &[i32]| {
+            let topic = if topic.is_empty() { name(id).unwrap_or_default() } else { topic.clone() };
+            self.topic.as_deref().is_none_or(|wanted| selects(wanted, &topic, &known.topics))
+                && self.partition.is_none_or(|wanted| partitions.contains(&wanted))
+        };
+        let names_group = |wanted| groups(body).iter().any(|group| selects(wanted, group, &known.groups));
+        let mut topics = partitions(body).into_iter().chain(whole_topics(body));
+        let matches = self.api == body.api_key()
+            && self.version.is_none_or(|wanted| wanted == version)
+            && self.client_id.as_deref().is_none_or(|wanted| selects(wanted, client_id, &known.clients))
+            && self.group.as_deref().is_none_or(names_group)
+            && ((self.topic.is_none() && self.partition.is_none())
+                || topics.any(|(topic, id, partitions)| is_selected(&topic, id, &partitions)));
+        if !matches || !self.occurs() {
             return None;
         }
+        let side = |selected| part(body, &|topic, id, index| is_selected(topic, id, &[index]) == selected);
         let (now, mut period) = (wall_clock(), lock(&self.period));
         let held = if let Effect::Delay(delay) = self.effect { delay.as_nanos() as u64 } else { 0 };
         period.get_or_insert((now, now)).1 = now + Span::from_nanos(held);
@@ -194,7 +235,16 @@ impl RequestFault {
             Effect::Close { applied } => {
                 Verdict { dropped: !applied, instead: Some(Instead::Close), ..Verdict::default() }
             }
-            Effect::Delay(delay) => Verdict { delay, ..Verdict::default() },
+            Effect::Delay(delay) => {
+                let instead = matches!(self.hold, Hold::Disconnected).then_some(Instead::Close);
+                Verdict { delay: Some(delay), instead, ..Verdict::default() }
+            }
+            Effect::Error { error, applied } if self.partial && side(false).is_some() => {
+                let errors = refuse(&side(true)?, version, error)?;
+                // A fetch changes nothing, and its session must see all of it.
+                let rest = side(false).filter(|_| !applied && self.api != ApiKey::Fetch);
+                Verdict { rest, instead: Some(Instead::Merge(errors.into())), ..Verdict::default() }
+            }
             Effect::Error { error, applied } => {
                 // An API whose errors cannot be told loses its connection, as Kafka does after a wrong request.
                 let answer = refuse(body, version, error).map_or(Instead::Close, |body| Instead::Answer(body.into()));
@@ -222,7 +272,7 @@ mod tests {
     }
 
     fn strikes(fault: &RequestFault, body: &RequestBody) -> bool {
-        fault.judge(Some(&Str::from("app")), 9, body, &|_| None).is_some()
+        fault.judge("app", 9, body, &|_| None, &Names::default()).is_some()
     }
 
     #[test]
@@ -254,6 +304,13 @@ mod tests {
     }
 
     #[test]
+    fn a_share_of_requests_is_evenly_spaced() {
+        let fault = RequestFault { percent: 25, ..RequestFault::new(ApiKey::Produce, Effect::Close { applied: true }) };
+        let hit: Vec<u32> = (0..12).filter(|_| strikes(&fault, &produce("orders", 0))).collect();
+        assert_eq!((hit, fault.struck()), (vec![0, 4, 8], 3));
+    }
+
+    #[test]
     fn a_topic_is_known_by_its_id_too() {
         let RequestBody::Produce(mut request) = produce("", 0) else { panic!("a produce") };
         request.topic_data[0].topic_id = Uuid(7);
@@ -262,6 +319,6 @@ mod tests {
             ..RequestFault::new(ApiKey::Produce, Effect::Delay(Duration::ZERO))
         };
         let name = |id| (id == Uuid(7)).then(|| Str::from("orders"));
-        assert!(fault.judge(None, 13, &request.into(), &name).is_some());
+        assert!(fault.judge("", 13, &request.into(), &name, &Names::default()).is_some());
     }
 }

@@ -129,7 +129,8 @@ impl Session {
             topic_id: same[0].1,
             partitions: same.iter().map(|one| FetchPartition { partition: one.2, ..Default::default() }).collect(),
         });
-        Some(FetchRequest { session_id: fetch.session_id, topics: topics.collect(), ..Default::default() }.into())
+        let (session_id, isolation_level) = (fetch.session_id, fetch.isolation_level);
+        Some(FetchRequest { session_id, isolation_level, topics: topics.collect(), ..Default::default() }.into())
     }
 }
 

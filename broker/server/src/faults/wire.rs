@@ -9,11 +9,19 @@ use rand::RngExt;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tribunal_host::lock;
 use tribunal_protocol::{DecodeError, Frames, RequestBody, Str, Uuid};
 
 use super::network::{End, Links, Network, Slowness};
 use super::selectors::Session;
-use super::{RequestFault, Verdict};
+use super::{Entry, INTERNAL_CLIENT, Logged, Names, RequestFault, Verdict};
+
+/// A fault that applies to a request.
+pub(crate) struct Hit {
+    pub(crate) verdict: Verdict,
+    pub(crate) fault: Arc<RequestFault>,
+    pub(crate) request: Logged,
+}
 
 /// The faults of one connection.
 ///
@@ -39,6 +47,8 @@ pub(crate) struct Wire {
     /// The time until which the last write to a client takes up its bandwidth.
     busy: Option<Instant>,
     session: Session,
+    /// The port of an accepted peer. The request log sees the end of the connection by it.
+    port: Arc<u16>,
 }
 
 /// The maximum number of bytes on their way, unless a single frame is larger. Beyond it nothing more is read, as on a link
@@ -77,6 +87,7 @@ impl Wire {
             network: network.clone(),
             busy: None,
             session: Session::default(),
+            port: Arc::new(unknown.unwrap_or(0)),
         }
     }
 
@@ -196,21 +207,33 @@ impl Wire {
         Ok(arrived)
     }
 
-    /// What happens to a client's request, and the fault that strikes it. `name` gives the names of topics.
+    /// Logs a client's request, and finds the fault that applies to it. `name` gives the names of topics.
     pub(crate) fn judge(
         &mut self,
         client_id: Option<&Str>,
         version: i16,
         body: &RequestBody,
         name: &dyn Fn(Uuid) -> Option<Str>,
-    ) -> Option<(Verdict, Arc<RequestFault>)> {
+    ) -> (Option<Entry>, Option<Hit>) {
         if let RequestBody::Fetch(fetch) = body {
             self.session.note(fetch);
         }
-        self.links.requests.iter().filter(|fault| fault.api == body.api_key()).find_map(|fault| {
-            let in_full = self.session.in_full(body);
-            Some((fault.judge(client_id, version, in_full.as_ref().unwrap_or(body), name)?, fault.clone()))
-        })
+        let (log, client) = (self.network.log.get(), client_id.map_or("", Str::as_str));
+        let mut faults = self.links.requests.iter().filter(|fault| fault.api == body.api_key()).peekable();
+        if (log.is_none() && faults.peek().is_none()) || client == INTERNAL_CLIENT {
+            return (None, None);
+        }
+        let in_full = self.session.in_full(body);
+        let body = in_full.as_ref().unwrap_or(body);
+        let logged = || Logged::of(&self.port, client, body, name);
+        let entry = log.and_then(|log| log.add(logged()));
+        let hit = faults.find_map(|fault| {
+            let names = log.map(|log| lock(&log.names));
+            let verdict = fault.judge(client, version, body, name, names.as_deref().unwrap_or(&Names::default()))?;
+            Some(Hit { verdict, fault: fault.clone(), request: logged() })
+        });
+        entry.iter().filter(|_| hit.is_some()).for_each(Entry::injected);
+        (entry, hit)
     }
 
     /// Waits until the network changes, more may be written or, if one is awaited, a message arrives.

@@ -31,9 +31,9 @@ pub(crate) enum Command {
     /// Runs scenarios at their seeds: the regressions and the catalog, or the files given
     #[command(after_help = EXIT_CODES)]
     Run(RunArgs),
-    /// Searches for failures in generated scenarios, or in the given ones at fresh seeds
+    /// Searches for faults that break your program (after `--`), or generated or given scenarios
     #[command(after_help = EXIT_CODES)]
-    Hunt(HuntArgs),
+    Hunt(Box<HuntArgs>),
     /// Plants a historical Kafka bug, then finds, shrinks, replays and explains the failure
     #[command(after_help = EXIT_CODES)]
     Demo(DemoArgs),
@@ -73,7 +73,7 @@ pub(crate) enum Command {
     /// Measures the speed of the simulator, and compares it with others
     Bench(BenchArgs),
     /// Starts real brokers that any Kafka client can use, until Ctrl-C
-    Serve(ServeArgs),
+    Serve(Box<ServeArgs>),
     /// Starts a schema registry with Confluent's REST API on an existing cluster, until Ctrl-C
     #[cfg(feature = "registry")]
     Registry(RegistryArgs),

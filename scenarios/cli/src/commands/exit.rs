@@ -28,7 +28,7 @@ exits! {
     NothingSelected = 4, "nothing was selected";
     BadFile = 96, "a bad scenario or plan file";
     Violation = 100, "a violation, or a scenario that missed its expectations";
-    CommandFailed = 110, "the command of `serve` failed";
+    CommandFailed = 110, "the command of `serve` or `hunt` failed";
     Inconclusive = 120, "inconclusive: a limit was reached";
     NotDeterministic = 121, "not deterministic";
     NotReproduced = 122, "the replay did not reproduce the run";

@@ -23,7 +23,7 @@ use super::select::{self, Selection, Wrong};
 use super::{Exit, complain, hunt_text, json, print, say_error};
 
 /// The default budget of a hunt without seeds and budget.
-const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
+pub(super) const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
 /// The number of seeds of a hunt without seeds. No budget lasts for so many.
 const MANY: u64 = 1 << 32;
 
@@ -182,14 +182,14 @@ fn options(args: &HuntArgs, folder: &Path) -> HuntOptions {
 }
 
 /// Seeds that very likely no earlier hunt has used.
-fn fresh_seeds() -> Seeds {
+pub(super) fn fresh_seeds() -> Seeds {
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let start = seconds << 20;
     Seeds { start, end: start + MANY }
 }
 
 /// The folder for runs, and the file for the record. A path that ends in `.json` or `.jsonl` is the file.
-fn places(out: Option<&Path>) -> (PathBuf, PathBuf) {
+pub(super) fn places(out: Option<&Path>) -> (PathBuf, PathBuf) {
     match out {
         Some(file) if file.extension().is_some_and(|end| end == "json" || end == "jsonl") => {
             (file.with_extension("runs"), file.to_owned())

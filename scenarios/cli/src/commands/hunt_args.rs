@@ -4,26 +4,30 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 
 use super::args::{HowArgs, OutputArgs, parse_count};
+use super::hunt_program::ProgramArgs;
 use tribunal_language::{Seeds, parse_seed, parse_seeds, parse_span};
 use tribunal_model::Property;
 
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("live").args(["scenario", "command"]).multiple(true)
+    .conflicts_with_all(["paths", "never", "check_determinism", "check_refinement"]))]
+#[command(group = ArgGroup::new("divisible").args(["seeds", "scenario", "command"]).multiple(true))]
 pub(crate) struct HuntArgs {
     /// Scenario files, folders of them, or built-in names [default: scenarios generated from the seed]
     pub(crate) paths: Vec<PathBuf>,
     /// These seeds, the end not included [default: from a number taken from the clock]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
     pub(crate) seeds: Option<Seeds>,
-    /// One shard of the seeds, such as hash:1/4. Give every shard the same seeds, and `merge` them afterwards
-    #[arg(long, value_name = "hash:M/N", value_parser = parse_part, requires = "seeds", help_heading = "Selection")]
+    /// One shard of the seeds or of a program's faults, such as hash:1/4. Give every shard the same seeds, and `merge` them afterwards
+    #[arg(long, value_name = "hash:M/N", value_parser = parse_part, requires = "divisible", help_heading = "Selection")]
     pub(crate) partition: Option<Part>,
     /// Time limit, such as 5m [default: 60s without --seeds]
     #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Running")]
     pub(crate) budget: Option<Duration>,
-    /// Number of runs at a time [default: one for each core]; results do not depend on it
+    /// Number of runs at a time [default: one for each core; 1 for your own program]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
     /// Fail runs that violate this property, even if their scenario does not name it; `list properties` has the names
@@ -42,10 +46,12 @@ pub(crate) struct HuntArgs {
     pub(crate) how: HowArgs,
     #[command(flatten)]
     pub(crate) machines: MachineArgs,
+    #[command(flatten)]
+    pub(crate) program: ProgramArgs,
 }
 
 /// Output for other programs.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct MachineArgs {
     /// Write JUnit XML to this file
     #[arg(long, value_name = "FILE", help_heading = "Output")]
@@ -124,9 +130,9 @@ fn parse_part(text: &str) -> Result<Part, String> {
     }
 }
 
-fn parse_budget(text: &str) -> Result<Duration, String> {
+pub(super) fn parse_budget(text: &str) -> Result<Duration, String> {
     match parse_span(text)?.as_nanos() {
-        0 => Err("the budget must be more than 0".into()),
+        0 => Err("the time must be more than 0".into()),
         nanos => Ok(Duration::from_nanos(nanos)),
     }
 }

@@ -14,6 +14,10 @@ use super::{Exit, print, say_error};
 /// are reported.
 pub(super) fn merge(args: &MergeArgs) -> Exit {
     let output = args.output;
+    let out = args.out.clone().unwrap_or_else(|| Path::new(DEFAULT_OUT).join("hunt/merged.json"));
+    if let Some(exit) = super::hunt_program::merge(args, &out) {
+        return exit;
+    }
     let mut whole: Option<(HuntRecord, PathBuf)> = None;
     let mut complete = true;
     for shard in &args.shards {
@@ -57,7 +61,6 @@ pub(super) fn merge(args: &MergeArgs) -> Exit {
         }
         return Exit::BadFile;
     }
-    let out = args.out.clone().unwrap_or_else(|| Path::new(DEFAULT_OUT).join("hunt/merged.json"));
     let folder = out.parent().map_or(Ok(()), std::fs::create_dir_all);
     let written = folder.map_err(|error| error.to_string());
     let written = written.and_then(|()| whole.write(&out).map_err(|error| error.to_string()));

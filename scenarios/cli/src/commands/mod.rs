@@ -11,6 +11,7 @@ mod exit;
 mod explain;
 mod hunt;
 mod hunt_args;
+mod hunt_program;
 mod hunt_text;
 mod init;
 mod json;
@@ -19,6 +20,7 @@ mod lookup_args;
 mod manual;
 mod merge;
 mod other_build;
+mod program;
 mod recording;
 mod reference;
 #[cfg(feature = "registry")]
@@ -74,6 +76,7 @@ pub fn main(world: Option<&dyn World>) -> ExitCode {
         Command::Demo(args) => demo::demo(&args, world),
         Command::Diff(args) => diff::diff(&args, world),
         Command::Explain(args) => explain::explain(&args),
+        Command::Hunt(args) if args.program.is_given() => hunt_program::hunt(&args),
         Command::Hunt(args) => hunt::hunt(&args, world),
         Command::Init(args) => init::init(&args),
         Command::List(args) => list::list(args),

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use tribunal_reports::compare::Comparison;
+use tribunal_reports::program_hunt::ProgramHunt;
 use tribunal_reports::{Format, ReportError, ReportOptions, RunFolder, hunt_file, write_hunt_page, write_report};
 
 use super::args::{DEFAULT_OUT, ExportArgs, ExportFormat, MessageFormat, OutputArgs, ReportArgs};
@@ -27,9 +28,15 @@ pub(super) fn report(args: &ReportArgs) -> Exit {
         return told(Comparison::of_runs(&runs).and_then(|all| all.write(&out, options)), args.output);
     }
     for run in &runs {
-        let written = match hunt_file(run) {
-            Some(hunt) => write_hunt_page(&hunt, options),
-            None => RunFolder::open(run).and_then(|folder| write_report(&folder, options)),
+        let page = ProgramHunt::read(run).map(|record| record?.write_page(run));
+        let written = match (page, hunt_file(run)) {
+            (Some(Ok(page)), _) => Ok(page),
+            (Some(Err(why)), _) => {
+                say_error(why, args.output);
+                return Exit::BadFile;
+            }
+            (None, Some(hunt)) => write_hunt_page(&hunt, options),
+            (None, None) => RunFolder::open(run).and_then(|folder| write_report(&folder, options)),
         };
         let exit = told(written, args.output);
         if exit != Exit::AllHeld {

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 use tracing_subscriber::EnvFilter;
 use tribunal_language::nearest::nearest;
-use tribunal_live::Script;
+use tribunal_live::{Reaper, Script};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_server::settings::{self, WrongSetting};
 use tribunal_server::{ClusterConfig, Member};
@@ -18,7 +18,7 @@ use tribunal_server::{ClusterConfig, Member};
 use super::args::{MessageFormat, OutputArgs, distinct};
 use super::select::Wrong;
 use super::serve_args::{Advertised, RecordKeep, RecordValues, ServeArgs, listen_address};
-use super::serving::run;
+use super::serving::{Results, run};
 use super::{Exit, ci, recording};
 
 /// A second signal within this time counts as the same press, because terminals, npm and `timeout` send signals twice.
@@ -69,6 +69,10 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
         Ok(script) => script,
         Err(wrong) => return args.machines.refuse("serve", &Wrong::File(wrong), HUMAN),
     };
+    let args = &with_flags_of(script.as_ref(), args);
+    let supervises =
+        script.as_ref().map(Script::live).is_some_and(|live| !live.apps.is_empty() || live.serve.timeout.is_some());
+    let _reaper = supervises.then(|| Reaper::install(args.observed.is_some()));
     let mut config = match config(args, script.as_ref(), &data) {
         Ok(config) => config,
         Err(wrong) => return fail(Exit::Usage, wrong),
@@ -95,17 +99,41 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
     }
     let recording = config.recording.clone();
     let name = script.as_ref().map_or("serve".to_owned(), |script| script.plan.scenario.clone());
-    let mut text = String::new();
-    let exit = runtime.block_on(run(args, config, script, started, &mut text));
+    let mut results = Results::default();
+    let exit = runtime.block_on(run(args, config, script, started, &mut results));
+    if let Some(path) = &args.observed
+        && let Err(error) = std::fs::write(path, super::line(&results.observed))
+    {
+        return fail(Exit::Failed, format!("{}: {error}", path.display()));
+    }
     if let (Some(recording), Some(folder)) = (recording, &args.record) {
         eprintln!("{}", recording::told(&recording, folder));
     }
-    let mut case = ci::case(&name, exit, &text);
+    let mut case = ci::case(&name, exit, &results.text);
     case.time = Some(started.elapsed());
     if let Some(failure) = &mut case.failure {
         failure.file = args.scenario.as_ref().map(|path| path.display().to_string());
     }
     args.machines.finish("serve", vec![case], exit, HUMAN)
+}
+
+/// The flags, with those that the scenario keeps in `[serve]`. The command line wins.
+fn with_flags_of(script: Option<&Script>, args: &ServeArgs) -> ServeArgs {
+    let mut args = args.clone();
+    let Some(script) = script else { return args };
+    let (live, any_port) = (script.live(), SocketAddr::from(([127, 0, 0, 1], 0)));
+    let more: Vec<_> =
+        script.created().into_iter().filter(|topic| args.create.iter().all(|own| own.name != topic.name)).collect();
+    args.create.extend(more);
+    args.settings.splice(..0, live.serve.config.iter().flatten().cloned());
+    if live.serve.attach == Some(true) {
+        args.console.get_or_insert(any_port);
+    }
+    #[cfg(feature = "registry")]
+    if live.serve.registry == Some(true) || !live.outages.is_empty() {
+        args.registry.get_or_insert(any_port);
+    }
+    args
 }
 
 /// Refuses an address that other machines can reach, unless that is allowed.

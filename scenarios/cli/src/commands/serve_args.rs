@@ -11,7 +11,7 @@ use tribunal_server::admin::NewTopic;
 
 use super::hunt_args::MachineArgs;
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct ServeArgs {
     /// Brokers in this process, each with its own port, folder and vote in the controller quorum
     #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u16).range(1..=9))]
@@ -89,6 +89,9 @@ pub(crate) struct ServeArgs {
     pub(crate) log: Option<String>,
     #[command(flatten)]
     pub(crate) machines: MachineArgs,
+    /// For `hunt`: the file for what this trial has observed
+    #[arg(long, hide = true, requires = "scenario")]
+    pub(crate) observed: Option<PathBuf>,
     /// Run only this broker in this process; --peers names the others
     #[arg(long, value_name = "ID", requires = "peers", conflicts_with = "brokers", help_heading = "Several processes")]
     pub(crate) node_id: Option<i32>,

@@ -1,23 +1,20 @@
 //! The cluster of `tribunal serve` from its start to its end.
 
-use std::ffi::OsString;
-use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
-use tokio::process::{Child, Command};
-use tribunal_live::{Console, Dock, Judges, Script, Verdict};
+use tribunal_live::hunt::{Ending, Observed};
+use tribunal_live::{Console, Dock, Environment, Judges, Script, Verdict};
 use tribunal_server::admin::{create, create_topics};
 use tribunal_server::{Cluster, ClusterConfig};
 use tribunal_world::creatable_topic;
 
+use super::program::Program;
 use super::serve::{Signals, fail};
 use super::serve_args::ServeArgs;
 use super::{Exit, print};
 
 /// The time in which the brokers must find each other. With several processes, the others may be started by hand.
 const READY_WITHIN: Duration = Duration::from_secs(30);
-/// The time that the command has to end after a signal, before it is killed.
-const LAST_WORDS: Duration = Duration::from_secs(5);
 
 /// A cluster that is ready.
 enum Served {
@@ -27,22 +24,22 @@ enum Served {
     Plain(Cluster),
 }
 
-/// The reason to stop.
-enum Ended {
-    Broker(String),
-    Command(std::io::Result<ExitStatus>),
-    Registry(String),
-    /// A signal, and whether the command has to be told of it.
-    Signal(bool),
+/// What a run has shown, for other programs.
+#[derive(Default)]
+pub(super) struct Results {
+    /// The verdict as it was printed.
+    pub(super) text: String,
+    /// For `--observed`.
+    pub(super) observed: Observed,
 }
 
-/// Starts the brokers, and serves until a signal, the end of the command, or a failure. `text` gets the verdict.
+/// Starts the brokers, and serves until a signal, the end of the command, or a failure.
 pub(super) async fn run(
     args: &ServeArgs,
     mut config: ClusterConfig,
     script: Option<Script>,
     started: Instant,
-    text: &mut String,
+    results: &mut Results,
 ) -> Exit {
     let mut signals = match Signals::new() {
         Ok(signals) => signals,
@@ -66,7 +63,7 @@ pub(super) async fn run(
         Ok(registry) => registry,
         Err(error) => {
             let exit = fail(Exit::Failed, error);
-            return stop(Served::Plain(cluster), args, &mut signals, exit, text).await;
+            return stop(Served::Plain(cluster), args, &mut signals, exit, results).await;
         }
     };
     let console = match args.console {
@@ -76,12 +73,19 @@ pub(super) async fn run(
             Err(error) => {
                 let exit =
                     fail(Exit::Failed, format!("the console cannot listen on {listen}: {error}; choose another"));
-                return stop(Served::Plain(cluster), args, &mut signals, exit, text).await;
+                return stop(Served::Plain(cluster), args, &mut signals, exit, results).await;
             }
         },
     };
     announce(args, &cluster, registry.as_ref(), console.as_ref(), started);
-    let bootstrap = cluster.bootstrap();
+    let attaches = script.as_ref().is_some_and(|script| script.live().serve.attach == Some(true));
+    let environment = environment(&cluster, registry.as_ref(), console.as_ref().filter(|_| attaches));
+    #[cfg(feature = "registry")]
+    for outage in script.iter().flat_map(|script| &script.live().outages) {
+        registry
+            .iter()
+            .for_each(|registry| registry.outages().plan(outage.nth, Duration::from_nanos(outage.lasts.as_nanos())));
+    }
     let mut served = match (judges, &script) {
         (Some(judges), Some(script)) => {
             script.left_out.iter().for_each(|what| eprintln!("left out: {what}"));
@@ -93,53 +97,49 @@ pub(super) async fn run(
         }
         _ => Served::Plain(cluster),
     };
-    let mut command = match spawn(&args.command, &bootstrap) {
-        Ok(command) => command,
-        Err(why) => {
-            let exit = fail(Exit::Usage, why);
-            return stop(served, args, &mut signals, exit, text).await;
-        }
+    let (began, is_trial) = (Instant::now(), args.observed.is_some());
+    let timeout = script.as_ref().and_then(|script| script.live().serve.timeout);
+    let timeout = timeout.map(|timeout| Duration::from_nanos(timeout.as_nanos()));
+    let hang = served.dock().zip(timeout).map(|(dock, timeout)| (dock.hang(timeout), timeout));
+    let hung = async {
+        let Some((hang, timeout)) = hang else { return std::future::pending().await };
+        hang.await;
+        Ending::Hung(format!("the program hangs: it did not end within {timeout:?}"))
     };
-    let ended = tokio::select! {
-        told = signals.next() => Ended::Signal(told),
-        why = failed(registry.as_ref()) => Ended::Registry(why),
-        why = served.failed() => Ended::Broker(why),
-        status = finished(command.as_mut()) => Ended::Command(status),
-    };
-    let exit = match ended {
-        Ended::Broker(why) => fail(Exit::Failed, why),
-        Ended::Command(status) => result(status),
-        Ended::Registry(why) => fail(Exit::Failed, format!("the registry has ended: {why}")),
-        Ended::Signal(tell) => match &mut command {
-            Some(command) => end(command, tell).await,
-            None => Exit::AllHeld,
+    let ending = match Program::start(&args.command, served.dock(), &environment, is_trial) {
+        Err(why) => Ok(Ending::NotStarted(why)),
+        Ok(mut program) => tokio::select! {
+            pass_on = signals.next() => if is_trial { Ok(Ending::Aborted) } else { program.interrupt(pass_on).await },
+            why = failed(registry.as_ref()) => Err(format!("the registry has ended: {why}")),
+            why = served.failed() => Err(why),
+            ending = program.finished() => ending,
+            ending = hung => Ok(ending),
         },
     };
-    // A command that still runs is killed when it is dropped.
-    drop(command);
-    stop(served, args, &mut signals, exit, text).await
+    let exit = match &ending {
+        Ok(Ending::Passed | Ending::Aborted) => Exit::AllHeld,
+        Ok(Ending::Failed(why) | Ending::Hung(why)) => {
+            results.text = format!("{why}\n");
+            fail(Exit::CommandFailed, why)
+        }
+        Ok(Ending::NotStarted(why)) => fail(Exit::Usage, why),
+        Err(why) => fail(Exit::Failed, why),
+    };
+    if let Some(dock) = served.dock() {
+        #[cfg(feature = "registry")]
+        dock.count_registry_requests(registry.as_ref().map_or(0, |registry| registry.outages().requests()));
+        if is_trial {
+            results.observed = dock.observed(began, ending.unwrap_or_default());
+        }
+    }
+    stop(served, args, &mut signals, exit, results).await
 }
 
-/// Lets the command end after a signal. Ctrl-C has reached it too, SIGTERM has to be passed on.
-async fn end(command: &mut Child, tell: bool) -> Exit {
-    let id = command.id().and_then(|id| rustix::process::Pid::from_raw(id.try_into().ok()?));
-    if let Some(id) = id.filter(|_| tell) {
-        // A command that has ended meanwhile needs no signal.
-        let _ = rustix::process::kill_process(id, rustix::process::Signal::TERM);
-    }
-    match tokio::time::timeout(LAST_WORDS, command.wait()).await {
-        Ok(status) => result(status),
-        Err(_) => fail(Exit::CommandFailed, format!("the command did not end within {LAST_WORDS:?} and was killed")),
-    }
-}
-
-/// What the end of the command means.
-fn result(status: std::io::Result<ExitStatus>) -> Exit {
-    match status {
-        Ok(status) if status.success() => Exit::AllHeld,
-        Ok(status) => fail(Exit::CommandFailed, format!("the command has failed: {status}")),
-        Err(error) => fail(Exit::Failed, format!("cannot wait for the command: {error}")),
-    }
+/// The variables that tell the program where the cluster is.
+fn environment(cluster: &Cluster, registry: Option<&Registry>, console: Option<&Console>) -> Environment {
+    let brokers = ["KAFKA_BOOTSTRAP_SERVERS", "TRIBUNAL_BOOTSTRAP"].map(|name| (name, cluster.bootstrap()));
+    let registry = registry.map(|registry| ("SCHEMA_REGISTRY_URL", format!("http://{}", registry.address())));
+    brokers.into_iter().chain(registry).chain(console.map(|console| ("TRIBUNAL_CONSOLE", console.url()))).collect()
 }
 
 /// Waits until the cluster is ready and has its topics.
@@ -177,29 +177,17 @@ fn announce(
     let url = url.unwrap_or_default();
     let page = console.map(|console| format!(", console={}", console.url())).unwrap_or_default();
     let line = format!("ready: {what} in {took:.2} s, bootstrap.servers={}{url}{page}\n", cluster.bootstrap());
-    match args.command.is_empty() {
+    match args.command.is_empty() && args.observed.is_none() {
         true => print(&line),
         false => eprint!("{line}"),
     }
 }
 
-/// Starts the command, if there is one.
-fn spawn(command: &[OsString], bootstrap: &str) -> Result<Option<Child>, String> {
-    let [program, arguments @ ..] = command else { return Ok(None) };
-    let mut command = Command::new(program);
-    command.args(arguments).env("KAFKA_BOOTSTRAP_SERVERS", bootstrap).env("TRIBUNAL_BOOTSTRAP", bootstrap);
-    let child = command.kill_on_drop(true).spawn();
-    child.map(Some).map_err(|error| format!("cannot run {}: {error}", program.display()))
-}
-
-async fn finished(command: Option<&mut Child>) -> std::io::Result<ExitStatus> {
-    match command {
-        Some(command) => command.wait().await,
-        None => std::future::pending().await,
-    }
-}
-
 impl Served {
+    fn dock(&mut self) -> Option<&mut Dock> {
+        if let Served::Docked(dock) = self { Some(dock) } else { None }
+    }
+
     /// Performs the faults, and waits until a broker ends that was not told to. Returns its id and the reason.
     async fn failed(&mut self) -> String {
         match self {
@@ -214,7 +202,7 @@ impl Served {
 
 /// Ends the cluster. Temporary data is dropped, other data is closed in order. `exit` is the result so far; a broken promise
 /// counts more.
-async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exit, text: &mut String) -> Exit {
+async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exit, results: &mut Results) -> Exit {
     let keeps_data = args.data.is_some();
     if keeps_data {
         eprintln!("stopping: logs are closed; Ctrl-C again ends at once");
@@ -235,7 +223,7 @@ async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exi
     let unclosed = "logs were not closed and will be checked at the next start";
     tokio::select! {
         (killed, verdict) = stopped => {
-            let exit = verdict.filter(|verdict| verdict.judged).map_or(exit, |verdict| judge(&verdict, exit, text));
+            let exit = verdict.filter(|verdict| verdict.judged).map_or(exit, |verdict| judge(&verdict, exit, results));
             match killed.is_empty() {
                 true => exit,
                 false => fail(Exit::Failed, format!("brokers {killed:?} did not end in time: their {unclosed}")),
@@ -246,8 +234,14 @@ async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exi
 }
 
 /// Says what a scenario has shown. `exit` is the result of everything else.
-fn judge(verdict: &Verdict, exit: Exit, text: &mut String) -> Exit {
-    let mut say = |line: String| *text += &format!("{line}\n");
+fn judge(verdict: &Verdict, exit: Exit, results: &mut Results) -> Exit {
+    let unmet =
+        verdict.missing.iter().filter(|_| exit == Exit::AllHeld).map(|what| ("expect".to_owned(), what.clone()));
+    results.observed.violations = verdict.violations.iter().cloned().chain(unmet).collect();
+    let mut say = |line: String| {
+        eprintln!("{line}");
+        results.text += &format!("{line}\n");
+    };
     for (property, sentence) in &verdict.violations {
         say(format!("VIOLATION {property}: {sentence}"));
     }
@@ -258,13 +252,12 @@ fn judge(verdict: &Verdict, exit: Exit, text: &mut String) -> Exit {
     let faults = if struck == 1 { "1 fault".to_owned() } else { format!("{struck} faults") };
     let allowed = if verdict.allowed > 0 { format!(", {} allowed violations", verdict.allowed) } else { String::new() };
     let (word, held, exit) = match exit {
-        _ if !verdict.violations.is_empty() => ("FAIL", "a promise of the brokers broke", Exit::Violation),
+        _ if !verdict.violations.is_empty() => ("FAIL", "a property was violated", Exit::Violation),
         Exit::AllHeld if !verdict.missing.is_empty() => ("FAIL", "the run did not show what it must", Exit::Violation),
         Exit::AllHeld => ("PASS", "every promise of the brokers held", exit),
         _ => ("FAIL", "every promise of the brokers held, but see the error above", exit),
     };
     say(format!("{word} {faults}, {held}{allowed}"));
-    eprint!("{text}");
     exit
 }
 

@@ -277,7 +277,7 @@ fn impossible_hunts_are_refused_with_the_reason() {
         (&["hunt", "--partition", "hash:1/4"], 2, "--seeds"),
         (&["hunt", "--seeds", "0..9", "--partition", "hash:5/4"], 2, "parts are counted from 1 to 4"),
         (&["hunt", "--budget", "5"], 2, "needs a unit"),
-        (&["hunt", "--budget", "0s"], 2, "the budget must be more than 0"),
+        (&["hunt", "--budget", "0s"], 2, "the time must be more than 0"),
         (&["hunt", "--bug", "KIP-100"], 2, "did you mean KIP-101?"),
         (&["merge", "nowhere.json"], 96, "nowhere.json"),
     ];

@@ -15,6 +15,7 @@ mod markdown_links;
 mod newcomer;
 mod pipelines;
 mod processes;
+mod program_hunts;
 mod recordings;
 mod serve;
 mod support;

@@ -95,7 +95,10 @@ fn check_condition(cx: &mut Context, setup: &Setup<'_>, path: &str, condition: &
 fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action) {
     let at = |key: &str| format!("{path}.{}.{key}", action.name());
     let beside = |key: &str| format!("{path}.{key}");
-    check_apps(cx, path, action);
+    // A process of `[[app]]` shuts down by SIGTERM.
+    if !(cx.has("app[0]") && matches!(action, Action::Shutdown { .. })) {
+        check_apps(cx, path, action);
+    }
     match action {
         Action::AlterTopic(alter) => {
             known_topic(cx, setup, &at("topic"), &alter.topic);

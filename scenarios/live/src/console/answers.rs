@@ -27,6 +27,10 @@ impl Dock {
                 }
                 let _ = answer.send(done);
             }
+            Ask::Attach(flags, answer) => {
+                let prepared = self.attach(&flags);
+                tokio::spawn(async move { answer.send(async { prepared?.await }.await) });
+            }
             Ask::Heal(Some(fault), answer) => {
                 let _ = answer.send(self.end(fault));
             }
@@ -93,6 +97,9 @@ impl Dock {
         match &script.plan.faults[..] {
             [fault] if fault.after.0 > 0 => Err("a fault of the console strikes at once: leave out `after`".to_owned()),
             [fault] if matches!(fault.trigger, Trigger::At(at) if at.0 == 0) => {
+                if let [(_, request, options)] = &script.live().requests[..] {
+                    return Ok(self.arm(request, options).1);
+                }
                 let chance = rand::random();
                 self.act(&fault.action, None, chance)
             }

@@ -105,6 +105,13 @@ async fn answer(desk: &Desk, request: Request) -> Result<Response, Refusal> {
             let done = desk.ask(|answer| Ask::Inject(keys, answer)).await?.map_err(wrong)?;
             Ok(as_json(StatusCode::OK, &json!({ "done": done })))
         }
+        (&Method::POST, "/attach") => {
+            let wrong = |why: String| (StatusCode::BAD_REQUEST, why);
+            let flags = to_bytes(body, MAX_BODY).await.ok().and_then(|body| serde_json::from_slice(&body).ok());
+            let flags = flags.ok_or_else(|| wrong("send the flags of `serve` as a JSON array of strings".into()))?;
+            desk.ask(|answer| Ask::Attach(flags, answer)).await?.map_err(wrong)?;
+            Ok(as_json(StatusCode::OK, &json!({ "done": "attached" })))
+        }
         (&Method::DELETE, "/faults") => {
             desk.ask(|answer| Ask::Heal(None, answer)).await?;
             Ok(as_json(StatusCode::OK, &json!({ "done": "every fault has ended" })))
@@ -118,7 +125,7 @@ async fn answer(desk: &Desk, request: Request) -> Result<Response, Refusal> {
             }
         }
         _ => {
-            let known = "there are GET /, /state, /metrics and /wait, POST /faults, and DELETE /faults and /faults/N";
+            let known = "there are GET /, /state, /metrics and /wait, POST /faults and /attach, and DELETE /faults and /faults/N";
             Err((StatusCode::NOT_FOUND, known.to_owned()))
         }
     }

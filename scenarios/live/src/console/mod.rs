@@ -6,6 +6,7 @@
 //! | `GET /state` | brokers, topics, groups, transactions, requests, faults, the recording and what happened, as JSON |
 //! | `GET /metrics` | the same for Prometheus, under the names of Kafka's exporters |
 //! | `POST /faults` | a fault begins: the keys of a `[[fault]]`, as TOML or as a JSON object |
+//! | `POST /attach` | a test helper's topics are created: its flags of `serve`, as a JSON array |
 //! | `DELETE /faults/N` | fault N ends |
 //! | `DELETE /faults` | every fault ends, and brokers that are down start |
 //! | `GET /wait?until=…&within=10s` | the answer comes once a condition holds, or with status 408 |
@@ -19,6 +20,7 @@
 //! | the page | `page.html` |
 
 mod answers;
+mod attach;
 mod guard;
 mod http;
 mod metrics;
@@ -36,6 +38,8 @@ pub(crate) enum Ask {
     Look(oneshot::Sender<State>),
     /// Let a fault begin, given by the keys of its table.
     Inject(String, oneshot::Sender<Result<String, String>>),
+    /// Prepare for a test that has these flags of `serve`.
+    Attach(Vec<String>, oneshot::Sender<Result<(), String>>),
     /// End a fault, or all of them.
     Heal(Option<u64>, oneshot::Sender<bool>),
 }

@@ -21,6 +21,8 @@ mod sends;
 mod tests;
 mod wires;
 
+pub(crate) use polls::visible;
+
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -69,7 +69,7 @@ impl Polls {
 
 /// The batches of an answer from the fetch offset on, and the next fetch offset. A reader of committed records leaves out
 /// the transactions that the answer lists as aborted, each up to its marker (KIP-98).
-fn visible(data: &PartitionData, from: i64, committed: bool) -> (Vec<Batch>, i64) {
+pub(crate) fn visible(data: &PartitionData, from: i64, committed: bool) -> (Vec<Batch>, i64) {
     let aborted = data.aborted_transactions.iter().flatten().filter(|_| committed);
     let mut aborted: BTreeSet<(i64, i64)> = aborted.map(|one| (one.producer_id, one.first_offset)).collect();
     let (mut found, mut next) = (Vec::new(), from);

@@ -195,6 +195,13 @@ impl Machine for ProducerApp {
         _: &mut D,
         fx: &mut F,
     ) {
+        self.handle(now, event, fx);
+    }
+}
+
+impl ProducerApp {
+    /// One step, for a world without a disk.
+    pub fn handle<F: Effects<Message, Obs>>(&mut self, now: Time, event: Event<Message, ProducerInput>, fx: &mut F) {
         let io = &mut ClientIo { now, fx };
         match self.producer.handle(event, io) {
             Some(Event::Start) => {

@@ -19,7 +19,7 @@ async fn start(bodies: Arc<Bodies>) -> SocketAddr {
     let address = listener.local_addr().unwrap();
     let (requests, mut inbox) = mpsc::channel::<Asked>(1);
     let (_, standing) = watch::channel(Standing::new());
-    tokio::spawn(super::serve_through(listener, Gate { requests, bodies, standing }));
+    tokio::spawn(super::serve_through(listener, Gate { requests, bodies, outages: Default::default(), standing }));
     tokio::spawn(async move {
         while let Some((_, answer)) = inbox.recv().await {
             let _ = answer.send(Answer { status: 200, body: "{}".into() });

@@ -1,0 +1,227 @@
+//! The record of a hunt in a user's program: `hunt.json` with `"kind": "program"`.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::fs;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use crate::cases::{Case, Failure, Suite};
+
+const KIND: &str = "program";
+const FORMAT: u32 = 1;
+
+/// What a hunt has tried and found.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct ProgramHunt {
+    kind: String,
+    format: u32,
+    /// The build that hunted.
+    pub tribunal: String,
+    /// The command, or the scenario of a service.
+    pub subject: String,
+    /// The parts that it covers: each one's number from 1, and the number of parts.
+    pub parts: BTreeSet<(u64, u64)>,
+    /// The time of the slowest run without faults, in seconds.
+    pub healthy_s: f64,
+    /// The time of the hunt, or of its slowest part, in seconds.
+    pub wall_s: f64,
+    /// Each kind of request of a run without faults, with its count.
+    pub traffic: Vec<(String, usize)>,
+    /// Every schedule that was enumerated: in the order of the trials, and then those left out.
+    pub attempts: Vec<Attempt>,
+    /// The distinct failures.
+    pub findings: Vec<Finding>,
+    /// Why the hunt could not go on, if it could not.
+    pub problem: Option<String>,
+}
+
+/// One schedule of faults.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Attempt {
+    /// The request that each fault is aimed at, and what happens to it.
+    pub faults: Vec<(String, String)>,
+    /// What came of it.
+    pub outcome: Outcome,
+    /// Details; may be empty.
+    pub note: String,
+    /// The time of the program, in seconds.
+    pub program_s: f64,
+    /// The time around the program, in seconds: start, checks and removal of the cluster.
+    pub overhead_s: f64,
+}
+
+/// What came of a schedule.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    /// The program survived every fault.
+    Passed,
+    /// It is a finding, or a duplicate of one.
+    Failed,
+    /// The program failed, but not in most repeats.
+    Unconfirmed,
+    /// The program gave up while its client was waiting out a timeout.
+    Waiting,
+    /// A fault's request never came, so the trial is no coverage.
+    NotInjected,
+    /// It was not run.
+    LeftOut,
+}
+
+impl Outcome {
+    /// Its name in text.
+    pub fn name(self) -> &'static str {
+        match self {
+            Outcome::Passed => "passed",
+            Outcome::Failed => "failed",
+            Outcome::Unconfirmed => "unconfirmed",
+            Outcome::Waiting => "waiting out a timeout",
+            Outcome::NotInjected => "not injected",
+            Outcome::LeftOut => "left out",
+        }
+    }
+}
+
+/// A confirmed failure.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Finding {
+    /// What its duplicates have in common.
+    pub signature: String,
+    /// The violated property. `None` if the command failed or hung.
+    pub property: Option<String>,
+    /// The failure in a sentence.
+    pub detail: String,
+    /// The faults that are left after shrinking, as in [`Attempt::faults`].
+    pub faults: Vec<(String, String)>,
+    /// The number of runs that failed, and the number of runs.
+    pub reproduced: (u32, u32),
+    /// The client's requests after the first fault.
+    pub next: Vec<String>,
+    /// The end of the program's output.
+    pub output: String,
+    /// Settings and habits that the requests point to.
+    pub remedies: Vec<String>,
+    /// The saved scenario.
+    pub scenario: String,
+    /// The command that runs it.
+    pub replay: String,
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        /// The page and the record have more.
+        const OUTPUT_LINES: usize = 12;
+        writeln!(f, "FAIL {}, reproduced {} of {}", self.detail, self.reproduced.0, self.reproduced.1)?;
+        self.faults.iter().try_for_each(|(request, fault)| writeln!(f, "  fault:  {fault} at {request}"))?;
+        self.next.iter().try_for_each(|step| writeln!(f, "  then:   {step}"))?;
+        let skipped = self.output.lines().count().saturating_sub(OUTPUT_LINES);
+        self.output.lines().skip(skipped).try_for_each(|line| writeln!(f, "  | {line}"))?;
+        self.remedies.iter().try_for_each(|remedy| writeln!(f, "  remedy: {remedy}"))?;
+        writeln!(f, "  replay: {}", self.replay)
+    }
+}
+
+impl ProgramHunt {
+    /// An empty record of one part.
+    pub fn new(tribunal: &str, subject: String, part: (u64, u64)) -> ProgramHunt {
+        let tribunal = tribunal.to_owned();
+        ProgramHunt { kind: KIND.into(), format: FORMAT, tribunal, subject, parts: [part].into(), ..Default::default() }
+    }
+
+    /// Reads a record, given as its file or its folder. `None` if there is no record of this kind.
+    pub fn read(path: &Path) -> Option<Result<ProgramHunt, String>> {
+        let path = if path.is_dir() { path.join("hunt.json") } else { path.to_owned() };
+        let text = fs::read_to_string(&path).ok()?;
+        let json: serde_json::Value = serde_json::from_str(text.trim_start_matches('\u{feff}')).ok()?;
+        (json["kind"] == KIND).then(|| match json["format"] == FORMAT {
+            true => serde_json::from_value(json).map_err(|error| format!("{}: {error}", path.display())),
+            false => Err(format!("{}: format {} needs tribunal {}", path.display(), json["format"], json["tribunal"])),
+        })
+    }
+
+    /// Writes the record. A kill leaves the earlier file whole.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn write(&self, path: &Path) -> Result<(), String> {
+        let write = || {
+            fs::create_dir_all(path.parent().unwrap_or(Path::new("")))?;
+            let new = path.with_added_extension("new");
+            fs::write(&new, serde_json::to_vec(self)?)?;
+            fs::rename(new, path)
+        };
+        write().map_err(|error| format!("{}: {error}", path.display()))
+    }
+
+    /// Adds another part. The trials of a part that it has already do not count again.
+    ///
+    /// # Errors
+    /// If the other hunted something else.
+    pub fn merge(&mut self, other: ProgramHunt) -> Result<(), String> {
+        if self.subject != other.subject {
+            return Err(format!(
+                "one hunted `{}`, another `{}`; merge the parts of one hunt",
+                self.subject, other.subject
+            ));
+        }
+        if !other.parts.is_subset(&self.parts) {
+            self.attempts.extend(other.attempts);
+        }
+        self.parts.extend(other.parts);
+        (self.healthy_s, self.wall_s) = (self.healthy_s.max(other.healthy_s), self.wall_s.max(other.wall_s));
+        self.problem = self.problem.take().or(other.problem);
+        self.findings.extend(other.findings);
+        self.findings.sort_by_key(|found| (found.signature.clone(), found.faults.len(), found.faults.clone()));
+        self.findings.dedup_by(|a, b| a.signature == b.signature);
+        Ok(())
+    }
+
+    /// The first part that it lacks.
+    pub fn missing(&self) -> Option<(u64, u64)> {
+        let mut all = self.parts.iter().flat_map(|&(_, parts)| (1..=parts).map(move |part| (part, parts)));
+        all.find(|part| !self.parts.contains(part))
+    }
+
+    /// The number of schedules with this outcome.
+    pub fn count(&self, outcome: Outcome) -> usize {
+        self.attempts.iter().filter(|attempt| attempt.outcome == outcome).count()
+    }
+
+    /// The findings and outcomes, counted in a line.
+    pub fn summary(&self) -> String {
+        use Outcome::*;
+        let found = match self.findings.len() {
+            0 => "nothing found".to_owned(),
+            1 => "1 finding".to_owned(),
+            n => format!("{n} findings"),
+        };
+        let all = [Passed, Failed, Unconfirmed, Waiting, NotInjected, LeftOut];
+        let counts = all.into_iter().filter(|outcome| self.count(*outcome) > 0);
+        let counts: String = counts.map(|outcome| format!(" · {} {}", self.count(outcome), outcome.name())).collect();
+        format!("{found} in {} trials{counts}", self.attempts.len() - self.count(LeftOut))
+    }
+
+    /// A case for each finding and for a problem, or one that passed.
+    pub fn suite(&self) -> Suite {
+        let failed = |name: &str, failure| Case { name: name.to_owned(), time: None, failure: Some(failure) };
+        let found = self.findings.iter().map(|found| {
+            let kind = found.property.clone().unwrap_or_else(|| "command".into());
+            let (message, file) = (found.detail.clone(), Some(found.scenario.clone()));
+            failed(&found.signature, Failure { kind, message, body: found.to_string(), file, line: None })
+        });
+        let problem = self.problem.iter().map(|why| {
+            let message = why.lines().next().unwrap_or_default().to_owned();
+            failed(
+                &self.subject,
+                Failure { kind: "no-verdict".into(), message, body: why.clone(), ..Failure::default() },
+            )
+        });
+        let mut cases: Vec<Case> = found.chain(problem).collect();
+        if cases.is_empty() {
+            cases.push(Case { name: self.subject.clone(), ..Case::default() });
+        }
+        Suite { name: "hunt", cases }
+    }
+}

@@ -1,0 +1,246 @@
+//! `tribunal hunt -- COMMAND`.
+
+use std::ffi::OsString;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use clap::Args;
+use indicatif::{ProgressBar, ProgressStyle};
+use tribunal_language::files::{self, LoadError};
+use tribunal_live::Reaper;
+use tribunal_live::hunt::{ClusterFlags, Options, Problem, Template};
+use tribunal_reports::program_hunt::{Outcome, ProgramHunt};
+use tribunal_server::admin::NewTopic;
+
+use super::args::{MessageFormat, OutputArgs};
+use super::hunt::{DEFAULT_BUDGET, fresh_seeds, places};
+use super::hunt_args::{HuntArgs, MachineArgs, MergeArgs, Part, parse_budget};
+use super::select::Wrong;
+use super::serve_args::listen_address;
+use super::{Exit, json, print, say_error};
+
+const ANY_PORT: &str = "127.0.0.1:0";
+const MAX_JOBS: usize = 256;
+
+/// Set by Ctrl-C or SIGTERM. The hunt then ends its trials itself, so that nothing is left behind.
+static INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Your own program")]
+pub(crate) struct ProgramArgs {
+    /// Start each trial from this scenario. One with an app and a delivery needs no command
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["brokers", "racks"])]
+    scenario: Option<PathBuf>,
+    /// Number of brokers [default: 3]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=9), requires = "live")]
+    brokers: Option<u16>,
+    /// Rack of each broker
+    #[arg(long = "rack", value_name = "NAME,…", value_delimiter = ',', requires = "live")]
+    racks: Vec<String>,
+    /// Create a topic, such as orders:3:3; may be given several times
+    #[arg(long, value_name = "NAME[:PARTITIONS[:REPLICAS]]", value_parser = parse_topic, requires = "live")]
+    create: Vec<String>,
+    /// A broker setting by Kafka's name; may be given several times
+    #[arg(long, value_name = "NAME=VALUE", requires = "live")]
+    config: Vec<String>,
+    /// Also start a schema registry, on a free port unless one is given. Its URL is in SCHEMA_REGISTRY_URL
+    #[arg(long, value_name = "HOST:PORT", num_args = 0..=1, default_missing_value = ANY_PORT, value_parser = listen_address, requires = "live")]
+    registry: Option<SocketAddr>,
+    /// Address of the first broker, for a program with a fixed one [default: free ports]
+    #[arg(long, value_name = "HOST:PORT", value_parser = listen_address, requires = "live")]
+    listen: Option<SocketAddr>,
+    /// Address that clients are told to connect to, as for `serve`
+    #[arg(long, value_name = "HOST:PORT", requires = "listen")]
+    advertised: Option<String>,
+    /// Allow an address that other machines can reach, as for `serve`
+    #[arg(long, requires = "live")]
+    allow_remote: bool,
+    /// The cluster's id, as for `serve`
+    #[arg(long, value_name = "ID", requires = "live")]
+    cluster_id: Option<String>,
+    /// Time after which a trial counts as hung [default: derived from the runs without faults]
+    #[arg(long, value_name = "TIME", value_parser = parse_budget, requires = "live")]
+    timeout: Option<Duration>,
+    /// Longest delay of a response. Delays past a longer client timeout are left out
+    #[arg(long, value_name = "TIME", default_value = "6s", value_parser = parse_budget, requires = "live")]
+    max_delay: Duration,
+    /// Also inject errors that clients do not retry, and faults of admin requests
+    #[arg(long, requires = "live")]
+    all_faults: bool,
+    /// Aim no fault at this client.id, such as that of a test's set-up code; may be given several times
+    #[arg(long, value_name = "ID", requires = "live")]
+    skip_client: Vec<String>,
+    /// Search for faults that make this command fail. It finds the brokers in KAFKA_BOOTSTRAP_SERVERS
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<OsString>,
+}
+
+impl ProgramArgs {
+    pub(super) fn is_given(&self) -> bool {
+        self.scenario.is_some() || !self.command.is_empty()
+    }
+}
+
+fn parse_topic(text: &str) -> Result<String, String> {
+    text.parse::<NewTopic>().map(|_| text.to_owned())
+}
+
+pub(super) fn hunt(args: &HuntArgs) -> Exit {
+    let output = args.how.output;
+    let options = match options(args) {
+        Ok(options) => options,
+        Err(wrong) => return args.machines.refuse("hunt", &wrong, output),
+    };
+    let (_, file) = places(args.how.out.as_deref());
+    if let Err(error) = std::fs::create_dir_all(file.parent().unwrap_or(Path::new(""))) {
+        say_error(format!("cannot write {}: {error}; choose another --out", file.display()), output);
+        return Exit::Failed;
+    }
+    let _reaper = Reaper::install(false);
+    let _ = ctrlc::set_handler(|| INTERRUPTED.store(true, Ordering::Relaxed));
+    let is_human = output.message_format == MessageFormat::Human;
+    let bar = if is_human { ProgressBar::new(1) } else { ProgressBar::hidden() };
+    let style = ProgressStyle::with_template("{bar:20} {pos}/{len} trials  {elapsed}  {wide_msg}");
+    bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+    bar.enable_steady_tick(Duration::from_millis(500));
+    let (is_announced, shown) = (AtomicBool::new(false), AtomicUsize::new(0));
+    let progress = |record: &ProgramHunt, waiting: usize, activity: &str| {
+        bar.set_length((record.attempts.len() + waiting + 1) as u64);
+        bar.set_position(record.attempts.len() as u64);
+        bar.set_message(activity.to_owned());
+        if is_human && !record.traffic.is_empty() && !is_announced.swap(true, Ordering::Relaxed) {
+            let requests: usize = record.traffic.iter().map(|(_, count)| count).sum();
+            let (seconds, faults, seed) = (record.healthy_s, waiting + 1, options.seeds.start);
+            let line = format!(
+                "passes without faults in {seconds:.1} s with {requests} requests; trying {faults} single faults, then pairs, then seeds from {seed:#x}\n"
+            );
+            bar.suspend(|| print(&line));
+        }
+        for found in &record.findings[shown.swap(record.findings.len(), Ordering::Relaxed)..] {
+            match is_human {
+                true => bar.suspend(|| print(&found.to_string())),
+                false => json::print(&json::Tagged { r#type: "finding", value: found }),
+            }
+        }
+    };
+    let (record, problem) = tribunal_live::hunt::hunt(&options, &INTERRUPTED, &progress);
+    bar.finish_and_clear();
+    match (conclude(&record, &file, !args.how.no_report, &args.machines, output), problem) {
+        (Exit::Inconclusive, Some(Problem::Usage(_))) => Exit::Usage,
+        (Exit::Inconclusive, Some(Problem::NoTraffic(_))) => Exit::NothingSelected,
+        (Exit::Inconclusive, Some(Problem::Tool(_))) => Exit::Failed,
+        (exit, _) => exit,
+    }
+}
+
+fn options(args: &HuntArgs) -> Result<Options, Wrong> {
+    let (program, jobs) = (&args.program, args.jobs.map_or(1, usize::from));
+    let flags = ClusterFlags {
+        brokers: program.brokers,
+        racks: program.racks.clone(),
+        create: program.create.clone(),
+        config: program.config.clone(),
+        registry: program.registry.is_some(),
+    };
+    let scenario = program.scenario.as_deref().map(files::load).transpose().map_err(LoadError::from)?;
+    let template = Template::new(scenario, &flags).map_err(LoadError::from)?;
+    let live = template.script.live();
+    let mistakes = [
+        (
+            program.command.is_empty() && (live.apps.is_empty() || live.deliveries.is_empty()),
+            "there is no program to test: add `-- COMMAND`, or an [[app]] and a [[delivery]] to the scenario",
+        ),
+        (
+            jobs > 1 && program.listen.iter().chain(&program.registry).any(|address| address.port() != 0),
+            "trials cannot share a fixed port: leave out -j, or use port 0",
+        ),
+        (jobs > MAX_JOBS, "each job runs a cluster and your program: give -j 256 or less"),
+    ];
+    if let Some((_, why)) = mistakes.into_iter().find(|(is_made, _)| *is_made) {
+        return Err(Wrong::Usage(why.to_owned()));
+    }
+    let passed_on = [
+        ("--listen", Some(program.listen.map_or(ANY_PORT.to_owned(), |address| address.to_string()))),
+        ("--registry", program.registry.map(|address| address.to_string()).filter(|address| address != ANY_PORT)),
+        ("--advertised", program.advertised.clone()),
+        ("--cluster-id", program.cluster_id.clone()),
+    ];
+    let passed_on = passed_on.into_iter().chain(args.how.bugs.iter().map(|bug| ("--bug", Some(bug.id().to_owned()))));
+    let passed_on = passed_on.filter_map(|(flag, value)| Some([flag.to_owned(), value?])).flatten();
+    let (seeds, Part(part, parts)) = (args.seeds.unwrap_or_else(fresh_seeds), args.partition.unwrap_or(Part(1, 1)));
+    Ok(Options {
+        tribunal: std::env::current_exe().unwrap_or_else(|_| "tribunal".into()),
+        template,
+        serve_flags: passed_on.chain(program.allow_remote.then(|| "--allow-remote".to_owned())).collect(),
+        command: program.command.clone(),
+        budget: args.budget.or(args.seeds.is_none().then_some(DEFAULT_BUDGET)),
+        timeout: program.timeout,
+        max_delay: program.max_delay,
+        seeds: seeds.start..seeds.end,
+        part: (part, parts),
+        jobs,
+        fail_fast: args.fail_fast,
+        shrink: !args.no_shrink,
+        all_faults: program.all_faults,
+        skipped_clients: program.skip_client.clone(),
+        regressions: args.regressions.clone(),
+    })
+}
+
+/// Prints the summary, and writes the record, its page and the output for CI.
+fn conclude(record: &ProgramHunt, file: &Path, page: bool, machines: &MachineArgs, output: OutputArgs) -> Exit {
+    let written = record.write(file).and_then(|()| page.then(|| record.write_page(file)).transpose());
+    match output.message_format {
+        MessageFormat::Json => json::print(&json::Tagged { r#type: "hunt", value: record }),
+        MessageFormat::Human if record.attempts.is_empty() && record.problem.is_some() => {}
+        MessageFormat::Human => {
+            print(&format!("HUNT {:.0}s  {}\n", record.wall_s, record.summary()));
+            for doubt in
+                record.attempts.iter().filter(|one| matches!(one.outcome, Outcome::Unconfirmed | Outcome::Waiting))
+            {
+                let faults: Vec<String> = doubt.faults.iter().map(|(at, fault)| format!("{fault} at {at}")).collect();
+                print(&format!("  {}: {}: {}\n", doubt.outcome.name(), faults.join(" and "), doubt.note));
+            }
+            written.iter().for_each(|_| print(&format!("  record: {}\n", file.display())));
+            written.iter().flatten().for_each(|page| print(&format!("  report: {}\n", page.display())));
+        }
+    }
+    record.problem.iter().chain(written.as_ref().err()).for_each(|why| say_error(why, output));
+    let exit = match () {
+        () if record.findings.iter().any(|found| found.property.is_some()) => Exit::Violation,
+        () if !record.findings.is_empty() => Exit::CommandFailed,
+        () if written.is_err() => Exit::Failed,
+        () if record.problem.is_some() => Exit::Inconclusive,
+        () => Exit::AllHeld,
+    };
+    machines.finish("hunt", record.suite().cases, exit, output)
+}
+
+/// Combines the parts of a hunt in a program. `None` if no record is of that kind.
+pub(super) fn merge(args: &MergeArgs, out: &Path) -> Option<Exit> {
+    let records: Vec<_> = args.shards.iter().map(|path| ProgramHunt::read(path)).collect();
+    let mut whole = records
+        .iter()
+        .flatten()
+        .min_by_key(|record| record.is_err())?
+        .clone()
+        .unwrap_or_else(|_| ProgramHunt::default());
+    let mut wrong = Vec::new();
+    for (path, record) in args.shards.iter().zip(records) {
+        let record = record.unwrap_or_else(|| Err(format!("{}: no record of a hunt in a program", path.display())));
+        wrong.extend(record.and_then(|record| whole.merge(record)).err());
+    }
+    wrong.extend(whole.missing().map(|(part, parts)| format!("parts are missing, such as hash:{part}/{parts}")));
+    if whole.parts.is_empty() {
+        say_error(wrong.join("; "), args.output);
+        return Some(Exit::BadFile);
+    }
+    whole.problem = whole.problem.into_iter().chain(wrong.clone()).reduce(|all, why| format!("{all}; {why}"));
+    if args.output.message_format == MessageFormat::Human {
+        whole.findings.iter().for_each(|found| print(&found.to_string()));
+    }
+    let exit = conclude(&whole, out, true, &args.machines, args.output);
+    Some(if wrong.is_empty() { exit } else { Exit::BadFile })
+}

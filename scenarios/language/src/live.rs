@@ -1,0 +1,229 @@
+//! The tables that only a live cluster has: the user's processes, what they must deliver, and how `serve` starts.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use toml::Spanned;
+use toml::de::DeValue;
+use tribunal_contract::Span;
+
+use crate::action::defaults;
+use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
+use crate::request_action::RequestFault;
+pub use crate::request_options::{RequestEvent, RequestOptions};
+use crate::units::{quote, read_str, string_value, word_value};
+
+/// What a scenario says beyond its [`Scenario`](crate::Scenario).
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Live {
+    /// `[serve]`.
+    pub serve: Serve,
+    /// `[[app]]`.
+    pub apps: Vec<App>,
+    /// `[[delivery]]`.
+    pub deliveries: Vec<Delivery>,
+    /// `[[registry_outage]]`.
+    pub outages: Vec<RegistryOutage>,
+    /// Every request fault in the order of the file, with its line and its options.
+    pub requests: Vec<(u32, RequestFault, RequestOptions)>,
+}
+
+/// Flags of `tribunal serve`, so that a file reproduces a run without them.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Serve {
+    /// Values of `--create`.
+    pub create: Option<Vec<String>>,
+    /// Values of `--config`.
+    pub config: Option<Vec<String>>,
+    /// Whether a schema registry starts.
+    pub registry: Option<bool>,
+    /// Whether test helpers use this cluster.
+    pub attach: Option<bool>,
+    /// The time after which the command counts as hung.
+    pub timeout: Option<Span>,
+}
+
+/// Processes that Tribunal starts and supervises.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct App {
+    /// The name in `app:NAME`.
+    pub name: String,
+    /// The program and its arguments.
+    pub command: Vec<String>,
+    /// The number of processes.
+    pub instances: u32,
+    /// Additional environment variables.
+    pub env: BTreeMap<String, String>,
+    /// Whether the group sessions of a dead process expire at once.
+    pub expire_sessions: bool,
+}
+
+/// What must become of the records of an input topic.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Delivery {
+    /// The input topic.
+    pub from: String,
+    /// The output topic.
+    pub to: String,
+    /// The dead-letter topic, if there is one.
+    pub dead_letters: Option<String>,
+    /// How often each record must arrive.
+    pub guarantee: Guarantee,
+    /// Whether the records of one key must arrive in order.
+    pub order_per_key: bool,
+    /// What identifies a record.
+    pub matched_by: Identity,
+    /// What identifies a record in the output topic, if that differs.
+    pub output_matched_by: Option<Identity>,
+    /// The time without progress after which the check concludes.
+    pub within: Span,
+}
+
+/// How often an input record must arrive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Guarantee {
+    /// No record is lost.
+    AtLeastOnce,
+    /// No record is duplicated.
+    AtMostOnce,
+    /// Both.
+    ExactlyOnce,
+}
+
+/// The part of a record that links an output to its input.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Identity {
+    /// The key.
+    Key,
+    /// The whole value.
+    Value,
+    /// The last header of this name.
+    Header(String),
+    /// A field of a JSON value. Dots separate nested fields.
+    Json(String),
+}
+
+/// A time in which the schema registry responds with status 503.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct RegistryOutage {
+    /// The first HTTP request that fails, from 1.
+    pub nth: u32,
+    /// The length of the outage.
+    pub lasts: Span,
+}
+
+defaults! {
+    App App { name: String::new(), command: Vec::new(), instances: 1, env: BTreeMap::new(), expire_sessions: true };
+    Delivery Delivery {
+        from: String::new(),
+        to: String::new(),
+        dead_letters: None,
+        guarantee: Guarantee::AtLeastOnce,
+        order_per_key: false,
+        matched_by: Identity::Value,
+        output_matched_by: None,
+        within: Span::from_secs(10),
+    };
+    RegistryOutage RegistryOutage { nth: 1, lasts: Span::from_secs(1) };
+}
+
+impl Keys for Live {
+    fn keys<V: Visitor>(&mut self, v: &mut V) {
+        v.table("serve", "Live clusters only: flags of `tribunal serve`, kept in the file.", &mut self.serve);
+        v.tables("app", "Live clusters only: your service. Producer workloads feed it.", &mut self.apps);
+        v.tables("delivery", "Live clusters only: what must become of a topic's records.", &mut self.deliveries);
+        v.tables("registry_outage", "Live clusters only: the schema registry responds 503.", &mut self.outages);
+    }
+}
+
+impl Keys for Serve {
+    fn keys<V: Visitor>(&mut self, v: &mut V) {
+        v.key("create", "Topics as for `--create`, such as [\"orders:3:3\"].", &mut self.create);
+        v.key("config", "Broker settings as for `--config`, such as [\"num.partitions=3\"].", &mut self.config);
+        v.key("registry", "Whether a schema registry starts; its URL is in SCHEMA_REGISTRY_URL.", &mut self.registry);
+        v.key("attach", "Whether the test helpers use this cluster instead of their own.", &mut self.attach);
+        v.key("timeout", "Time after which the command or service counts as hung.", &mut self.timeout);
+    }
+}
+
+impl Keys for App {
+    fn keys<V: Visitor>(&mut self, v: &mut V) {
+        v.required("name", "Faults target `app:NAME`, or `app:NAME/0` for one instance.", &mut self.name);
+        v.required("command", "Program and arguments, such as [\"python3\", \"worker.py\"].", &mut self.command);
+        v.key("instances", "Number of processes; TRIBUNAL_INSTANCE counts them from 0.", &mut self.instances);
+        v.key("env", "Variables; `${KAFKA_BOOTSTRAP_SERVERS}` is replaced here and in `command`.", &mut self.env);
+        v.key("expire_sessions", "Whether a dead process leaves its groups at once.", &mut self.expire_sessions);
+    }
+}
+
+impl Keys for Delivery {
+    fn keys<V: Visitor>(&mut self, v: &mut V) {
+        v.required("from", "The input topic.", &mut self.from);
+        v.required("to", "The output topic, read as by `read_committed`.", &mut self.to);
+        v.key("dead_letters", "A topic in which a record also counts as delivered.", &mut self.dead_letters);
+        v.key("guarantee", "\"at-least-once\", \"at-most-once\" or \"exactly-once\".", &mut self.guarantee);
+        v.key("order_per_key", "Whether the records of a key must first arrive in order.", &mut self.order_per_key);
+        v.key("match", "A record's identity: \"key\", \"value\", `header:NAME` or `json:FIELD`.", &mut self.matched_by);
+        v.key("match_output", "The same for the output topic, if it differs.", &mut self.output_matched_by);
+        v.key("within", "Time without progress after which the check concludes.", &mut self.within);
+    }
+}
+
+impl Keys for RegistryOutage {
+    fn keys<V: Visitor>(&mut self, v: &mut V) {
+        v.key("nth", "The HTTP request at which the outage begins, counted from 1.", &mut self.nth);
+        v.key("for", "Length of the outage.", &mut self.lasts);
+    }
+}
+
+impl fmt::Display for Identity {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Identity::Key => f.write_str("key"),
+            Identity::Value => f.write_str("value"),
+            Identity::Header(name) => write!(f, "header:{name}"),
+            Identity::Json(field) => write!(f, "json:{field}"),
+        }
+    }
+}
+
+fn parse_identity(text: &str) -> Result<Identity, String> {
+    match (text, text.split_once(':').filter(|(_, name)| !name.is_empty())) {
+        ("key", _) => Ok(Identity::Key),
+        ("value", _) => Ok(Identity::Value),
+        (_, Some(("header", name))) => Ok(Identity::Header(name.to_owned())),
+        (_, Some(("json", field))) => Ok(Identity::Json(field.to_owned())),
+        _ => Err("write \"key\", \"value\", \"header:NAME\" or \"json:FIELD\"".to_owned()),
+    }
+}
+
+string_value! {
+    Identity, "a part of a record, such as \"json:id\"", parse_identity, |identity: &Identity| identity.to_string();
+}
+
+word_value! {
+    Guarantee, "\"at-least-once\", \"at-most-once\" or \"exactly-once\"", {
+        "at-least-once" => Guarantee::AtLeastOnce,
+        "at-most-once" => Guarantee::AtMostOnce,
+        "exactly-once" => Guarantee::ExactlyOnce,
+    };
+}
+
+impl Value for BTreeMap<String, String> {
+    const FORM: &'static str = "a table of texts, such as { LOG_LEVEL = \"debug\" }";
+
+    fn read(cx: &mut Context, path: &str, value: &Spanned<DeValue<'_>>) -> Option<Self> {
+        let Some(table) = value.get_ref().as_table() else { return wrong_type(cx, value, Self::FORM) };
+        table.iter().map(|(name, text)| Some((name.get_ref().to_string(), String::read(cx, path, text)?))).collect()
+    }
+
+    fn write(&self) -> Option<String> {
+        let pairs: Vec<String> = self.iter().map(|(name, text)| format!("{} = {}", quote(name), quote(text))).collect();
+        (!pairs.is_empty()).then(|| format!("{{ {} }}", pairs.join(", ")))
+    }
+}

@@ -1,0 +1,100 @@
+//! The runs without faults that a hunt begins with.
+
+use std::time::Duration;
+
+use super::observed::Observed;
+use super::targets::{Class, StableNames};
+use super::trial::{Trial, quoted};
+use super::{Options, Problem};
+
+/// A program that takes longer runs twice without faults, and a faster one three times. In seconds.
+const SLOW: f64 = 8.0;
+/// The request timeout of most clients, in seconds. Only Produce shows it on the wire.
+const REQUEST_TIMEOUT: f64 = 30.0;
+
+pub(super) struct Baseline {
+    pub(super) names: StableNames,
+    pub(super) classes: Vec<Class>,
+    /// The time of the slowest run.
+    pub(super) seconds: f64,
+    pub(super) longest_join: f64,
+    /// The time after which a trial counts as hung.
+    pub(super) timeout: Duration,
+}
+
+impl Baseline {
+    /// `None` if it was cancelled.
+    pub(super) fn measure(options: &Options, is_cancelled: &dyn Fn() -> bool) -> Result<Option<Baseline>, Problem> {
+        let given = options.timeout.or(options.template.timeout());
+        let limit = given
+            .or(options.budget.map(|budget| budget.max(Duration::from_secs(30))))
+            .unwrap_or(Duration::from_secs(600));
+        let (mut runs, mut failed) = (Vec::<Observed>::new(), Vec::new());
+        for run in 1..=3 {
+            let Some(trial) = Trial::run(options, &options.template.with(&[], limit), is_cancelled)? else {
+                return Ok(None);
+            };
+            let is_last = run == 2 && trial.observed.seconds > SLOW;
+            match trial.failure() {
+                _ if trial.observed.requests.is_empty()
+                    && trial.observed.registry_requests == 0
+                    && runs.is_empty()
+                    && trial.failure().is_none_or(|(kind, _)| kind != "failure") =>
+                {
+                    return Err(Problem::NoTraffic(format!(
+                        "the program never connected to the cluster. {CONNECT}{}",
+                        quoted(&trial.output)
+                    )));
+                }
+                Some(("hang", why)) => {
+                    let help = "Allow more with --timeout, or declare a service that never ends as an [[app]]";
+                    return Err(Problem::Unhealthy(format!("without faults {why}. {help}{}", quoted(&trial.output))));
+                }
+                Some(_) => failed.push(trial),
+                None => runs.push(trial.observed),
+            }
+            if is_last {
+                break;
+            }
+        }
+        if let Some(trial) = failed.first() {
+            return Err(if runs.is_empty() { broken(trial) } else { flaky(trial) });
+        }
+        let most = |of: fn(&Observed) -> f64| runs.iter().map(of).fold(0.0, f64::max);
+        let (seconds, names) = (most(|run| run.seconds), StableNames::of(&runs));
+        let produces = runs[0].requests.iter().filter(|request| request.api == "Produce");
+        let patience = produces.filter_map(|request| request.timeout_ms).max().map_or(0.0, |ms| f64::from(ms) / 1e3);
+        let derived = 2.0 * seconds + patience.clamp(REQUEST_TIMEOUT, 120.0) + options.max_delay.as_secs_f64();
+        // The requests of the run with the fewest are the likeliest to come again.
+        let leanest = runs.iter().min_by_key(|run| run.requests.len()).unwrap_or(&runs[0]);
+        Ok(Some(Baseline {
+            classes: names.classes(leanest),
+            names,
+            seconds,
+            longest_join: most(Observed::longest_join),
+            timeout: given.unwrap_or(Duration::from_secs((derived as u64 + 1).next_multiple_of(5))),
+        }))
+    }
+}
+
+const CONNECT: &str =
+    "It must read its brokers from KAFKA_BOOTSTRAP_SERVERS; for a fixed address, give --listen 127.0.0.1:9092";
+
+fn broken(trial: &Trial) -> Problem {
+    let why = trial.failure().unwrap_or_default().1;
+    let help = match trial.observed.requests.is_empty() {
+        true => format!("It never connected. {CONNECT}"),
+        false => "Make it pass on a healthy cluster first; --create makes the topics that it needs".to_owned(),
+    };
+    Problem::Unhealthy(format!("the program fails without faults ({why}). {help}{}", quoted(&trial.output)))
+}
+
+/// The problem of a program that has passed without faults, and has failed so in this trial.
+pub(super) fn flaky(trial: &Trial) -> Problem {
+    Problem::Unhealthy(format!(
+        "the program is flaky: without faults it has both passed and failed ({}). Look for a race, or for state that \
+         one run leaves to the next{}",
+        trial.failure().unwrap_or_default().1,
+        quoted(&trial.output)
+    ))
+}

@@ -1,0 +1,125 @@
+//! From a failed trial to a finding: shrinking, repeats, control runs, and the saved scenario.
+
+use std::fs;
+use std::time::{Duration, Instant};
+
+use tribunal_language::command::CommandLine;
+use tribunal_reports::program_hunt::Finding;
+use tribunal_sim::stable_hash;
+
+use super::baseline::flaky;
+use super::explain::{next_requests, remedies};
+use super::queue::Schedule;
+use super::targets::{Injection, described};
+use super::trial::Trial;
+use super::{Hunter, Problem};
+
+/// The number of runs of a failure, with the one that found it.
+const RUNS: u32 = 5;
+/// A failure that has always reproduced is not repeated beyond this time.
+const REPEAT_FOR: Duration = Duration::from_secs(40);
+/// The control runs without faults that each repeat adds that has passed.
+const CONTROLS_PER_MISS: u32 = 4;
+
+/// What the duplicates of a failure have in common.
+pub(super) fn signature(kind: &str, schedule: &[Injection]) -> String {
+    let faults: Vec<String> =
+        schedule.iter().map(|one| format!("{} at {}", one.fault.family(), one.selector.subject())).collect();
+    format!("{kind} after {}", faults.join(" and "))
+}
+
+impl Hunter<'_> {
+    /// Runs a schedule, even past the budget. The inner `None` is a trial that did not fail in this way.
+    fn fails(&self, schedule: &[Injection], kind: &str) -> Result<Option<Option<Trial>>, Problem> {
+        let trial = self.trial(schedule, &|| self.is_interrupted())?;
+        let is_same =
+            |trial: &Trial| trial.failure().is_some_and(|(other, _)| other == kind) && self.waited(trial).is_none();
+        Ok(trial.map(|trial| Some(trial).filter(is_same)))
+    }
+
+    /// Removes each fault that the failure does not need.
+    pub(super) fn shrink(
+        &self,
+        mut schedule: Schedule,
+        mut trial: Trial,
+        kind: &str,
+    ) -> Result<(Schedule, Trial), Problem> {
+        for place in (0..schedule.len()).rev() {
+            let fewer = [&schedule[..place], &schedule[place + 1..]].concat();
+            if self.options.shrink
+                && !fewer.is_empty()
+                && let Some(Some(failed)) = self.fails(&fewer, kind)?
+            {
+                (schedule, trial) = (fewer, failed);
+            }
+        }
+        Ok((schedule, trial))
+    }
+
+    /// Returns the number of runs that failed, and the number of runs. Ctrl-C leaves them as they are.
+    ///
+    /// # Errors
+    /// If the program also fails without faults.
+    pub(super) fn repeat(&self, schedule: &[Injection], kind: &str) -> Result<(u32, u32), Problem> {
+        let (started, mut failed, mut runs) = (Instant::now(), 1, 1);
+        while runs < RUNS && 2 * (runs - failed) < RUNS {
+            let Some(trial) = self.fails(schedule, kind)? else { break };
+            (failed, runs) = (failed + u32::from(trial.is_some()), runs + 1);
+            if trial.is_some_and(|trial| failed == runs && started.elapsed() + trial.wall > REPEAT_FOR) {
+                break;
+            }
+        }
+        let misses = if 2 * failed > runs { runs - failed } else { 0 };
+        for _ in 0..=misses * CONTROLS_PER_MISS {
+            if let Some(control) = self.trial(&[], &|| self.is_interrupted())?.filter(|trial| trial.failure().is_some())
+            {
+                return Err(flaky(&control));
+            }
+        }
+        Ok((failed, runs))
+    }
+
+    /// Saves a confirmed failure as a scenario, and explains it.
+    pub(super) fn finding(
+        &self,
+        schedule: &[Injection],
+        trial: &Trial,
+        reproduced: (u32, u32),
+    ) -> Result<Finding, Problem> {
+        let (options, (kind, detail)) = (self.options, trial.failure().unwrap_or_default());
+        let scenario = options.template.with(schedule, self.baseline.timeout);
+        let name =
+            format!("{} {}", schedule[0].selector.api.to_lowercase(), schedule[0].fault.family()).replace(' ', "-");
+        let path = options
+            .regressions
+            .join(format!("{name}-{:08x}.toml", stable_hash(&(&scenario, options.subject())) as u32));
+        let words = options.serve_flags.iter().fold(CommandLine::new("serve"), |line, flag| line.word(flag));
+        let words = words.word("--scenario").path(&path).flag("--", !options.command.is_empty());
+        let replay = options.command.iter().fold(words, |line, word| line.word(&word.to_string_lossy())).finish();
+        let comment = |text: &str| format!("# {}\n", text.replace(char::is_control, " "));
+        let head =
+            comment(&format!("Found by tribunal {}: {detail}", tribunal_language::build::id())) + &comment(&replay);
+        // The name has a hash of the contents, so a file that exists is this finding, perhaps with the user's edits.
+        if !path.exists() {
+            let saved = fs::create_dir_all(&options.regressions).and_then(|()| fs::write(&path, head + &scenario));
+            saved.map_err(|error| {
+                Problem::Tool(format!(
+                    "cannot save {}: {error}; choose other --regressions. It is:\n{scenario}",
+                    path.display()
+                ))
+            })?;
+        }
+        Ok(Finding {
+            signature: signature(kind, schedule),
+            property: (!trial.observed.violations.is_empty()).then(|| kind.to_owned()),
+            detail,
+            faults: described(schedule),
+            reproduced,
+            next: next_requests(&trial.observed),
+            output: trial.output.clone(),
+            remedies: remedies(&trial.observed, schedule, kind),
+            scenario: path.display().to_string(),
+            replay,
+        })
+    }
+}

@@ -1,0 +1,93 @@
+//! Explains a failure by the requests of its trial.
+
+use super::faults::Fault;
+use super::observed::{Observed, Request};
+use super::targets::Injection;
+
+/// The number of lines about the client's next requests.
+const STEPS: usize = 6;
+
+/// The requests of the affected client from the first fault on, without routine ones that succeeded.
+pub(super) fn next_requests(run: &Observed) -> Vec<String> {
+    let mut after = run.requests.iter().skip_while(|request| !request.injected).peekable();
+    let Some(&hit) = after.peek() else { return Vec::new() };
+    let is_routine = |request: &Request| {
+        let routine = ["ApiVersions", "Metadata", "Heartbeat", "Fetch", "FindCoordinator", "ListOffsets", "SyncGroup"];
+        let succeeded = request.response.as_deref().is_none_or(|response| response == "ok");
+        request.api == "ApiVersions" || (succeeded && request.api != hit.api && routine.contains(&request.api.as_str()))
+    };
+    let step = |request: &Request| {
+        let subject = request.topics.first().or(request.groups.first()).map(|name| format!(" {}", name.escape_debug()));
+        let (abort, fault) =
+            (if request.aborts { " (abort)" } else { "" }, if request.injected { " (the fault)" } else { "" });
+        let response = request.response.as_deref().unwrap_or("no response");
+        (request.at - hit.at, format!("{}{}{abort}: {response}{fault}", request.api, subject.unwrap_or_default()))
+    };
+    let steps: Vec<_> =
+        after.filter(|one| one.injected || (one.client == hit.client && !is_routine(one))).map(step).collect();
+    let lines = steps.chunk_by(|a, b| a.1 == b.1).take(STEPS).map(|same| match same.len() {
+        1 => format!("+{:.2} s {}", same[0].0, same[0].1),
+        count => format!("+{:.2} s {}, {count} times", same[0].0, same[0].1),
+    });
+    let is_last = !run.requests.iter().any(|one| one.at > hit.at && one.api == hit.api && one.client == hit.client);
+    lines.chain(is_last.then(|| format!("the client sent no further {}", hit.api))).collect()
+}
+
+/// What the requests suggest. `kind` is the violated property, `failure` or `hang`.
+pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Vec<String> {
+    let any = |test: &dyn Fn(&Request) -> bool| run.requests.iter().any(test);
+    let produced = |test: &dyn Fn(&Request) -> bool| any(&|one| one.injected && one.api == "Produce" && test(one));
+    let has = |test: &dyn Fn(Fault) -> bool| schedule.iter().any(|one| test(one.fault));
+    let is_transactional =
+        |topic: &String| any(&|one| one.api == "Produce" && !one.groups.is_empty() && one.topics.contains(topic));
+    let mut uncommitted: Vec<&String> =
+        run.requests.iter().filter(|one| one.uncommitted).flat_map(|one| &one.topics).collect();
+    uncommitted.sort();
+    uncommitted.dedup();
+    let aborted = any(&|one| one.aborts);
+    let at_request = has(&|fault| matches!(fault.family(), "unknown outcome" | "failed request" | "failover"));
+    let reprocesses = has(&|fault| matches!(fault.family(), "rebalance" | "process restart"));
+    let all = [
+        (
+            produced(&|one| one.acks == Some(0)),
+            "the producer has acks=0, so it cannot notice a lost record: set acks=all",
+        ),
+        (
+            produced(&|one| one.acks == Some(1)) && has(&|fault| matches!(fault, Fault::Failover { .. })),
+            "the producer has acks=1, so a failover loses acknowledged records: set acks=all",
+        ),
+        (
+            produced(&|one| !one.idempotent && one.acks != Some(0)) && at_request && kind != "at-least-once",
+            "idempotence is off, so a retry can duplicate or reorder records: set enable.idempotence=true",
+        ),
+        (
+            aborted && uncommitted.into_iter().any(is_transactional),
+            "a consumer has read_uncommitted, so it reads aborted records: set isolation.level=read_committed",
+        ),
+        (
+            !aborted && has(&|fault| fault == Fault::ErrorAfter("UNKNOWN_SERVER_ERROR")),
+            "the failed transaction was never aborted: abort it, and send its records in a new one",
+        ),
+        (
+            produced(&|one| one.idempotent) && has(&|fault| matches!(fault, Fault::SlowResponse(_))),
+            "a send that times out may still be written: wait for its result, and leave retries to the client",
+        ),
+        (
+            kind == "at-least-once" && any(&|one| one.api == "OffsetCommit"),
+            "commit an offset only after the output of its record is acknowledged",
+        ),
+        (
+            kind == "at-most-once" && reprocesses,
+            "records after the last commit are delivered again: write output and offsets in one transaction, or deduplicate",
+        ),
+        (
+            matches!(kind, "failure" | "hang") && has(&|fault| fault == Fault::Rebalance),
+            "a commit fails after a rebalance, and its records are delivered again: catch the error, keep polling, and process idempotently",
+        ),
+        (
+            has(&|fault| fault == Fault::RegistryOutage),
+            "status 503 is transient: retry the registry call, and keep the record",
+        ),
+    ];
+    all.into_iter().filter(|(applies, _)| *applies).map(|(_, remedy)| remedy.to_owned()).collect()
+}

@@ -1,0 +1,237 @@
+//! The faults that a hunt injects, and which of them suit which request.
+
+use std::fmt;
+
+use toml_edit::Value;
+
+use super::observed::{REGISTRY, Request};
+
+/// What happens at a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum Fault {
+    LostResponse,
+    LostRequest,
+    /// The request is refused with this error.
+    Error(&'static str),
+    /// The request takes effect, and the response is this error.
+    ErrorAfter(&'static str),
+    /// Three requests in a row are refused. That is the smallest default of `retries` among common clients.
+    Burst(&'static str),
+    /// The response is held for so many milliseconds.
+    SlowResponse(u32),
+    Late,
+    Rebalance,
+    Failover {
+        applied: bool,
+    },
+    Kill {
+        applied: bool,
+    },
+    Pause,
+    Restart,
+    RegistryOutage,
+}
+
+use Fault::*;
+
+impl Fault {
+    /// Its keys in `request = { … }`.
+    pub(super) fn keys(self) -> Vec<(&'static str, Value)> {
+        let (key, value, applied): (_, Value, _) = match self {
+            LostResponse => ("close", true.into(), true),
+            LostRequest => ("close", true.into(), false),
+            Error(error) => ("error", error.into(), false),
+            ErrorAfter(error) => ("error", error.into(), true),
+            Burst(error) => return vec![("times", 3.into()), ("error", error.into())],
+            SlowResponse(millis) => ("delay", format!("{millis}ms").into(), true),
+            Late => ("late", "500ms".into(), false),
+            Rebalance => ("event", "rebalance".into(), false),
+            Failover { applied } => ("event", "failover".into(), applied),
+            Kill { applied } => ("event", "kill".into(), applied),
+            Pause => ("event", "pause".into(), false),
+            Restart => ("event", "restart".into(), false),
+            RegistryOutage => ("for", "500ms".into(), false),
+        };
+        [(key, value)].into_iter().chain(applied.then(|| ("applied", true.into()))).collect()
+    }
+
+    /// Faults of one family expose the same mistake.
+    pub(super) fn family(self) -> &'static str {
+        match self {
+            LostResponse | ErrorAfter(_) | SlowResponse(_) | Late => "unknown outcome",
+            LostRequest | Error(_) | Burst(_) => "failed request",
+            Rebalance | Pause => "rebalance",
+            Failover { .. } => "failover",
+            Kill { .. } | Restart => "process restart",
+            RegistryOutage => "outage",
+        }
+    }
+
+    /// Whether it uses up much of a client's time or retries. A schedule has at most one such fault.
+    pub(super) fn is_long(self) -> bool {
+        matches!(self, Burst(_) | SlowResponse(_) | Failover { .. } | Pause | RegistryOutage)
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            LostResponse => write!(f, "lost response after the request took effect"),
+            LostRequest => write!(f, "connection closed before the request took effect"),
+            Error(error) => write!(f, "{error}"),
+            ErrorAfter(error) => write!(f, "{error} after the request took effect"),
+            Burst(error) => write!(f, "{error} three times in a row"),
+            SlowResponse(millis) => write!(f, "response delayed by {millis} ms"),
+            Late => write!(f, "late delivery after a disconnect"),
+            Rebalance => write!(f, "rebalance between poll and commit"),
+            Failover { applied: true } => write!(f, "broker failover before the request was replicated"),
+            Failover { applied: false } => write!(f, "broker failover"),
+            Kill { applied: true } => write!(f, "process killed after the request took effect"),
+            Kill { applied: false } => write!(f, "process killed before the request arrived"),
+            Pause => write!(f, "process paused past its session"),
+            Restart => write!(f, "process restarted by SIGTERM"),
+            RegistryOutage => write!(f, "registry outage of 500 ms"),
+        }
+    }
+}
+
+/// What a hunt may inject.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Scope {
+    /// Faults of processes, if the scenario has apps.
+    pub(super) apps: bool,
+    /// Errors that clients do not retry, and faults of admin requests.
+    pub(super) all: bool,
+}
+
+const NOT_LEADER: Fault = Error("NOT_LEADER_OR_FOLLOWER");
+const FAILOVER: Fault = Failover { applied: false };
+
+/// The faults that Kafka can cause at a request, each with a rank. Low ranks are tried first.
+///
+/// An error is listed only if a passing condition explains it and leaves no trace, such as a leader that has moved away and
+/// back. Errors that imply a new state, such as ILLEGAL_GENERATION, come from an event that really changes it.
+pub(super) fn suited(request: &Request, scope: Scope) -> Vec<(u32, Fault)> {
+    let coordinator = |rank: u32| {
+        let errors = ["NOT_COORDINATOR", "COORDINATOR_LOAD_IN_PROGRESS", "COORDINATOR_NOT_AVAILABLE"];
+        (rank..).step_by(25).zip(errors.map(Error))
+    };
+    let (api, mut faults) = (request.api.as_str(), Vec::new());
+    match api {
+        "Produce" => faults = produce(request),
+        "OffsetCommit" | "TxnOffsetCommit" => {
+            faults.extend(request.is_member.then_some((3, Rebalance)));
+            faults.extend([
+                (18, LostResponse),
+                (26, LostRequest),
+                (28, FAILOVER),
+                (42, Late),
+                (48, SlowResponse(2_000)),
+            ]);
+            faults.extend(coordinator(14).chain([(27, Burst("COORDINATOR_LOAD_IN_PROGRESS"))]));
+            faults.push((55, ErrorAfter("COORDINATOR_NOT_AVAILABLE")));
+        }
+        // A late EndTxn is left out: before KIP-890 it ends the next transaction, whatever the program does.
+        "EndTxn" => faults.extend(coordinator(24).chain([
+            (9, LostResponse),
+            (19, SlowResponse(2_000)),
+            (29, FAILOVER),
+            (45, LostRequest),
+        ])),
+        "AddOffsetsToTxn" | "AddPartitionsToTxn" => {
+            faults.extend(coordinator(46).chain([(38, Error("CONCURRENT_TRANSACTIONS")), (52, LostResponse)]));
+        }
+        "InitProducerId" if request.groups.is_empty() => {
+            faults.extend([(50, Error("COORDINATOR_LOAD_IN_PROGRESS")), (60, LostResponse)])
+        }
+        "InitProducerId" => {
+            faults.extend(coordinator(40).chain([(50, LostResponse), (70, Error("CONCURRENT_TRANSACTIONS"))]))
+        }
+        "Fetch" => faults.extend([
+            (16, NOT_LEADER),
+            (20, LostRequest),
+            (22, FAILOVER),
+            (36, SlowResponse(1_500)),
+            (62, Error("KAFKA_STORAGE_ERROR")),
+            (72, Error("UNKNOWN_LEADER_EPOCH")),
+            (74, Error("FENCED_LEADER_EPOCH")),
+            (76, Error("REPLICA_NOT_AVAILABLE")),
+        ]),
+        "OffsetFetch" => faults.extend(coordinator(32).chain([(54, LostRequest)])),
+        "ListOffsets" => faults.extend([(37, NOT_LEADER), (58, LostRequest), (78, Error("LEADER_NOT_AVAILABLE"))]),
+        "FindCoordinator" => faults.extend([(47, Error("COORDINATOR_NOT_AVAILABLE")), (75, LostRequest)]),
+        // A member that is lost while it joins or leaves holds up its group for a session, whatever the program does.
+        "JoinGroup" if !request.is_member => faults.extend(coordinator(44).chain([(68, LostRequest)])),
+        "SyncGroup" | "Heartbeat" => {
+            faults.extend([(56, Error("NOT_COORDINATOR")), (66, LostResponse), (80, FAILOVER)])
+        }
+        "ConsumerGroupHeartbeat" => faults.push((56, LostResponse)),
+        "Metadata" => {
+            faults.push((59, LostRequest));
+            faults.extend((!request.topics.is_empty()).then_some((49, Error("LEADER_NOT_AVAILABLE"))));
+        }
+        REGISTRY => faults.push((6, RegistryOutage)),
+        "CreateTopics"
+        | "CreatePartitions"
+        | "DeleteTopics"
+        | "DeleteRecords"
+        | "DeleteGroups"
+        | "AlterConfigs"
+        | "IncrementalAlterConfigs"
+            if scope.all =>
+        {
+            faults.extend([(25, LostResponse), (35, ErrorAfter("REQUEST_TIMED_OUT")), (55, LostRequest)]);
+        }
+        _ => {}
+    }
+    let [before, after] = [false, true].map(|applied| Kill { applied });
+    match api {
+        "OffsetCommit" | "TxnOffsetCommit" if scope.apps => faults.extend([(1, before), (4, after), (23, Pause)]),
+        "Produce" if scope.apps => faults.extend([(2, before), (11, after), (15, Restart), (21, Pause)]),
+        "EndTxn" if scope.apps => faults.extend([(5, before), (7, after), (31, Pause)]),
+        "Fetch" if scope.apps => faults.extend([(33, before), (34, Restart)]),
+        _ => {}
+    }
+    match api {
+        "Produce" if scope.all => {
+            faults.extend([(12, Error("MESSAGE_TOO_LARGE")), (40, Error("TOPIC_AUTHORIZATION_FAILED"))])
+        }
+        "Fetch" if scope.all => faults.push((40, Error("TOPIC_AUTHORIZATION_FAILED"))),
+        "OffsetCommit" if scope.all => faults.push((40, Error("GROUP_AUTHORIZATION_FAILED"))),
+        _ => {}
+    }
+    faults
+}
+
+fn produce(request: &Request) -> Vec<(u32, Fault)> {
+    if request.acks == Some(0) {
+        return vec![(0, LostRequest), (20, FAILOVER)];
+    }
+    let waits_for_isr = request.acks == Some(-1);
+    let mut faults = vec![
+        (if request.idempotent { 10 } else { 0 }, LostResponse),
+        (if waits_for_isr { 17 } else { 1 }, Failover { applied: true }),
+        (8, NOT_LEADER),
+        (13, SlowResponse(2_500)),
+        (25, LostRequest),
+        (30, Late),
+        (64, Error("KAFKA_STORAGE_ERROR")),
+        (77, Error("UNKNOWN_TOPIC_OR_PARTITION")),
+    ];
+    // Clients wait a little longer than the timeout that they send.
+    let timeout = request.timeout_ms.and_then(|millis| u32::try_from(millis).ok()).filter(|millis| *millis > 2_000);
+    faults.extend(timeout.map(|millis| (35, SlowResponse(millis + 500))));
+    if waits_for_isr {
+        faults.extend([
+            (12, Burst("NOT_ENOUGH_REPLICAS")),
+            (21, ErrorAfter("REQUEST_TIMED_OUT")),
+            (41, Error("NOT_ENOUGH_REPLICAS")),
+            (43, ErrorAfter("NOT_ENOUGH_REPLICAS_AFTER_APPEND")),
+        ]);
+    }
+    if !request.groups.is_empty() {
+        // Clients do not retry it, so the transaction must abort with its records in the log.
+        faults.push((2, ErrorAfter("UNKNOWN_SERVER_ERROR")));
+    }
+    faults
+}

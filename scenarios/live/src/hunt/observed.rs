@@ -1,0 +1,110 @@
+//! What a trial's `tribunal serve` hands to the hunt. Both are the same build, so this is no stored format.
+
+use std::time::Instant;
+
+use serde::{Deserialize, Serialize};
+use tribunal_server::faults::Logged;
+
+use crate::Dock;
+
+/// The API name that stands for HTTP requests to the schema registry.
+pub(super) const REGISTRY: &str = "schema registry request";
+
+/// How the program has ended.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Ending {
+    /// It succeeded.
+    Passed,
+    /// It failed, as the text says.
+    Failed(String),
+    /// It was killed at its timeout.
+    Hung(String),
+    /// It could not be started.
+    NotStarted(String),
+    /// The cluster ended first, by a signal or a failure of its own.
+    #[default]
+    Aborted,
+}
+
+/// One run of the program.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Observed {
+    pub(super) ending: Ending,
+    /// The violated properties, each with a sentence.
+    pub violations: Vec<(String, String)>,
+    pub(super) seconds: f64,
+    pub(super) requests: Vec<Request>,
+    pub(super) registry_requests: u32,
+    /// Client ids, topics and groups, each in order of first appearance.
+    pub(super) names: [Vec<String>; 3],
+    /// Whether each request fault of the file met its request.
+    pub(super) injected: Vec<bool>,
+}
+
+/// A [`Logged`] request, with times in seconds.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Request {
+    pub(super) at: f64,
+    /// The time until its response, or until the end of the run.
+    pub(super) took: f64,
+    pub(super) client: String,
+    pub(super) api: String,
+    pub(super) topics: Vec<String>,
+    pub(super) groups: Vec<String>,
+    pub(super) is_member: bool,
+    pub(super) timeout_ms: Option<i32>,
+    pub(super) acks: Option<i16>,
+    pub(super) idempotent: bool,
+    pub(super) uncommitted: bool,
+    pub(super) aborts: bool,
+    pub(super) injected: bool,
+    /// The response's error name, or `ok`. `None` without a response.
+    pub(super) response: Option<String>,
+}
+
+impl Dock {
+    /// What the program that started at `started` has done.
+    pub fn observed(&self, started: Instant, ending: Ending) -> Observed {
+        let (log, now) = (self.cluster.network().log(), Instant::now());
+        let request = |logged: &Logged| Request {
+            at: (logged.at - started).as_secs_f64(),
+            took: (logged.response.map_or(now, |(at, _)| at) - logged.at).as_secs_f64(),
+            client: logged.client.clone(),
+            api: logged.api.name().to_owned(),
+            topics: logged.topics.clone(),
+            groups: logged.groups.clone(),
+            is_member: logged.member.is_some(),
+            timeout_ms: logged.timeout_ms,
+            acks: logged.acks,
+            idempotent: logged.idempotent,
+            uncommitted: logged.uncommitted,
+            aborts: logged.aborts,
+            injected: logged.injected,
+            response: logged.response.map(|(_, error)| if error.is_error() { error.name() } else { "ok" }.to_owned()),
+        };
+        let requests = log.read(|all| all.iter().map(request).collect());
+        let (names, met) = (log.names(), |index| self.armed.get(&index).is_some_and(|fault| fault.struck() > 0));
+        Observed {
+            ending,
+            violations: Vec::new(),
+            seconds: (now - started).as_secs_f64(),
+            requests,
+            registry_requests: self.registry_requests,
+            names: [names.clients, names.topics, names.groups],
+            injected: (0..self.live.requests.len()).map(met).collect(),
+        }
+    }
+}
+
+impl Observed {
+    /// The longest time for which a coordinator has kept a JoinGroup waiting, in seconds. One without a response counts
+    /// until its client joins again.
+    pub(super) fn longest_join(&self) -> f64 {
+        let joins: Vec<&Request> = self.requests.iter().filter(|request| request.api == "JoinGroup").collect();
+        let waited = joins.iter().enumerate().filter(|(_, join)| !join.injected).map(|(index, join)| {
+            let again = joins[index + 1..].iter().find(|next| join.response.is_none() && next.client == join.client);
+            again.map_or(join.took, |next| next.at - join.at)
+        });
+        waited.fold(0.0, f64::max)
+    }
+}

@@ -1,0 +1,210 @@
+//! The order of a hunt: single faults by rank, then pairs, then seeded random schedules.
+
+use std::collections::BTreeSet;
+use std::ops::Range;
+use std::time::Duration;
+
+use tribunal_sim::stable_hash;
+
+use super::faults::{Fault, Scope, suited};
+use super::targets::{Class, Injection, Selector};
+
+/// What each further occurrence adds to a fault's rank: first, middle, last.
+const PER_OCCURRENCE: u32 = 20;
+/// What a request that appears only during recovery adds.
+const RECOVERY: u32 = 15;
+/// What a fault adds that resembles one that has failed or was slow.
+const RESEMBLES: u32 = 200;
+/// The number of survived faults whose pairs are enumerated.
+const PAIRED: usize = 12;
+/// The number of seeds in a row without a new schedule that ends the hunt.
+const BARREN_SEEDS: usize = 1_000;
+
+pub(super) type Schedule = Vec<Injection>;
+
+#[derive(Debug, Default)]
+pub(super) struct Queue {
+    pub(super) scope: Scope,
+    /// This hunt's part from 1, and the number of parts.
+    pub(super) part: (u64, u64),
+    pub(super) seeds: Range<u64>,
+    pub(super) max_delay: Duration,
+    pub(super) skipped_clients: Vec<String>,
+    /// The schedules that wait, with their ranks.
+    pub(super) waiting: Vec<(u32, Schedule)>,
+    /// The schedules that need a longer delay than is allowed.
+    pub(super) too_slow: Vec<Schedule>,
+    /// Each class so far, and whether it aborts transactions.
+    pub(super) classes: BTreeSet<(Selector, bool)>,
+    pub(super) known: BTreeSet<Schedule>,
+    /// The single faults that the program has survived.
+    pub(super) survived: Vec<Injection>,
+}
+
+impl Queue {
+    /// Enumerates the faults of the classes that are new in a run with the faults `after`.
+    pub(super) fn learn(&mut self, classes: &[Class], after: &[Injection]) {
+        let key = |class: &Class| (class.selector.clone(), class.example.aborts);
+        let is_skipped = |class: &Class| self.skipped_clients.contains(&class.example.client);
+        let new: Vec<&Class> =
+            classes.iter().filter(|class| !self.classes.contains(&key(class)) && !is_skipped(class)).collect();
+        for class in new {
+            self.classes.insert(key(class));
+            let Class { selector, example, occurrences } = class;
+            let mut chosen = [0, occurrences.len() / 2, occurrences.len() - 1].map(|place| occurrences[place]).to_vec();
+            chosen.dedup();
+            for (rank, fault) in suited(example, self.scope) {
+                for (round, &nth) in (0..).zip(&chosen) {
+                    // Parts may count different numbers of requests, so `nth` must not decide whose fault it is.
+                    if after.is_empty() && stable_hash(&(selector, fault, round)) % self.part.1 + 1 != self.part.0 {
+                        continue;
+                    }
+                    let schedule = [after, &[Injection { selector: selector.clone(), nth, fault }]].concat();
+                    self.push(rank + round * PER_OCCURRENCE + after.len() as u32 * RECOVERY, schedule);
+                }
+            }
+        }
+    }
+
+    pub(super) fn push(&mut self, rank: u32, schedule: Schedule) {
+        let is_too_slow = |one: &Injection| matches!(one.fault, Fault::SlowResponse(ms) if u128::from(ms) > self.max_delay.as_millis());
+        if !is_fair(&schedule) || !self.known.insert(schedule.clone()) {
+            return;
+        }
+        if schedule.iter().any(is_too_slow) {
+            self.too_slow.push(schedule)
+        } else {
+            self.waiting.push((rank, schedule))
+        }
+    }
+
+    /// Tries the faults like this one last.
+    pub(super) fn postpone(&mut self, like: &Injection) {
+        let resembles = |one: &Injection| one.selector == like.selector && one.fault.family() == like.fault.family();
+        self.waiting
+            .iter_mut()
+            .filter(|(_, schedule)| schedule.iter().any(resembles))
+            .for_each(|(rank, _)| *rank += RESEMBLES);
+    }
+
+    pub(super) fn next(&mut self) -> Option<Schedule> {
+        if self.waiting.is_empty() {
+            self.pair();
+        }
+        for _ in 0..BARREN_SEEDS {
+            if let Some(first) = (0..self.waiting.len()).min_by_key(|place| self.waiting[*place].0) {
+                return Some(self.waiting.remove(first).1);
+            }
+            self.draw()?;
+        }
+        None
+    }
+
+    /// Two faults at one request hit it and its retry.
+    pub(super) fn pair(&mut self) {
+        let likeliest: Vec<Injection> = self.survived.iter().take(PAIRED).cloned().collect();
+        for (a, first) in likeliest.iter().enumerate() {
+            for (b, second) in likeliest.iter().enumerate().skip(a) {
+                self.push(2 * RESEMBLES + (a + b) as u32, vec![first.clone(), second.clone()]);
+            }
+        }
+    }
+
+    /// Three or four survived faults, each at any occurrence up to its own.
+    fn draw(&mut self) -> Option<()> {
+        self.survived.first()?;
+        let (seed, mut schedule) = (self.seeds.next()?, Schedule::new());
+        let random = |draw: u64, what: &str, below: usize| (stable_hash(&(seed, draw, what)) % below as u64) as usize;
+        for draw in 0..16 {
+            let chosen = &self.survived[random(draw, "fault", self.survived.len())];
+            let nth = if chosen.selector.api == "JoinGroup" {
+                chosen.nth
+            } else {
+                1 + random(draw, "nth", chosen.nth as usize) as u32
+            };
+            schedule.push(Injection { nth, ..chosen.clone() });
+            if !is_fair(&schedule) || schedule.len() > 3 + random(0, "length", 2) {
+                schedule.pop();
+            }
+        }
+        self.push(0, schedule);
+        Some(())
+    }
+}
+
+/// Whether a correct program with default retries and timeouts should survive these faults together.
+fn is_fair(schedule: &[Injection]) -> bool {
+    let alike = |one: &Injection| schedule.iter().filter(|other| other.selector.api == one.selector.api).count();
+    schedule.iter().filter(|one| one.fault.is_long()).count() <= 1
+        && schedule.iter().all(|one| alike(one) <= if one.fault.is_long() { 1 } else { 2 })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::observed::{Observed, Request};
+    use super::super::targets::StableNames;
+    use super::*;
+
+    fn run(topics: &[&str]) -> Observed {
+        let produce = |topic: &&str| Request {
+            api: "Produce".into(),
+            topics: vec![topic.to_string()],
+            acks: Some(-1),
+            timeout_ms: Some(30_000),
+            ..Request::default()
+        };
+        let mut names: Vec<String> = topics.iter().map(ToString::to_string).collect();
+        names.dedup();
+        Observed {
+            requests: topics.iter().map(produce).collect(),
+            names: [vec![], names, vec![]],
+            ..Observed::default()
+        }
+    }
+
+    fn queue(part: (u64, u64)) -> Queue {
+        let mut queue = Queue { part, seeds: 0..20, max_delay: Duration::from_secs(6), ..Queue::default() };
+        queue.learn(&StableNames::of(&[]).classes(&run(&["orders"; 9])), &[]);
+        queue
+    }
+
+    #[test]
+    fn single_faults_come_first_and_the_likeliest_leads() {
+        let (mut queue, mut order) = (queue((1, 1)), Vec::new());
+        while let Some(schedule) = queue.next() {
+            queue.survived.extend(schedule.first().filter(|_| schedule.len() == 1).cloned());
+            order.push(schedule);
+        }
+        let singles: Vec<&Injection> = order.iter().take_while(|schedule| schedule.len() == 1).flatten().collect();
+        assert_eq!(singles[0].fault, Fault::LostResponse);
+        assert_eq!(singles.iter().map(|one| one.nth).collect::<BTreeSet<_>>(), [1, 5, 9].into());
+        assert_eq!(order[singles.len()], [singles[0].clone(), singles[0].clone()]);
+        assert_eq!((queue.too_slow.len(), queue.too_slow[0][0].fault), (3, Fault::SlowResponse(30_500)));
+        assert!(queue.seeds.is_empty());
+    }
+
+    #[test]
+    fn parts_divide_the_single_faults() {
+        let [whole, one, two] = [(1, 1), (1, 2), (2, 2)].map(|part| queue(part).known);
+        assert!(one.is_disjoint(&two) && !one.is_empty() && !two.is_empty());
+        assert_eq!(&one | &two, whole);
+    }
+
+    #[test]
+    fn requests_of_a_recovery_become_targets() {
+        let mut queue = queue((1, 1));
+        let first = queue.next().unwrap();
+        queue.waiting.clear();
+        queue.learn(&StableNames::of(&[]).classes(&run(&["orders", "dead"])), &first);
+        let pair = queue.next().unwrap();
+        assert_eq!((&pair[0], pair[1].selector.topic.as_deref(), pair[1].nth), (&first[0], Some("dead"), 1));
+    }
+
+    #[test]
+    fn generated_names_are_addressed_by_their_order() {
+        let runs = [run(&["orders", "test-17"]), run(&["orders", "test-93"])];
+        let topics: Vec<_> =
+            StableNames::of(&runs).classes(&runs[0]).into_iter().flat_map(|class| class.selector.topic).collect();
+        assert_eq!(topics, ["orders", "#2"]);
+    }
+}

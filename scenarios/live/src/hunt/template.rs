@@ -1,0 +1,147 @@
+//! The scenario that every trial starts from.
+
+use std::time::Duration;
+
+use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, Table, table, value};
+use tribunal_language::{Diagnostics, Source, Workload};
+
+use super::faults::Fault;
+use super::targets::{Injection, Selector};
+use crate::Script;
+use crate::dock::real;
+
+/// Short broker timeouts keep a failover within the patience of an ordinary test.
+const DEFAULT: &str = r#"name = "hunt"
+
+[cluster]
+session_timeout = "1s"
+heartbeat_interval = "100ms"
+fetch_timeout = "1s"
+"#;
+
+/// The cluster flags of `serve`.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterFlags {
+    /// `--brokers`.
+    pub brokers: Option<u16>,
+    /// `--rack`.
+    pub racks: Vec<String>,
+    /// `--create`.
+    pub create: Vec<String>,
+    /// `--config`.
+    pub config: Vec<String>,
+    /// `--registry`.
+    pub registry: bool,
+}
+
+/// The user's scenario or the default one, with the cluster flags in it.
+#[derive(Clone, Debug)]
+pub struct Template {
+    document: DocumentMut,
+    /// The scenario without the hunt's faults.
+    pub script: Script,
+}
+
+impl Template {
+    /// # Errors
+    /// If the scenario has mistakes, alone or with the flags.
+    pub fn new(scenario: Option<Source>, flags: &ClusterFlags) -> Result<Template, Diagnostics> {
+        let source = scenario.unwrap_or_else(|| Source::new("the cluster flags", DEFAULT));
+        let given = Script::read(source.clone())?;
+        let mut document: DocumentMut = source.text().parse().expect("the script has read it as TOML");
+        // The scenario is saved in another folder.
+        for (index, workload) in given.plan.workloads.iter().enumerate() {
+            if let Workload::Producer(producer) = workload
+                && let Some(file) = &producer.file
+            {
+                document["workload"][index]["file"] = value(file);
+            }
+        }
+        let lists = [
+            ("cluster", "racks", &flags.racks),
+            ("serve", "create", &flags.create),
+            ("serve", "config", &flags.config),
+        ];
+        for (name, key, more) in lists.into_iter().filter(|(.., more)| !more.is_empty()) {
+            let list = document[name].or_insert(table())[key].or_insert(value(Array::new()));
+            list.as_array_mut().into_iter().for_each(|list| list.extend(more));
+        }
+        if let Some(brokers) = flags.brokers {
+            document["cluster"].or_insert(table())["brokers"] = value(i64::from(brokers));
+        }
+        document["serve"].or_insert(table())["attach"].or_insert(value(true));
+        if flags.registry {
+            document["serve"]["registry"] = value(true);
+        }
+        Ok(Template { script: Script::read(Source::new(source.name(), document.to_string()))?, document })
+    }
+
+    /// The scenario's own timeout.
+    pub(super) fn timeout(&self) -> Option<Duration> {
+        self.script.live().serve.timeout.map(real)
+    }
+
+    /// The scenario with these faults after its own.
+    pub(super) fn with(&self, schedule: &[Injection], timeout: Duration) -> String {
+        let mut document = self.document.clone();
+        document["serve"]["timeout"] = value(format!("{}s", timeout.as_secs_f64().ceil()));
+        for Injection { selector: Selector { api, client, topic, group }, nth, fault } in schedule {
+            let keys = [("nth", i64::from(*nth).into())].into_iter().chain(fault.keys());
+            let (name, mut entry) = if *fault == Fault::RegistryOutage {
+                ("registry_outage", Table::from_iter(keys))
+            } else {
+                let names = [
+                    ("api", Some(api)),
+                    ("client_id", client.as_ref()),
+                    ("topic", topic.as_ref()),
+                    ("group", group.as_ref()),
+                ];
+                let names = names.into_iter().filter_map(|(key, name)| Some((key, name?.into())));
+                (
+                    "fault",
+                    Table::from_iter([
+                        ("at", value("0s")),
+                        ("request", value(names.chain(keys).collect::<InlineTable>())),
+                    ]),
+                )
+            };
+            entry.decor_mut().set_prefix(format!("\n# {fault}\n"));
+            let earlier = document.remove(name).and_then(|item| item.into_array_of_tables().ok());
+            let mut entries: ArrayOfTables = earlier.unwrap_or_default();
+            entries.push(entry);
+            document[name] = Item::ArrayOfTables(entries);
+        }
+        document.to_string()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tribunal_protocol::ApiKey;
+
+    use super::super::faults::{Scope, suited};
+    use super::super::observed::{REGISTRY, Request};
+    use super::*;
+
+    #[test]
+    fn every_fault_of_a_hunt_is_valid_in_a_scenario() {
+        let own = "name = 'x'\nfault = [{ at = '1s', request = { api = 'Fetch', close = true } }]\n[[app]]\nname = 'a'\ncommand = ['true']";
+        let template = Template::new(Some(Source::new("own", own)), &ClusterFlags::default()).unwrap();
+        for api in ApiKey::ALL.map(ApiKey::name).into_iter().chain([REGISTRY]) {
+            let request = Request {
+                api: api.into(),
+                acks: Some(-1),
+                groups: vec!["g".into()],
+                is_member: api != "JoinGroup",
+                ..Request::default()
+            };
+            for (_, fault) in suited(&request, Scope { apps: true, all: true }) {
+                let selector = Selector { api: api.into(), client: Some("a \"b\"\n".into()), ..Selector::default() };
+                let text = template.with(&[Injection { selector, nth: 2, fault }], Duration::from_secs(1));
+                let script = Script::read(Source::new("trial", text)).unwrap_or_else(|wrong| panic!("{wrong}"));
+                assert_eq!(script.live().requests.len() + script.live().outages.len(), 2);
+                assert_eq!(script.live().requests[0].1.nth, 1, "the scenario's own fault stays first");
+            }
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! One trial: `tribunal serve --scenario FILE -- COMMAND` as a child process, as a user would run the saved file.
+
+use std::fs::{self, File};
+use std::io::{self, Read, Seek, SeekFrom};
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use rustix::process::Signal;
+
+use super::faults::Fault;
+use super::observed::{Ending, Observed};
+use super::targets::Injection;
+use super::{Options, Problem};
+use crate::process::Process;
+
+/// The time that a cancelled trial has to clean up.
+const STOPS_WITHIN: Duration = Duration::from_secs(3);
+/// The number of bytes that are kept of the end of an output.
+const TAIL: u64 = 8 << 10;
+
+pub(super) struct Trial {
+    pub(super) observed: Observed,
+    /// The end of the program's output.
+    pub(super) output: String,
+    /// The time of the whole trial.
+    pub(super) wall: Duration,
+}
+
+impl Trial {
+    /// Runs the program under a scenario. `None` if it was cancelled.
+    pub(super) fn run(
+        options: &Options,
+        scenario: &str,
+        is_cancelled: &dyn Fn() -> bool,
+    ) -> Result<Option<Trial>, Problem> {
+        let started = Instant::now();
+        let folder = tempfile::Builder::new().prefix("tribunal-").tempdir()?;
+        let [file, result, output, log] =
+            ["scenario.toml", "observed.json", "output", "log"].map(|name| folder.path().join(name));
+        fs::write(&file, scenario)?;
+        let mut serve = Command::new(&options.tribunal);
+        serve.arg("serve").args(&options.serve_flags).arg("--scenario").arg(file).arg("--observed").arg(&result);
+        // A killed program cannot remove its temporary files.
+        serve.arg("--").args(&options.command).env("TMPDIR", folder.path());
+        let mut serve =
+            Process::spawn(serve.stdin(Stdio::null()).stdout(File::create(&output)?).stderr(File::create(&log)?))?;
+        let mut cancelled: Option<Instant> = None;
+        while serve.ended().is_none() && cancelled.is_none_or(|at| at.elapsed() < STOPS_WITHIN) {
+            if cancelled.is_none() && is_cancelled() {
+                serve.signal(Signal::TERM);
+                cancelled = Some(Instant::now());
+            }
+            std::thread::sleep(Duration::from_millis(5));
+        }
+        if cancelled.is_some() {
+            return Ok(None);
+        }
+        let observed: Observed =
+            fs::read(result).ok().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default();
+        match observed.ending {
+            Ending::NotStarted(why) => Err(Problem::Usage(why)),
+            Ending::Aborted => {
+                let why = format!("the trial's cluster has failed:{}", quoted(&tail(&log)?));
+                let is_usage = serve.ended().is_some_and(|status| status.code() == Some(2));
+                Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
+            }
+            _ => {
+                let output = tail(&output)?;
+                drop((serve, folder));
+                Ok(Some(Trial { observed, output, wall: started.elapsed() }))
+            }
+        }
+    }
+
+    /// The kind of its failure and a sentence, if it has failed.
+    pub(super) fn failure(&self) -> Option<(&str, String)> {
+        match (self.observed.violations.first(), &self.observed.ending) {
+            (Some((property, why)), _) => Some((property, format!("{property}: {why}"))),
+            (None, Ending::Failed(why)) => Some(("failure", why.clone())),
+            (None, Ending::Hung(why)) => Some(("hang", why.clone())),
+            (None, _) => None,
+        }
+    }
+
+    /// The faults of its schedule that met their requests. They are the last ones of the file.
+    pub(super) fn injected(&self, schedule: &[Injection]) -> Vec<Injection> {
+        let mut met = self.observed.injected.iter().rev();
+        let was_injected = |one: &&Injection| match one.fault {
+            Fault::RegistryOutage => self.observed.registry_requests >= one.nth,
+            _ => met.next() == Some(&true),
+        };
+        let mut injected: Vec<Injection> = schedule.iter().rev().filter(was_injected).cloned().collect();
+        injected.reverse();
+        injected
+    }
+}
+
+/// The last lines of an output, to follow a message.
+pub(super) fn quoted(output: &str) -> String {
+    output.lines().skip(output.lines().count().saturating_sub(20)).map(|line| format!("\n  | {line}")).collect()
+}
+
+/// The end of a file, without colours and other control characters.
+fn tail(path: &Path) -> io::Result<String> {
+    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
+    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL)))?;
+    file.take(TAIL).read_to_end(&mut bytes)?;
+    let text = anstream::adapter::strip_str(&String::from_utf8_lossy(&bytes)).to_string();
+    Ok(text.trim_end().replace("\r\n", "\n").replace('\r', "\n"))
+}

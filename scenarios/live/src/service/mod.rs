@@ -1,0 +1,229 @@
+//! The user's service: its processes, their input, and the check of their output.
+
+pub(crate) mod apps;
+mod delivery;
+mod reader;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+use tribunal_contract::Event;
+use tribunal_host::{ClientHost, wall_clock};
+use tribunal_language::live::{Delivery, Guarantee};
+use tribunal_protocol::ApiKey;
+use tribunal_server::GroupView;
+use tribunal_server::faults::INTERNAL_CLIENT;
+use tribunal_world::apps::{ProducerApp, ProducerAppConfig};
+
+use self::apps::{Apps, Environment};
+use self::reader::Reader;
+use crate::dock::{Dock, real};
+use crate::handle::Handle;
+use crate::request_events::expire_sessions;
+use crate::waiting::{is_overdue, waiting};
+
+const POLL: Duration = Duration::from_millis(50);
+/// The time that a process has from its start to its first Fetch.
+const STARTS_WITHIN: Duration = Duration::from_secs(60);
+/// The time without news that ends a run in which everything has arrived and is committed.
+const QUIET: Duration = Duration::from_millis(300);
+/// The same for a service that may drop records, or has no group whose commits tell that it is done.
+const QUIET_UNSURE: Duration = Duration::from_secs(2);
+/// The number of failures without progress between them that make a crash loop.
+const CRASH_LOOP: u32 = 10;
+/// The records and bytes that the delivery check keeps in memory at most.
+const LIMIT: (usize, usize) = (1_000_000, 1 << 30);
+
+/// A started service. Its futures make progress while [`Dock::run`] is polled.
+pub struct Service {
+    cluster: Handle,
+    deliveries: Vec<Delivery>,
+    producers: Vec<ProducerAppConfig>,
+}
+
+impl Dock {
+    /// Starts the scenario's apps. `None` if it declares no app and no delivery. With `one_stream` their standard error
+    /// goes to standard output.
+    ///
+    /// # Errors
+    /// If a command cannot be run.
+    pub fn start_service(&mut self, environment: &Environment, one_stream: bool) -> Result<Option<Service>, String> {
+        if self.live.apps.is_empty() && self.live.deliveries.is_empty() {
+            return Ok(None);
+        }
+        self.cluster.network().log();
+        self.apps = Apps::new(&self.live.apps, environment, one_stream);
+        self.apps.supervise()?;
+        let (cluster, deliveries) = (self.handle.clone(), self.live.deliveries.clone());
+        Ok(Some(Service { cluster, deliveries, producers: tribunal_world::producers(&self.plan) }))
+    }
+
+    /// Whether a process may still be starting, because nothing was fetched since its start.
+    fn is_app_starting(&self) -> bool {
+        let started = self.apps.started.filter(|at| at.elapsed() < STARTS_WITHIN && !self.apps.are_over());
+        started.is_some_and(|started| {
+            self.cluster.network().log().read(|requests| {
+                !requests
+                    .iter()
+                    .rev()
+                    .take_while(|request| request.at > started)
+                    .any(|request| request.api == ApiKey::Fetch)
+            })
+        })
+    }
+}
+
+impl Service {
+    /// Keeps the processes running. Returns only if one fails before any fault, or keeps failing.
+    pub async fn supervise(&self) -> String {
+        loop {
+            sleep(POLL).await;
+            let step = self.cluster.with(|dock| {
+                let ended = dock.apps.supervise()?;
+                for failure in ended.iter().filter_map(|ended| ended.failure.as_ref()) {
+                    dock.app_failures += 1;
+                    if dock.ledger.struck(dock.cluster.network()).is_empty() && dock.live.outages.is_empty() {
+                        return Err(format!("{failure}, before any fault"));
+                    }
+                    if dock.app_failures >= CRASH_LOOP && dock.is_healed() {
+                        return Err(format!("{failure}, {CRASH_LOOP} times without progress"));
+                    }
+                    dock.say(&format!("{failure}; it starts again"));
+                }
+                Ok(ended.iter().any(|ended| ended.expires_sessions))
+            });
+            match step.await {
+                Err(why) => return why,
+                Ok(false) => {}
+                Ok(true) => {
+                    // The brokers must first see the connections close.
+                    sleep(POLL).await;
+                    expire_sessions(&self.cluster, |request| request.port.strong_count() == 0).await;
+                }
+            }
+        }
+    }
+
+    /// Sends the input once the service fetches, so that `auto.offset.reset=latest` misses nothing.
+    pub async fn feed(&self) {
+        while !self.producers.is_empty() && self.cluster.with(|dock| dock.is_app_starting()).await {
+            sleep(POLL).await;
+        }
+        let brokers = self.cluster.with(|dock| dock.running()).await;
+        let mut all = JoinSet::new();
+        for mut config in self.producers.iter().cloned() {
+            let (mut host, bootstrap) =
+                ClientHost::new(INTERNAL_CLIENT, brokers.iter().map(ToString::to_string).collect());
+            config.client.net.bootstrap = bootstrap;
+            all.spawn(async move {
+                let mut producer = ProducerApp::new(config);
+                producer.handle(wall_clock(), Event::Start, &mut host);
+                while !producer.is_drained() {
+                    let event = host.next().await;
+                    producer.handle(wall_clock(), event, &mut host);
+                }
+            });
+        }
+        all.join_all().await;
+    }
+
+    /// Waits until every process has ended for good.
+    pub async fn ended(&self) {
+        while !self.cluster.with(|dock| dock.apps.are_over()).await {
+            sleep(POLL).await;
+        }
+    }
+
+    /// Whether there is a delivery to check.
+    pub fn has_checks(&self) -> bool {
+        !self.deliveries.is_empty()
+    }
+
+    /// Waits until the service has done what it will do, and adds what it violated to the verdict.
+    ///
+    /// # Errors
+    /// If the topics are too large to compare.
+    pub async fn check(&self) -> Result<(), String> {
+        let Some(within) = self.deliveries.iter().map(|delivery| real(delivery.within)).max() else { return Ok(()) };
+        let may_drop = self.deliveries.iter().all(|delivery| delivery.guarantee == Guarantee::AtMostOnce);
+        let (mut reader, mut compared, mut quiet) = (Reader::default(), Vec::new(), Instant::now());
+        let mut offsets = Vec::new();
+        let mut progressed = Instant::now();
+        loop {
+            let look = self.cluster.with(|dock| {
+                let is_busy = !dock.is_healed() || !dock.apps.are_steady() || dock.is_app_starting();
+                let brokers: BTreeMap<_, _> = dock.cluster.addresses().collect();
+                (
+                    dock.cluster.look(QUIET_UNSURE),
+                    brokers,
+                    is_busy,
+                    dock.cluster.network().log().read(waiting).is_some(),
+                )
+            });
+            let (views, brokers, is_busy, is_waiting) = look.await;
+            let views = views.await;
+            let groups: Vec<&GroupView> = views.iter().flat_map(|view| &view.groups).collect();
+            let declared =
+                self.deliveries.iter().flat_map(|one| [&one.from, &one.to].into_iter().chain(&one.dead_letters));
+            let topics = declared.map(String::as_str).chain(groups.iter().flat_map(|group| topics_of(group))).collect();
+            let before = reader.records;
+            let is_read = reader.read(&topics, &views, &brokers).await;
+            if reader.records > LIMIT.0 || reader.bytes > LIMIT.1 {
+                return Err("a [[delivery]] compares at most 1,000,000 records and 1 GiB; send fewer".to_owned());
+            }
+            let committed: Vec<_> = groups.iter().map(|group| group.offsets.clone()).collect();
+            if reader.records > before || committed != offsets || compared.is_empty() {
+                let missing: usize = compared.iter().map(|one: &delivery::Compared| one.missing).sum();
+                let compare = |one: &Delivery| {
+                    let dead = reader.topic(one.dead_letters.as_deref().unwrap_or_default());
+                    delivery::compare(one, reader.topic(&one.from), reader.topic(&one.to), dead)
+                };
+                compared = self.deliveries.iter().map(compare).collect();
+                // Duplicates are no progress: a service that repeats itself for ever must end too.
+                if committed != offsets || missing != compared.iter().map(|one| one.missing).sum::<usize>() {
+                    progressed = Instant::now();
+                    self.cluster.with(|dock| dock.app_failures = 0).await;
+                }
+                (offsets, quiet) = (committed, Instant::now());
+            }
+            let has_all = compared.iter().all(|one| one.missing == 0);
+            let is_done = is_read && groups.iter().all(|group| has_committed_all(group, &reader));
+            if is_busy || (is_waiting && !(has_all && is_done)) {
+                quiet = Instant::now();
+            }
+            let enough = match is_done {
+                true if has_all && groups.iter().any(|group| !group.offsets.is_empty()) => QUIET,
+                true if has_all || may_drop => QUIET_UNSURE,
+                _ => within,
+            };
+            if quiet.elapsed() >= enough.min(within) || (!is_busy && is_overdue(progressed + within)) {
+                break;
+            }
+            sleep(POLL).await;
+        }
+        let conclude = self.cluster.with(|dock| {
+            for one in compared {
+                dock.say(&one.summary);
+                dock.undelivered.extend(one.violations);
+            }
+        });
+        conclude.await;
+        Ok(())
+    }
+}
+
+fn topics_of(group: &GroupView) -> BTreeSet<&str> {
+    group.topics.iter().chain(group.offsets.iter().map(|(topic, ..)| topic)).map(String::as_str).collect()
+}
+
+/// Whether no record of the group's topics would be delivered to it again.
+fn has_committed_all(group: &GroupView, reader: &Reader) -> bool {
+    topics_of(group).into_iter().all(|topic| {
+        reader.topic(topic).iter().all(|(partition, records)| {
+            let committed = group.offsets.iter().find(|(name, index, _)| name == topic && index == partition);
+            records.last().is_none_or(|last| committed.is_some_and(|(.., offset)| *offset > last.offset))
+        })
+    })
+}

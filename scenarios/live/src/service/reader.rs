@@ -1,0 +1,77 @@
+//! Reads the committed records of topics.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+
+use tribunal_protocol::ResponseBody;
+use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
+use tribunal_records::Record;
+use tribunal_server::{ReplicaView, View};
+
+use crate::handle::request;
+use crate::transcript::visible;
+
+/// The last version of Fetch that has topic names.
+const VERSION: i16 = 12;
+
+/// The records of a topic by partition.
+pub(super) type Topic = BTreeMap<i32, Vec<Record>>;
+
+#[derive(Default)]
+pub(super) struct Reader {
+    topics: BTreeMap<String, Topic>,
+    positions: BTreeMap<(String, i32), i64>,
+    /// The number of records so far.
+    pub(super) records: usize,
+    /// The size of their keys and values.
+    pub(super) bytes: usize,
+}
+
+impl Reader {
+    pub(super) fn topic(&self, name: &str) -> &Topic {
+        static EMPTY: Topic = Topic::new();
+        self.topics.get(name).unwrap_or(&EMPTY)
+    }
+
+    /// Reads what is new. Returns whether every partition has been read to its log end.
+    pub(super) async fn read(
+        &mut self,
+        topics: &BTreeSet<&str>,
+        views: &[View],
+        brokers: &BTreeMap<i32, SocketAddr>,
+    ) -> bool {
+        let mut complete = BTreeMap::new();
+        for view in views {
+            for replica in view.replicas.iter().filter(|replica| topics.contains(replica.topic.as_str())) {
+                let at_end = replica.leads && self.fetch(brokers[&view.broker], replica).await >= Some(replica.end);
+                *complete.entry((&replica.topic, replica.partition)).or_insert(false) |= at_end;
+            }
+        }
+        !views.is_empty() && complete.into_values().all(|at_end| at_end)
+    }
+
+    /// Returns the new position.
+    async fn fetch(&mut self, leader: SocketAddr, replica: &ReplicaView) -> Option<i64> {
+        let (topic, partition) = (&replica.topic, replica.partition);
+        let position = self.positions.entry((topic.clone(), partition)).or_default();
+        let fetch_offset = replica.start.max(*position);
+        if fetch_offset >= replica.high_watermark {
+            return Some(fetch_offset);
+        }
+        let partitions =
+            vec![FetchPartition { partition, fetch_offset, partition_max_bytes: 8 << 20, ..Default::default() }];
+        let topics = vec![FetchTopic { topic: topic.as_str().into(), partitions, ..Default::default() }];
+        let fetch = FetchRequest { isolation_level: 1, topics, ..Default::default() };
+        let ResponseBody::Fetch(response) = request(leader, VERSION, fetch.into()).await? else { return None };
+        let (batches, next) = visible(response.responses.first()?.partitions.first()?, fetch_offset, true);
+        let kept = self.topics.entry(topic.clone()).or_default().entry(partition).or_default();
+        let records = batches.iter().flat_map(|batch| batch.decompressed_records()).flatten().map_while(Result::ok);
+        for record in records.filter(|record| record.offset >= fetch_offset) {
+            self.records += 1;
+            self.bytes += record.key.iter().chain(&record.value).map(|bytes| bytes.len()).sum::<usize>();
+            kept.push(record);
+        }
+        *position = next;
+        Some(next)
+    }
+}
