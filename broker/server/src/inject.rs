@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, spawn_local};
 use tribunal_contract::{ConnId, Event};
-use tribunal_protocol::Message;
+use tribunal_protocol::{Message, RequestBody};
 
 use crate::core::Core;
 use crate::faults::{Held, Hit, Hold, Instead, Network, Verdict};
@@ -70,7 +70,13 @@ impl Connection {
         is_late.then_some(task)
     }
 
-    fn at_once(&self, Verdict { dropped, instead, .. }: Verdict, answered: bool, msg: Message) {
+    fn at_once(&self, Verdict { dropped, instead, .. }: Verdict, answered: bool, mut msg: Message) {
+        // A broker does not wait for records once a partition has an error.
+        if let Some(Instead::Answer(_) | Instead::Merge(_)) = instead
+            && let Message::Request { body: RequestBody::Fetch(fetch), .. } = &mut msg
+        {
+            fetch.max_wait_ms = 0;
+        }
         match instead {
             Some(Instead::Answer(body)) if dropped && answered => {
                 self.link.send(Message::Response { version: msg.version(), body: *body });

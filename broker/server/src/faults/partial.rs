@@ -2,6 +2,8 @@
 
 use tribunal_protocol::{ApiKey, RequestBody, ResponseBody, Str, Uuid};
 
+use super::refusal::merge_metadata;
+
 /// A row has the fields that name a topic, and the paths to a partition's number in the request and in the response.
 macro_rules! partial {
     ($($Api:ident by $name:ident $(or $id:ident)?:
@@ -46,6 +48,7 @@ macro_rules! partial {
                         }
                     }
                 })*
+                (ResponseBody::Metadata(response), ResponseBody::Metadata(errors)) => merge_metadata(response, errors),
                 _ => {}
             }
         }

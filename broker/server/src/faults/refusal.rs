@@ -1,217 +1,307 @@
-//! Answers to clients that say an error, or ask for silence.
+//! Injected error responses and throttle times. An error has the place and the other fields that the broker gives it.
 
-use tribunal_protocol::messages::add_partitions_to_txn_response::{
-    AddPartitionsToTxnPartitionResult, AddPartitionsToTxnResult, AddPartitionsToTxnTopicResult,
-};
-use tribunal_protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
-use tribunal_protocol::messages::find_coordinator_response::Coordinator;
-use tribunal_protocol::messages::leave_group_response::MemberResponse;
-use tribunal_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
-use tribunal_protocol::messages::metadata_response::MetadataResponseTopic;
-use tribunal_protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
-use tribunal_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
-use tribunal_protocol::messages::produce_response::{PartitionProduceResponse, TopicProduceResponse};
-use tribunal_protocol::messages::txn_offset_commit_response::{
-    TxnOffsetCommitResponsePartition, TxnOffsetCommitResponseTopic,
-};
-use tribunal_protocol::messages::{
-    AddOffsetsToTxnResponse, AddPartitionsToTxnResponse, ConsumerGroupHeartbeatResponse, EndTxnResponse, FetchResponse,
-    FindCoordinatorResponse, HeartbeatResponse, InitProducerIdResponse, JoinGroupResponse, LeaveGroupResponse,
-    ListOffsetsResponse, MetadataResponse, OffsetCommitResponse, OffsetFetchResponse, ProduceResponse,
-    SyncGroupResponse, TxnOffsetCommitResponse,
-};
+use bytes::Bytes;
+use tribunal_protocol::messages::*;
 use tribunal_protocol::{ApiKey, ErrorCode, RequestBody, ResponseBody, Str};
 
-/// Whether requests of this API can be answered with a chosen error.
-pub const fn can_refuse(api: ApiKey) -> bool {
+/// A struct with these fields, and defaults for the others.
+macro_rules! with {
+    ($($path:ident)::+ { $($field:ident $(: $value:expr)?),* $(,)? }) => {
+        $($path)::+ { $($field $(: $value)?,)* ..Default::default() }
+    };
+}
+
+/// One such struct for each item of a list.
+macro_rules! each {
+    ($item:pat in $list:expr => $($result:tt)*) => {
+        $list.into_iter().map(|$item| with!($($result)*)).collect()
+    };
+}
+
+macro_rules! refusals {
+    (|$version:ident, $error:ident, $code:ident, $message:ident| $($Api:ident($request:pat) => $response:expr,)*) => {
+        /// Whether requests of this API can be answered with a chosen error.
+        pub const fn can_refuse(api: ApiKey) -> bool {
+            matches!(api, $(ApiKey::$Api)|*)
+        }
+
+        /// The response that fails a whole request. `None` if [`can_refuse`] is false.
+        #[allow(clippy::needless_update, reason = "some structs have no other fields")]
+        pub(crate) fn refuse(body: &RequestBody, $version: i16, $error: ErrorCode) -> Option<ResponseBody> {
+            let ($code, $message) = ($error.code(), || Some(Str::from_static($error.sentence())));
+            match body {
+                $(RequestBody::$Api($request) => Some(ResponseBody::from($response)),)*
+                _ => None,
+            }
+        }
+    };
+}
+
+refusals! { |version, error, error_code, message|
+    AddOffsetsToTxn(_) => with!(AddOffsetsToTxnResponse { error_code }),
+    AddPartitionsToTxn(r) => {
+        use add_partitions_to_txn_response::*;
+        let topics = |topics: &[add_partitions_to_txn_request::AddPartitionsToTxnTopic]| {
+            each!(t in topics => AddPartitionsToTxnTopicResult {
+                name: t.name.clone(),
+                results_by_partition: each!(&partition_index in &t.partitions => AddPartitionsToTxnPartitionResult {
+                    partition_index, partition_error_code: error_code,
+                }),
+            })
+        };
+        with!(AddPartitionsToTxnResponse {
+            results_by_transaction: each!(t in &r.transactions => AddPartitionsToTxnResult {
+                transactional_id: t.transactional_id.clone(), topic_results: topics(&t.topics),
+            }),
+            results_by_topic_v3_and_below: topics(&r.v3_and_below_topics),
+        })
+    },
+    AlterConfigs(r) => with!(AlterConfigsResponse {
+        responses: each!(c in &r.resources => alter_configs_response::AlterConfigsResourceResponse {
+            resource_type: c.resource_type, resource_name: c.resource_name.clone(), error_code, error_message: message(),
+        }),
+    }),
+    AlterPartitionReassignments(_) => with!(AlterPartitionReassignmentsResponse { error_code, error_message: message() }),
+    ConsumerGroupDescribe(r) => with!(ConsumerGroupDescribeResponse {
+        groups: each!(id in &r.group_ids => consumer_group_describe_response::ConsumerGroupDescribeResponseGroup {
+            group_id: id.clone(), error_code,
+        }),
+    }),
+    ConsumerGroupHeartbeat(_) => with!(ConsumerGroupHeartbeatResponse { error_code, error_message: message() }),
+    CreatePartitions(r) => with!(CreatePartitionsResponse {
+        results: each!(t in &r.topics => create_partitions_response::CreatePartitionsTopicResult {
+            name: t.name.clone(), error_code, error_message: message(),
+        }),
+    }),
+    CreateTopics(r) => with!(CreateTopicsResponse {
+        topics: each!(t in &r.topics => create_topics_response::CreatableTopicResult {
+            name: t.name.clone(), error_code, error_message: message(),
+        }),
+    }),
+    DeleteGroups(r) => with!(DeleteGroupsResponse {
+        results: each!(id in &r.groups_names => delete_groups_response::DeletableGroupResult {
+            group_id: id.clone(), error_code,
+        }),
+    }),
+    DeleteRecords(r) => with!(DeleteRecordsResponse {
+        topics: each!(t in &r.topics => delete_records_response::DeleteRecordsTopicResult {
+            name: t.name.clone(),
+            partitions: each!(p in &t.partitions => delete_records_response::DeleteRecordsPartitionResult {
+                partition_index: p.partition_index, low_watermark: -1, error_code,
+            }),
+        }),
+    }),
+    DeleteTopics(r) => {
+        let by_name = r.topic_names.iter().map(|name| (Some(name.clone()), Default::default()));
+        let topics = by_name.chain(r.topics.iter().map(|t| (t.name.clone(), t.topic_id)));
+        with!(DeleteTopicsResponse {
+            responses: each!((name, topic_id) in topics => delete_topics_response::DeletableTopicResult {
+                name, topic_id, error_code, error_message: message(),
+            }),
+        })
+    },
+    DescribeCluster(_) => with!(DescribeClusterResponse { error_code, error_message: message() }),
+    DescribeConfigs(r) => with!(DescribeConfigsResponse {
+        results: each!(c in &r.resources => describe_configs_response::DescribeConfigsResult {
+            resource_type: c.resource_type, resource_name: c.resource_name.clone(), error_code, error_message: message(),
+        }),
+    }),
+    DescribeGroups(r) => with!(DescribeGroupsResponse {
+        groups: each!(id in &r.groups => describe_groups_response::DescribedGroup { group_id: id.clone(), error_code }),
+    }),
+    DescribeProducers(r) => with!(DescribeProducersResponse {
+        topics: each!(t in &r.topics => describe_producers_response::TopicResponse {
+            name: t.name.clone(),
+            partitions: each!(&partition_index in &t.partition_indexes => describe_producers_response::PartitionResponse {
+                partition_index, error_code,
+            }),
+        }),
+    }),
+    DescribeTopicPartitions(r) => with!(DescribeTopicPartitionsResponse {
+        topics: each!(t in &r.topics => describe_topic_partitions_response::DescribeTopicPartitionsResponseTopic {
+            name: Some(t.name.clone()), error_code,
+        }),
+    }),
+    DescribeTransactions(r) => with!(DescribeTransactionsResponse {
+        transaction_states: each!(id in &r.transactional_ids => describe_transactions_response::TransactionState {
+            transactional_id: id.clone(), error_code,
+        }),
+    }),
+    ElectLeaders(r) => with!(ElectLeadersResponse {
+        error_code: if version == 0 { 0 } else { error_code },
+        replica_election_results: each!(t in r.topic_partitions.iter().flatten() => elect_leaders_response::ReplicaElectionResult {
+            topic: t.topic.clone(),
+            partition_result: each!(&partition_id in &t.partitions => elect_leaders_response::PartitionResult {
+                partition_id, error_code, error_message: message(),
+            }),
+        }),
+    }),
+    EndTxn(_) => with!(EndTxnResponse { error_code }),
+    Fetch(r) => match version {
+        7.. if is_session_error(error) || r.topics.is_empty() => with!(FetchResponse { error_code }),
+        _ => with!(FetchResponse {
+            // A request for a new session gets none.
+            session_id: if r.session_epoch > 0 { r.session_id } else { 0 },
+            responses: each!(t in &r.topics => fetch_response::FetchableTopicResponse {
+                topic: t.topic.clone(),
+                topic_id: t.topic_id,
+                partitions: each!(p in &t.partitions => fetch_response::PartitionData {
+                    partition_index: p.partition,
+                    error_code,
+                    high_watermark: -1,
+                    aborted_transactions: is_topic_error(error).then(Vec::new),
+                    // librdkafka cannot parse null records.
+                    records: Some(Bytes::new()),
+                }),
+            }),
+        }),
+    },
+    FindCoordinator(r) => match version {
+        ..4 => with!(FindCoordinatorResponse { node_id: -1, port: -1, error_code, error_message: message() }),
+        _ => with!(FindCoordinatorResponse {
+            coordinators: each!(key in &r.coordinator_keys => find_coordinator_response::Coordinator {
+                key: key.clone(), node_id: -1, port: -1, error_code, error_message: message(),
+            }),
+        }),
+    },
+    Heartbeat(_) => with!(HeartbeatResponse { error_code }),
+    IncrementalAlterConfigs(r) => with!(IncrementalAlterConfigsResponse {
+        responses: each!(c in &r.resources => incremental_alter_configs_response::AlterConfigsResourceResponse {
+            resource_type: c.resource_type, resource_name: c.resource_name.clone(), error_code, error_message: message(),
+        }),
+    }),
+    InitProducerId(_) => with!(InitProducerIdResponse { producer_id: -1, producer_epoch: -1, error_code }),
+    JoinGroup(r) => with!(JoinGroupResponse { member_id: r.member_id.clone(), error_code }),
+    LeaveGroup(r) => match error {
+        ErrorCode::FencedInstanceId | ErrorCode::UnknownMemberId if !r.members.is_empty() => with!(LeaveGroupResponse {
+            members: each!(m in &r.members => leave_group_response::MemberResponse {
+                member_id: m.member_id.clone(), group_instance_id: m.group_instance_id.clone(), error_code,
+            }),
+        }),
+        _ => with!(LeaveGroupResponse { error_code }),
+    },
+    ListGroups(_) => with!(ListGroupsResponse { error_code }),
+    ListOffsets(r) => with!(ListOffsetsResponse {
+        topics: each!(t in &r.topics => list_offsets_response::ListOffsetsTopicResponse {
+            name: t.name.clone(),
+            partitions: each!(p in &t.partitions => list_offsets_response::ListOffsetsPartitionResponse {
+                partition_index: p.partition_index, error_code,
+            }),
+        }),
+    }),
+    ListPartitionReassignments(_) => with!(ListPartitionReassignmentsResponse { error_code, error_message: message() }),
+    ListTransactions(_) => with!(ListTransactionsResponse { error_code }),
+    // Only for `merge_metadata`, because the brokers are not known here.
+    Metadata(r) => with!(MetadataResponse {
+        error_code,
+        topics: each!(t in r.topics.iter().flatten() => metadata_response::MetadataResponseTopic {
+            name: t.name.clone(), topic_id: t.topic_id, error_code,
+        }),
+    }),
+    OffsetCommit(r) => with!(OffsetCommitResponse {
+        topics: each!(t in &r.topics => offset_commit_response::OffsetCommitResponseTopic {
+            name: t.name.clone(),
+            topic_id: t.topic_id,
+            partitions: each!(p in &t.partitions => offset_commit_response::OffsetCommitResponsePartition {
+                partition_index: p.partition_index, error_code,
+            }),
+        }),
+    }),
+    OffsetDelete(r) => match is_topic_error(error) || error == ErrorCode::GroupSubscribedToTopic {
+        true => with!(OffsetDeleteResponse {
+            topics: each!(t in &r.topics => offset_delete_response::OffsetDeleteResponseTopic {
+                name: t.name.clone(),
+                partitions: each!(p in &t.partitions => offset_delete_response::OffsetDeleteResponsePartition {
+                    partition_index: p.partition_index, error_code,
+                }),
+            }),
+        }),
+        false => with!(OffsetDeleteResponse { error_code }),
+    },
+    OffsetFetch(r) => offset_fetch(r, version, error),
+    OffsetForLeaderEpoch(r) => with!(OffsetForLeaderEpochResponse {
+        topics: each!(t in &r.topics => offset_for_leader_epoch_response::OffsetForLeaderTopicResult {
+            topic: t.topic.clone(),
+            partitions: each!(p in &t.partitions => offset_for_leader_epoch_response::EpochEndOffset {
+                partition: p.partition, error_code,
+            }),
+        }),
+    }),
+    Produce(r) => with!(ProduceResponse {
+        responses: each!(t in &r.topic_data => produce_response::TopicProduceResponse {
+            name: t.name.clone(),
+            topic_id: t.topic_id,
+            partition_responses: each!(p in &t.partition_data => produce_response::PartitionProduceResponse {
+                index: p.index, base_offset: -1, error_code,
+            }),
+        }),
+    }),
+    SyncGroup(_) => with!(SyncGroupResponse { error_code }),
+    TxnOffsetCommit(r) => with!(TxnOffsetCommitResponse {
+        topics: each!(t in &r.topics => txn_offset_commit_response::TxnOffsetCommitResponseTopic {
+            name: t.name.clone(),
+            partitions: each!(p in &t.partitions => txn_offset_commit_response::TxnOffsetCommitResponsePartition {
+                partition_index: p.partition_index, error_code,
+            }),
+        }),
+    }),
+}
+
+/// Clients expect some errors at each partition, and the others at the group. Version 1 has only the former place.
+#[allow(clippy::needless_update, reason = "some structs have no other fields")]
+fn offset_fetch(request: &OffsetFetchRequest, version: i16, error: ErrorCode) -> OffsetFetchResponse {
+    use offset_fetch_response::*;
+    let error_code = error.code();
+    let per_partition = version < 2 || is_topic_error(error) || error == ErrorCode::UnstableOffsetCommit;
+    let group = |group: &offset_fetch_request::OffsetFetchRequestGroup| match &group.topics {
+        Some(topics) if per_partition => with!(OffsetFetchResponseGroup {
+            group_id: group.group_id.clone(),
+            topics: each!(t in topics => OffsetFetchResponseTopics {
+                name: t.name.clone(),
+                topic_id: t.topic_id,
+                partitions: each!(&partition_index in &t.partition_indexes => OffsetFetchResponsePartitions {
+                    partition_index, committed_offset: -1, metadata: Some(Str::new()), error_code,
+                }),
+            }),
+        }),
+        _ => with!(OffsetFetchResponseGroup { group_id: group.group_id.clone(), error_code }),
+    };
+    match &request.topics {
+        _ if version >= 8 => with!(OffsetFetchResponse { groups: request.groups.iter().map(group).collect() }),
+        Some(topics) if per_partition => with!(OffsetFetchResponse {
+            topics: each!(t in topics => OffsetFetchResponseTopic {
+                name: t.name.clone(),
+                partitions: each!(&partition_index in &t.partition_indexes => OffsetFetchResponsePartition {
+                    partition_index, committed_offset: -1, metadata: Some(Str::new()), error_code,
+                }),
+            }),
+        }),
+        _ => with!(OffsetFetchResponse { error_code }),
+    }
+}
+
+/// Whether a broker finds this error before it looks at a partition or a group.
+fn is_topic_error(error: ErrorCode) -> bool {
     matches!(
-        api,
-        ApiKey::AddOffsetsToTxn
-            | ApiKey::AddPartitionsToTxn
-            | ApiKey::ConsumerGroupHeartbeat
-            | ApiKey::EndTxn
-            | ApiKey::Fetch
-            | ApiKey::FindCoordinator
-            | ApiKey::Heartbeat
-            | ApiKey::InitProducerId
-            | ApiKey::JoinGroup
-            | ApiKey::LeaveGroup
-            | ApiKey::ListOffsets
-            | ApiKey::Metadata
-            | ApiKey::OffsetCommit
-            | ApiKey::OffsetFetch
-            | ApiKey::Produce
-            | ApiKey::SyncGroup
-            | ApiKey::TxnOffsetCommit
+        error,
+        ErrorCode::TopicAuthorizationFailed | ErrorCode::UnknownTopicId | ErrorCode::UnknownTopicOrPartition
     )
 }
 
-/// The answer that refuses a whole request with an error. `None` if the API or the version has no place for it.
-pub(crate) fn refuse(body: &RequestBody, version: i16, error: ErrorCode) -> Option<ResponseBody> {
-    let error_code = error.code();
-    Some(match body {
-        RequestBody::AddOffsetsToTxn(_) => AddOffsetsToTxnResponse { error_code, ..Default::default() }.into(),
-        RequestBody::AddPartitionsToTxn(request) => {
-            let refused =
-                |topic: &tribunal_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic| {
-                    let partition = |&partition_index: &i32| AddPartitionsToTxnPartitionResult {
-                        partition_index,
-                        partition_error_code: error_code,
-                    };
-                    AddPartitionsToTxnTopicResult {
-                        name: topic.name.clone(),
-                        results_by_partition: topic.partitions.iter().map(partition).collect(),
-                    }
-                };
-            let transactions = request.transactions.iter().map(|transaction| AddPartitionsToTxnResult {
-                transactional_id: transaction.transactional_id.clone(),
-                topic_results: transaction.topics.iter().map(refused).collect(),
-            });
-            AddPartitionsToTxnResponse {
-                results_by_transaction: transactions.collect(),
-                results_by_topic_v3_and_below: request.v3_and_below_topics.iter().map(refused).collect(),
-                ..Default::default()
-            }
-            .into()
-        }
-        RequestBody::ConsumerGroupHeartbeat(_) => {
-            let error_message = Some(Str::from_static(error.sentence()));
-            ConsumerGroupHeartbeatResponse { error_code, error_message, ..Default::default() }.into()
-        }
-        RequestBody::EndTxn(_) => EndTxnResponse { error_code, ..Default::default() }.into(),
-        RequestBody::Fetch(request) => {
-            let topics = request.topics.iter().map(|topic| FetchableTopicResponse {
-                topic: topic.topic.clone(),
-                topic_id: topic.topic_id,
-                partitions: topic
-                    .partitions
-                    .iter()
-                    .map(|partition| PartitionData {
-                        partition_index: partition.partition,
-                        error_code,
-                        high_watermark: -1,
-                        ..Default::default()
-                    })
-                    .collect(),
-            });
-            // A session's request may name no partition. Then the whole answer has the error.
-            let responses: Vec<FetchableTopicResponse> = topics.collect();
-            let whole = if responses.is_empty() && version >= 7 { error_code } else { 0 };
-            FetchResponse { error_code: whole, session_id: request.session_id, responses, ..Default::default() }.into()
-        }
-        RequestBody::FindCoordinator(request) => {
-            let node_id = -1;
-            let coordinators = request.coordinator_keys.iter().map(|key| Coordinator {
-                key: key.clone(),
-                node_id,
-                error_code,
-                ..Default::default()
-            });
-            let coordinators: Vec<Coordinator> = coordinators.collect();
-            match version {
-                ..4 => FindCoordinatorResponse { error_code, node_id, ..Default::default() }.into(),
-                _ => FindCoordinatorResponse { coordinators, ..Default::default() }.into(),
-            }
-        }
-        RequestBody::Heartbeat(_) => HeartbeatResponse { error_code, ..Default::default() }.into(),
-        RequestBody::InitProducerId(_) => {
-            InitProducerIdResponse { error_code, producer_epoch: -1, ..Default::default() }.into()
-        }
-        RequestBody::JoinGroup(request) => {
-            JoinGroupResponse { error_code, member_id: request.member_id.clone(), ..Default::default() }.into()
-        }
-        RequestBody::LeaveGroup(request) => {
-            let members = request.members.iter().map(|member| MemberResponse {
-                member_id: member.member_id.clone(),
-                group_instance_id: member.group_instance_id.clone(),
-                error_code,
-            });
-            LeaveGroupResponse { error_code, members: members.collect(), ..Default::default() }.into()
-        }
-        RequestBody::ListOffsets(request) => {
-            let topics = request.topics.iter().map(|topic| ListOffsetsTopicResponse {
-                name: topic.name.clone(),
-                partitions: topic
-                    .partitions
-                    .iter()
-                    .map(|partition| ListOffsetsPartitionResponse {
-                        partition_index: partition.partition_index,
-                        error_code,
-                        ..Default::default()
-                    })
-                    .collect(),
-            });
-            ListOffsetsResponse { topics: topics.collect(), ..Default::default() }.into()
-        }
-        RequestBody::Metadata(request) => {
-            let topics = request.topics.iter().flatten().map(|topic| MetadataResponseTopic {
-                error_code,
-                name: topic.name.clone(),
-                topic_id: topic.topic_id,
-                ..Default::default()
-            });
-            MetadataResponse { topics: topics.collect(), ..Default::default() }.into()
-        }
-        RequestBody::OffsetCommit(request) => {
-            let topics = request.topics.iter().map(|topic| OffsetCommitResponseTopic {
-                name: topic.name.clone(),
-                topic_id: topic.topic_id,
-                partitions: topic
-                    .partitions
-                    .iter()
-                    .map(|partition| OffsetCommitResponsePartition {
-                        partition_index: partition.partition_index,
-                        error_code,
-                    })
-                    .collect(),
-            });
-            OffsetCommitResponse { topics: topics.collect(), ..Default::default() }.into()
-        }
-        // Version 1 has errors of partitions only, and clients that ask for all partitions name none.
-        RequestBody::OffsetFetch(_) if version < 2 => return None,
-        RequestBody::OffsetFetch(_) if version < 8 => OffsetFetchResponse { error_code, ..Default::default() }.into(),
-        RequestBody::OffsetFetch(request) => {
-            let groups = request.groups.iter().map(|group| OffsetFetchResponseGroup {
-                group_id: group.group_id.clone(),
-                error_code,
-                ..Default::default()
-            });
-            OffsetFetchResponse { groups: groups.collect(), ..Default::default() }.into()
-        }
-        RequestBody::Produce(request) => {
-            let topics = request.topic_data.iter().map(|topic| TopicProduceResponse {
-                name: topic.name.clone(),
-                topic_id: topic.topic_id,
-                partition_responses: topic
-                    .partition_data
-                    .iter()
-                    .map(|partition| PartitionProduceResponse {
-                        index: partition.index,
-                        error_code,
-                        base_offset: -1,
-                        ..Default::default()
-                    })
-                    .collect(),
-            });
-            ProduceResponse { responses: topics.collect(), ..Default::default() }.into()
-        }
-        RequestBody::SyncGroup(_) => SyncGroupResponse { error_code, ..Default::default() }.into(),
-        RequestBody::TxnOffsetCommit(request) => {
-            let topics = request.topics.iter().map(|topic| TxnOffsetCommitResponseTopic {
-                name: topic.name.clone(),
-                partitions: topic
-                    .partitions
-                    .iter()
-                    .map(|partition| TxnOffsetCommitResponsePartition {
-                        partition_index: partition.partition_index,
-                        error_code,
-                    })
-                    .collect(),
-            });
-            TxnOffsetCommitResponse { topics: topics.collect(), ..Default::default() }.into()
-        }
-        _ => return None,
-    })
+/// Whether the error is about a fetch session as a whole (KIP-227).
+pub(super) fn is_session_error(error: ErrorCode) -> bool {
+    use ErrorCode::{FetchSessionIdNotFound, FetchSessionTopicIdError, InvalidFetchSessionEpoch};
+    matches!(error, FetchSessionIdNotFound | FetchSessionTopicIdError | InvalidFetchSessionEpoch)
+}
+
+/// Fails the topics that the request named, or else all of the broker's. Brokers, controller and cluster id stay.
+pub(super) fn merge_metadata(response: &mut MetadataResponse, errors: MetadataResponse) {
+    response.topics = match errors.topics.is_empty() {
+        true => each!(t in &response.topics => metadata_response::MetadataResponseTopic {
+            name: t.name.clone(), error_code: errors.error_code,
+        }),
+        false => errors.topics,
+    };
 }
 
 macro_rules! throttled {
@@ -235,60 +325,4 @@ throttled! {
     AddOffsetsToTxn AddPartitionsToTxn ConsumerGroupHeartbeat CreateTopics DeleteRecords DeleteTopics EndTxn Fetch
     FindCoordinator Heartbeat InitProducerId JoinGroup LeaveGroup ListOffsets Metadata OffsetCommit OffsetFetch Produce
     SyncGroup TxnOffsetCommit
-}
-
-#[cfg(test)]
-mod tests {
-    use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-    use tribunal_protocol::messages::{
-        AddPartitionsToTxnRequest, FetchRequest, FindCoordinatorRequest, LeaveGroupRequest, OffsetFetchRequest,
-    };
-    use tribunal_protocol::{decode_response, encode_response};
-
-    use super::*;
-
-    /// The answer as a client of this version reads it.
-    fn read(request: impl Into<RequestBody>, version: i16) -> ResponseBody {
-        let request = request.into();
-        let refusal = refuse(&request, version, ErrorCode::NotCoordinator).expect("an answer");
-        let mut frame = encode_response(1, version, &refusal).expect("the version can carry it");
-        decode_response(frame.split_off(4), request.api_key(), version).unwrap().1
-    }
-
-    #[test]
-    fn a_refusal_fits_every_version() {
-        for version in ApiKey::FindCoordinator.versions().iter() {
-            let keys = if version < 4 { Vec::new() } else { vec![Str::from("g")] };
-            let ResponseBody::FindCoordinator(answer) =
-                read(FindCoordinatorRequest { coordinator_keys: keys, ..Default::default() }, version)
-            else {
-                panic!("another answer")
-            };
-            let errors =
-                answer.coordinators.iter().map(|coordinator| coordinator.error_code).chain([answer.error_code]);
-            assert_eq!(errors.max(), Some(ErrorCode::NotCoordinator.code()), "version {version}");
-        }
-        for version in ApiKey::AddPartitionsToTxn.versions().iter() {
-            read(AddPartitionsToTxnRequest::default(), version);
-        }
-        for version in ApiKey::LeaveGroup.versions().iter() {
-            read(LeaveGroupRequest::default(), version);
-        }
-        for version in 2..=ApiKey::OffsetFetch.versions().max {
-            read(OffsetFetchRequest::default(), version);
-        }
-    }
-
-    #[test]
-    fn each_partition_of_a_fetch_is_refused() {
-        let partition = |partition| FetchPartition { partition, ..Default::default() };
-        let topic = FetchTopic { partitions: vec![partition(0), partition(3)], ..Default::default() };
-        for version in ApiKey::Fetch.versions().iter() {
-            let request = FetchRequest { topics: vec![topic.clone()], ..Default::default() };
-            let ResponseBody::Fetch(answer) = read(request, version) else { panic!("another answer") };
-            let refused: Vec<(i32, i16)> =
-                answer.responses[0].partitions.iter().map(|p| (p.partition_index, p.error_code)).collect();
-            assert_eq!(refused, [(0, ErrorCode::NotCoordinator.code()), (3, ErrorCode::NotCoordinator.code())]);
-        }
-    }
 }

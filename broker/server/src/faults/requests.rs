@@ -11,7 +11,7 @@ use tribunal_protocol::{ApiKey, ErrorCode, Message, RequestBody, ResponseBody, S
 
 use super::log::{Logged, Names, selects};
 use super::partial::part;
-use super::refusal::refuse;
+use super::refusal::{is_session_error, refuse};
 use super::selectors::{groups, partitions, whole_topics};
 
 /// What happens to a request.
@@ -239,13 +239,22 @@ impl RequestFault {
                 let instead = matches!(self.hold, Hold::Disconnected).then_some(Instead::Close);
                 Verdict { delay: Some(delay), instead, ..Verdict::default() }
             }
-            Effect::Error { error, applied } if self.partial && side(false).is_some() => {
+            Effect::Error { error, applied } if self.partial && !is_session_error(error) && side(false).is_some() => {
                 let errors = refuse(&side(true)?, version, error)?;
                 // A fetch changes nothing, and its session must see all of it.
                 let rest = side(false).filter(|_| !applied && self.api != ApiKey::Fetch);
                 Verdict { rest, instead: Some(Instead::Merge(errors.into())), ..Verdict::default() }
             }
+            Effect::Error { error, applied } if let RequestBody::Metadata(request) = body => {
+                // Without its topics the request creates none.
+                let mut rest = request.clone();
+                rest.topics.iter_mut().filter(|_| !applied).for_each(Vec::clear);
+                let instead = Some(Instead::Merge(refuse(body, version, error)?.into()));
+                Verdict { rest: Some(rest.into()), instead, ..Verdict::default() }
+            }
             Effect::Error { error, applied } => {
+                // The client advances its session's epoch, so the broker must do so too.
+                let applied = applied || matches!(body, RequestBody::Fetch(fetch) if fetch.session_epoch > 0);
                 // An API whose errors cannot be told loses its connection, as Kafka does after a wrong request.
                 let answer = refuse(body, version, error).map_or(Instead::Close, |body| Instead::Answer(body.into()));
                 Verdict { dropped: !applied, instead: Some(answer), ..Verdict::default() }

@@ -129,8 +129,11 @@ impl Session {
             topic_id: same[0].1,
             partitions: same.iter().map(|one| FetchPartition { partition: one.2, ..Default::default() }).collect(),
         });
-        let (session_id, isolation_level) = (fetch.session_id, fetch.isolation_level);
-        Some(FetchRequest { session_id, isolation_level, topics: topics.collect(), ..Default::default() }.into())
+        let FetchRequest { session_id, session_epoch, isolation_level, .. } = *fetch;
+        Some(
+            FetchRequest { session_id, session_epoch, isolation_level, topics: topics.collect(), ..Default::default() }
+                .into(),
+        )
     }
 }
 

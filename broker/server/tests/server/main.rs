@@ -6,5 +6,6 @@ mod connections;
 mod crash;
 mod durability;
 mod faults;
+mod injected_errors;
 mod recording;
 mod small_files;
