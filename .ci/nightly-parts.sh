@@ -81,6 +81,11 @@ damaged_files() {
     tests/interop/run.sh damage
 }
 
+# The mistake of each program in scenarios/examples is found, and no corrected twin is blamed.
+example_hunts() {
+    tests/interop/run.sh examples --long
+}
+
 # A tenth of a sample of mutants, another one each night. MUTANTS=K/N chooses the part. Only 1/1 is held against the goals.
 readonly CARGO_MUTANTS=27.1.0
 mutants() {

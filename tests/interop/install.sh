@@ -127,6 +127,19 @@ other_clients() {
     go_program others
 }
 
+# The Java and Go programs of scenarios/examples, after the Spring jars that they need.
+example_programs() {
+    spring_application
+    local from=$here/../../scenarios/examples out
+    local sources=("$from"/java/*.java "$from"/go/go.* "$from"/go/*/*.go)
+    is_done examples "${sources[@]}" && return
+    need go "install Go 1.26 or later"
+    out=$(cd "$to" && pwd)/examples
+    javac -cp "$to/spring/libs/*" -d "$out" "$from"/java/*.java
+    (cd "$from/go" && go build -o "$out/" ./...)
+    done_with examples "${sources[@]}"
+}
+
 # A Java runtime of version 25 or later: the usual one, one beside it, or one from conda-forge.
 java_25() {
     local java
@@ -203,7 +216,7 @@ debian_packages
 parts=("$@")
 if [[ $# -eq 0 ]]; then
     parts=(
-        python_clients kafkajs_client apache_kafka spring_application junit_launcher franz_client other_clients
+        python_clients kafkajs_client apache_kafka example_programs junit_launcher franz_client other_clients
         registry_clients kafka_avro_client apicurio_registry kaskade_interface
     )
 fi

@@ -17,9 +17,11 @@ import compaction
 import damage
 import dock
 import durability
+import examples
 import files
 import groups
 import helpers
+import injected
 import producers
 import readme
 import registries
@@ -184,6 +186,15 @@ class Judges:
     def dock(self):
         dock.judge(self.folder / "dock")
 
+    def injected(self):
+        injected.check(self.folder / "injected")
+
+    def examples(self):
+        if self.effort is LONG:
+            examples.check(self.folder / "examples", list(examples.EXAMPLES), "3m")
+        else:
+            examples.check(self.folder / "examples", examples.QUICK, "15s")
+
     def registry(self):
         folder = self.folder / "registry"
         topics = [*(f"{name}-{kind}:1:1" for name in ["orders", "headers"] for kind in registry.FORMATS), "people:1:1"]
@@ -218,7 +229,7 @@ class Judges:
 
 NAMES = [
     "clients", "readme", "answers", "files", "hostile", "producers", "groups", "transactions", "compaction", "registry",
-    "registries", "helpers", "tools", "screens", "applications", "dock", "durability",
+    "registries", "helpers", "tools", "screens", "applications", "dock", "injected", "examples", "durability",
 ]
 # They take long, and run only if they are named.
 MORE = ["damage", "suites", "rskafka"]
@@ -235,7 +246,7 @@ def main():
     parser.add_argument("--seed", type=int, default=1, metavar="N",
                         help="determines the random requests of `answers` and `registries` [default: 1]")
     parser.add_argument("--long", action="store_true",
-                        help="run `hostile`, `producers` and `transactions` for longer")
+                        help="run `hostile`, `producers` and `transactions` for longer, and all `examples`")
     parser.add_argument("--needing", choices=["release", "debug"],
                         help="only the judges that need just the release build, or only those that need the debug build too")
     args = parser.parse_args()

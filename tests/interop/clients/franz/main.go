@@ -72,6 +72,8 @@ func main() {
 	defer out.Flush()
 	var err error
 	switch command {
+	case "operations":
+		operations()
 	case "load":
 		err = load(context.Background(), out)
 	case "member":
