@@ -324,6 +324,8 @@ pub struct BrokerConfig {
     pub retention_interval: Span,
     /// `producer.id.expiration.ms`: the time after which a producer that writes nothing is forgotten.
     pub producer_id_expiration: Span,
+    /// `producer.id.expiration.check.interval.ms`. Zero checks at every retention check, as older recordings need.
+    pub producer_id_expiration_check: Span,
     /// `leader.imbalance.check.interval.seconds`. Zero never elects preferred leaders by itself, like
     /// `auto.leader.rebalance.enable=false`.
     pub rebalance_interval: Span,
@@ -379,6 +381,7 @@ impl BrokerConfig {
             file_delete_delay: Span::from_millis(60_000),
             retention_interval: Span::from_secs(300),
             producer_id_expiration: Span::from_secs(86_400),
+            producer_id_expiration_check: Span::from_secs(600),
             rebalance_interval: Span::from_secs(300),
             truncation: TruncationMode::Fetch,
             topic: TopicDefaults {

@@ -327,21 +327,6 @@ impl Replicas {
         }
     }
 
-    /// Handles `RETENTION`: deletes old segments and forgets silent producers.
-    pub(crate) fn apply_retention<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
-        io.fx.set_timer(RETENTION, io.cfg.retention_interval, io.cfg.retention_interval);
-        for at in 0..self.partitions.len() as u32 {
-            if self.offline {
-                return;
-            }
-            let Some(partition) = self.partitions[at as usize].as_mut() else { continue };
-            let max_age = io.cfg.producer_id_expiration.as_millis() as i64;
-            partition.log.expire_producers(io.now, max_age);
-            partition.drop_old_guards();
-            self.retain(at, io);
-        }
-    }
-
     /// Deletes the old segments of one log. Amid a swap that has to wait, and the cleaner does it afterwards: a busy cleaner
     /// could be amid a swap at every check.
     pub(crate) fn retain<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
@@ -393,14 +378,7 @@ fn failed(doing: &'static str) -> impl Fn(DiskError) -> LogError {
     move |error| LogError::Disk { doing, error }
 }
 
-const RETENTION: TimerId = TimerId { class: timers::RETENTION, index: 0 };
-
 fn arm<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
     let id = TimerId { class: timers::CHECKPOINT, index: 0 };
     io.fx.set_timer(id, io.cfg.checkpoint_interval, io.cfg.checkpoint_interval);
-}
-
-/// Sets the timer for the next search for segments to delete.
-pub(crate) fn arm_retention<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
-    io.fx.set_timer(RETENTION, io.cfg.retention_interval, io.cfg.retention_interval);
 }

@@ -28,6 +28,7 @@ mod checkpoints;
 mod cleaning;
 mod deletion;
 mod events;
+mod expiry;
 mod fetch;
 mod fetcher;
 mod folders;

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{FlushPolicy, Fx, Io, Obs, TopicIdPartition, planted, syncs, timers};
-use tribunal_contract::{ConnId, Disk, DiskError, SyncOp, TimerId};
+use tribunal_contract::{ConnId, Disk, DiskError, Span, SyncOp, TimerId};
 use tribunal_log::LogError;
 use tribunal_protocol::{ErrorCode, Str, Uuid};
 
 use crate::by_conn::ByConn;
-use crate::checkpoints::{Checkpoints, arm_retention};
+use crate::checkpoints::Checkpoints;
 use crate::deletion::ParkedDeletion;
+use crate::expiry::{PRODUCER_EXPIRY, arm_retention};
 use crate::fetcher::Fetcher;
 use crate::folders::Folders;
 use crate::follower_sessions::FollowerSession;
@@ -58,6 +59,8 @@ pub struct Replicas {
     /// The broker id of the active controller, if known.
     pub(crate) controller: Option<i32>,
     pub(crate) checkpoints: Checkpoints,
+    /// The time from the next retention check to the first producer expiry check. Zero once that has its timer.
+    pub(crate) first_expiry: Span,
     pub(crate) folders: Folders,
     pub(crate) offline: bool,
     /// What has changed since the coordinators were last told.
@@ -73,7 +76,7 @@ pub struct Replicas {
 impl Replicas {
     /// Opens the log directory. There is no partition yet: the logs are opened as the metadata names them.
     pub fn open<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) -> Replicas {
-        arm_retention(io);
+        let first_expiry = arm_retention(io.cfg.producer_id_expiration_check, io);
         let checkpoints = Checkpoints::open(io);
         let folders = Folders::open(io);
         let failed = folders.as_ref().err().copied().or(checkpoints.failure());
@@ -96,6 +99,7 @@ impl Replicas {
             broker_epoch: -1,
             controller: None,
             checkpoints,
+            first_expiry,
             folders: folders.unwrap_or_default(),
             offline: false,
             notices: Notices::default(),
@@ -258,6 +262,7 @@ impl Replicas {
             timers::DELETION_PARKED => self.answer_deletions(Some(id), io),
             timers::FOLDER_DELETE => self.remove_folder(id.index, io),
             timers::CLEANER => self.clean(io),
+            timers::RETENTION if id == PRODUCER_EXPIRY => self.expire_producers(io),
             timers::RETENTION => self.apply_retention(io),
             _ => {}
         }

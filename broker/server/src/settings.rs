@@ -239,6 +239,9 @@ const SETTINGS: &[Setting] = &[
     number("offsets.topic.segment.bytes", 1 << 20, INT_MAX, |c, v| {
         put(&mut c.settings.groups.topic_segment_bytes, v.try_into())
     }),
+    number("producer.id.expiration.check.interval.ms", 1, INT_MAX, |c, v| {
+        millis(&mut c.settings.producer_id_expiration_check, v)
+    }),
     number("producer.id.expiration.ms", 1, INT_MAX, |c, v| millis(&mut c.settings.producer_id_expiration, v)),
     number("replica.fetch.wait.max.ms", 1, INT_MAX, |c, v| millis(&mut c.settings.replica_fetch_wait, v)),
     number("replica.lag.time.max.ms", 1, MAX_MILLIS, |c, v| millis(&mut c.settings.replica_lag, v)),

@@ -1,12 +1,13 @@
 //! The configuration of a broker as bytes. A new setting has to be added here, or nothing compiles.
 //!
-//! Settings are stored by name. One that a recording lacks has its default, so a new setting needs no new format.
+//! Settings are stored by name. One that a recording lacks has its value from [`unrecorded`], so a new setting needs no new format.
 
 use bytes::{Bytes, BytesMut};
 use tribunal_common::{
     Bug, Bugs, CleanerDefaults, CleanupPolicy, ConsumerGroupDefaults, FlushPolicy, GroupDefaults, Guard, LogDefaults,
     MigrationPolicy, ServerAssignor, TopicDefaults, TransactionDefaults, TruncationMode,
 };
+use tribunal_contract::Span;
 use tribunal_core::BrokerConfig;
 
 use super::fields::{Field, choices};
@@ -40,8 +41,13 @@ pub(super) fn put(config: &BrokerConfig, out: &mut BytesMut) {
     named.put(out);
 }
 
+/// The values of settings that a recording lacks. They give the behaviour of the builds without those settings.
+fn unrecorded() -> BrokerConfig {
+    BrokerConfig { producer_id_expiration_check: Span::ZERO, ..BrokerConfig::new(1, vec![1]) }
+}
+
 pub(super) fn take(format: u32, from: &mut Bytes) -> Option<BrokerConfig> {
-    let mut config = BrokerConfig::new(1, vec![1]);
+    let mut config = unrecorded();
     if format == 5 {
         FORMAT_5.split(' ').try_for_each(|path| config.set(path, from))?;
     } else {
@@ -97,7 +103,7 @@ settings! {
         heartbeat_interval, session_timeout, replica_lag, replica_fetch_wait, replica_fetch_backoff,
         replica_fetch_bytes, fetch_sessions_from, checkpoint_interval, log_start_interval, file_delete_delay, retention_interval,
         producer_id_expiration, rebalance_interval, truncation, topic, log, cleaner, groups, transactions,
-        unstable_versions, bugs
+        unstable_versions, bugs, producer_id_expiration_check
     }
     CleanerDefaults {
         min_dirty_ratio_ppm, min_lag_ms, max_lag_ms, delete_retention_ms, backoff, dedupe_buffer_bytes, step_bytes
@@ -153,7 +159,6 @@ impl Field for Bugs {
 
 #[cfg(test)]
 mod tests {
-    use tribunal_contract::Span;
     use tribunal_protocol::Str;
 
     use super::*;
@@ -182,7 +187,7 @@ mod tests {
         7_u32.list("log.unknown", &mut named);
         Span(9).list("replica_lag", &mut named);
         named.put(&mut out);
-        let expected = BrokerConfig { replica_lag: Span(9), ..BrokerConfig::new(1, vec![1]) };
+        let expected = BrokerConfig { replica_lag: Span(9), ..unrecorded() };
         assert_eq!(take(6, &mut out.freeze()), Some(expected));
     }
 }
