@@ -61,7 +61,16 @@ refusals! { |version, error, error_code, message|
             resource_type: c.resource_type, resource_name: c.resource_name.clone(), error_code, error_message: message(),
         }),
     }),
-    AlterPartitionReassignments(_) => with!(AlterPartitionReassignmentsResponse { error_code, error_message: message() }),
+    AlterPartitionReassignments(r) => with!(AlterPartitionReassignmentsResponse {
+        error_code,
+        error_message: message(),
+        responses: each!(t in &r.topics => alter_partition_reassignments_response::ReassignableTopicResponse {
+            name: t.name.clone(),
+            partitions: each!(p in &t.partitions => alter_partition_reassignments_response::ReassignablePartitionResponse {
+                partition_index: p.partition_index, error_code, error_message: message(),
+            }),
+        }),
+    }),
     ConsumerGroupDescribe(r) => with!(ConsumerGroupDescribeResponse {
         groups: each!(id in &r.group_ids => consumer_group_describe_response::ConsumerGroupDescribeResponseGroup {
             group_id: id.clone(), error_code,

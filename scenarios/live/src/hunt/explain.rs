@@ -14,7 +14,8 @@ pub(super) fn next_requests(run: &Observed) -> Vec<String> {
     let is_routine = |request: &Request| {
         let routine = ["ApiVersions", "Metadata", "Heartbeat", "Fetch", "FindCoordinator", "ListOffsets", "SyncGroup"];
         let succeeded = request.response.as_deref().is_none_or(|response| response == "ok");
-        request.api == "ApiVersions" || (succeeded && request.api != hit.api && routine.contains(&request.api.as_str()))
+        let is_handshake = request.api == "ApiVersions" || request.response.as_deref() == Some("MEMBER_ID_REQUIRED");
+        is_handshake || (succeeded && request.api != hit.api && routine.contains(&request.api.as_str()))
     };
     let step = |request: &Request| {
         let subject = request.topics.first().or(request.groups.first()).map(|name| format!(" {}", name.escape_debug()));
@@ -45,7 +46,17 @@ pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Ve
     uncommitted.sort();
     uncommitted.dedup();
     let aborted = any(&|one| one.aborts);
+    let is_followed = |hit: &Request| {
+        any(&|one| {
+            one.at > hit.at
+                && (&one.api, &one.client) == (&hit.api, &hit.client)
+                && one.topics.iter().any(|topic| hit.topics.contains(topic))
+        })
+    };
     let at_request = has(&|fault| matches!(fault.family(), "unknown outcome" | "failed request" | "failover"));
+    let is_slow = has(&|fault| matches!(fault, Fault::SlowResponse(_)));
+    let failed =
+        |one: &Request| at_request && one.acks != Some(0) && (is_slow || one.response.as_deref() != Some("ok"));
     let reprocesses = has(&|fault| matches!(fault.family(), "rebalance" | "process restart"));
     let all = [
         (
@@ -57,7 +68,11 @@ pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Ve
             "the producer has acks=1, so a failover loses acknowledged records: set acks=all",
         ),
         (
-            produced(&|one| !one.idempotent && one.acks != Some(0)) && at_request && kind != "at-least-once",
+            !is_slow && produced(&|one| failed(one) && one.groups.is_empty() && !is_followed(one)),
+            "the failed Produce was not sent again: allow retries, flush before exit, and check the result of every send",
+        ),
+        (
+            produced(&|one| !one.idempotent && failed(one) && is_followed(one)) && kind != "at-least-once",
             "idempotence is off, so a retry can duplicate or reorder records: set enable.idempotence=true",
         ),
         (
@@ -69,7 +84,7 @@ pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Ve
             "the failed transaction was never aborted: abort it, and send its records in a new one",
         ),
         (
-            produced(&|one| one.idempotent) && has(&|fault| matches!(fault, Fault::SlowResponse(_))),
+            produced(&|one| one.idempotent) && is_slow,
             "a send that times out may still be written: wait for its result, and leave retries to the client",
         ),
         (

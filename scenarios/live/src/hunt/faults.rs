@@ -157,7 +157,9 @@ pub(super) fn suited(request: &Request, scope: Scope) -> Vec<(u32, Fault)> {
             (74, Error("FENCED_LEADER_EPOCH")),
             (76, Error("REPLICA_NOT_AVAILABLE")),
         ]),
-        "OffsetFetch" => faults.extend(coordinator(32).chain([(54, LostRequest)])),
+        "OffsetFetch" if scope.all => faults.extend(coordinator(32).chain([(54, LostRequest)])),
+        // After the other coordinator errors librdkafka does not ask again, and its partitions stall.
+        "OffsetFetch" => faults.extend([(32, Error("COORDINATOR_LOAD_IN_PROGRESS")), (54, LostRequest)]),
         "ListOffsets" => faults.extend([(37, NOT_LEADER), (58, LostRequest), (78, Error("LEADER_NOT_AVAILABLE"))]),
         "FindCoordinator" => faults.extend([(47, Error("COORDINATOR_NOT_AVAILABLE")), (75, LostRequest)]),
         // A member that is lost while it joins or leaves holds up its group for a session, whatever the program does.
