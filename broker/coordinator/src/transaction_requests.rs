@@ -76,8 +76,12 @@ impl Runtime<Transactions> {
             RequestBody::AddOffsetsToTxn(request) => {
                 let id = request.transactional_id.clone();
                 let asker = Asker::Offsets(ticket, version);
-                self.of_one(&id, asker, replicas, io, |state, replicas, cx, out| {
-                    let count = replicas.partition_count(OFFSETS_TOPIC).max(1);
+                // The topic does not exist before the first lookup of a group coordinator, which may follow this request.
+                let count = match replicas.partition_count(OFFSETS_TOPIC) {
+                    0 => io.cfg.groups.topic_partitions.max(1),
+                    count => count,
+                };
+                self.of_one(&id, asker, replicas, io, |state, _, cx, out| {
                     let partition = (Str::from_static(OFFSETS_TOPIC), partition_of(&request.group_id, count));
                     state.add_offsets(ticket, version, &request, partition, cx, out);
                 })

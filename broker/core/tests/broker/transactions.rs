@@ -373,3 +373,32 @@ fn a_pattern_that_would_take_seconds_to_match_is_refused() {
         assert_eq!((listed.error_code, listed.transaction_states.len()), (error.code(), count));
     }
 }
+
+#[test]
+fn offsets_join_a_transaction_before_their_topic_exists() {
+    let mut cluster = cluster();
+    let at = coordinator(&mut cluster, 1, ID, TRANSACTION);
+    let (producer_id, producer_epoch) = producer(&mut cluster, at);
+    let group_id = Str::from_static("a");
+    assert_eq!(tribunal_core::partition_of(&group_id, 2), 1);
+    let request =
+        AddOffsetsToTxnRequest { transactional_id: ID, producer_id, producer_epoch, group_id: group_id.clone() };
+    let ResponseBody::AddOffsetsToTxn(added) = cluster.ask(at, 3, request.into()) else { panic!() };
+    assert_eq!(added.error_code, 0);
+    let groups = coordinator(&mut cluster, 1, group_id.clone(), 0);
+    let topics = vec![TxnOffsetCommitRequestTopic { name: "orders".into(), partitions: vec![Default::default()] }];
+    let request = TxnOffsetCommitRequest {
+        transactional_id: ID,
+        group_id,
+        producer_id,
+        producer_epoch,
+        topics,
+        ..Default::default()
+    };
+    cluster.until(|cluster| {
+        let ResponseBody::TxnOffsetCommit(kept) = cluster.ask(groups, 3, request.clone().into()) else { panic!() };
+        let error = ErrorCode::from_code(kept.topics[0].partitions[0].error_code);
+        assert_ne!(error, ErrorCode::InvalidTxnState);
+        error == ErrorCode::None
+    });
+}
