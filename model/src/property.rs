@@ -152,6 +152,16 @@ impl Property {
         Property::from_name(name)
     }
 
+    /// Another name for [`Property::about`].
+    pub const fn sentence(self) -> &'static str {
+        self.about()
+    }
+
+    /// The property itself, for programs that know this type as `PropertyName`.
+    pub fn property(self) -> Property {
+        self
+    }
+
     /// Another name for [`Property::name`].
     pub fn as_str(self) -> &'static str {
         self.name()

@@ -71,7 +71,7 @@ pub use fault::{ACTIONS, Fault, ScenarioFault};
 pub use group::{Assignor, Commit, Group, Protocol};
 pub use listener::{Failures, Listener};
 pub use member_action::{Decommission, Join, Reassign, Unregister};
-pub use names::parse_bug;
+pub use names::{OBSERVATIONS, Observation, parse_bug};
 pub use network_action::{Cut, Direction, Reset, Shape, SlowLink};
 pub use random::{FaultKind, RandomFaults};
 pub use records::{FileRecord, MAX_RECORDS, checksum, parse_records};

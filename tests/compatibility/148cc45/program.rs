@@ -122,6 +122,14 @@ fn a_planted_bug_fails_a_built_in_scenario() {
     assert!(trials.bug(Bug::Kafka15583).outcome().unwrap_err().message.contains("replay: "));
 }
 
+#[test]
+fn observations_and_properties_have_their_names() {
+    use tribunal::language::{OBSERVATIONS, ObservationName, PropertyName};
+
+    assert!(OBSERVATIONS.iter().all(|row| ObservationName::new(row.name).unwrap().as_str() == row.name));
+    assert!(PropertyName::new("log-matching").unwrap().property().sentence().contains("replicas"));
+}
+
 #[allow(unused_imports, reason = "the paths must resolve")]
 mod paths {
     use tribunal::apps::{AdminApp, ConsumerApp, ProducerApp};
