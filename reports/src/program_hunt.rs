@@ -117,6 +117,12 @@ impl fmt::Display for Finding {
         self.faults.iter().try_for_each(|(request, fault)| writeln!(f, "  fault:  {fault} at {request}"))?;
         self.next.iter().try_for_each(|step| writeln!(f, "  then:   {step}"))?;
         let skipped = self.output.lines().count().saturating_sub(OUTPUT_LINES);
+        // A stack trace has its message at the top.
+        let is_error = |line: &&str| ["Error", "Exception", "panic"].iter().any(|word| line.contains(word));
+        if !self.output.lines().skip(skipped).any(|line| is_error(&line) && !line.trim().starts_with("at ")) {
+            let message = self.output.lines().filter(is_error).rfind(|line| !line.trim().starts_with("at "));
+            message.iter().try_for_each(|line| writeln!(f, "  | {line}\n  | …"))?;
+        }
         self.output.lines().skip(skipped).try_for_each(|line| writeln!(f, "  | {line}"))?;
         self.remedies.iter().try_for_each(|remedy| writeln!(f, "  remedy: {remedy}"))?;
         writeln!(f, "  replay: {}", self.replay)
@@ -200,7 +206,8 @@ impl ProgramHunt {
         let all = [Passed, Failed, Unconfirmed, Waiting, NotInjected, LeftOut];
         let counts = all.into_iter().filter(|outcome| self.count(*outcome) > 0);
         let counts: String = counts.map(|outcome| format!(" · {} {}", self.count(outcome), outcome.name())).collect();
-        format!("{found} in {} trials{counts}", self.attempts.len() - self.count(LeftOut))
+        let trials = self.attempts.len() - self.count(LeftOut);
+        format!("{found} in {trials} {}{counts}", if trials == 1 { "trial" } else { "trials" })
     }
 
     /// A case for each finding and for a problem, or one that passed.

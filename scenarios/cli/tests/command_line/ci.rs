@@ -33,7 +33,7 @@ fn init_writes_a_passing_scenario_and_overwrites_nothing() {
 
 #[test]
 fn a_violation_is_a_failed_case_with_its_replay_command() {
-    let arguments = ["writes-below-min-insync-are-refused", "--bug", "KAFKA-15583", "--no-report"];
+    let arguments = ["writes-below-min-insync-are-refused", "--bug", "KAFKA-15583", "--seed", "0", "--no-report"];
     let (code, text, xml) = in_ci(&scratch("ci-run"), "run", &arguments);
     assert_eq!(code, 100);
     assert!(text.contains("::error file=scenarios/catalog/writes-below-min-insync-are-refused.toml,"), "{text}");

@@ -32,8 +32,10 @@ impl Hunter<'_> {
     /// Runs a schedule, even past the budget. The inner `None` is a trial that did not fail in this way.
     fn fails(&self, schedule: &[Injection], kind: &str) -> Result<Option<Option<Trial>>, Problem> {
         let trial = self.trial(schedule, &|| self.is_interrupted())?;
-        let is_same =
-            |trial: &Trial| trial.failure().is_some_and(|(other, _)| other == kind) && self.waited(trial).is_none();
+        let is_same = |trial: &Trial| {
+            trial.failure().is_some_and(|(other, _)| other == kind)
+                && trial.waited(self.baseline.longest_join).is_none()
+        };
         Ok(trial.map(|trial| Some(trial).filter(is_same)))
     }
 

@@ -37,9 +37,6 @@ use self::targets::{Injection, described};
 pub use self::template::{ClusterFlags, Template};
 use self::trial::Trial;
 
-/// A JoinGroup that takes so many seconds longer than without faults waits for a session, which lasts at least 6 s.
-const WAITS_FOR_SESSION: f64 = 5.0;
-
 /// What to hunt, and how.
 #[derive(Clone, Debug)]
 pub struct Options {
@@ -140,6 +137,10 @@ pub fn hunt(options: &Options, interrupted: &AtomicBool, progress: Progress<'_>)
         Err(problem) => lock(&state).problem = Some(problem),
     }
     let State { record, queue, problem } = &mut *lock(&state);
+    if matches!(problem, Some(Problem::Unhealthy(_))) {
+        // The program has turned out to be flaky, which also explains a failure that did not always reproduce.
+        record.findings.retain(|found| found.reproduced.0 == found.reproduced.1);
+    }
     let why = match () {
         () if is_interrupted() => "the hunt was interrupted",
         () if problem.is_some() => "the hunt could not go on",
@@ -211,14 +212,6 @@ impl Hunter<'_> {
         Trial::run(self.options, &self.options.template.with(schedule, self.baseline.timeout), is_cancelled)
     }
 
-    /// The excuse of a command that gave up while its group waited for a lost member. A hang or a violation has none.
-    fn waited(&self, trial: &Trial) -> Option<String> {
-        let (join, gave_up) =
-            (trial.observed.longest_join(), trial.failure().is_some_and(|(kind, _)| kind == "failure"));
-        (gave_up && join > self.baseline.longest_join + WAITS_FOR_SESSION)
-            .then(|| format!("its group waited {join:.0} s for a lost member; lower session.timeout.ms or wait longer"))
-    }
-
     fn attempt(&self, schedule: Schedule) -> Result<(), Problem> {
         let faults = described(&schedule);
         self.report(&format!("{} at {}", faults[0].1, faults[0].0));
@@ -229,7 +222,7 @@ impl Hunter<'_> {
         let (injected, program_s) = (trial.injected(&schedule), trial.observed.seconds);
         let overhead_s = trial.wall.as_secs_f64() - program_s;
         let is_slow = program_s > 2.0 * self.baseline.seconds + 10.0;
-        let (outcome, note) = match (trial.failure(), self.waited(&trial)) {
+        let (outcome, note) = match (trial.failure(), trial.waited(self.baseline.longest_join)) {
             (Some(_), _) if injected.is_empty() => return Err(flaky(&trial)),
             (_, Some(excuse)) => (Outcome::Waiting, excuse),
             (Some(_), None) => self.investigate(injected, trial)?,

@@ -17,6 +17,7 @@ const DEFAULT: &str = r#"name = "hunt"
 session_timeout = "1s"
 heartbeat_interval = "100ms"
 fetch_timeout = "1s"
+election_timeout = "50ms"
 "#;
 
 /// The cluster flags of `serve`.

@@ -18,6 +18,8 @@ use crate::process::Process;
 const STOPS_WITHIN: Duration = Duration::from_secs(3);
 /// The number of bytes that are kept of the end of an output.
 const TAIL: u64 = 8 << 10;
+/// A JoinGroup that takes so many seconds longer than without faults waits for a session, which lasts at least 6 s.
+const WAITS_FOR_SESSION: f64 = 5.0;
 
 pub(super) struct Trial {
     pub(super) observed: Observed,
@@ -83,6 +85,13 @@ impl Trial {
         }
     }
 
+    /// The excuse of a command that gave up after its group had waited for a lost member. A hang or a violation has none.
+    pub(super) fn waited(&self, healthy_join: f64) -> Option<String> {
+        let (join, gave_up) = (self.observed.longest_join(), self.failure().is_some_and(|(kind, _)| kind == "failure"));
+        (gave_up && join > healthy_join + WAITS_FOR_SESSION)
+            .then(|| format!("its group waited {join:.0} s for a lost member; lower session.timeout.ms or wait longer"))
+    }
+
     /// The faults of its schedule that met their requests. They are the last ones of the file.
     pub(super) fn injected(&self, schedule: &[Injection]) -> Vec<Injection> {
         let mut met = self.observed.injected.iter().rev();
@@ -108,4 +117,26 @@ fn tail(path: &Path) -> io::Result<String> {
     file.take(TAIL).read_to_end(&mut bytes)?;
     let text = anstream::adapter::strip_str(&String::from_utf8_lossy(&bytes)).to_string();
     Ok(text.trim_end().replace("\r\n", "\n").replace('\r', "\n"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::observed::Request;
+    use super::*;
+
+    #[test]
+    fn only_a_long_join_excuses_a_failed_command() {
+        let is_excused = |ending: &Ending, violations: usize, api: &str, took: f64| {
+            let requests = vec![Request { api: api.into(), took, ..Request::default() }];
+            let violations = vec![("at-least-once".to_owned(), String::new()); violations];
+            let observed = Observed { ending: ending.clone(), violations, requests, ..Observed::default() };
+            Trial { observed, output: String::new(), wall: Duration::ZERO }.waited(1.0).is_some()
+        };
+        let failed = Ending::Failed(String::new());
+        assert!(is_excused(&failed, 0, "JoinGroup", 6.1));
+        assert!(!is_excused(&failed, 0, "JoinGroup", 5.9));
+        assert!(!is_excused(&failed, 0, "Produce", 30.0));
+        assert!(!is_excused(&failed, 1, "JoinGroup", 30.0));
+        assert!(!is_excused(&Ending::Hung(String::new()), 0, "JoinGroup", 30.0));
+    }
 }
