@@ -42,7 +42,8 @@ impl Invariants {
                     }
                 };
                 if p != QUORUM {
-                    let numbered = match sequence {
+                    // kafkajs numbers batches that have no producer id.
+                    let numbered = match sequence.as_ref().filter(|sequence| sequence.producer >= 0) {
                         Some(sequence) => sequences_contiguous::check(&mut self.truth, p, at, node, batch, sequence),
                         None => Ok(()),
                     };

@@ -492,6 +492,16 @@ fn deleted_records_stay_deleted_while_the_broker_runs() {
 }
 
 #[test]
+fn batches_without_a_producer_id_may_repeat_a_sequence_number() {
+    let mut trial = Trial::with_records(5);
+    for offset in [5, 6] {
+        let batch = BatchMark { base: offset, last: offset, epoch: 1, crc: 1_000 + offset as u32 };
+        let sequence = Some(Sequence { producer: -1, epoch: 0, first: 0, last: 0 });
+        trial.holds(1, Obs::Appended { log: ORDERS, batch, sequence });
+    }
+}
+
+#[test]
 fn sequence_numbers_of_a_producer_have_no_gap_in_any_log() {
     let numbered = |offset: i64, epoch: i16, first: i32| {
         let batch = BatchMark { base: offset, last: offset, epoch: 1, crc: 1_000 + offset as u32 };
