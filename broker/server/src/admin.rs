@@ -123,6 +123,9 @@ pub async fn create(
             Err(CreateError::Refused { too_few_brokers: true, .. }) if possible && Instant::now() < deadline => {
                 tokio::time::sleep(PAUSE).await;
             }
+            Err(CreateError::Io(error)) if error.kind() == io::ErrorKind::ResourceBusy && Instant::now() < deadline => {
+                tokio::time::sleep(PAUSE).await;
+            }
             done => return done,
         }
     }
@@ -155,6 +158,10 @@ async fn create_now(broker: SocketAddr, topics: &[CreatableTopic]) -> Result<(),
     for topic in answer.topics {
         match ErrorCode::from_code(topic.error_code) {
             ErrorCode::None | ErrorCode::TopicAlreadyExists => {}
+            // The quorum is electing a controller.
+            error @ (ErrorCode::NotController | ErrorCode::RequestTimedOut) => {
+                return Err(io::Error::new(io::ErrorKind::ResourceBusy, error.sentence()).into());
+            }
             error => {
                 let too_few_brokers = error == ErrorCode::InvalidReplicationFactor;
                 let why = topic.error_message.map_or_else(|| error.sentence().to_owned(), String::from);

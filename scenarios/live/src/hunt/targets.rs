@@ -113,7 +113,9 @@ impl Selector {
         let is_transaction = ["InitProducerId", "AddPartitionsToTxn", "EndTxn"].contains(&self.api.as_str());
         let group = if is_transaction { "transactional id" } else { "group" };
         let parts = [("topic", &self.topic), (group, &self.group), ("client", &self.client)];
-        let parts = parts.iter().filter_map(|(kind, name)| Some(format!("{kind} {}", name.as_ref()?.escape_debug())));
+        let parts = parts.iter().filter_map(|(kind, name)| {
+            Some(format!("{kind} {}", name.as_ref().filter(|name| !name.is_empty())?.escape_debug()))
+        });
         parts.reduce(|all, part| format!("{all}, {part}")).map(|all| format!(" ({all})")).unwrap_or_default()
     }
 }
