@@ -4,16 +4,17 @@
 //! the user gave are nodes of their own, with ids that no broker has.
 
 use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex};
+use std::io;
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tribunal_contract::{ConnId, Effects, Event, Lane, NodeId, Span, Time, TimerId};
 use tribunal_protocol::{ApiKey, Frames, Message, ResponseBody, Str, decode_response, encode_request};
+use tribunal_security::{Connector, Stream};
 
 use crate::Timers;
 
@@ -49,6 +50,9 @@ pub struct ClientHost<I> {
     heard: mpsc::UnboundedSender<Event<Message, I>>,
     hear: mpsc::UnboundedReceiver<Event<Message, I>>,
     halted: Option<String>,
+    connector: Connector,
+    /// The first failure of TLS or SASL. As in Kafka's clients, it is not retried.
+    denied: Arc<OnceLock<String>>,
 }
 
 impl<I: Send + 'static> ClientHost<I> {
@@ -66,8 +70,15 @@ impl<I: Send + 'static> ClientHost<I> {
             heard,
             hear,
             halted: None,
+            connector: Connector::installed(),
+            denied: Arc::default(),
         };
         (host, nodes)
+    }
+
+    /// Sets the TLS and SASL of new connections. The default is [`Connector::installed`].
+    pub fn set_connector(&mut self, connector: Connector) {
+        self.connector = connector;
     }
 
     /// Waits for the next event. It may be dropped: no event is lost.
@@ -91,7 +102,7 @@ impl<I: Send + 'static> ClientHost<I> {
 
     /// The reason for which the machine has ended, if it has.
     pub fn halted(&self) -> Option<&str> {
-        self.halted.as_deref()
+        self.halted.as_ref().or(self.denied.get()).map(String::as_str)
     }
 
     /// Takes the brokers' addresses from metadata, and from answers that name a coordinator.
@@ -163,7 +174,8 @@ impl<I: Send + 'static, O> Effects<Message, O> for ClientHost<I> {
         let (frames, outbox) = mpsc::unbounded_channel();
         let calls = Calls::default();
         self.connections.insert(conn, Connection { frames, calls: calls.clone() });
-        tokio::spawn(connection(conn, self.addresses.get(&peer).cloned(), outbox, calls, self.heard.clone()));
+        let (address, security) = (self.addresses.get(&peer).cloned(), (self.connector.clone(), self.denied.clone()));
+        tokio::spawn(connection(conn, address, security, outbox, calls, self.heard.clone()));
     }
 
     fn set_timer(&mut self, id: TimerId, min: Span, _: Span) {
@@ -189,25 +201,50 @@ impl<I: Send + 'static, O> Effects<Message, O> for ClientHost<I> {
 async fn connection<I>(
     conn: ConnId,
     address: Option<String>,
-    mut outbox: mpsc::UnboundedReceiver<Bytes>,
+    (connector, denied): (Connector, Arc<OnceLock<String>>),
+    outbox: mpsc::UnboundedReceiver<Bytes>,
     calls: Calls,
     heard: mpsc::UnboundedSender<Event<Message, I>>,
 ) {
     let peer = conn.acceptor;
-    let opened = match address {
-        Some(address) => tokio::time::timeout(CONNECT_WITHIN, TcpStream::connect(address)).await.ok(),
+    let deny = |why: String| drop(denied.set(format!("{}: {why}", address.as_deref().unwrap_or_default())));
+    let opened = match &address {
+        Some(address) => tokio::time::timeout(CONNECT_WITHIN, connector.connect(address)).await.ok(),
         None => None,
     };
+    if let Some(Err(error)) = &opened
+        && error.kind() == io::ErrorKind::PermissionDenied
+    {
+        deny(error.to_string());
+    }
     let Some(Ok(stream)) = opened else {
         let _ = heard.send(Event::Refused { peer, lane: conn.lane });
         return;
     };
-    let _ = stream.set_nodelay(true);
     let _ = heard.send(Event::Up { conn, peer, inbound: false });
-    let (mut reads, mut writes) = stream.into_split();
+    let failure = match stream {
+        Stream::Plain(tcp) => carry(conn, tcp.into_split(), outbox, calls, &heard).await,
+        Stream::Tls(tls) => carry(conn, tokio::io::split(tls), outbox, calls, &heard).await,
+    };
+    // In TLS 1.3 a client learns only by its first read that its certificate was refused.
+    if let Some(error) = failure.filter(tribunal_security::is_certificate_refused) {
+        deny(format!("TLS failed ({error}): check the client's certificate"));
+    }
+    let _ = heard.send(Event::Down { conn, peer });
+}
+
+/// Carries frames until either end closes the connection. Returns the error of a failed read.
+async fn carry<I>(
+    conn: ConnId,
+    (mut reads, mut writes): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
+    mut outbox: mpsc::UnboundedReceiver<Bytes>,
+    calls: Calls,
+    heard: &mpsc::UnboundedSender<Event<Message, I>>,
+) -> Option<io::Error> {
+    let (peer, mut failure) = (conn.acceptor, None);
     let mut frames = Frames::new(MAX_ANSWER);
     let reading = async {
-        while let Ok(1..) = reads.read_buf(frames.received()).await {
+        while let Ok(1..) = reads.read_buf(frames.received()).await.map_err(|error| failure = Some(error)) {
             loop {
                 let frame = match frames.next_frame() {
                     Ok(Some(frame)) => frame,
@@ -225,7 +262,7 @@ async fn connection<I>(
     };
     let writing = async {
         while let Some(frame) = outbox.recv().await {
-            if writes.write_all(&frame).await.is_err() {
+            if writes.write_all(&frame).await.is_err() || writes.flush().await.is_err() {
                 return;
             }
         }
@@ -234,7 +271,7 @@ async fn connection<I>(
         () = reading => {}
         () = writing => {}
     }
-    let _ = heard.send(Event::Down { conn, peer });
+    failure
 }
 
 /// The present time of this machine.

@@ -6,10 +6,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use tribunal_protocol::{ErrorCode, Frames, RequestBody, ResponseBody, Str, decode_response, encode_request};
+use tribunal_security::Connector;
 
 /// The CreateTopics version.
 const VERSION: i16 = 7;
@@ -172,7 +172,7 @@ async fn create_now(broker: SocketAddr, topics: &[CreatableTopic]) -> Result<(),
     Ok(())
 }
 
-/// Sends one request to a broker, as a client would.
+/// Sends one request to a broker, as a client would. TLS and SASL are those of [`Connector::installed`].
 ///
 /// # Errors
 /// If the broker cannot be reached, or its answer makes no sense.
@@ -192,8 +192,9 @@ pub async fn call_as(
 ) -> io::Result<ResponseBody> {
     let client = Str::from_static(client);
     let frame = encode_request(0, Some(&client), version, &request).map_err(|error| invalid(error.to_string()))?;
-    let mut stream = TcpStream::connect(broker).await?;
+    let mut stream = Connector::installed().connect(&broker.to_string()).await?.into_io();
     stream.write_all(&frame).await?;
+    stream.flush().await?;
     let mut frames = Frames::new(MAX_ANSWER);
     let answer = loop {
         if let Some(answer) = frames.next_frame().map_err(|error| invalid(error.to_string()))? {

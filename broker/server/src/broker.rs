@@ -17,6 +17,7 @@ use tokio::task::LocalSet;
 use tribunal_contract::Event;
 use tribunal_core::{BrokerConfig, BrokerInput};
 use tribunal_host::{Files, Host, Synced, Syncer, wall_clock};
+use tribunal_security::Acceptor;
 
 use crate::StartError;
 use crate::conn::{Limits, serve_inbound, serve_outbound};
@@ -47,6 +48,7 @@ pub(crate) struct Setup {
     /// The addresses at which the other brokers listen.
     pub(crate) peers: BTreeMap<i32, String>,
     pub(crate) limits: Limits,
+    pub(crate) security: Acceptor,
     pub(crate) give_memory_back: fn(),
     pub(crate) network: Arc<Network>,
     pub(crate) host: Arc<Host>,
@@ -212,13 +214,26 @@ async fn serve(
     mut commands: UnboundedReceiver<Command>,
     (stage, controls): (watch::Sender<Stage>, Arc<AtomicBool>),
 ) -> String {
-    let Setup { cfg, folder, lock, listener, peers, limits, give_memory_back, network, host, witness, recorder, vault } =
-        setup;
+    let Setup {
+        cfg,
+        folder,
+        lock,
+        listener,
+        peers,
+        limits,
+        give_memory_back,
+        network,
+        host,
+        witness,
+        recorder,
+        vault,
+        security,
+    } = setup;
     let listener = match tokio::net::TcpListener::from_std(listener) {
         Ok(listener) => listener,
         Err(error) => return format!("it cannot listen: {error}"),
     };
-    let callers = Rc::new(Callers::new(cfg.node_id, &peers, network, vault));
+    let callers = Rc::new(Callers::new(cfg.node_id, &peers, network, vault, security));
     let (dial, mut dialled) = unbounded_channel();
     let files = Files::new(folder, syncer, host.clone()).in_turns();
     let core = Rc::new(Core::new(cfg, files, dial, stage, controls, (host.clone(), witness, recorder)));

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use tribunal_core::{BrokerConfig, BrokerInput};
 use tribunal_protocol::Str;
+use tribunal_security::Acceptor;
 
 use crate::StartError;
 use crate::broker::{Death, Running};
@@ -126,6 +127,11 @@ pub struct Cluster {
 impl Cluster {
     /// Starts the brokers. They serve after [`Cluster::ready`].
     pub fn start(config: ClusterConfig) -> Result<Cluster, StartError> {
+        Cluster::start_secured(config, &Acceptor::default())
+    }
+
+    /// Like [`Cluster::start`], with TLS or SASL. [`crate::admin`] reaches it after `security.connector().install()`.
+    pub fn start_secured(config: ClusterConfig, security: &Acceptor) -> Result<Cluster, StartError> {
         let mut cluster_id = config.cluster_id.clone();
         let fresh = Str::from(random_uuid().to_string());
         let mut listeners = Vec::new();
@@ -195,6 +201,7 @@ impl Cluster {
                     idle: config.max_idle,
                     unstable: config.settings.unstable_versions,
                 },
+                security: security.clone(),
                 give_memory_back: config.give_memory_back,
                 host: Arc::default(),
                 recording: config.recording.clone(),

@@ -11,15 +11,19 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tribunal_contract::{ConnId, Event, Lane, NodeId};
 use tribunal_protocol::{
-    DecodeError, Frames, Message, RequestBody, decode_request_with, decode_response, encode_unsupported_api_versions,
+    DecodeError, DecodeErrorKind, Frames, Message, RequestBody, decode_request_with, decode_response,
+    encode_unsupported_api_versions,
 };
+use tribunal_security::{UNEXPECTED_TLS, refuse_sasl, warn_refused};
 
 use crate::budget::{Budget, Share};
 use crate::core::Core;
 use crate::faults::{End, Wire};
 use crate::inject::Connection;
 use crate::link::{Call, Link};
+use crate::login::{admit, refused};
 use crate::peers::{Callers, lane_of};
+use crate::socket::Socket;
 
 /// The maximum number of bytes that are read ahead of the request being served, unless a single frame is larger.
 const READ_AHEAD: usize = 64 << 10;
@@ -69,6 +73,11 @@ pub(crate) async fn serve_inbound(core: Rc<Core>, callers: Rc<Callers>, stream: 
     let link = Rc::new(Link::new(callers.client_id(Lane(0))));
     // As Kafka writes an address without a name.
     let host = stream.peer_addr().map(|address| format!("/{}", address.ip().to_canonical())).unwrap_or_default();
+    let (mut socket, mut wire) = match admit(&core, &callers, stream, limits).await {
+        Ok(admitted) => admitted,
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => return refused(&host, error),
+        Err(error) => return tracing::debug!("a connection ended during its handshake: {error}"),
+    };
     let mut inbound = Inbound {
         core: &core,
         callers: &callers,
@@ -80,20 +89,23 @@ pub(crate) async fn serve_inbound(core: Rc<Core>, callers: Rc<Callers>, stream: 
         unstable: limits.unstable,
     };
     let share = callers.unfinished.share();
-    let mut wire = Wire::accepted(&callers.network, callers.me.0 as i32, &stream);
-    let ended = run(&core, &link, &stream, limits, share, &mut wire, &mut inbound).await;
+    let ended = run(&core, &link, &mut socket, limits, share, &mut wire, &mut inbound).await;
     let conn = inbound.conn;
     if let Err(ended) = ended {
         match ended {
             Ended::Io(error) => tracing::trace!("connection ended: {error}"),
             Ended::Idle => tracing::debug!("an idle connection is closed"),
             Ended::Reset => tracing::debug!("a connection is reset by a fault"),
+            // The first bytes of a TLS handshake, read as a length.
+            Ended::Decode(DecodeError { kind: DecodeErrorKind::FrameTooLarge { len }, .. }) if len >> 16 == 0x1603 => {
+                refused(&inbound.host, UNEXPECTED_TLS)
+            }
             Ended::Decode(error) => tracing::debug!("a connection is closed: {error}"),
             Ended::Protocol(why) => tracing::debug!("a connection is closed: {why}"),
         }
     }
     if let Some(late) = inbound.late {
-        drop(stream);
+        drop(socket);
         let _ = late.await;
     }
     if let Some(conn) = conn {
@@ -123,11 +135,20 @@ pub(crate) async fn serve_outbound(core: Rc<Core>, callers: Rc<Callers>, peer: N
         }
         Err(_) => return core.step(Event::Refused { peer, lane }),
     };
-    // Without this option small requests could wait for TCP acknowledgements. If it cannot be set, only latency
-    // suffers.
-    let _ = stream.set_nodelay(true);
     let port = stream.local_addr().map_or(0, |address| address.port());
     callers.network.dialled(port, End::Broker(them), me);
+    let (connector, address) = (callers.security.connector(), callers.address(peer).unwrap_or_default());
+    let secured = tokio::time::timeout(timeout, connector.secure(stream, address)).await;
+    let mut socket = match secured.unwrap_or_else(|late| Err(late.into())) {
+        Ok(stream) => Socket::from(stream),
+        Err(error) => {
+            if error.kind() == io::ErrorKind::PermissionDenied {
+                warn_refused(format!("cannot connect to broker {them} at {address}: {error}"));
+            }
+            callers.network.hung_up(port, End::Broker(them));
+            return core.step(Event::Refused { peer, lane });
+        }
+    };
     let conn = callers.outgoing(peer, lane);
     let link = Rc::new(Link::new(callers.client_id(lane)));
     core.up(conn, peer, false, link.clone());
@@ -137,7 +158,7 @@ pub(crate) async fn serve_outbound(core: Rc<Core>, callers: Rc<Callers>, peer: N
     let answers = Budget::new(usize::MAX);
     let mut wire = Wire::dialled(&callers.network, me, them);
     if let Err(Ended::Decode(error)) =
-        run(&core, &link, &stream, limits, answers.share(), &mut wire, &mut outbound).await
+        run(&core, &link, &mut socket, limits, answers.share(), &mut wire, &mut outbound).await
     {
         tracing::warn!(?peer, "cannot read a broker's answer: {error}");
     }
@@ -183,6 +204,17 @@ impl Handler for Inbound<'_> {
     }
 
     fn frame(&mut self, frame: Bytes, wire: &mut Wire) -> Result<(), Ended> {
+        if let Some(response) = refuse_sasl(&frame) {
+            if self.callers.security.users.is_none() {
+                let remedy = format!(
+                    "start with --sasl-users FILE, or set security.protocol={}",
+                    self.callers.security.protocol()
+                );
+                refused(&self.host, format_args!("it uses SASL, and this listener does not: {remedy} in the client"));
+            }
+            self.link.send_frame(response);
+            return Ok(());
+        }
         let first = (self.conn.is_none() && frame.len() <= FIRST_READ).then(|| frame.clone());
         let (header, mut body) = match decode_request_with(frame, self.unstable) {
             Ok(request) => request,
@@ -198,7 +230,7 @@ impl Handler for Inbound<'_> {
             None => {
                 let conn = self.callers.incoming(header.client_id.as_ref());
                 self.conn = Some(conn);
-                self.link.introduce(header.client_id.as_ref(), std::mem::take(&mut self.host));
+                self.link.introduce(header.client_id.as_ref(), self.host.clone());
                 self.core.up(conn, conn.initiator, true, self.link.clone());
                 conn
             }
@@ -292,13 +324,14 @@ impl Handler for Outbound<'_> {
 async fn run(
     core: &Core,
     link: &Link,
-    stream: &TcpStream,
+    socket: &mut Socket,
     limits: Limits,
     mut share: Share<'_>,
     wire: &mut Wire,
     handler: &mut impl Handler,
 ) -> Result<(), Ended> {
     let mut frames = Frames::new(limits.max_frame);
+    socket.take_buffered(frames.received())?;
     let mut chunk = FIRST_READ;
     let mut moved = Instant::now();
     let idle = tokio::time::sleep(limits.idle.min(Duration::from_secs(1 << 30)));
@@ -306,7 +339,7 @@ async fn run(
     loop {
         if !wire.is_whole() {
             // The peer gets a reset and not an orderly end. If that cannot be arranged, it notices anyway.
-            let _ = stream.set_zero_linger();
+            let _ = socket.tcp.set_zero_linger();
             return Err(Ended::Reset);
         }
         wire.take_in(&mut frames)?;
@@ -332,7 +365,8 @@ async fn run(
             return Ok(());
         }
         let sends = if link.is_muted() { 0 } else { wire.sends() };
-        let sent = link.flush(stream, sends)?;
+        let sent = link.flush(socket, sends)?;
+        let is_flushed = socket.flush()?;
         if sent > 0 {
             wire.sent(sent);
             share.moves(sent);
@@ -341,21 +375,22 @@ async fn run(
                 continue;
             }
         }
-        if link.is_closed() && link.is_empty() {
+        if link.is_closed() && link.is_empty() && is_flushed {
+            socket.notify_close();
             return Ok(());
         }
         // While a request is served, only a limited amount is read ahead.
         let reads = !link.is_closed() && (!whole_waits || frames.received().len() < READ_AHEAD) && wire.receives();
-        let interest = match (reads, sends > 0 && !link.is_empty()) {
+        let interest = match (reads, !is_flushed || (sends > 0 && !link.is_empty())) {
             (true, true) => Some(Interest::READABLE | Interest::WRITABLE),
             (true, false) => Some(Interest::READABLE),
             (false, true) => Some(Interest::WRITABLE),
             (false, false) => None,
         };
         tokio::select! {
-            ready = stream.ready(interest.unwrap_or(Interest::ERROR)), if interest.is_some() => {
+            ready = socket.tcp.ready(interest.unwrap_or(Interest::ERROR)), if interest.is_some() => {
                 if ready?.is_readable() && reads && wire.lets_read() {
-                    let received = read(stream, &mut frames, &mut chunk)?;
+                    let received = read(socket, &mut frames, &mut chunk)?;
                     if received > 0 {
                         share.moves(received);
                         moved = Instant::now();
@@ -367,6 +402,7 @@ async fn run(
             () = &mut idle => {
                 let until = moved + limits.idle;
                 if until <= Instant::now() {
+                    socket.notify_close();
                     return Err(Ended::Idle);
                 }
                 idle.as_mut().reset(until);
@@ -376,10 +412,10 @@ async fn run(
 }
 
 /// Reads once, in pieces that grow with the traffic. Returns the number of bytes read.
-fn read(stream: &TcpStream, frames: &mut Frames, chunk: &mut usize) -> io::Result<usize> {
+fn read(socket: &mut Socket, frames: &mut Frames, chunk: &mut usize) -> io::Result<usize> {
     let received = frames.received();
     received.reserve(*chunk);
-    match stream.try_read_buf(received) {
+    match socket.try_read(received) {
         Ok(0) => Err(io::ErrorKind::UnexpectedEof.into()),
         Ok(n) => {
             if n >= *chunk {

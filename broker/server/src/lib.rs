@@ -14,6 +14,7 @@
 //! | for | open |
 //! |---|---|
 //! | frames of a connection; data to be written to it | `conn.rs`, `link.rs` |
+//! | TLS and SASL | `login.rs`, `socket.rs` |
 //! | the machine, its events and effects | `core.rs` |
 //! | bounds on memory | `budget.rs` |
 //! | what can be broken around the brokers | `faults/mod.rs` |
@@ -36,10 +37,12 @@ pub mod faults;
 mod identity;
 mod inject;
 mod link;
+mod login;
 mod peers;
 pub mod recording;
 mod seat;
 pub mod settings;
+mod socket;
 mod traffic;
 mod view;
 mod watching;

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::{Buf, Bytes};
-use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tribunal_contract::Caller;
-use tribunal_protocol::{ApiKey, Message, Str, encode_request, encode_response};
+use tribunal_protocol::{ApiKey, Message, ResponseBody, Str, encode_request, encode_response};
 
 use crate::Traffic;
 use crate::faults::{Entry, Instead, merge, throttle};
 use crate::recording::Vault;
+use crate::socket::Socket;
 
 /// The maximum number of bytes of unwritten answers. Beyond it, no further request of the connection is served. So a
 /// slow reader delays only itself, and costs at most this and one more answer.
@@ -119,6 +119,9 @@ impl Link {
                 if let Some(entry) = state.logged.take() {
                     entry.responded(&body);
                 }
+                if let ResponseBody::ApiVersions(versions) = &mut body {
+                    tribunal_security::advertise_sasl(versions);
+                }
                 encode_response(call.correlation_id, version, &body)
             }
         };
@@ -205,7 +208,7 @@ impl Link {
     }
 
     /// Writes as much as the socket accepts, up to `most` bytes. Returns the number of bytes.
-    pub(crate) fn flush(&self, stream: &TcpStream, most: usize) -> io::Result<usize> {
+    pub(crate) fn flush(&self, socket: &mut Socket, most: usize) -> io::Result<usize> {
         let mut state = self.state.borrow_mut();
         let mut written = 0;
         while !state.out.is_empty() && written < most {
@@ -216,7 +219,7 @@ impl Link {
                 *piece = IoSlice::new(&bytes[..bytes.len().min(left)]);
                 left -= piece.len();
             }
-            match stream.try_write_vectored(&pieces[..count]) {
+            match socket.try_write(&pieces[..count]) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
                 Ok(n) => {
                     written += n;

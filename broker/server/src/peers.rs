@@ -1,8 +1,8 @@
 //! The identity of the peer of a connection.
 //!
 //! Brokers call each other by Kafka's protocol on the port that clients use. A broker names itself and the lane in the
-//! client id of its requests, as in `broker-1-lane-5`. Any other caller is a client. As with a PLAINTEXT listener of
-//! Kafka, nothing proves the caller's identity.
+//! client id of its requests, as in `broker-1-lane-5`. Any other caller is a client. As in Kafka without ACLs,
+//! every caller that `login.rs` has admitted may name itself a broker.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, HashSet};
@@ -11,6 +11,7 @@ use std::sync::Arc;
 use tribunal_common::lanes;
 use tribunal_contract::{ConnId, Lane, NodeId};
 use tribunal_protocol::Str;
+use tribunal_security::Acceptor;
 
 use crate::budget::Budget;
 use crate::faults::Network;
@@ -39,6 +40,8 @@ pub(crate) struct Callers {
     pub(crate) network: Arc<Network>,
     /// The payloads of the clients' records, if the broker gets stand-ins.
     pub(crate) vault: Option<Arc<Vault>>,
+    /// What the listener requires of its callers.
+    pub(crate) security: Acceptor,
 }
 
 impl Callers {
@@ -48,6 +51,7 @@ impl Callers {
         peers: &BTreeMap<i32, String>,
         network: Arc<Network>,
         vault: Option<Arc<Vault>>,
+        security: Acceptor,
     ) -> Callers {
         Callers {
             me: NodeId(me as u32),
@@ -58,6 +62,7 @@ impl Callers {
             unfinished: Budget::new(MAX_UNFINISHED),
             network,
             vault,
+            security,
         }
     }
 
@@ -126,7 +131,7 @@ mod tests {
     use super::*;
 
     fn callers() -> Callers {
-        Callers::new(1, &BTreeMap::from([(2, "127.0.0.1:2".to_owned())]), Arc::default(), None)
+        Callers::new(1, &BTreeMap::from([(2, "127.0.0.1:2".to_owned())]), Arc::default(), None, Acceptor::default())
     }
 
     #[test]

@@ -9,6 +9,7 @@ use tokio::net::TcpSocket;
 use tribunal_core::BrokerConfig;
 use tribunal_host::wall_clock;
 use tribunal_protocol::Str;
+use tribunal_security::Acceptor;
 
 use crate::StartError;
 use crate::broker::{Death, Running, Setup};
@@ -29,6 +30,7 @@ pub(crate) struct Seat {
     pub(crate) advertised: Option<(Str, u16)>,
     pub(crate) peers: BTreeMap<i32, String>,
     pub(crate) limits: Limits,
+    pub(crate) security: Acceptor,
     pub(crate) give_memory_back: fn(),
     pub(crate) host: Arc<Host>,
     /// Where its processes are recorded. `None` if nobody records.
@@ -69,6 +71,7 @@ impl Seat {
             listener,
             peers: self.peers.clone(),
             limits: self.limits,
+            security: self.security.clone(),
             give_memory_back: self.give_memory_back,
             network: network.clone(),
             host: self.host.clone(),

@@ -27,6 +27,7 @@ import readme
 import registries
 import registry
 import screens
+import security
 import suites
 import tools
 import transactions
@@ -180,6 +181,9 @@ class Judges:
         with Tribunal(self.folder / "screens", 3, [*PROMPT, "--create", "orders:1:3"]) as ours:
             screens.judge(ours.bootstrap, self.folder / "screens")
 
+    def security(self):
+        security.check(self.folder / "security")
+
     def applications(self):
         applications.judge(self.folder / "applications")
 
@@ -229,7 +233,7 @@ class Judges:
 
 NAMES = [
     "clients", "readme", "answers", "files", "hostile", "producers", "groups", "transactions", "compaction", "registry",
-    "registries", "helpers", "tools", "screens", "applications", "dock", "injected", "examples", "durability",
+    "registries", "helpers", "tools", "screens", "security", "applications", "dock", "injected", "examples", "durability",
 ]
 # They take long, and run only if they are named.
 MORE = ["damage", "suites", "rskafka"]

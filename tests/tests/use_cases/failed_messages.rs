@@ -93,5 +93,5 @@ fn a_webhook_is_told_and_may_refuse() {
     assert!(head.starts_with("POST /alerts "), "{head}");
     let told = serde_json::json!({ "id": 7, "topic": "mails", "attempts": 3, "error": "too large" });
     assert_eq!(serde_json::from_str::<serde_json::Value>(body).unwrap(), told);
-    assert!(Webhook::new("https://example.org").is_err());
+    assert!(Webhook::new("ftp://example.org").is_err());
 }

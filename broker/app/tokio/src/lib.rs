@@ -31,6 +31,7 @@ use tokio::sync::Notify;
 use tribunal_app::{Application, Context, Place};
 use tribunal_contract::{Event, Machine};
 use tribunal_host::{ClientHost, Files, Syncer, wall_clock};
+pub use tribunal_security::{ClientTls, Connector, Credentials, Identity, Mechanism};
 
 /// Wakes the loop when the function was woken by something that is no event of its machine.
 struct Bell(Notify);
@@ -48,11 +49,28 @@ impl Wake for Bell {
 /// Runs a function until it returns. It finds its cluster through the brokers at these addresses, `host:port`, and keeps its
 /// files in `folder`, which is made if it does not exist. No two processes may use one folder.
 ///
-/// The returned future stays on one thread; `#[tokio::main]` and `LocalSet` run it.
+/// The returned future stays on one thread; `#[tokio::main]` and `LocalSet` run it. TLS and SASL are those of
+/// [`Connector::from_environment`].
 ///
 /// # Errors
-/// If the folder cannot be made, or its thread for syncs cannot be started.
+/// If the folder cannot be made, its thread for syncs cannot be started, or TLS or SASL fails.
 pub async fn run<T>(
+    brokers: impl IntoIterator<Item = impl Into<String>>,
+    folder: impl AsRef<Path>,
+    main: impl FnOnce(Context) -> T + 'static,
+) -> io::Result<T::Output>
+where
+    T: Future<Output: 'static> + 'static,
+{
+    run_with(Connector::from_environment().map_err(io::Error::other)?, brokers, folder, main).await
+}
+
+/// Like [`run`], with these TLS and SASL settings.
+///
+/// # Errors
+/// The same.
+pub async fn run_with<T>(
+    connector: Connector,
     brokers: impl IntoIterator<Item = impl Into<String>>,
     folder: impl AsRef<Path>,
     main: impl FnOnce(Context) -> T + 'static,
@@ -65,6 +83,7 @@ where
     let mut disk = Files::new(folder.as_ref().to_owned(), syncer, Arc::default());
     let addresses: Vec<String> = brokers.into_iter().map(Into::into).collect();
     let (mut host, brokers) = ClientHost::new("tribunal-app", addresses.clone());
+    host.set_connector(connector);
     let returned = Rc::new(RefCell::new(None));
     let slot = returned.clone();
     let bell = Arc::new(Bell(Notify::new()));

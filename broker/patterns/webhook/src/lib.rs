@@ -3,7 +3,8 @@
 //! In: a row of the outbox. Out: a POST of `{"id": 7, "topic": "payments", "attempts": 5, "error": "…"}`. Key and value stay in
 //! the table, where the id finds them. The crate does not know when to report: `tribunal_patterns_app::send_stored` does.
 
-use tribunal_http::Endpoint;
+pub use tribunal_http::{ClientTls, Credentials, Identity};
+use tribunal_http::{Endpoint, redacted};
 use tribunal_outbox::Stored;
 
 /// A URL that is told of failed messages.
@@ -11,13 +12,24 @@ use tribunal_outbox::Stored;
 pub struct Webhook(Endpoint);
 
 impl Webhook {
-    /// A webhook by its URL. There is no TLS.
+    /// A webhook by its URL: `http[s]://[USER:PASSWORD@]HOST[:PORT][/PATH]`.
     ///
     /// # Errors
-    /// If the URL does not begin with `http://`.
+    /// If the URL has another form.
     pub fn new(url: &str) -> Result<Webhook, String> {
-        let wrong = || format!("{url:?} is no address of a webhook; say http://HOST:PORT/PATH");
+        let shown = redacted(url);
+        let wrong = || format!("{shown:?} is no address of a webhook; say http://HOST:PORT/PATH or https://…");
         Endpoint::new(url, "application/json").map(Webhook).ok_or_else(wrong)
+    }
+
+    /// Uses these settings for an `https` URL, in the place of [`ClientTls::from_environment`].
+    pub fn with_tls(self, tls: ClientTls) -> Webhook {
+        Webhook(self.0.with_tls(tls))
+    }
+
+    /// Uses basic authentication.
+    pub fn with_basic_auth(self, user: Credentials) -> Webhook {
+        Webhook(self.0.with_basic_auth(user))
     }
 
     /// Reports a message.

@@ -9,9 +9,10 @@
 //! ```
 //!
 //! In: requests of `tribunal-registry-client`. Out: the registry's answers. Each request has a connection of its own, because
-//! schemas are asked for once. There is no TLS.
+//! schemas are asked for once.
 
-use tribunal_http::Endpoint;
+pub use tribunal_http::{ClientTls, Credentials, Identity};
+use tribunal_http::{Endpoint, redacted};
 use tribunal_registry_client::{Answer, Answering, Registry};
 
 /// A registry behind HTTP.
@@ -19,13 +20,24 @@ use tribunal_registry_client::{Answer, Answering, Registry};
 pub struct Http(Endpoint);
 
 impl Http {
-    /// A registry by its URL: `http://HOST:PORT`, and a path if it has one.
+    /// A registry by its URL: `http[s]://[USER:PASSWORD@]HOST[:PORT][/PATH]`.
     ///
     /// # Errors
-    /// If the URL does not begin with `http://`.
+    /// If the URL has another form.
     pub fn new(url: &str) -> Result<Http, String> {
-        let wrong = || format!("{url:?} is no address of a schema registry; say http://HOST:PORT");
+        let shown = redacted(url);
+        let wrong = || format!("{shown:?} is no address of a schema registry; say http://HOST:PORT or https://…");
         Endpoint::new(url.trim_end_matches('/'), "application/vnd.schemaregistry.v1+json").map(Http).ok_or_else(wrong)
+    }
+
+    /// Uses these settings for an `https` URL, in the place of [`ClientTls::from_environment`].
+    pub fn with_tls(self, tls: ClientTls) -> Http {
+        Http(self.0.with_tls(tls))
+    }
+
+    /// Uses basic authentication.
+    pub fn with_basic_auth(self, user: Credentials) -> Http {
+        Http(self.0.with_basic_auth(user))
     }
 }
 

@@ -1,5 +1,6 @@
 //! HTTP around the registry: bodies in, answers out, bounded memory.
 
+mod access;
 mod bodies;
 mod leader;
 #[cfg(test)]
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request as HttpRequest, State};
-use axum::http::header::{ACCEPT, CONTENT_TYPE};
+use axum::http::header::{ACCEPT, CONTENT_TYPE, WWW_AUTHENTICATE};
 use axum::http::{HeaderMap, Method};
 use axum::response::Response;
 use tokio::net::TcpListener;
@@ -18,6 +19,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tribunal_registry::{Answer, Refusal, Request};
 use tribunal_registry_node::Relayed;
 
+pub use self::access::Access;
+use self::access::Handshakes;
 use self::bodies::Bodies;
 pub(crate) use self::leader::Standing;
 use crate::Outages;
@@ -40,6 +43,7 @@ pub(crate) enum Task {
 
 #[derive(Clone)]
 struct Gate {
+    access: Arc<Access>,
     requests: mpsc::Sender<Asked>,
     bodies: Arc<Bodies>,
     outages: Arc<Outages>,
@@ -52,11 +56,14 @@ pub(crate) async fn serve(
     requests: mpsc::Sender<Asked>,
     standing: watch::Receiver<Standing>,
     outages: Arc<Outages>,
+    access: Access,
 ) {
-    serve_through(listener, Gate { requests, bodies: Arc::default(), outages, standing }).await;
+    serve_through(listener, Gate { access: Arc::new(access), requests, bodies: Arc::default(), outages, standing })
+        .await;
 }
 
 async fn serve_through(listener: TcpListener, gate: Gate) {
+    let listener = Handshakes { listener, access: gate.access.clone(), pending: Default::default() };
     let service = Router::new().fallback(handle).with_state(gate);
     if let Err(error) = axum::serve(listener, service).await {
         tracing::error!(%error, "the registry does not serve any more");
@@ -75,10 +82,14 @@ async fn handle(State(gate): State<Gate>, request: HttpRequest) -> Response {
     if answer.status != 204 {
         response = response.header(CONTENT_TYPE, content);
     }
+    if answer.status == 401 {
+        response = response.header(WWW_AUTHENTICATE, r#"Basic realm="schema registry""#);
+    }
     response.body(Body::from(answer.body)).expect("the status and the header are sound")
 }
 
 async fn ask(gate: &Gate, request: HttpRequest) -> Result<Answer, Refusal> {
+    gate.access.check(request.headers())?;
     if gate.outages.refuses() {
         return Err(Refusal::http(503, "HTTP 503 Service Unavailable"));
     }
@@ -95,7 +106,7 @@ async fn ask(gate: &Gate, request: HttpRequest) -> Result<Answer, Refusal> {
     let task = if passed_on.is_some() {
         Task::Lead(request)
     } else if request.is_write()
-        && let Some(relayed) = leader::pass_on(gate.standing.clone(), &parts, &content).await
+        && let Some(relayed) = leader::pass_on(&gate.access, gate.standing.clone(), &parts, &content).await
     {
         Task::Relay(relayed?)
     } else {

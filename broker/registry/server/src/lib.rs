@@ -10,6 +10,7 @@
 //! | for | open |
 //! |---|---|
 //! | HTTP requests and responses; the bounds on memory and time | `http.rs`, `http/bodies.rs` |
+//! | TLS, basic authentication, the Host and Origin checks | `http/access.rs` |
 //! | changes that are passed on to the leader | `http/leader.rs` |
 //! | connections to brokers, timers, the clock | `world.rs` |
 //!
@@ -23,6 +24,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+pub use http::Access;
 pub use outage::Outages;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -32,6 +34,7 @@ pub use tribunal_registry::TOPIC;
 #[derive(Debug)]
 pub struct Running {
     address: SocketAddr,
+    scheme: &'static str,
     status: watch::Receiver<Status>,
     standing: watch::Receiver<http::Standing>,
     outages: Arc<Outages>,
@@ -57,6 +60,19 @@ impl Running {
     /// # Errors
     /// If nobody can listen there.
     pub async fn start(listen: SocketAddr, advertised: Option<String>, bootstrap: Vec<String>) -> io::Result<Running> {
+        Running::start_with(Access::default(), listen, advertised, bootstrap).await
+    }
+
+    /// Like [`Running::start`], with requirements for its callers.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn start_with(
+        mut access: Access,
+        listen: SocketAddr,
+        advertised: Option<String>,
+        bootstrap: Vec<String>,
+    ) -> io::Result<Running> {
         let listener = TcpListener::bind(listen).await?;
         let address = listener.local_addr()?;
         let (report, status) = watch::channel(Status::Loading);
@@ -71,15 +87,23 @@ impl Running {
             Some(host) => format!("{host}:{}", address.port()),
             None => given,
         });
+        access.any_host |= !address.ip().is_loopback();
+        access.advertised.clone_from(&advertised);
+        let scheme = access.scheme();
         let world = tokio::spawn(world::run(bootstrap, advertised, inbox, report, elections));
         let outages = Arc::<Outages>::default();
-        let http = tokio::spawn(http::serve(listener, requests, standing.clone(), outages.clone()));
-        Ok(Running { address, status, standing, outages, tasks: vec![world, http] })
+        let http = tokio::spawn(http::serve(listener, requests, standing.clone(), outages.clone(), access));
+        Ok(Running { address, scheme, status, standing, outages, tasks: vec![world, http] })
     }
 
     /// Its injected outages.
     pub fn outages(&self) -> &Outages {
         &self.outages
+    }
+
+    /// Its `schema.registry.url`.
+    pub fn url(&self) -> String {
+        format!("{}://{}", self.scheme, self.address)
     }
 
     /// The address at which it listens.

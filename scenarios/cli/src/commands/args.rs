@@ -76,7 +76,7 @@ pub(crate) enum Command {
     Serve(Box<ServeArgs>),
     /// Starts a schema registry with Confluent's REST API on an existing cluster, until Ctrl-C
     #[cfg(feature = "registry")]
-    Registry(RegistryArgs),
+    Registry(Box<RegistryArgs>),
     /// Prints shell completions
     Completions(CompletionsArgs),
     /// Prints the manual page, of `tribunal` or of one of its commands

@@ -29,6 +29,7 @@ static INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Your own program")]
+#[command(mut_group("encrypted", |tls| tls.requires("live")), mut_arg("sasl_users", |users| users.requires("live")))]
 pub(crate) struct ProgramArgs {
     /// Start each trial from this scenario. One with an app and a delivery needs no command
     #[arg(long, value_name = "FILE", conflicts_with_all = ["brokers", "racks"])]
@@ -72,6 +73,8 @@ pub(crate) struct ProgramArgs {
     /// Aim no fault at this client.id, such as that of a test's set-up code; may be given several times
     #[arg(long, value_name = "ID", requires = "live")]
     skip_client: Vec<String>,
+    #[command(flatten)]
+    security: super::security::SecurityArgs,
     /// Search for faults that make this command fail. It finds the brokers in KAFKA_BOOTSTRAP_SERVERS
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<OsString>,
@@ -169,6 +172,7 @@ fn options(args: &HuntArgs) -> Result<Options, Wrong> {
     ];
     let passed_on = passed_on.into_iter().chain(args.how.bugs.iter().map(|bug| ("--bug", Some(bug.id().to_owned()))));
     let passed_on = passed_on.filter_map(|(flag, value)| Some([flag.to_owned(), value?])).flatten();
+    let passed_on = passed_on.chain(program.security.flags());
     let (seeds, Part(part, parts)) = (args.seeds.unwrap_or_else(fresh_seeds), args.partition.unwrap_or(Part(1, 1)));
     Ok(Options {
         tribunal: std::env::current_exe().unwrap_or_else(|_| "tribunal".into()),

@@ -27,6 +27,7 @@ mod reference;
 mod registry;
 mod replay;
 mod report;
+mod security;
 mod select;
 mod serve;
 mod serve_args;

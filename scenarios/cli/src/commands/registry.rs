@@ -1,13 +1,16 @@
 //! `tribunal registry`, and the registry of `tribunal serve`.
 
+use std::io::ErrorKind::{ConnectionReset, UnexpectedEof};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::{Duration, Instant};
 
 use tribunal_protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use tribunal_protocol::{ErrorCode, ResponseBody};
-use tribunal_registry_server::{Running, TOPIC};
+use tribunal_registry_server::{Access, Running, TOPIC};
+use tribunal_security::{Connector, variables};
 use tribunal_server::admin::{CreateError, NewTopic, call, create_topics};
 
+use super::security::Security;
 use super::serve::{Signals, check_reach, fail, start_log};
 use super::serve_args::{Advertised, RegistryArgs};
 use super::{Exit, print};
@@ -43,8 +46,15 @@ async fn run(args: &RegistryArgs, started: Instant) -> Exit {
         Err(error) => return fail(Exit::Failed, format!("cannot listen for Ctrl-C: {error}")),
     };
     let advertised = args.advertised.clone();
+    let hosts = advertised.iter().map(|own| own.host.clone()).chain([args.listen.ip().to_string()]).collect();
+    let loaded = Connector::from_environment().map(Connector::install);
+    let security = match loaded.and_then(|()| Security::load(&args.tls, args.users.as_deref(), hosts)) {
+        Ok(security) => security,
+        Err(wrong) => return fail(Exit::Usage, wrong),
+    };
+    let access = Access::new(security.acceptor.clone(), args.allow_remote);
     let ready = tokio::select! {
-        ready = start(args.listen, advertised, args.bootstrap.clone(), REPLICAS, Duration::ZERO) => ready,
+        ready = start(access, args.listen, advertised, args.bootstrap.clone(), REPLICAS, Duration::ZERO) => ready,
         _ = signals.next() => Err("stopped before it was ready".to_owned()),
     };
     let registry = match ready {
@@ -52,7 +62,7 @@ async fn run(args: &RegistryArgs, started: Instant) -> Exit {
         Err(error) => return fail(Exit::Failed, error),
     };
     let took = started.elapsed().as_secs_f64();
-    print(&format!("ready: in {took:.2} s, schema.registry.url=http://{}\n", registry.address()));
+    print(&format!("ready: in {took:.2} s, schema.registry.url={}{}\n", registry.url(), security.summary()));
     tokio::select! {
         _ = signals.next() => Exit::AllHeld,
         why = registry.failed() => fail(Exit::Failed, format!("the registry has ended: {why}")),
@@ -63,6 +73,7 @@ async fn run(args: &RegistryArgs, started: Instant) -> Exit {
 /// up to `brokers` brokers. If fewer are registered than the topic should have replicas, waits for the others, for at most
 /// `patience`.
 pub(super) async fn start(
+    access: Access,
     listen: SocketAddr,
     advertised: Option<Advertised>,
     bootstrap: Vec<String>,
@@ -74,7 +85,7 @@ pub(super) async fn start(
         true => format!("[{host}]:{port}"),
         false => format!("{host}:{port}"),
     });
-    let running = Running::start(listen, advertised, bootstrap).await;
+    let running = Running::start_with(access, listen, advertised, bootstrap).await;
     let running = running.map_err(|error| format!("the registry cannot listen at {listen}: {error}"))?;
     match tokio::time::timeout(READY_WITHIN, running.ready()).await {
         Ok(ready) => ready.map(|()| running),
@@ -106,6 +117,11 @@ async fn create(bootstrap: &[String], replicas: usize, patience: Duration) -> Re
                     Ok(()) => return check_policy(address).await,
                     Err(error) => {
                         why = format!("{server}: {error}");
+                        if let CreateError::Io(error) = &error
+                            && matches!(error.kind(), ConnectionReset | UnexpectedEof)
+                        {
+                            why += &format!("; check that {} is the broker's security.protocol", variables::PROTOCOL);
+                        }
                         if !matches!(error, CreateError::Refused { too_few_brokers: true, .. }) {
                             break;
                         }

@@ -90,6 +90,10 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
         blank.plan.cluster.racks = config.members.iter().flat_map(|member| &member.rack).map(Str::to_string).collect();
         Some(blank)
     });
+    let security = match super::security::Security::install(args) {
+        Ok(security) => security,
+        Err(wrong) => return fail(Exit::Usage, wrong),
+    };
     config.restarts = script.is_some();
     if let Some(folder) = &args.record {
         match recording::begin(folder, args) {
@@ -100,7 +104,7 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
     let recording = config.recording.clone();
     let name = script.as_ref().map_or("serve".to_owned(), |script| script.plan.scenario.clone());
     let mut results = Results::default();
-    let exit = runtime.block_on(run(args, config, script, started, &mut results));
+    let exit = runtime.block_on(run(args, &security, config, script, started, &mut results));
     if let Some(path) = &args.observed
         && let Err(error) = std::fs::write(path, super::line(&results.observed))
     {
@@ -142,7 +146,7 @@ pub(super) fn check_reach(listen: SocketAddr, allow_remote: bool) -> Result<(), 
         return Ok(());
     }
     Err(format!(
-        "{listen} can be reached by other machines, and nothing is encrypted or asks who they are: \
+        "{listen} can be reached by other machines, and by default nothing is encrypted or asks who they are: \
          say --allow-remote if that is meant"
     ))
 }

@@ -26,7 +26,7 @@ pub(crate) struct ServeArgs {
     /// Rack of each broker of this process (broker.rack), in the order of their ids: replicas are spread over racks
     #[arg(long = "rack", value_name = "NAME,…", value_delimiter = ',')]
     pub(crate) racks: Vec<String>,
-    /// Allow an address that other machines can reach: nothing is encrypted and nobody is authenticated
+    /// Allow an address that other machines can reach, and any host name for the registry
     #[arg(long)]
     pub(crate) allow_remote: bool,
     /// Folder for the brokers' data [default: a temporary folder, removed at the end]
@@ -88,6 +88,8 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "FILTER", help_heading = "Output")]
     pub(crate) log: Option<String>,
     #[command(flatten)]
+    pub(crate) security: super::security::SecurityArgs,
+    #[command(flatten)]
     pub(crate) machines: MachineArgs,
     /// For `hunt`: the file for what this trial has observed
     #[arg(long, hide = true, requires = "scenario")]
@@ -139,12 +141,17 @@ pub(crate) struct RegistryArgs {
     /// Address at which other registries reach this one, to forward writes [default: where it listens]
     #[arg(long, value_name = "HOST:PORT", value_parser = advertised_address)]
     pub(crate) advertised: Option<Advertised>,
-    /// Allow an address that other machines can reach: nothing is encrypted and nobody is authenticated
+    /// Allow an address that other machines can reach, and any host name for the registry
     #[arg(long)]
     pub(crate) allow_remote: bool,
     /// What to log to standard error: error, warn, info, debug, trace, or a filter as for RUST_LOG
     #[arg(long, value_name = "FILTER", help_heading = "Output")]
     pub(crate) log: Option<String>,
+    #[command(flatten)]
+    pub(crate) tls: super::security::TlsArgs,
+    /// Require basic authentication. The file has a NAME=PASSWORD line for each user
+    #[arg(long, value_name = "FILE", help_heading = "Security")]
+    pub(crate) users: Option<PathBuf>,
 }
 
 /// Parses the address to listen at: an address, or a name that resolves to one.

@@ -9,6 +9,7 @@ use tribunal_server::{Cluster, ClusterConfig};
 use tribunal_world::creatable_topic;
 
 use super::program::Program;
+use super::security::Security;
 use super::serve::{Signals, fail};
 use super::serve_args::ServeArgs;
 use super::{Exit, print};
@@ -36,6 +37,7 @@ pub(super) struct Results {
 /// Starts the brokers, and serves until a signal, the end of the command, or a failure.
 pub(super) async fn run(
     args: &ServeArgs,
+    security: &Security,
     mut config: ClusterConfig,
     script: Option<Script>,
     started: Instant,
@@ -51,12 +53,12 @@ pub(super) async fn run(
     };
     let (judges, witness) = judges.unzip();
     config.witness = witness;
-    let cluster = match Cluster::start(config) {
+    let cluster = match Cluster::start_secured(config, &security.acceptor) {
         Ok(cluster) => cluster,
         Err(error) => return fail(Exit::Failed, error),
     };
     let ready = tokio::select! {
-        ready = prepare(args, &cluster, script.as_ref()) => ready,
+        ready = prepare(args, security, &cluster, script.as_ref()) => ready,
         _ = signals.next() => Err("stopped before it was ready".to_owned()),
     };
     let registry = match ready {
@@ -77,9 +79,10 @@ pub(super) async fn run(
             }
         },
     };
-    announce(args, &cluster, registry.as_ref(), console.as_ref(), started);
+    announce(args, security, &cluster, registry.as_ref(), console.as_ref(), started);
     let attaches = script.as_ref().is_some_and(|script| script.live().serve.attach == Some(true));
-    let environment = environment(&cluster, registry.as_ref(), console.as_ref().filter(|_| attaches));
+    let mut environment = environment(&cluster, registry.as_ref(), console.as_ref().filter(|_| attaches));
+    environment.extend(security.environment.clone());
     #[cfg(feature = "registry")]
     for outage in script.iter().flat_map(|script| &script.live().outages) {
         registry
@@ -138,12 +141,18 @@ pub(super) async fn run(
 /// The variables that tell the program where the cluster is.
 fn environment(cluster: &Cluster, registry: Option<&Registry>, console: Option<&Console>) -> Environment {
     let brokers = ["KAFKA_BOOTSTRAP_SERVERS", "TRIBUNAL_BOOTSTRAP"].map(|name| (name, cluster.bootstrap()));
-    let registry = registry.map(|registry| ("SCHEMA_REGISTRY_URL", format!("http://{}", registry.address())));
+    let registry = registry.map(|registry| ("SCHEMA_REGISTRY_URL", registry.url()));
     brokers.into_iter().chain(registry).chain(console.map(|console| ("TRIBUNAL_CONSOLE", console.url()))).collect()
 }
 
 /// Waits until the cluster is ready and has its topics.
-async fn prepare(args: &ServeArgs, cluster: &Cluster, script: Option<&Script>) -> Result<Option<Registry>, String> {
+#[cfg_attr(not(feature = "registry"), expect(unused_variables))]
+async fn prepare(
+    args: &ServeArgs,
+    security: &Security,
+    cluster: &Cluster,
+    script: Option<&Script>,
+) -> Result<Option<Registry>, String> {
     cluster.ready(READY_WITHIN).await.map_err(|error| error.to_string())?;
     let (_, first) = cluster.addresses().next().ok_or("there is no broker")?;
     if let Some(script) = script {
@@ -157,7 +166,10 @@ async fn prepare(args: &ServeArgs, cluster: &Cluster, script: Option<&Script>) -
         // A registry that listens on all addresses is reached at the brokers' host, and at its own port.
         let advertised = args.advertised.clone().filter(|_| listen.ip().is_unspecified());
         let advertised = advertised.map(|brokers| super::serve_args::Advertised { port: 0, ..brokers });
-        return super::registry::start(listen, advertised, brokers, cluster.voters(), READY_WITHIN).await.map(Some);
+        let access = tribunal_registry_server::Access::new(security.acceptor.clone(), args.allow_remote);
+        return super::registry::start(access, listen, advertised, brokers, cluster.voters(), READY_WITHIN)
+            .await
+            .map(Some);
     }
     Ok(None)
 }
@@ -165,6 +177,7 @@ async fn prepare(args: &ServeArgs, cluster: &Cluster, script: Option<&Script>) -
 /// Says in a line that the cluster is ready. With a command, standard output belongs to the command.
 fn announce(
     args: &ServeArgs,
+    security: &Security,
     cluster: &Cluster,
     registry: Option<&Registry>,
     console: Option<&Console>,
@@ -173,10 +186,12 @@ fn announce(
     let brokers = cluster.addresses().count();
     let what = if brokers == 1 { "1 broker".to_owned() } else { format!("{brokers} brokers") };
     let took = started.elapsed().as_secs_f64();
-    let url = registry.map(|registry| format!(", schema.registry.url=http://{}", registry.address()));
+    let url = registry.map(|registry| format!(", schema.registry.url={}", registry.url()));
     let url = url.unwrap_or_default();
     let page = console.map(|console| format!(", console={}", console.url())).unwrap_or_default();
-    let line = format!("ready: {what} in {took:.2} s, bootstrap.servers={}{url}{page}\n", cluster.bootstrap());
+    let security = security.summary();
+    let line =
+        format!("ready: {what} in {took:.2} s, bootstrap.servers={}{url}{page}{security}\n", cluster.bootstrap());
     match args.command.is_empty() && args.observed.is_none() {
         true => print(&line),
         false => eprint!("{line}"),
@@ -270,7 +285,7 @@ enum Registry {}
 
 #[cfg(not(feature = "registry"))]
 impl Registry {
-    fn address(&self) -> std::net::SocketAddr {
+    fn url(&self) -> String {
         match *self {}
     }
 

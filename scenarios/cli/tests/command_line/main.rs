@@ -17,6 +17,7 @@ mod pipelines;
 mod processes;
 mod program_hunts;
 mod recordings;
+mod security;
 mod serve;
 mod support;
 mod usage;

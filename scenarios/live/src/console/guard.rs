@@ -6,8 +6,9 @@
 
 use std::net::SocketAddr;
 
-use axum::http::header::{AUTHORIZATION, HOST, ORIGIN};
+use axum::http::header::{AUTHORIZATION, HOST};
 use axum::http::{HeaderMap, Uri};
+use tribunal_http::guard::{is_cross_origin, is_local, split_port};
 
 /// The rules of one console.
 #[derive(Clone, Debug)]
@@ -30,11 +31,11 @@ impl Guard {
     /// If it may not be served, with the reason.
     pub(crate) fn check(&self, headers: &HeaderMap, uri: &Uri) -> Result<(), &'static str> {
         let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
-        let host = text(HOST).unwrap_or_default();
-        if self.token.is_none() && !self.is_local(host) {
+        let (name, port) = split_port(text(HOST).unwrap_or_default());
+        if self.token.is_none() && !(is_local(name) && port.unwrap_or(80) == self.port) {
             return Err("the console answers to localhost only");
         }
-        if text(ORIGIN).is_some_and(|origin| origin.strip_prefix("http://") != Some(host)) {
+        if is_cross_origin(headers, "http") {
             return Err("another site's page may not use the console");
         }
         let Some(token) = &self.token else { return Ok(()) };
@@ -44,12 +45,6 @@ impl Guard {
             Some(given) if given == token => Ok(()),
             _ => Err("the console's token is missing or wrong; `serve` has printed it"),
         }
-    }
-
-    fn is_local(&self, host: &str) -> bool {
-        let name = host.strip_suffix(&format!(":{}", self.port)).unwrap_or(if self.port == 80 { host } else { "" });
-        let bare = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
-        name == "localhost" || bare.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
     }
 }
 

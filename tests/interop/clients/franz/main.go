@@ -84,6 +84,8 @@ func main() {
 		err = produce(ctx, out)
 	case "consume":
 		err = consume(ctx, out)
+	case "secure":
+		err = secure(ctx)
 	case "admin":
 		err = administer(ctx, out)
 	default:

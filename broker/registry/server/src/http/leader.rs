@@ -13,6 +13,8 @@ use tribunal_protocol::Str;
 use tribunal_registry::Refusal;
 use tribunal_registry_node::{Elected, Relayed};
 
+use super::Access;
+
 const PREFIX: &str = "/passed-on/";
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);
 
@@ -61,17 +63,27 @@ fn missed(why: &str) {
 
 /// The leader's answer to a change. `None` if no leader has taken it, so that it can be decided here.
 pub(super) async fn pass_on(
+    access: &Access,
     mut standing: watch::Receiver<Standing>,
     request: &Parts,
     content: &[u8],
 ) -> Option<Result<Relayed, Refusal>> {
     let leader = standing.borrow().leader.clone()?;
-    let endpoint = Endpoint::new(&format!("http://{}/{}", leader.address, leader.member), "application/json")?;
+    let url = format!("{}://{}/{}", access.scheme(), leader.address, leader.member);
+    let mut endpoint = Endpoint::new(&url, "application/json")?;
+    if let Some(tls) = &access.security.tls {
+        endpoint = endpoint.with_tls(tls.peer().clone());
+    }
+    if let Some(users) = &access.security.users {
+        endpoint = endpoint.with_basic_auth(users.first().clone());
+    }
     let stream = endpoint.connect(CONNECT_WITHIN).await;
     let stream = stream.inspect_err(|why| missed(why)).ok()?;
     let (path, body) = (request.uri.path_and_query()?.as_str(), String::from_utf8_lossy(content).into_owned());
     let answer = tokio::select! {
-        answer = endpoint.ask_on(stream, request.method.as_str(), path, body) => answer.ok(),
+        answer = endpoint.ask_on(stream, request.method.as_str(), path, body) => {
+            answer.inspect_err(|why| tracing::warn!("cannot forward a change to {why}")).ok()
+        }
         _ = standing.wait_for(|now| now.leader.as_ref() != Some(&leader)) => None,
     };
     match answer {

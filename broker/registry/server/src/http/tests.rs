@@ -19,7 +19,10 @@ async fn start(bodies: Arc<Bodies>) -> SocketAddr {
     let address = listener.local_addr().unwrap();
     let (requests, mut inbox) = mpsc::channel::<Asked>(1);
     let (_, standing) = watch::channel(Standing::new());
-    tokio::spawn(super::serve_through(listener, Gate { requests, bodies, outages: Default::default(), standing }));
+    tokio::spawn(super::serve_through(
+        listener,
+        Gate { access: Arc::default(), requests, bodies, outages: Default::default(), standing },
+    ));
     tokio::spawn(async move {
         while let Some((_, answer)) = inbox.recv().await {
             let _ = answer.send(Answer { status: 200, body: "{}".into() });
@@ -31,7 +34,7 @@ async fn start(bodies: Arc<Bodies>) -> SocketAddr {
 /// Sends a registration, or the beginning of one.
 async fn post(address: SocketAddr, headers: &str, body: &str) -> TcpStream {
     let mut stream = TcpStream::connect(address).await.unwrap();
-    let request = format!("POST /subjects/x/versions HTTP/1.1\r\nHost: x\r\n{headers}\r\n\r\n{body}");
+    let request = format!("POST /subjects/x/versions HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n\r\n{body}");
     stream.write_all(request.as_bytes()).await.unwrap();
     stream
 }
