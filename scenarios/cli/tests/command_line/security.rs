@@ -162,15 +162,26 @@ async fn registries_require_https_and_a_password() {
 }
 
 #[test]
-fn a_hunt_feeds_and_checks_a_service_on_a_secured_cluster() {
-    let folder = prepare("security-hunt");
+fn a_hunt_shows_why_its_program_was_refused() {
+    let plaintext = r#"exec 3<>"/dev/tcp/${TRIBUNAL_BOOTSTRAP/://}"; echo >&3; cat <&3; sleep 1"#;
+    let hunted = tribunal(
+        &prepare("security-refused"),
+        &["hunt", "--brokers=1", "--tls", "--sasl-users=users", "--", "bash", "-c", plaintext],
+    );
+    assert!(err(&hunted).contains("set security.protocol=SASL_SSL"), "{hunted:?}");
+}
+
+#[test]
+fn a_service_is_fed_and_checked_on_a_secured_cluster() {
+    let folder = prepare("security-service");
     let scenario = "name = 'idle'\n[[topic]]\nname = 'in'\n[[app]]\nname = 'idle'\n\
                     command = ['sh', '-c', 'cp \"$TRIBUNAL_TLS_CA\" $TRIBUNAL_SECURITY_PROTOCOL']\n\
                     [[workload]]\nkind = 'producer'\ntopic = 'in'\nat = ['0s', '1ms']\n\
                     [[delivery]]\nfrom = 'in'\nto = 'out'\nwithin = '1s'\n";
     fs::write(folder.join("s.toml"), scenario).unwrap();
-    let hunted = tribunal(&folder, &["hunt", "--scenario=s.toml", "--tls", "--sasl-users=users"]);
-    assert!(err(&hunted).contains("out has 2 missing of 2"), "{hunted:?}");
+    let served =
+        tribunal(&folder, &["serve", "--listen=127.0.0.1:0", "--scenario=s.toml", "--tls", "--sasl-users=users"]);
+    assert!(err(&served).contains("out has 2 missing of 2"), "{served:?}");
     assert!(fs::read_to_string(folder.join("SASL_SSL")).unwrap().contains("BEGIN CERTIFICATE"));
 }
 

@@ -68,7 +68,11 @@ impl Trial {
                 Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
             }
             _ => {
-                let output = tail(&output)?;
+                let mut output = tail(&output)?;
+                // The warnings of `serve` about a program's TLS and SASL settings say what to change.
+                output.extend(
+                    tail(&log)?.lines().filter(|line| line.contains(" refused a ")).flat_map(|line| ["\n", line]),
+                );
                 drop((serve, folder));
                 Ok(Some(Trial { observed, output, wall: started.elapsed() }))
             }
