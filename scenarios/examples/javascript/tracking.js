@@ -10,9 +10,11 @@ const STATUSES = ["ordered", "paid", "packed", "shipped", "delivered"];
 /** @returns {Promise<void>} */
 async function main() {
   await producer.connect();
+  const [first, ...updates] = STATUSES.map((value) => ({ topic: "parcels", messages: [{ key: "parcel-1", value }] }));
+  await producer.send(first);
   const sends = [];
-  for (const value of STATUSES) {
-    const sent = producer.send({ topic: "parcels", messages: [{ key: "parcel-1", value }] });
+  for (const update of updates) {
+    const sent = producer.send(update);
     sends.push(sent);
     if (FIXED) await sent;
     await sleep(100);

@@ -170,7 +170,8 @@ pub(super) fn suited(request: &Request, scope: Scope) -> Vec<(u32, Fault)> {
         "ConsumerGroupHeartbeat" => faults.push((56, LostResponse)),
         "Metadata" => {
             faults.push((59, LostRequest));
-            faults.extend((!request.topics.is_empty()).then_some((49, Error("LEADER_NOT_AVAILABLE"))));
+            // A whole topic has this error only while it is created. aiokafka then waits minutes for its next refresh.
+            faults.extend((scope.all && !request.topics.is_empty()).then_some((49, Error("LEADER_NOT_AVAILABLE"))));
         }
         REGISTRY => faults.push((6, RegistryOutage)),
         "CreateTopics"
