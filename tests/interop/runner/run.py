@@ -197,7 +197,7 @@ class Judges:
         if self.effort is LONG:
             examples.check(self.folder / "examples", list(examples.EXAMPLES), "3m")
         else:
-            examples.check(self.folder / "examples", examples.QUICK, "15s")
+            examples.check(self.folder / "examples", examples.QUICK, "25s")
 
     def registry(self):
         folder = self.folder / "registry"

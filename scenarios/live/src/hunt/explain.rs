@@ -5,7 +5,7 @@ use super::observed::{Observed, Request};
 use super::targets::Injection;
 
 /// The number of lines about the client's next requests.
-const STEPS: usize = 6;
+const STEPS: usize = 4;
 
 /// The requests of the affected client from the first fault on, without routine ones that succeeded.
 pub(super) fn next_requests(run: &Observed) -> Vec<String> {
@@ -18,7 +18,8 @@ pub(super) fn next_requests(run: &Observed) -> Vec<String> {
         is_handshake || (succeeded && request.api != hit.api && routine.contains(&request.api.as_str()))
     };
     let step = |request: &Request| {
-        let subject = request.topics.first().or(request.groups.first()).map(|name| format!(" {}", name.escape_debug()));
+        let group = request.groups.first().filter(|_| request.api != "Produce");
+        let subject = group.or(request.topics.first()).map(|name| format!(" {}", name.escape_debug()));
         let (abort, fault) =
             (if request.aborts { " (abort)" } else { "" }, if request.injected { " (the fault)" } else { "" });
         let response = request.response.as_deref().unwrap_or("no response");

@@ -150,7 +150,7 @@ pub(super) fn suited(request: &Request, scope: Scope) -> Vec<(u32, Fault)> {
         "Fetch" => faults.extend([
             (16, NOT_LEADER),
             (20, LostRequest),
-            (22, FAILOVER),
+            (30, FAILOVER),
             (36, SlowResponse(1_500)),
             (62, Error("KAFKA_STORAGE_ERROR")),
             (72, Error("UNKNOWN_LEADER_EPOCH")),
@@ -214,7 +214,8 @@ fn produce(request: &Request) -> Vec<(u32, Fault)> {
     let mut faults = vec![
         (if request.idempotent { 10 } else { 0 }, LostResponse),
         (if waits_for_isr { 17 } else { 1 }, Failover { applied: true }),
-        (8, NOT_LEADER),
+        // Without idempotence a retry can be overtaken.
+        (if request.idempotent { 8 } else { 1 }, NOT_LEADER),
         (13, SlowResponse(2_500)),
         (25, LostRequest),
         (30, Late),

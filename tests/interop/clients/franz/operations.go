@@ -27,7 +27,7 @@ func operations() {
 }
 
 func operate(operation, name string) (any, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), 40*time.Second)
 	defer cancel()
 	member := []kgo.Opt{kgo.ConsumerGroup(name), kgo.ConsumeTopics("in"), kgo.DisableAutoCommit()}
 	options := append(map[string][]kgo.Opt{

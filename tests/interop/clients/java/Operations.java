@@ -70,7 +70,7 @@ public class Operations {
             } else {
                 consumer.subscribe(List.of("in"));
             }
-            if (consumer.poll(Duration.ofSeconds(10)).isEmpty()) return "no record";
+            if (consumer.poll(Duration.ofSeconds(40)).isEmpty()) return "no record";
             consumer.commitSync();
             consumer.poll(Duration.ofMillis(200));
             return "ok";

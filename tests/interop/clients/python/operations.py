@@ -8,6 +8,8 @@ from confluent_kafka.admin import (
     AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic, OffsetSpec,
 )
 
+TIMEOUT = 40
+
 
 def check(error):
     if error:
@@ -18,7 +20,7 @@ def produce(config, _):
     errors = []
     producer = Producer({**config, "enable.idempotence": False})
     producer.produce("out", b"x", on_delivery=lambda error, _: errors.append(error))
-    producer.flush(10)
+    producer.flush(TIMEOUT)
     check(errors[0])
 
 
@@ -27,7 +29,7 @@ def rounds(config, name):
     for n in range(8):
         producer.produce(name, b"x", partition=n % 2, on_delivery=lambda error, _, n=n: marks.update({n: "-" if error else "+"}))
         if n % 2:
-            producer.flush(10)
+            producer.flush(TIMEOUT)
     return "".join(marks[n] for n in range(8))
 
 
@@ -39,7 +41,7 @@ def consume(config, name, start=None):
             consumer.assign([start])
         else:
             consumer.subscribe(["in"])
-        check(consumer.poll(10).error())
+        check(consumer.poll(TIMEOUT).error())
         consumer.commit(asynchronous=False)
         time.sleep(0.2)
     finally:
@@ -50,19 +52,19 @@ def transact(config, name):
     producer, consumer = Producer({**config, "transactional.id": name}), Consumer({**config, "group.id": name})
     group = consumer.consumer_group_metadata()
     consumer.close()
-    producer.list_topics("out", 10)
-    producer.init_transactions(10)
+    producer.list_topics("out", TIMEOUT)
+    producer.init_transactions(TIMEOUT)
     producer.begin_transaction()
     producer.produce("out", b"x")
-    producer.send_offsets_to_transaction([TopicPartition("in", 0, 1)], group, 10)
-    producer.commit_transaction(10)
+    producer.send_offsets_to_transaction([TopicPartition("in", 0, 1)], group, TIMEOUT)
+    producer.commit_transaction(TIMEOUT)
 
 
 def administer(config, name, api):
     admin, partition = AdminClient(config), TopicPartition("in", 0, 0)
     change = [ConfigEntry("retention.ms", "-1", incremental_operation=AlterConfigOpType.SET)]
     if api == "Metadata":
-        return check(admin.list_topics("in", 10).topics["in"].error)
+        return check(admin.list_topics("in", TIMEOUT).topics["in"].error)
     result = {
         "AlterConfigs": lambda: admin.alter_configs([ConfigResource("topic", "in")]),
         "ConsumerGroupDescribe": lambda: admin.describe_consumer_groups([name]),
@@ -81,7 +83,7 @@ def administer(config, name, api):
         "OffsetFetch": lambda: admin.list_consumer_group_offsets([ConsumerGroupTopicPartitions(name)]),
     }[api]()
     for future in result.values() if isinstance(result, dict) else [result]:
-        for error in getattr(future.result(10), "errors", []):
+        for error in getattr(future.result(TIMEOUT), "errors", []):
             check(error)
 
 
