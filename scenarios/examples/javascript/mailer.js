@@ -20,4 +20,5 @@ async function main() {
   assert.strictEqual(mailed.length, purchases.length, `${mailed.length} receipts for ${purchases.length} purchases`);
 }
 
-main();
+// After a reconnect, kafkajs can keep the process alive despite disconnect().
+main().then(() => process.exit(0));

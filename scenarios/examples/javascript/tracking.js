@@ -27,4 +27,5 @@ async function main() {
   assert.deepStrictEqual([...seen], STATUSES);
 }
 
-main();
+// After a reconnect, kafkajs can keep the process alive despite disconnect().
+main().then(() => process.exit(0));
