@@ -343,6 +343,11 @@ pub struct BrokerConfig {
     pub transactions: TransactionDefaults,
     /// `unstable.api.versions.enable`: whether the versions that may still change are listed and served, such as OffsetFetch 10.
     pub unstable_versions: bool,
+    /// The settings given at the start, by Kafka's names. It holds no secrets.
+    pub given: Vec<(Str, Str)>,
+    /// Whether responses list only the main implemented settings. Saved plans and older recordings
+    /// depend on the sizes of those responses.
+    pub short_listings: bool,
     /// The planted bugs.
     pub bugs: Bugs,
 }
@@ -451,8 +456,15 @@ impl BrokerConfig {
                 version: 0,
             },
             unstable_versions: false,
+            given: Vec::new(),
+            short_listings: false,
             bugs: Bugs::NONE,
         }
+    }
+
+    /// The value that a setting was given at the start.
+    pub fn given(&self, name: &str) -> Option<&str> {
+        self.given.iter().find(|(given, _)| *given == name).map(|(_, value)| value.as_str())
     }
 
     /// This broker as a node of the world.

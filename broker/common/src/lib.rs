@@ -14,7 +14,7 @@
 //! | comparisons of epochs that a measurement switches off | `guards.rs` |
 //! | rare paths that a hunt switches on | `rare.rs` |
 //! | how often a request may name the same thing | `repeats.rs` |
-//! | a broker's settings under Kafka's names | `config.rs` |
+//! | a broker's settings under Kafka's names | `config.rs`, `settings/table.rs` |
 //!
 //! It does not know the parts of the broker.
 
@@ -32,6 +32,7 @@ mod outbox_obs;
 mod rare;
 mod repeats;
 mod schema_obs;
+pub mod settings;
 pub mod syncs;
 mod ticket;
 pub mod timers;

@@ -12,13 +12,14 @@
 //! | registration, heartbeats, fencing | `controller/registration.rs`, `controller/heartbeat.rs` |
 //! | changes of partitions when a broker leaves or returns | `controller/brokers.rs` |
 //! | topics: creation, deletion, placement | `controller/create_topics.rs`, `placement.rs` |
-//! | settings of topics and groups that change | `controller/alter_configs.rs`, `topic_config.rs`, `group_config.rs` |
+//! | settings of topics, brokers and groups | `config_sources.rs`, `controller/alter_configs.rs`, `topic_config.rs`, `group_config.rs` |
 //! | elections, reassignments | `controller/elections.rs`, `controller/reassignments.rs` |
 //! | the metadata image, and how records and snapshots change it | `image.rs`, `replay.rs`, `snapshot.rs` |
 //!
 //! It does not know how its records are replicated, and knows nothing of the contents of partition logs.
 
 mod broker;
+mod config_sources;
 mod controller;
 mod features;
 mod group_config;
@@ -35,6 +36,7 @@ mod topic_id;
 mod topic_name;
 
 pub use broker::{BrokerRegistration, Endpoint, SupportedFeature};
+pub use config_sources::Source;
 pub use controller::{Controller, MAX_BROKER_ID, MetadataWriter};
 pub use features::{ELIGIBLE_LEADER_REPLICAS_VERSION, METADATA_VERSION, SUPPORTED_FEATURES, TRANSACTION_VERSION};
 pub use group_config::GroupConfig;

@@ -324,6 +324,8 @@ impl Content {
         }
         if let Some(id) = topic {
             changes(Change::TopicConfig(*id));
+        } else if record.resource_type == ConfigResource::BROKER {
+            self.topics.keys().for_each(|id| changes(Change::TopicConfig(*id)));
         }
     }
 }

@@ -70,7 +70,7 @@ impl MetadataImage {
             if before.is_none() {
                 changes(Change::TopicCreated(topic.id));
             }
-            if self.config(&resource) != old.config(&resource) {
+            if self.config(&resource) != old.config(&resource) || self.broker_configs().ne(old.broker_configs()) {
                 changes(Change::TopicConfig(topic.id));
             }
             if before.is_some_and(|before| Arc::ptr_eq(before, topic)) {

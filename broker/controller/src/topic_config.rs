@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use tribunal_common::{BrokerConfig, CleanupPolicy, FlushPolicy};
+use tribunal_common::{BrokerConfig, CleanupPolicy, FlushPolicy, settings};
 use tribunal_protocol::Str;
 use tribunal_records::Compression;
 
@@ -74,27 +74,6 @@ impl fmt::Display for InvalidConfig {
 
 impl core::error::Error for InvalidConfig {}
 
-/// The supported settings, by name.
-const NAMES: [&str; 17] = [
-    "cleanup.policy",
-    "compression.type",
-    "delete.retention.ms",
-    "flush.messages",
-    "max.compaction.lag.ms",
-    "max.message.bytes",
-    "message.timestamp.after.max.ms",
-    "message.timestamp.before.max.ms",
-    "message.timestamp.type",
-    "min.cleanable.dirty.ratio",
-    "min.compaction.lag.ms",
-    "min.insync.replicas",
-    "retention.bytes",
-    "retention.ms",
-    "segment.bytes",
-    "segment.ms",
-    "unclean.leader.election.enable",
-];
-
 /// The values of `compression.type`, in Kafka's order.
 const CODECS: [(&str, Option<Compression>); 6] = [
     ("uncompressed", Some(Compression::None)),
@@ -122,10 +101,13 @@ impl TopicConfig {
             segment_ms: cfg.log.segment_ms,
             flush: cfg.log.flush,
             max_message_bytes: cfg.log.max_message_bytes,
-            timestamp_type: TimestampType::CreateTime,
+            timestamp_type: match cfg.given("log.message.timestamp.type") {
+                Some("LogAppendTime") => TimestampType::LogAppendTime,
+                _ => TimestampType::CreateTime,
+            },
             timestamp_before_max_ms: cfg.log.timestamp_before_max_ms,
             timestamp_after_max_ms: cfg.log.timestamp_after_max_ms,
-            compression: None,
+            compression: cfg.given("compression.type").and_then(|value| codec("compression.type", value).ok()?),
             cleanup_policy: cfg.log.cleanup_policy,
             min_dirty_ratio_ppm: cfg.cleaner.min_dirty_ratio_ppm,
             min_lag_ms: cfg.cleaner.min_lag_ms,
@@ -171,7 +153,10 @@ impl TopicConfig {
             "max.compaction.lag.ms" => self.max_lag_ms = number(1, i64::MAX)?,
             "min.compaction.lag.ms" => self.min_lag_ms = number(0, i64::MAX)?,
             "min.cleanable.dirty.ratio" => self.min_dirty_ratio_ppm = ratio(name, value)?,
-            _ => return Err(InvalidConfig(format!("Unknown topic config name: {name}"))),
+            _ => {
+                let unknown = || InvalidConfig(format!("Unknown topic config name: {name}"));
+                settings::topic(name).ok_or_else(unknown)?.check(value).map_err(|why| invalid(name, value, &why))?;
+            }
         }
         Ok(())
     }
@@ -190,14 +175,15 @@ impl TopicConfig {
         )))
     }
 
-    /// Every supported setting, with its value as text.
+    /// Every implemented setting, with its value as text.
     pub fn entries(&self) -> impl Iterator<Item = (&'static str, String)> {
         let config = *self;
-        NAMES.into_iter().map(move |name| (name, config.text(name)))
+        settings::TOPIC.iter().filter_map(move |setting| Some((setting.name, config.text(setting.name)?)))
     }
 
-    fn text(&self, name: &str) -> String {
-        match name {
+    /// `None` if the setting is not implemented.
+    pub(crate) fn text(&self, name: &str) -> Option<String> {
+        Some(match name {
             "cleanup.policy" => self.cleanup_policy.text().to_owned(),
             "compression.type" => {
                 CODECS.iter().filter(|(_, codec)| *codec == self.compression).map(|(word, _)| *word).collect()
@@ -222,15 +208,16 @@ impl TopicConfig {
             "retention.ms" => self.retention_ms.map_or("-1".to_owned(), |ms| ms.to_string()),
             "segment.bytes" => self.segment_bytes.to_string(),
             "segment.ms" => self.segment_ms.to_string(),
-            _ => self.unclean_leader_election.to_string(),
-        }
+            "unclean.leader.election.enable" => self.unclean_leader_election.to_string(),
+            _ => return None,
+        })
     }
 }
 
 impl MetadataImage {
     /// The settings in effect for the topic with this name. A value in the log that this code does not know is ignored.
     pub fn topic_config(&self, name: &Str, cfg: &BrokerConfig) -> TopicConfig {
-        let mut config = TopicConfig::defaults(cfg);
+        let mut config = self.topic_defaults(cfg);
         for (key, value) in self.config(&ConfigResource::topic(name.clone())).into_iter().flatten() {
             let _ = config.set(key, value);
         }
@@ -298,7 +285,7 @@ fn boolean(name: &str, value: &str) -> Result<bool, InvalidConfig> {
     }
 }
 
-fn invalid(name: &str, value: &str, why: &str) -> InvalidConfig {
+pub(crate) fn invalid(name: &str, value: &str, why: &str) -> InvalidConfig {
     InvalidConfig(format!("Invalid value {value} for configuration {name}: {why}"))
 }
 
@@ -324,6 +311,18 @@ mod tests {
             }
             assert_eq!(to, from);
         }
+    }
+
+    #[test]
+    fn the_table_names_what_is_implemented_and_its_defaults() {
+        let mut config = TopicConfig::defaults(&BrokerConfig::new(0, vec![0]));
+        for setting in settings::TOPIC.iter().filter(|setting| !setting.is_internal) {
+            let implemented = setting.default.filter(|_| matches!(setting.support, settings::Support::Read));
+            assert_eq!(config.text(setting.name).as_deref(), implemented, "{}", setting.name);
+            assert_eq!(config.set(setting.name, setting.default.unwrap()), Ok(()));
+            assert!(config.set(setting.name, "nonsense").is_err(), "{}", setting.name);
+        }
+        assert!(config.set("remote.storage.enable", "true").is_err());
     }
 
     /// The bounds of Kafka's `LogConfig`, inclusive. For `retention.bytes`, -1 and below mean no limit.
@@ -395,7 +394,7 @@ mod tests {
         for (text, told) in [("0", "0.0"), ("1", "1.0"), ("0.01", "0.01"), ("0.0001", "1.0E-4"), ("0.000025", "2.5E-5")]
         {
             config.set("min.cleanable.dirty.ratio", text).expect(text);
-            assert_eq!(config.text("min.cleanable.dirty.ratio"), told);
+            assert_eq!(config.text("min.cleanable.dirty.ratio").unwrap(), told);
         }
         for text in ["-0.1", "1.1", "NaN", "half", ""] {
             assert!(config.set("min.cleanable.dirty.ratio", text).is_err(), "{text}");

@@ -205,10 +205,10 @@ impl Member for Parts {
                 Answer::Now(ResponseBody::DescribeCluster(response))
             }
             RequestBody::DescribeConfigs(request) => {
-                Answer::Now(ResponseBody::DescribeConfigs(describe::configs(&self.image, request, io.cfg)))
+                Answer::Now(ResponseBody::DescribeConfigs(crate::settings::configs(&self.image, request, io.cfg)))
             }
             RequestBody::ListConfigResources(request) => Answer::Now(ResponseBody::ListConfigResources(
-                describe::config_resources(&self.image, version, &request),
+                crate::settings::config_resources(&self.image, version, &request),
             )),
             RequestBody::DescribeTopicPartitions(request) => {
                 Answer::Now(ResponseBody::DescribeTopicPartitions(describe::topic_partitions(&self.image, request)))

@@ -67,7 +67,8 @@ impl Unpublished {
             if let Some(topic_image) = image.topic(topic) {
                 let config = image.topic_config(&topic_image.name, io.cfg);
                 let own = image.config(&ConfigResource::topic(topic_image.name.clone()));
-                let own = own.is_some_and(|own| own.contains_key("cleanup.policy"));
+                let own = own.is_some_and(|own| own.contains_key("cleanup.policy"))
+                    || image.dynamic_settings(io.cfg).any(|(_, values)| values.contains_key("log.cleanup.policy"));
                 replicas.set_topic(topic, settings(topic_image.name.clone(), &config, own), io);
             }
         }

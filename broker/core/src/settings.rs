@@ -1,195 +1,229 @@
-//! The settings in answers to DescribeConfigs, with Kafka's names and types.
+//! DescribeConfigs and ListConfigResources.
 
-use tribunal_common::{BrokerConfig, FlushPolicy};
-use tribunal_controller::TopicConfig;
+use std::collections::BTreeMap;
 
-/// The types of settings, in Kafka's numbers.
-const BOOLEAN: i8 = 1;
-const STRING: i8 = 2;
-pub(crate) const INT: i8 = 3;
-const LONG: i8 = 5;
-const DOUBLE: i8 = 6;
-const LIST: i8 = 7;
+use tribunal_common::BrokerConfig;
+use tribunal_common::settings::{self, Kind, Setting};
+use tribunal_controller::{ConfigResource, MetadataImage, Source, invalid_topic_name};
+use tribunal_protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
+use tribunal_protocol::messages::describe_configs_response::{
+    DescribeConfigsResourceResult, DescribeConfigsResponse, DescribeConfigsResult, DescribeConfigsSynonym,
+};
+use tribunal_protocol::messages::list_config_resources_request::ListConfigResourcesRequest;
+use tribunal_protocol::messages::list_config_resources_response::{
+    ConfigResource as ListedResource, ListConfigResourcesResponse,
+};
+use tribunal_protocol::{ErrorCode, Str};
 
-/// A setting of a broker.
-pub(crate) struct Setting {
-    pub(crate) name: &'static str,
-    pub(crate) kind: i8,
-    pub(crate) value: fn(&BrokerConfig) -> String,
+/// Kinds of resources that have no settings here, in Kafka's numbers.
+const BROKER_LOGGER: i8 = 8;
+const CLIENT_METRICS: i8 = 16;
+
+/// The broker settings that are described with `short_listings`. This list never changes.
+const SHORT_LISTING: &str = "\
+    auto.create.topics.enable broker.heartbeat.interval.ms broker.id broker.session.timeout.ms \
+    controller.quorum.election.timeout.ms controller.quorum.fetch.timeout.ms default.replication.factor \
+    group.consumer.assignors group.consumer.heartbeat.interval.ms group.consumer.max.size \
+    group.consumer.session.timeout.ms group.initial.rebalance.delay.ms group.max.session.timeout.ms group.max.size \
+    group.min.session.timeout.ms log.cleaner.backoff.ms log.cleaner.dedupe.buffer.size \
+    log.cleaner.delete.retention.ms log.cleaner.max.compaction.lag.ms log.cleaner.min.cleanable.ratio \
+    log.cleaner.min.compaction.lag.ms log.cleanup.policy log.dirs log.flush.interval.messages \
+    log.index.interval.bytes log.message.timestamp.after.max.ms log.message.timestamp.before.max.ms \
+    log.retention.bytes log.retention.ms log.roll.ms log.segment.bytes log.segment.delete.delay.ms message.max.bytes \
+    min.insync.replicas node.id num.partitions offset.metadata.max.bytes offsets.retention.minutes \
+    offsets.topic.num.partitions producer.id.expiration.ms replica.fetch.max.bytes replica.fetch.wait.max.ms \
+    replica.lag.time.max.ms transaction.max.timeout.ms transaction.partition.verification.enable \
+    transactional.id.expiration.ms unclean.leader.election.enable";
+
+/// Answers DescribeConfigs (KIP-133).
+pub(crate) fn configs(
+    image: &MetadataImage,
+    request: DescribeConfigsRequest,
+    cfg: &BrokerConfig,
+) -> DescribeConfigsResponse {
+    let kinds = [ConfigResource::TOPIC, ConfigResource::BROKER, ConfigResource::GROUP];
+    if request.resources.iter().any(|resource| !kinds.contains(&resource.resource_type)) {
+        return of_no_kind(request);
+    }
+    let synonyms = request.include_synonyms;
+    // A few bytes of a request ask for hundreds of settings, so a repeated resource is described at most twice.
+    let mut counts = BTreeMap::new();
+    let resources = request.resources.into_iter().filter(|resource| {
+        let count = counts.entry((resource.resource_type, resource.resource_name.clone())).or_insert(0_usize);
+        *count += 1;
+        *count <= 2
+    });
+    let results = resources.map(|resource| {
+        let described = match resource.resource_type {
+            ConfigResource::TOPIC => topic_configs(image, &resource.resource_name, synonyms, cfg),
+            ConfigResource::GROUP => group_configs(image, &resource.resource_name, synonyms, cfg),
+            _ => broker_configs(image, &resource.resource_name, synonyms, cfg),
+        };
+        match described {
+            Ok(configs) => DescribeConfigsResult {
+                // Kafka sends an empty message without an error.
+                error_message: Some(Str::new()),
+                resource_type: resource.resource_type,
+                configs: only_asked(configs, &resource),
+                resource_name: resource.resource_name,
+                ..Default::default()
+            },
+            Err((error, message)) => DescribeConfigsResult {
+                error_code: error.code(),
+                error_message: Some(message.map_or_else(Str::new, Str::from)),
+                resource_type: resource.resource_type,
+                resource_name: resource.resource_name,
+                ..Default::default()
+            },
+        }
+    });
+    DescribeConfigsResponse { results: results.collect(), ..Default::default() }
 }
 
-/// The settings of a broker that have an effect here, by name.
-pub(crate) const BROKER_SETTINGS: &[Setting] = &[
-    Setting { name: "auto.create.topics.enable", kind: BOOLEAN, value: |c| c.topic.auto_create.to_string() },
-    Setting {
-        name: "broker.heartbeat.interval.ms",
-        kind: INT,
-        value: |c| c.heartbeat_interval.as_millis().to_string(),
-    },
-    Setting { name: "broker.id", kind: INT, value: |c| c.node_id.to_string() },
-    Setting { name: "broker.session.timeout.ms", kind: INT, value: |c| c.session_timeout.as_millis().to_string() },
-    Setting {
-        name: "controller.quorum.election.timeout.ms",
-        kind: INT,
-        value: |c| c.election_timeout.as_millis().to_string(),
-    },
-    Setting {
-        name: "controller.quorum.fetch.timeout.ms",
-        kind: INT,
-        value: |c| c.quorum_fetch_timeout.as_millis().to_string(),
-    },
-    Setting { name: "default.replication.factor", kind: INT, value: |c| c.topic.replication_factor.to_string() },
-    Setting {
-        name: "group.consumer.assignors",
-        kind: LIST,
-        value: |c| c.groups.consumer.assignors.iter().map(|it| it.name()).collect::<Vec<_>>().join(","),
-    },
-    Setting {
-        name: "group.consumer.heartbeat.interval.ms",
-        kind: INT,
-        value: |c| c.groups.consumer.heartbeat_interval_ms.to_string(),
-    },
-    Setting { name: "group.consumer.max.size", kind: INT, value: |c| c.groups.consumer.max_size.to_string() },
-    Setting {
-        name: "group.consumer.session.timeout.ms",
-        kind: INT,
-        value: |c| c.groups.consumer.session_timeout_ms.to_string(),
-    },
-    Setting {
-        name: "group.initial.rebalance.delay.ms",
-        kind: INT,
-        value: |c| c.groups.initial_rebalance_delay_ms.to_string(),
-    },
-    Setting { name: "group.max.session.timeout.ms", kind: INT, value: |c| c.groups.max_session_timeout_ms.to_string() },
-    Setting { name: "group.max.size", kind: INT, value: |c| c.groups.max_size.to_string() },
-    Setting { name: "group.min.session.timeout.ms", kind: INT, value: |c| c.groups.min_session_timeout_ms.to_string() },
-    Setting { name: "log.cleaner.backoff.ms", kind: LONG, value: |c| c.cleaner.backoff.as_millis().to_string() },
-    Setting {
-        name: "log.cleaner.dedupe.buffer.size",
-        kind: LONG,
-        value: |c| c.cleaner.dedupe_buffer_bytes.to_string(),
-    },
-    Setting { name: "log.cleaner.delete.retention.ms", kind: LONG, value: |c| of_topic(c, "delete.retention.ms") },
-    Setting { name: "log.cleaner.max.compaction.lag.ms", kind: LONG, value: |c| of_topic(c, "max.compaction.lag.ms") },
-    Setting {
-        name: "log.cleaner.min.cleanable.ratio",
-        kind: DOUBLE,
-        value: |c| of_topic(c, "min.cleanable.dirty.ratio"),
-    },
-    Setting { name: "log.cleaner.min.compaction.lag.ms", kind: LONG, value: |c| of_topic(c, "min.compaction.lag.ms") },
-    Setting { name: "log.cleanup.policy", kind: LIST, value: |c| c.log.cleanup_policy.text().to_owned() },
-    Setting { name: "log.dirs", kind: STRING, value: |c| c.log_dir.to_string() },
-    Setting {
-        name: "log.flush.interval.messages",
-        kind: LONG,
-        value: |c| match c.log.flush {
-            FlushPolicy::EveryWrite => "1".to_owned(),
-            FlushPolicy::OperatingSystem => i64::MAX.to_string(),
-        },
-    },
-    Setting { name: "log.index.interval.bytes", kind: INT, value: |c| c.log.index_interval_bytes.to_string() },
-    Setting {
-        name: "log.message.timestamp.after.max.ms",
-        kind: LONG,
-        value: |c| c.log.timestamp_after_max_ms.to_string(),
-    },
-    Setting {
-        name: "log.message.timestamp.before.max.ms",
-        kind: LONG,
-        value: |c| c.log.timestamp_before_max_ms.to_string(),
-    },
-    Setting { name: "log.retention.bytes", kind: LONG, value: |c| or_none(c.log.retention_bytes) },
-    Setting { name: "log.retention.ms", kind: LONG, value: |c| or_none(c.log.retention_ms) },
-    Setting { name: "log.roll.ms", kind: LONG, value: |c| c.log.segment_ms.to_string() },
-    Setting { name: "log.segment.bytes", kind: INT, value: |c| c.log.segment_bytes.to_string() },
-    Setting { name: "log.segment.delete.delay.ms", kind: LONG, value: |c| c.file_delete_delay.as_millis().to_string() },
-    Setting { name: "message.max.bytes", kind: INT, value: |c| c.log.max_message_bytes.to_string() },
-    Setting { name: "min.insync.replicas", kind: INT, value: |c| c.topic.min_insync_replicas.to_string() },
-    Setting { name: "node.id", kind: INT, value: |c| c.node_id.to_string() },
-    Setting { name: "num.partitions", kind: INT, value: |c| c.topic.num_partitions.to_string() },
-    Setting { name: "offset.metadata.max.bytes", kind: INT, value: |c| c.groups.offset_metadata_max_bytes.to_string() },
-    Setting {
-        name: "offsets.retention.minutes",
-        kind: INT,
-        value: |c| (c.groups.offsets_retention_ms / 60_000).to_string(),
-    },
-    Setting { name: "offsets.topic.num.partitions", kind: INT, value: |c| c.groups.topic_partitions.to_string() },
-    Setting {
-        name: "producer.id.expiration.ms",
-        kind: INT,
-        value: |c| c.producer_id_expiration.as_millis().to_string(),
-    },
-    Setting { name: "replica.fetch.max.bytes", kind: INT, value: |c| c.replica_fetch_bytes.to_string() },
-    Setting { name: "replica.fetch.wait.max.ms", kind: INT, value: |c| c.replica_fetch_wait.as_millis().to_string() },
-    Setting { name: "replica.lag.time.max.ms", kind: LONG, value: |c| c.replica_lag.as_millis().to_string() },
-    Setting { name: "transaction.max.timeout.ms", kind: INT, value: |c| c.transactions.max_timeout_ms.to_string() },
-    Setting {
-        name: "transaction.partition.verification.enable",
-        kind: BOOLEAN,
-        value: |c| c.transactions.verify.to_string(),
-    },
-    Setting {
-        name: "transactional.id.expiration.ms",
-        kind: INT,
-        value: |c| c.transactions.id_expiration_ms.to_string(),
-    },
-    Setting {
-        name: "unclean.leader.election.enable",
-        kind: BOOLEAN,
-        value: |c| c.topic.unclean_leader_election.to_string(),
-    },
-];
+/// Answers ListConfigResources (KIP-1142): topics and brokers, and the groups that have settings.
+pub(crate) fn config_resources(
+    image: &MetadataImage,
+    version: i16,
+    request: &ListConfigResourcesRequest,
+) -> ListConfigResourcesResponse {
+    const KINDS: [i8; 5] =
+        [ConfigResource::GROUP, CLIENT_METRICS, BROKER_LOGGER, ConfigResource::BROKER, ConfigResource::TOPIC];
+    let wanted: &[i8] = match &request.resource_types[..] {
+        // No client has subscribed to metrics.
+        _ if version == 0 => &[CLIENT_METRICS],
+        [] => &KINDS,
+        kinds => kinds,
+    };
+    if wanted.iter().any(|kind| !KINDS.contains(kind)) {
+        return ListConfigResourcesResponse { error_code: ErrorCode::UnsupportedVersion.code(), ..Default::default() };
+    }
+    let names = |kind: i8| -> Vec<Str> {
+        match kind {
+            ConfigResource::GROUP => image.configured_groups().cloned().collect(),
+            ConfigResource::BROKER | BROKER_LOGGER => {
+                image.brokers().map(|broker| Str::from(broker.id.to_string())).collect()
+            }
+            ConfigResource::TOPIC => image.topics().map(|topic| topic.name.clone()).collect(),
+            _ => Vec::new(),
+        }
+    };
+    let listed = KINDS.into_iter().filter(|kind| wanted.contains(kind)).flat_map(|resource_type| {
+        names(resource_type).into_iter().map(move |resource_name| ListedResource { resource_name, resource_type })
+    });
+    ListConfigResourcesResponse { config_resources: listed.collect(), ..Default::default() }
+}
 
-/// The type of a topic's setting.
-pub(crate) fn kind_of(name: &str) -> i8 {
-    match name {
-        "cleanup.policy" => LIST,
-        "compression.type" | "message.timestamp.type" => STRING,
-        "min.cleanable.dirty.ratio" => DOUBLE,
-        "max.message.bytes" | "min.insync.replicas" | "segment.bytes" => INT,
-        "unclean.leader.election.enable" => BOOLEAN,
-        _ => LONG,
+/// The answer to a request about a kind of resource without settings: the whole request is refused.
+fn of_no_kind(request: DescribeConfigsRequest) -> DescribeConfigsResponse {
+    let error = ErrorCode::InvalidRequest;
+    let results = request.resources.into_iter().map(|resource| DescribeConfigsResult {
+        error_code: error.code(),
+        error_message: Some(Str::from_static(error.sentence())),
+        resource_type: resource.resource_type,
+        resource_name: resource.resource_name,
+        ..Default::default()
+    });
+    DescribeConfigsResponse { results: results.collect(), ..Default::default() }
+}
+
+type Described = Result<Vec<DescribeConfigsResourceResult>, (ErrorCode, Option<String>)>;
+
+fn only_asked(
+    configs: Vec<DescribeConfigsResourceResult>,
+    resource: &DescribeConfigsResource,
+) -> Vec<DescribeConfigsResourceResult> {
+    match &resource.configuration_keys {
+        // Kafka treats an empty list like null, as all settings.
+        Some(keys) if !keys.is_empty() => configs.into_iter().filter(|config| keys.contains(&config.name)).collect(),
+        _ => configs,
     }
 }
 
-/// The broker's setting that a topic's setting overrides.
-pub(crate) fn synonym(name: &'static str) -> &'static str {
-    match name {
-        "cleanup.policy" => "log.cleanup.policy",
-        "delete.retention.ms" => "log.cleaner.delete.retention.ms",
-        "flush.messages" => "log.flush.interval.messages",
-        "max.compaction.lag.ms" => "log.cleaner.max.compaction.lag.ms",
-        "min.cleanable.dirty.ratio" => "log.cleaner.min.cleanable.ratio",
-        "min.compaction.lag.ms" => "log.cleaner.min.compaction.lag.ms",
-        "max.message.bytes" => "message.max.bytes",
-        "message.timestamp.after.max.ms" => "log.message.timestamp.after.max.ms",
-        "message.timestamp.before.max.ms" => "log.message.timestamp.before.max.ms",
-        "message.timestamp.type" => "log.message.timestamp.type",
-        "retention.bytes" => "log.retention.bytes",
-        "retention.ms" => "log.retention.ms",
-        "segment.bytes" => "log.segment.bytes",
-        "segment.ms" => "log.roll.ms",
-        same => same,
+fn topic_configs(image: &MetadataImage, name: &Str, synonyms: bool, cfg: &BrokerConfig) -> Described {
+    if let Some(why) = invalid_topic_name(name) {
+        return Err((ErrorCode::InvalidTopicException, Some(why)));
     }
+    if image.topic_id(name).is_none() {
+        return Err((ErrorCode::UnknownTopicOrPartition, None));
+    }
+    let own = image.config(&ConfigResource::topic(name.clone()));
+    let config = image.topic_config(name, cfg);
+    let described = image.topic_sources(own, &config, cfg).into_iter();
+    let described = described.map(|(setting, value, from)| entry(setting.name, value, from, synonyms, setting.kind));
+    Ok(described.collect())
 }
 
-/// Whether Kafka expresses the default of a broker's setting by another setting, in hours. This setting then has no
-/// default.
-pub(crate) fn is_told_in_hours(name: &str) -> bool {
-    matches!(name, "log.retention.ms" | "log.roll.ms")
+/// The settings of a group, which need not exist (KIP-848).
+fn group_configs(image: &MetadataImage, group: &Str, synonyms: bool, cfg: &BrokerConfig) -> Described {
+    if group.is_empty() {
+        return Err((ErrorCode::InvalidRequest, Some("Group name must not be empty".to_owned())));
+    }
+    let own = image.config(&ConfigResource::group(group.clone()));
+    let config = image.group_config(group, cfg);
+    let described = config.entries().into_iter().map(|(name, value)| {
+        let is_own = own.is_some_and(|own| own.contains_key(&Str::from_static(name)));
+        let from = vec![(if is_own { Source::Group } else { Source::Default }).gives(name, &value)];
+        entry(name, Some(Str::from(value)), from, synonyms, Kind::Int(1, i32::MAX.into()))
+    });
+    Ok(described.collect())
 }
 
-/// Kafka's own default of a topic's setting, as text.
-pub(crate) fn kafka_default(name: &str) -> Option<String> {
-    let defaults = TopicConfig::defaults(&BrokerConfig::new(0, Vec::new()));
-    defaults.entries().find(|(other, _)| *other == name).map(|(_, value)| value)
+fn broker_configs(image: &MetadataImage, name: &Str, synonyms: bool, cfg: &BrokerConfig) -> Described {
+    let describe = |setting: &Setting, from: Vec<DescribeConfigsSynonym>| {
+        let value = from.first().and_then(|first| first.value.clone());
+        let read_only = cfg.short_listings || !setting.is_alterable();
+        DescribeConfigsResourceResult { read_only, ..entry(setting.name, value, from, synonyms, setting.kind) }
+    };
+    if name.is_empty() {
+        let described = settings::BROKER.iter().filter_map(|setting| {
+            let mut from = image.broker_sources(setting, cfg);
+            from.retain(|one| one.source == Source::Cluster as i8);
+            (!from.is_empty()).then(|| describe(setting, from))
+        });
+        return Ok(described.collect());
+    }
+    match name.parse::<i32>() {
+        Ok(id) if id == cfg.node_id => {}
+        Ok(id) => {
+            let why = format!("Unexpected broker id, expected {} or empty string, but received {id}", cfg.node_id);
+            return Err((ErrorCode::InvalidRequest, Some(why)));
+        }
+        Err(_) => {
+            let why = format!("Broker id must be an integer, but it is: {name}");
+            return Err((ErrorCode::InvalidRequest, Some(why)));
+        }
+    }
+    if cfg.short_listings {
+        let kafka = BrokerConfig::new(cfg.node_id, Vec::new());
+        let described = SHORT_LISTING.split(' ').filter_map(settings::broker).filter_map(|setting| {
+            let (name, ours, default) = (setting.name, setting.get(cfg)?, setting.get(&kafka)?);
+            let at_start = (ours != default || name == "node.id").then(|| Source::Static.gives(name, &ours));
+            Some(describe(setting, at_start.into_iter().chain([Source::Default.gives(name, &default)]).collect()))
+        });
+        return Ok(described.collect());
+    }
+    let described = settings::BROKER.iter().filter_map(|setting| {
+        let described = describe(setting, image.broker_sources(setting, cfg));
+        (!setting.is_internal || described.config_source != Source::Default as i8).then_some(described)
+    });
+    Ok(described.collect())
 }
 
-/// The default of a topic's setting on this broker, as text.
-fn of_topic(cfg: &BrokerConfig, name: &str) -> String {
-    TopicConfig::defaults(cfg).entries().find(|(other, _)| *other == name).map_or_else(String::new, |(_, value)| value)
-}
-
-fn or_none<T: ToString>(limit: Option<T>) -> String {
-    limit.map_or("-1".to_owned(), |limit| limit.to_string())
+fn entry(
+    name: &'static str,
+    value: Option<Str>,
+    from: Vec<DescribeConfigsSynonym>,
+    synonyms: bool,
+    kind: Kind,
+) -> DescribeConfigsResourceResult {
+    DescribeConfigsResourceResult {
+        name: Str::from_static(name),
+        value,
+        config_source: from.first().map_or(Source::Default as i8, |first| first.source),
+        synonyms: if synonyms { from } else { Vec::new() },
+        config_type: kind.code(),
+        is_sensitive: kind == Kind::Password,
+        documentation: None,
+        ..Default::default()
+    }
 }

@@ -1,9 +1,13 @@
-//! DescribeLogDirs: what replicas tell administrators of their logs.
+//! DescribeLogDirs and AlterReplicaLogDirs: administrators' requests about the log directory.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{Fx, Io};
 use tribunal_contract::Disk;
+use tribunal_protocol::messages::AlterReplicaLogDirsRequest;
+use tribunal_protocol::messages::alter_replica_log_dirs_response::{
+    AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsResponse,
+};
 use tribunal_protocol::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use tribunal_protocol::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
@@ -13,6 +17,32 @@ use tribunal_protocol::{ErrorCode, Str};
 use crate::replicas::Replicas;
 
 impl Replicas {
+    /// Serves AlterReplicaLogDirs (KIP-113). With one log directory, a replica is already at the only valid target.
+    pub fn alter_log_dirs(&self, request: &AlterReplicaLogDirsRequest, log_dir: &Str) -> AlterReplicaLogDirsResponse {
+        let hosted: BTreeSet<_> = self.iter().map(|replica| (&replica.topic, replica.id.partition)).collect();
+        let mut errors: BTreeMap<&Str, BTreeMap<i32, ErrorCode>> = BTreeMap::new();
+        for (dir, topic) in request.dirs.iter().flat_map(|dir| dir.topics.iter().map(move |topic| (dir, topic))) {
+            for &partition in &topic.partitions {
+                let error = match () {
+                    () if dir.path != *log_dir => ErrorCode::LogDirNotFound,
+                    () if self.is_offline() => ErrorCode::KafkaStorageError,
+                    () if hosted.contains(&(&topic.name, partition)) => ErrorCode::None,
+                    () => ErrorCode::ReplicaNotAvailable,
+                };
+                errors.entry(&topic.name).or_default().insert(partition, error);
+            }
+        }
+        let result = |(partition_index, error): (i32, ErrorCode)| AlterReplicaLogDirPartitionResult {
+            partition_index,
+            error_code: error.code(),
+        };
+        let results = errors.into_iter().map(|(name, errors)| AlterReplicaLogDirTopicResult {
+            topic_name: name.clone(),
+            partitions: errors.into_iter().map(result).collect(),
+        });
+        AlterReplicaLogDirsResponse { results: results.collect(), ..Default::default() }
+    }
+
     /// Serves DescribeLogDirs (KIP-113). A broker has one log directory. The broker cannot know the size of its volume,
     /// so the answer does not say it.
     pub fn describe_log_dirs<D: Disk, F: Fx>(

@@ -216,6 +216,10 @@ impl Handler for Inbound<'_> {
             return Ok(());
         }
         let first = (self.conn.is_none() && frame.len() <= FIRST_READ).then(|| frame.clone());
+        if let Some(response) = self.core.look(|broker| crate::log_dirs::respond(&frame, broker)) {
+            self.link.send_frame(response);
+            return Ok(());
+        }
         let (header, mut body) = match decode_request_with(frame, self.unstable) {
             Ok(request) => request,
             Err(error) => {
@@ -253,6 +257,7 @@ impl Handler for Inbound<'_> {
                 tracing::error!("cannot write the payloads of records to their temporary file: {error}");
             })?;
         }
+        crate::settings::warn_of_ignored(&body);
         // A produce with `acks=0` gets no answer.
         let answered = !matches!(&body, RequestBody::Produce(produce) if produce.acks == 0);
         if answered {

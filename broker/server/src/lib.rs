@@ -37,6 +37,7 @@ pub mod faults;
 mod identity;
 mod inject;
 mod link;
+mod log_dirs;
 mod login;
 mod peers;
 pub mod recording;

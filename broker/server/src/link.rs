@@ -98,6 +98,7 @@ impl Link {
             }
             Message::Response { version, mut body } => {
                 let Some(call) = state.calls.pop_front() else { return };
+                crate::log_dirs::advertise(&mut body);
                 match state.instead.take() {
                     None => {}
                     Some(Instead::Answer(other)) => body = *other,

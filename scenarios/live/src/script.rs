@@ -199,6 +199,7 @@ impl Script {
         if !self.places.has("cluster.offsets_segment_bytes") {
             settings.groups.topic_segment_bytes = usual.groups.topic_segment_bytes;
         }
+        settings.short_listings = false;
         settings.cleaner.step_bytes = usual.cleaner.step_bytes;
         settings.groups.min_session_timeout_ms = usual.groups.min_session_timeout_ms;
         settings.log.timestamp_after_max_ms = usual.log.timestamp_after_max_ms;

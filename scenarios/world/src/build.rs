@@ -131,6 +131,7 @@ pub fn broker_config(cluster: &Cluster, seed: u64, bugs: &[Bug], id: u32, incarn
     cfg.transactions.verify = cluster.verify_transactions;
     // The abort of a transaction is retried as often as in Kafka, relative to its timeout.
     cfg.transactions.abort_interval = Span::from_secs(1);
+    cfg.short_listings = true;
     cfg.bugs = planted(bugs);
     cfg
 }

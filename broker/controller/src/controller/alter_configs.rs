@@ -1,7 +1,10 @@
-//! IncrementalAlterConfigs (KIP-339) changes settings of existing topics, and of groups. AlterConfigs (KIP-133), which older
+//! IncrementalAlterConfigs (KIP-339) changes settings of existing topics, brokers and groups. AlterConfigs (KIP-133), which older
 //! clients send, replaces all of them.
 
+use std::collections::BTreeSet;
+
 use tribunal_common::BrokerConfig;
+use tribunal_common::settings::{self, Kind, items};
 use tribunal_protocol::messages::alter_configs_response::AlterConfigsResourceResponse as ReplacedResponse;
 use tribunal_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
@@ -16,15 +19,13 @@ use super::Controller;
 use super::create_topics::{Refused, named_twice};
 use crate::snapshot::config_record;
 use crate::topic_name::invalid_topic_name;
-use crate::{ConfigResource, GroupConfig, TopicConfig};
+use crate::{ConfigResource, ELIGIBLE_LEADER_REPLICAS_VERSION, GroupConfig, topic_config};
 
 /// Kafka's numbers of the operations on a setting.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 const APPEND: i8 = 2;
 const SUBTRACT: i8 = 3;
-/// The only setting that is a list, to which words can be appended.
-const LIST_SETTING: &str = "cleanup.policy";
 
 impl Controller {
     /// Answers AlterConfigs, by the changes that lead to the settings of the request.
@@ -118,19 +119,13 @@ impl Controller {
         match resource.resource_type {
             ConfigResource::TOPIC => {}
             ConfigResource::GROUP => return self.altered_group(resource, cfg),
-            // `kafka-reassign-partitions --verify` removes throttles, also those that were never set.
-            ConfigResource::BROKER if resource.configs.iter().all(|change| change.config_operation == DELETE) => {
-                return Ok(Vec::new());
-            }
-            ConfigResource::BROKER => {
-                return invalid_request("No setting of a broker can be changed while it runs.".to_owned());
-            }
+            ConfigResource::BROKER => return self.altered_broker(resource, cfg),
             other => return invalid_request(format!("Unknown resource type {other}")),
         }
         let of = ConfigResource::topic(name.clone());
         // The topic's present settings. Appending needs them, and settings are checked against each other.
         let mut config = self.image.topic_config(name, cfg);
-        let defaults = TopicConfig::defaults(cfg);
+        let defaults = self.image.topic_defaults(cfg);
         let mut records = Vec::new();
         // Kafka checks the operations first, then the resource, then the values, and last whether the topic exists.
         check_operations(resource)?;
@@ -142,27 +137,15 @@ impl Controller {
         }
         for change in &resource.configs {
             let key = &change.name;
-            let value = match (&change.value, change.config_operation) {
-                (Some(value), SET) => Some(value.clone()),
-                (Some(value), APPEND) => {
-                    // Kafka appends to the topic's own list if it has one, and otherwise to the broker's.
-                    let now = config.cleanup_policy.text();
-                    let more = value.split(',').filter(|word| !now.split(',').any(|has| has == *word));
-                    Some(Str::from(joined(now.split(',').filter(|word| !word.is_empty()).chain(more))))
-                }
-                (Some(value), SUBTRACT) => {
-                    let less = |word: &&str| !word.is_empty() && !value.split(',').any(|gone| gone == *word);
-                    Some(Str::from(joined(config.cleanup_policy.text().split(',').filter(less))))
-                }
-                _ => None,
-            };
-            match value {
+            // Kafka appends to the topic's own list if it has one, and otherwise to the broker's.
+            let now = || config.text(key).map(Str::from).or_else(|| self.image.config(&of)?.get(key).cloned());
+            match new_value(change, now) {
                 Some(value) => {
                     config.set(key, &value).map_err(|why| invalid(why.to_string()))?;
                     records.push(config_record(&of, key, &value).into());
                 }
                 None => {
-                    if let Some((_, default)) = defaults.entries().find(|(name, _)| *name == key.as_str()) {
+                    if let Some(default) = defaults.text(key) {
                         config.set(key, &default).map_err(|why| invalid(why.to_string()))?;
                     }
                     records.push(removal(&of, key));
@@ -175,9 +158,54 @@ impl Controller {
             None => Err((ErrorCode::UnknownTopicOrPartition, format!("The topic '{name}' does not exist."))),
         }
     }
-}
 
-impl Controller {
+    /// Changes the settings of one broker, or of all if the name is empty (KIP-226).
+    fn altered_broker(
+        &self,
+        resource: &AlterConfigsResource,
+        cfg: &BrokerConfig,
+    ) -> Result<Vec<MetadataRecord>, Refused> {
+        let refused = |why: String| (ErrorCode::InvalidRequest, why);
+        check_operations(resource)?;
+        let of = ConfigResource { kind: ConfigResource::BROKER, name: resource.resource_name.clone() };
+        let exists = of.name.is_empty() || self.image.brokers().any(|broker| of.name == *broker.id.to_string());
+        let (mut config, mut records) = (self.image.topic_defaults(cfg), Vec::new());
+        for change in &resource.configs {
+            let key = &change.name;
+            let (setting, own) = (settings::broker(key), self.image.config(&of).and_then(|own| own.get(key)));
+            let Some(value) = new_value(change, || own.cloned().or(setting?.default.map(Str::from_static))) else {
+                // `kafka-reassign-partitions --verify` removes throttles, also those that were never set.
+                records.extend(own.map(|_| removal(&of, key)));
+                continue;
+            };
+            let setting = setting.ok_or_else(|| refused(format!("Unknown broker config name: {key}")))?;
+            if !exists {
+                return Err(refused(format!("No broker has the id {}.", of.name)));
+            }
+            if !setting.is_alterable() {
+                return Err(refused(format!("Cannot update these configs dynamically: Set({key})")));
+            }
+            // The controller and the leaders must agree on it (KIP-966).
+            if setting.name == "min.insync.replicas"
+                && !of.name.is_empty()
+                && self.image.feature(ELIGIBLE_LEADER_REPLICAS_VERSION) > 0
+            {
+                return Err(invalid(
+                    "Set min.insync.replicas for all brokers or for a topic, not for one broker.".to_owned(),
+                ));
+            }
+            setting.check(&value).map_err(|why| refused(topic_config::invalid(key, &value, &why).to_string()))?;
+            if let Some(of_topic) = setting.default_of() {
+                config.set(of_topic.name, &value).map_err(|why| refused(why.to_string()))?;
+            }
+            records.push(config_record(&of, key, &value).into());
+        }
+        if !records.is_empty() && resource.configs.iter().all(|change| change.config_operation != DELETE) {
+            config.check().map_err(|why| refused(why.to_string()))?;
+        }
+        Ok(records)
+    }
+
     /// A group need not exist to have settings (KIP-848).
     fn altered_group(
         &self,
@@ -214,7 +242,14 @@ fn invalid(why: String) -> Refused {
 
 /// Checks that every operation is possible with its setting.
 fn check_operations(resource: &AlterConfigsResource) -> Result<(), Refused> {
-    let is_list = |key: &Str| resource.resource_type == ConfigResource::TOPIC && key.as_str() == LIST_SETTING;
+    let is_list = |key: &Str| {
+        let setting = match resource.resource_type {
+            ConfigResource::TOPIC => settings::topic(key),
+            ConfigResource::BROKER => settings::broker(key),
+            _ => None,
+        };
+        setting.is_some_and(|setting| matches!(setting.kind, Kind::List | Kind::Replicas))
+    };
     for AlterableConfig { name: key, config_operation, .. } in &resource.configs {
         match *config_operation {
             SET | DELETE => {}
@@ -236,6 +271,14 @@ fn removal(of: &ConfigResource, name: &Str) -> MetadataRecord {
     ConfigRecord { resource_type, resource_name, name: name.clone(), value: None }.into()
 }
 
-fn joined<'a>(words: impl Iterator<Item = &'a str>) -> String {
-    words.collect::<Vec<_>>().join(",")
+/// The value after a change. `None` if the change removes the setting.
+fn new_value(change: &AlterableConfig, now: impl FnOnce() -> Option<Str>) -> Option<Str> {
+    let value = change.value.as_ref().filter(|_| change.config_operation != DELETE)?;
+    if change.config_operation == SET {
+        return Some(value.clone());
+    }
+    let now = now().unwrap_or_default();
+    let mut left_out: BTreeSet<&str> = items(value).filter(|_| change.config_operation == SUBTRACT).collect();
+    let list: Vec<&str> = items(&now).chain(items(value)).filter(|item| left_out.insert(*item)).collect();
+    Some(Str::from(list.join(",")))
 }

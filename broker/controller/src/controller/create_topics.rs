@@ -14,14 +14,12 @@ use crate::placement::{UsableBroker, place};
 use crate::snapshot::config_record;
 use crate::topic_id::topic_id;
 use crate::topic_name::{collide, invalid_topic_name};
-use crate::{BrokerRegistration, ConfigResource, LeaderRecoveryState, PartitionRegistration, TopicConfig};
+use crate::{
+    BrokerRegistration, ConfigResource, LeaderRecoveryState, MetadataImage, PartitionRegistration, Source, TopicConfig,
+};
 
 /// The topic of the metadata log, which nobody may create.
 const METADATA_TOPIC: &str = "__cluster_metadata";
-/// Kafka's number for a setting of the topic itself.
-const TOPIC_SOURCE: i8 = 1;
-/// Kafka's number for a default value of Kafka.
-const DEFAULT_SOURCE: i8 = 5;
 
 /// The maximum number of partitions that one request may ask for (Kafka's own limit).
 const MAX_PARTITIONS: i64 = 10_000;
@@ -66,7 +64,7 @@ impl Controller {
                         false => topic_id(self.epoch, next_offset + records.len() as i64, &topic.name),
                     };
                     self.topic_records(&topic.name, id, &new, &mut records);
-                    created(&topic.name, id, &new)
+                    created(&topic.name, id, &new, &self.image, cfg)
                 }
             }
         });
@@ -106,7 +104,7 @@ impl Controller {
         cfg: &BrokerConfig,
         choose: &mut impl FnMut(u32) -> u32,
     ) -> Result<NewTopic, Refused> {
-        let mut config = TopicConfig::defaults(cfg);
+        let mut config = self.image.topic_defaults(cfg);
         let settings = settings(topic, &mut config)?;
         let max_partitions = max_records.saturating_sub(1 + settings.len());
         let assignments = if topic.assignments.is_empty() {
@@ -320,14 +318,22 @@ pub(super) fn check_size(partitions: usize, max: usize) -> Result<(), Refused> {
     Err((ErrorCode::PolicyViolation, "Unable to perform excessively large batch operation.".to_owned()))
 }
 
-fn created(name: &Str, topic_id: Uuid, new: &NewTopic) -> CreatableTopicResult {
-    let configs = new.config.entries().map(|(key, value)| {
-        let own = new.settings.contains_key(&Str::from_static(key));
+fn created(
+    name: &Str,
+    topic_id: Uuid,
+    new: &NewTopic,
+    image: &MetadataImage,
+    cfg: &BrokerConfig,
+) -> CreatableTopicResult {
+    let described = image.topic_sources(Some(&new.settings), &new.config, cfg);
+    let configs = described.into_iter().map(|(setting, value, sources)| {
+        let source = sources.first().map(|first| first.source);
+        let source = source.filter(|source| !cfg.short_listings || *source == Source::Topic as i8);
         CreatableTopicConfigs {
-            name: Str::from_static(key),
-            value: Some(Str::from(value)),
+            name: Str::from_static(setting.name),
+            value,
             read_only: false,
-            config_source: if own { TOPIC_SOURCE } else { DEFAULT_SOURCE },
+            config_source: source.unwrap_or(Source::Default as i8),
             is_sensitive: false,
         }
     });

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use tribunal_common::BrokerConfig;
 use tribunal_protocol::messages::delete_topics_response::DeletableTopicResult;
 use tribunal_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, RemoveTopicRecord};
 use tribunal_protocol::{ErrorCode, MetadataRecord, ResponseBody, Str, Uuid};
@@ -17,7 +18,13 @@ const fn refused(error: ErrorCode) -> Refused {
 
 impl Controller {
     /// Serves DeleteTopics. A topic that the request names twice is answered once and is not deleted.
-    pub(super) fn delete_topics(&self, request: &DeleteTopicsRequest) -> (Vec<MetadataRecord>, ResponseBody) {
+    pub(super) fn delete_topics(
+        &self,
+        request: &DeleteTopicsRequest,
+        version: i16,
+        cfg: &BrokerConfig,
+    ) -> (Vec<MetadataRecord>, ResponseBody) {
+        let is_disabled = cfg.given("delete.topic.enable").is_some_and(|value| value.eq_ignore_ascii_case("false"));
         let by_name = request.topic_names.iter().map(|name| (Some(name), Uuid::ZERO));
         let by_either = request.topics.iter().map(|topic| (topic.name.as_ref(), topic.topic_id));
         let asked: Vec<(Option<&Str>, Uuid)> = by_name.chain(by_either).collect();
@@ -33,6 +40,9 @@ impl Controller {
         let (names, ids): (Vec<_>, Vec<_>) = asked.into_iter().partition(|(name, _)| name.is_some());
         for one @ (name, id) in ids.into_iter().chain(names) {
             let refusal = match (name, id) {
+                // Versions before 3 do not know the error code.
+                _ if is_disabled && version < 3 => Some(refused(ErrorCode::InvalidRequest)),
+                _ if is_disabled => Some(refused(ErrorCode::TopicDeletionDisabled)),
                 // Each entry without name and id gets an answer of its own.
                 (None, Uuid::ZERO) => Some((ErrorCode::InvalidRequest, "Neither topic name nor id were specified.")),
                 (Some(_), id) if id != Uuid::ZERO => {

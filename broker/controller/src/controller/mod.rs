@@ -158,7 +158,7 @@ impl Controller {
                 self.decide(caller, records, reply, log, io)
             }
             RequestBody::DeleteTopics(request) => {
-                let (records, reply) = self.delete_topics(&request);
+                let (records, reply) = self.delete_topics(&request, version, io.cfg);
                 self.decide(caller, records, reply, log, io)
             }
             RequestBody::ElectLeaders(request) => {

@@ -145,7 +145,7 @@ fn invalid_settings_change_nothing() {
     for (kind, name, change, error) in wrong {
         assert_eq!(alter(&mut cluster, kind, name, &[good, change]), error, "{change:?}");
     }
-    // A broker has no settings of its own, so that there is nothing to remove.
+    // Removing what was never set writes nothing.
     assert_eq!(alter(&mut cluster, 4, "1", &[(1, "leader.replication.throttled.rate", None)]), ErrorCode::None);
     assert_eq!(cluster.log.records.len(), records, "something was written");
 }

@@ -177,7 +177,7 @@ fn settings_hold_for_the_topic_and_are_reported() {
     assert_eq!(config.flush, tribunal_common::FlushPolicy::EveryWrite);
     assert_eq!(config.segment_bytes, cluster.cfg.log.segment_bytes);
     let reported = created.configs.unwrap();
-    assert_eq!(reported.len(), 17);
+    assert_eq!(reported.len(), 33);
     let of = |name: &str| reported.iter().find(|config| config.name == name).unwrap();
     assert_eq!((of("retention.ms").value.as_deref(), of("retention.ms").config_source), (Some("-1"), 1));
     assert_eq!((of("segment.bytes").value.as_deref(), of("segment.bytes").config_source), (Some("1073741824"), 5));

@@ -48,14 +48,17 @@ fn every_setting_has_a_value_of_its_type() {
         let ResponseBody::DescribeConfigs(described) = cluster.ask(1, 4, request.into()) else { panic!() };
         assert!(described.results[0].configs.len() > 10);
         for setting in &described.results[0].configs {
-            let value = setting.value.as_deref().unwrap();
+            let Some(value) = setting.value.as_deref() else {
+                assert_eq!((resource_type, setting.config_source), (4, 5), "{setting:?}");
+                continue;
+            };
             let fits = match setting.config_type {
                 1 => value.parse::<bool>().is_ok(),
                 3 => value.parse::<i32>().is_ok(),
                 4 => value.parse::<i16>().is_ok(),
                 5 => value.parse::<i64>().is_ok(),
                 6 => value.parse::<f64>().is_ok(),
-                text => matches!(text, 2 | 7),
+                text => matches!(text, 2 | 7 | 8),
             };
             assert!(fits, "{setting:?}");
         }

@@ -4,6 +4,7 @@ mod agreement;
 mod cleaning;
 mod closing;
 mod deleting;
+mod expiry;
 mod fetching;
 mod flushing;
 mod follower_sessions;

@@ -43,7 +43,7 @@ pub(super) fn put(config: &BrokerConfig, out: &mut BytesMut) {
 
 /// The values of settings that a recording lacks. They give the behaviour of the builds without those settings.
 fn unrecorded() -> BrokerConfig {
-    BrokerConfig { producer_id_expiration_check: Span::ZERO, ..BrokerConfig::new(1, vec![1]) }
+    BrokerConfig { producer_id_expiration_check: Span::ZERO, short_listings: true, ..BrokerConfig::new(1, vec![1]) }
 }
 
 pub(super) fn take(format: u32, from: &mut Bytes) -> Option<BrokerConfig> {
@@ -103,7 +103,7 @@ settings! {
         heartbeat_interval, session_timeout, replica_lag, replica_fetch_wait, replica_fetch_backoff,
         replica_fetch_bytes, fetch_sessions_from, checkpoint_interval, log_start_interval, file_delete_delay, retention_interval,
         producer_id_expiration, rebalance_interval, truncation, topic, log, cleaner, groups, transactions,
-        unstable_versions, bugs, producer_id_expiration_check
+        unstable_versions, bugs, producer_id_expiration_check, given, short_listings
     }
     CleanerDefaults {
         min_dirty_ratio_ppm, min_lag_ms, max_lag_ms, delete_retention_ms, backoff, dedupe_buffer_bytes, step_bytes

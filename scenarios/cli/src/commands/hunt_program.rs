@@ -46,6 +46,9 @@ pub(crate) struct ProgramArgs {
     /// A broker setting by Kafka's name; may be given several times
     #[arg(long, value_name = "NAME=VALUE", requires = "live")]
     config: Vec<String>,
+    /// Read broker settings from a Kafka server.properties, except its addresses, folders and secrets
+    #[arg(long, value_name = "FILE", requires = "live")]
+    config_file: Option<PathBuf>,
     /// Also start a schema registry, on a free port unless one is given. Its URL is in SCHEMA_REGISTRY_URL
     #[arg(long, value_name = "HOST:PORT", num_args = 0..=1, default_missing_value = ANY_PORT, value_parser = listen_address, requires = "live")]
     registry: Option<SocketAddr>,
@@ -144,7 +147,8 @@ fn options(args: &HuntArgs) -> Result<Options, Wrong> {
         brokers: program.brokers,
         racks: program.racks.clone(),
         create: program.create.clone(),
-        config: program.config.clone(),
+        config: super::broker_settings::for_hunt(program.config_file.as_deref(), &program.config, &[])
+            .map_err(Wrong::Usage)?,
         registry: program.registry.is_some(),
     };
     let scenario = program.scenario.as_deref().map(files::load).transpose().map_err(LoadError::from)?;

@@ -2,6 +2,7 @@
 
 mod args;
 mod bench;
+mod broker_settings;
 mod check;
 mod ci;
 mod configurations;

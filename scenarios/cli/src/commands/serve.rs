@@ -9,7 +9,6 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 use tracing_subscriber::EnvFilter;
-use tribunal_language::nearest::nearest;
 use tribunal_live::{Reaper, Script};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_server::settings::{self, WrongSetting};
@@ -19,7 +18,7 @@ use super::args::{MessageFormat, OutputArgs, distinct};
 use super::select::Wrong;
 use super::serve_args::{Advertised, RecordKeep, RecordValues, ServeArgs, listen_address};
 use super::serving::{Results, run};
-use super::{Exit, ci, recording};
+use super::{Exit, broker_settings, ci, recording};
 
 /// A second signal within this time counts as the same press, because terminals, npm and `timeout` send signals twice.
 const ONE_PRESS: Duration = Duration::from_secs(1);
@@ -32,6 +31,10 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
     if let Err(wrong) = start_log(args.log.as_deref()) {
         return fail(Exit::Usage, wrong);
     }
+    let (args, from_file) = &match broker_settings::for_serve(args) {
+        Ok(completed) => completed,
+        Err(wrong) => return fail(Exit::Usage, wrong),
+    };
     #[cfg(feature = "registry")]
     let addresses = [Some(args.listen), args.console, args.registry];
     #[cfg(not(feature = "registry"))]
@@ -73,7 +76,7 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
     let supervises =
         script.as_ref().map(Script::live).is_some_and(|live| !live.apps.is_empty() || live.serve.timeout.is_some());
     let _reaper = supervises.then(|| Reaper::install(args.observed.is_some()));
-    let mut config = match config(args, script.as_ref(), &data) {
+    let mut config = match config(args, from_file, script.as_ref(), &data) {
         Ok(config) => config,
         Err(wrong) => return fail(Exit::Usage, wrong),
     };
@@ -160,14 +163,21 @@ fn folder(wanted: Option<&Path>) -> std::io::Result<(PathBuf, Option<TempDir>)> 
     Ok((temporary.path().to_owned(), Some(temporary)))
 }
 
-fn config(args: &ServeArgs, script: Option<&Script>, data: &Path) -> Result<ClusterConfig, String> {
+fn config(
+    args: &ServeArgs,
+    from_file: &[String],
+    script: Option<&Script>,
+    data: &Path,
+) -> Result<ClusterConfig, String> {
     let brokers = script.map_or(args.brokers, |script| script.plan.cluster.brokers as u16);
     let mut config = match (args.node_id, &args.peers) {
         (Some(id), Some(peers)) => one_of_several(id, peers, data)?,
         _ => ClusterConfig::local(brokers, args.listen, data)?,
     };
     if let Some(id) = &args.cluster_id {
-        id.parse::<Uuid>().map_err(|error| format!("--cluster-id {id}: {error}"))?;
+        // Like Kafka, ignore the four spare bits of the last character, and keep the id as it is written.
+        let start = id.strip_suffix(|c: char| c.is_ascii_alphanumeric() || "-_".contains(c)).unwrap_or_default();
+        format!("{start}A").parse::<Uuid>().map_err(|error| format!("--cluster-id {id}: {error}"))?;
         config.cluster_id = Some(Str::from(id.as_str()));
     }
     advertise(args, &mut config)?;
@@ -177,37 +187,11 @@ fn config(args: &ServeArgs, script: Option<&Script>, data: &Path) -> Result<Clus
         script.configure(&mut config, &distinct(&args.bugs));
     }
     config.give_memory_back = crate::allocator::give_memory_back;
-    settings::set_all(&mut config, &args.settings).map_err(|wrong| match wrong {
+    settings::set_all(&mut config, &[from_file, &args.settings].concat()).map_err(|wrong| match wrong {
         WrongSetting::Value(why) => why,
-        WrongSetting::Unknown(name) => unknown(&name),
+        WrongSetting::Unknown(name) => broker_settings::unknown(&name),
     })?;
     Ok(config)
-}
-
-/// Kafka settings that have an option of their own, with that option.
-const OPTIONS: [(&str, &str); 8] = [
-    ("advertised.listeners", "--advertised HOST:PORT"),
-    ("broker.id", "--node-id ID"),
-    ("broker.rack", "--rack NAME"),
-    ("controller.quorum.voters", "--peers ID@HOST:PORT,…"),
-    ("listeners", "--listen HOST:PORT"),
-    ("log.dir", "--data DIR"),
-    ("log.dirs", "--data DIR"),
-    ("node.id", "--node-id ID"),
-];
-
-/// The error for an unknown setting.
-fn unknown(name: &str) -> String {
-    if let Some((_, option)) = OPTIONS.iter().find(|(known, _)| *known == name) {
-        return format!("`{name}` is given by {option}");
-    }
-    match nearest(name, settings::names().chain(OPTIONS.map(|(known, _)| known))) {
-        Some(near) => format!("`{name}` is no setting of these brokers; did you mean {near}?"),
-        None => {
-            let names: Vec<&str> = settings::names().collect();
-            format!("`{name}` is no setting of these brokers; there are {}", names.join(", "))
-        }
-    }
 }
 
 /// Sets the addresses and racks that the brokers of this process advertise.

@@ -16,8 +16,12 @@ pub(crate) struct ServeArgs {
     /// Brokers in this process, each with its own port, folder and vote in the controller quorum
     #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u16).range(1..=9))]
     pub(crate) brokers: u16,
-    /// Address of the first broker; the others take the next ports. Port 0 takes any free port
-    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:9092", value_parser = listen_address)]
+    /// Address of the first broker; the others take the next ports. Port 0 takes any free port [default:
+    /// 127.0.0.1:9092]
+    #[arg(long = "listen", value_name = "HOST:PORT", value_parser = listen_address)]
+    pub(crate) listen_flag: Option<SocketAddr>,
+    /// The address in effect: that of the flag, else that of the file, else this.
+    #[arg(skip = SocketAddr::from(([127, 0, 0, 1], 9092)))]
     pub(crate) listen: SocketAddr,
     /// Address that clients are told to connect to, such as that of a proxy or a mapped port; the other brokers
     /// advertise the next ports [default: where each listens]
@@ -84,6 +88,9 @@ pub(crate) struct ServeArgs {
     /// A setting of every broker by Kafka's name, such as message.max.bytes=5242880; may be given several times
     #[arg(long = "config", value_name = "NAME=VALUE")]
     pub(crate) settings: Vec<String>,
+    /// Read settings from a Kafka server.properties; flags override it
+    #[arg(long, value_name = "FILE")]
+    pub(crate) config_file: Option<PathBuf>,
     /// What to log to standard error: error, warn, info, debug, trace, or a filter as for RUST_LOG
     #[arg(long, value_name = "FILTER", help_heading = "Output")]
     pub(crate) log: Option<String>,
@@ -169,7 +176,7 @@ pub(crate) struct Advertised {
 }
 
 /// Parses an advertised address. Only clients must be able to resolve its name.
-fn advertised_address(text: &str) -> Result<Advertised, String> {
+pub(super) fn advertised_address(text: &str) -> Result<Advertised, String> {
     const FORM: &str = "say HOST:PORT as clients reach it, such as kafka.example.com:19092";
     let (host, port) = text.rsplit_once(':').ok_or(FORM)?;
     let port = port.parse().ok().filter(|port| *port > 0).ok_or_else(|| format!("`{port}` is no port; {FORM}"))?;

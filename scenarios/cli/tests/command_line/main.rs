@@ -19,5 +19,6 @@ mod program_hunts;
 mod recordings;
 mod security;
 mod serve;
+mod settings;
 mod support;
 mod usage;

@@ -16,10 +16,10 @@ use tribunal_records::{BatchBuilder, BatchOptions, Batches};
 use super::support::{TRIBUNAL, err};
 
 /// A `serve` process that ends with the test.
-struct Served {
+pub(crate) struct Served {
     process: Child,
     out: BufReader<ChildStdout>,
-    bootstrap: Vec<SocketAddr>,
+    pub(crate) bootstrap: Vec<SocketAddr>,
 }
 
 impl Drop for Served {
@@ -35,7 +35,7 @@ fn command(arguments: &[&str]) -> Command {
     command
 }
 
-fn serve(data: &Path, arguments: &[&str]) -> Served {
+pub(crate) fn serve(data: &Path, arguments: &[&str]) -> Served {
     let mut all = vec!["--data", data.to_str().unwrap(), "--listen", "127.0.0.1:0"];
     all.extend_from_slice(arguments);
     ready(command(&all))

@@ -31,6 +31,7 @@ impl Dock {
                     true
                 }
                 "--brokers" => value.parse().is_ok_and(|wanted: usize| wanted <= brokers),
+                "--config" if value.split('=').next().is_some_and(tribunal_server::settings::is_ignored) => true,
                 "--config" => self.live.serve.config.iter().flatten().any(|setting| setting == value),
                 "--registry" => self.live.serve.registry == Some(true),
                 _ => {
