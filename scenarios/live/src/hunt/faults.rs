@@ -168,10 +168,11 @@ pub(super) fn suited(request: &Request, scope: Scope) -> Vec<(u32, Fault)> {
             faults.extend([(56, Error("NOT_COORDINATOR")), (66, LostResponse), (80, FAILOVER)])
         }
         "ConsumerGroupHeartbeat" => faults.push((56, LostResponse)),
-        "Metadata" => {
+        "Metadata" if scope.all => {
+            // The `subscribe` of kafkajs does not retry this.
             faults.push((59, LostRequest));
             // A whole topic has this error only while it is created. aiokafka then waits minutes for its next refresh.
-            faults.extend((scope.all && !request.topics.is_empty()).then_some((49, Error("LEADER_NOT_AVAILABLE"))));
+            faults.extend((!request.topics.is_empty()).then_some((49, Error("LEADER_NOT_AVAILABLE"))));
         }
         REGISTRY => faults.push((6, RegistryOutage)),
         "CreateTopics"
