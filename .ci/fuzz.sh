@@ -2,13 +2,15 @@
 # Fuzzing of every decoder of foreign bytes, by coverage-guided mutation of the committed seeds.
 
 readonly CARGO_FUZZ=0.13.2 FUZZ_SECONDS=25
-readonly FUZZ_TARGETS=(batches frames metadata_records requests responses)
+readonly FUZZ_TARGETS=(batches frames metadata_records requests responses scenarios schemas workloads)
 
 # Fuzzes one target, from its seeds, for a bounded time.
 fuzz_target() {
     local target=$1 log=$work/fuzz-$1.log corpus=$work/corpus/$1
+    local seeds=broker/protocol/fuzz/seeds/$1
+    [[ $target != scenarios ]] || seeds=scenarios/catalog
     mkdir -p "$corpus"
-    if ! "$work/fuzz/$target" "$corpus" "broker/protocol/fuzz/seeds/$target" -max_total_time="$FUZZ_SECONDS" \
+    if ! "$work/fuzz/$target" "$corpus" "$seeds" -max_total_time="$FUZZ_SECONDS" \
         -max_len=4096 -rss_limit_mb=512 -artifact_prefix="$work/" -print_final_stats=1 &>"$log"; then
         tail -n 40 "$log"
         # Prints the failing input. `cargo +nightly fuzz run TARGET FILE` repeats it.

@@ -64,7 +64,7 @@ impl Suite {
         }
         let mut report = Report::new("tribunal");
         report.add_test_suite(suite);
-        report.to_string().map_err(|error| error.to_string())
+        report.to_string().map(|xml| crate::text::xml_characters(&xml)).map_err(|error| error.to_string())
     }
 
     /// At most [`MAX_ANNOTATIONS`] workflow commands. If there are more failures, the last one counts the rest.

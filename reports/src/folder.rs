@@ -36,7 +36,8 @@ const FILES: [&str; 11] = [
 impl RunFolder {
     /// The path of the folder of a scenario's run with a seed.
     pub fn path_of(out: &Path, scenario: &str, seed: u64) -> PathBuf {
-        out.join(scenario).join(format!("{seed:#x}"))
+        // `latest` is the link to the newest run. No scenario has a `+` in its name.
+        out.join(if scenario == "latest" { "latest+runs" } else { scenario }).join(format!("{seed:#x}"))
     }
 
     /// Creates the folder, and removes the files of an earlier run from it.
@@ -201,13 +202,16 @@ impl RunFolder {
         serde_json::from_str(&text).map_err(corrupt)
     }
 
-    /// Makes `<out>/latest` point at this folder, which must be in `out`.
+    /// Makes `<out>/latest` point at this folder, which must be in `out`. A real folder of that name is left alone.
     ///
     /// # Errors
     /// If the link cannot be made.
     #[cfg(unix)]
     pub fn link_latest(&self, out: &Path) -> Result<(), ReportError> {
         let latest = out.join("latest");
+        if latest.is_dir() && !latest.is_symlink() {
+            return Ok(());
+        }
         let target = self.path.strip_prefix(out).unwrap_or(&self.path);
         // A new link is renamed over the old one, so that `latest` always exists. The temporary name of the new link
         // contains the process and the run, so that concurrent runs do not collide.

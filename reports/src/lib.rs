@@ -44,6 +44,7 @@ mod report;
 mod run;
 pub mod series;
 mod tables;
+mod text;
 mod verdict;
 
 pub use error::ReportError;

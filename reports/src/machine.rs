@@ -3,6 +3,7 @@
 use crate::cases::{Case, Failure, Suite};
 use crate::causal::chain_line;
 use crate::hunt::{FailureRecord, HuntRecord};
+use crate::text::{markdown, markdown_code};
 
 /// The number of annotations that GitHub shows for a step.
 pub const MAX_ANNOTATIONS: usize = 10;
@@ -56,14 +57,13 @@ pub fn step_summary(record: &HuntRecord) -> String {
     }
     for failure in failures {
         let first = &failure.first;
-        let cell = |text: &str| text.replace('|', "\\|").replace('\n', " ");
         text += &format!(
-            "| **{}**: {} | {} | {} | `{}` |\n",
-            cell(&failure.signature),
-            cell(&first.detail),
+            "| **{}**: {} | {} | {} | {} |\n",
+            markdown(&failure.signature),
+            markdown(&first.detail),
             failure.seeds.len(),
             first.seed,
-            cell(&replay(failure)),
+            markdown_code(&replay(failure)),
         );
     }
     let never = record.never_reached();
@@ -76,7 +76,10 @@ pub fn step_summary(record: &HuntRecord) -> String {
 /// The command of the shortest run that shows the failure.
 fn replay(failure: &FailureRecord) -> String {
     match &failure.first.shrunk {
-        Some(shrunk) => format!("tribunal replay {}", shrunk.path),
+        Some(shrunk) => {
+            let path = format!("{}{}", if shrunk.path.starts_with('-') { "./" } else { "" }, shrunk.path);
+            format!("tribunal replay {}", shlex::try_quote(&path).unwrap_or_default())
+        }
         None => failure.first.replay.clone(),
     }
 }

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use crate::ReportError;
 use crate::run::{Role, RunRecord};
+use crate::text::from_cell;
 
 /// The outcome of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -120,7 +121,7 @@ impl Operations {
         let mut row = csv::ByteRecord::new();
         let mut name = Vec::new();
         while reader.read_byte_record(&mut row).map_err(|error| ReportError::csv(path, error))? {
-            let field = |n: usize| row.get(n).unwrap_or_default();
+            let field = |n: usize| from_cell(row.get(n).unwrap_or_default());
             let too_many = |what: &str| corrupt(&row, &format!("more than {} {what}", u16::MAX));
             let partition = if field(7).is_empty() {
                 Operation::NO_PARTITION

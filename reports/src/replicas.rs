@@ -7,6 +7,7 @@ use std::path::Path;
 use crate::ReportError;
 use crate::data::Bins;
 use crate::operations::{number, partition_order};
+use crate::text::from_cell;
 
 /// A replica over time.
 #[derive(Clone, Debug, PartialEq)]
@@ -146,7 +147,7 @@ impl Replicas {
 
 impl Reading {
     fn take(&mut self, row: &csv::ByteRecord) -> Option<()> {
-        let field = |n: usize| row.get(n).unwrap_or_default();
+        let field = |n: usize| from_cell(row.get(n).unwrap_or_default());
         let time_s: f64 = number(field(0))?;
         while self.sampled + 1 < self.bins.count && time_s >= self.bins.start_s(self.sampled + 1) {
             self.sample();

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::ReportError;
+use crate::text::{cell, is_formula};
 
 /// A row of `series.csv`: the state of a replica at a time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -71,8 +72,11 @@ pub struct Table<R> {
 }
 
 /// A row type with a known header, which a file without rows needs too.
-trait Header {
+trait Header: Sized {
     const HEADER: &'static [&'static str];
+
+    /// The row with its formulas marked as text. `None` if it has none.
+    fn escaped(&self) -> Option<Self>;
 }
 
 impl Header for SeriesRow {
@@ -87,6 +91,10 @@ impl Header for SeriesRow {
         "high_watermark_records",
         "isr_size_replicas",
     ];
+
+    fn escaped(&self) -> Option<Self> {
+        is_formula(&self.topic).then(|| SeriesRow { topic: cell(&self.topic).into(), ..self.clone() })
+    }
 }
 
 impl Header for OperationRow {
@@ -103,6 +111,14 @@ impl Header for OperationRow {
         "count_records",
         "error",
     ];
+
+    fn escaped(&self) -> Option<Self> {
+        let texts = [&self.client, &self.topic, &self.error];
+        texts.iter().any(|text| is_formula(text)).then(|| {
+            let [client, topic, error] = texts.map(|text| cell(text).into_owned());
+            OperationRow { client, topic, error, ..self.clone() }
+        })
+    }
 }
 
 #[expect(private_bounds, reason = "the tables there are, are listed here")]
@@ -125,7 +141,7 @@ impl<R: Serialize + Header> Table<R> {
     /// # Errors
     /// If it cannot be written.
     pub fn push(&mut self, row: &R) -> Result<(), ReportError> {
-        self.out.serialize(row).map_err(|error| ReportError::csv(&self.path, error))
+        self.out.serialize(row.escaped().as_ref().unwrap_or(row)).map_err(|error| ReportError::csv(&self.path, error))
     }
 
     /// Flushes the buffer and closes the file.

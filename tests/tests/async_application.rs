@@ -272,7 +272,14 @@ fn a_function_does_the_same_with_real_brokers() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(cluster.ready(Duration::from_secs(30))).unwrap();
     let brokers: Vec<String> = cluster.addresses().map(|(_, address)| address.to_string()).collect();
-    let run = tribunal_app_tokio::run(brokers, folder.path().join("app"), round_trip);
+    let run = tribunal_app_tokio::run(brokers, folder.path().join("app"), async |ctx: Context| {
+        // The outbox library turns on the write-ahead log, and keeps the file open.
+        let outbox = tribunal_outbox::open(&ctx.folder().unwrap().join("shared.db")).unwrap();
+        let database = ctx.database("shared.db").await.unwrap();
+        database.call(|sql| sql.execute_batch("CREATE TABLE shared (id)")).await.unwrap();
+        assert_eq!(outbox.execute("INSERT INTO shared VALUES (1)", []), Ok(1));
+        round_trip(ctx).await
+    });
     let within = Duration::from_secs(60);
     let returned = runtime.block_on(async { tokio::time::timeout(within, run).await });
     returned.expect("it ends in time").unwrap().unwrap();

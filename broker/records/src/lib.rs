@@ -40,7 +40,7 @@ pub use header::{
 };
 pub use murmur2::{murmur2, to_positive};
 pub use records::{Header, Record, RecordView, Records, RecordsError};
-pub use walk::{MAX_DECOMPRESSED, RecordMark, walk};
+pub use walk::{Decompression, MAX_DECOMPRESSED, RecordMark, walk};
 
 /// The producer id of a batch that is not idempotent.
 pub const NO_PRODUCER_ID: i64 = -1;

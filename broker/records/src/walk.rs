@@ -35,19 +35,71 @@ pub fn walk(
     body: &[u8],
     each: impl FnMut(RecordMark) -> ControlFlow<()>,
 ) -> Result<(), RecordsError> {
-    match header.attributes.compression() {
-        Ok(Compression::None) => walk_plain(header, Input { stream: body, read: 0 }, each),
-        Ok(codec) => {
-            let stream = decompressed(codec, body).map_err(unreadable)?;
-            walk_plain(header, Input { stream, read: 0 }, each)
-        }
-        Err(id) => Err(RecordsError::UnknownCodec(id)),
+    walk_within(header, body, u64::MAX, each).0
+}
+
+/// The work that the compressed batches of one request have caused, in decompressed bytes or their equivalent.
+#[derive(Debug, Default)]
+pub struct Decompression {
+    spent: u64,
+}
+
+impl Decompression {
+    /// The maximum number of records and headers in a compressed batch. A header may have only two bytes.
+    pub const MAX_ITEMS: u64 = MAX_DECOMPRESSED / ITEM_COST;
+
+    /// Whether further compressed batches must wait for another request.
+    pub fn is_exhausted(&self) -> bool {
+        self.spent >= MAX_DECOMPRESSED
     }
+
+    /// As [`walk`], and counts the work if the batch is compressed.
+    ///
+    /// # Errors
+    /// As [`walk`], and [`RecordsError::TooLarge`] beyond [`Decompression::MAX_ITEMS`].
+    pub fn walk(
+        &mut self,
+        header: &BatchHeader,
+        body: &[u8],
+        each: impl FnMut(RecordMark) -> ControlFlow<()>,
+    ) -> Result<(), RecordsError> {
+        let (result, cost) = walk_within(header, body, Self::MAX_ITEMS, each);
+        self.spent += cost;
+        result
+    }
+}
+
+/// The number of bytes that a record or header counts as.
+const ITEM_COST: u64 = 64;
+/// What a codec may have decompressed ahead of a malformed record: LZ4's largest block.
+const READ_AHEAD: u64 = 4 << 20;
+
+/// Also returns the cost. Neither that nor `max_items` applies to an uncompressed batch, whose size bounds the work.
+fn walk_within(
+    header: &BatchHeader,
+    body: &[u8],
+    max_items: u64,
+    each: impl FnMut(RecordMark) -> ControlFlow<()>,
+) -> (Result<(), RecordsError>, u64) {
+    let stream = match header.attributes.compression() {
+        Ok(Compression::None) => {
+            return (walk_plain(header, &mut Input { stream: body, read: 0, items_left: u64::MAX }, each), 0);
+        }
+        Ok(codec) => decompressed(codec, body).map_err(unreadable),
+        Err(id) => Err(RecordsError::UnknownCodec(id)),
+    };
+    let mut input = match stream {
+        Ok(stream) => Input { stream, read: 0, items_left: max_items },
+        Err(error) => return (Err(error), 0),
+    };
+    let result = walk_plain(header, &mut input, each);
+    let cost = input.read.max((max_items - input.items_left) * ITEM_COST);
+    (result, cost + if result.is_err() { READ_AHEAD } else { 0 })
 }
 
 fn walk_plain<R: BufRead>(
     header: &BatchHeader,
-    mut input: Input<R>,
+    input: &mut Input<R>,
     mut each: impl FnMut(RecordMark) -> ControlFlow<()>,
 ) -> Result<(), RecordsError> {
     let append_time =
@@ -68,6 +120,8 @@ fn walk_plain<R: BufRead>(
 struct Input<R> {
     stream: R,
     read: u64,
+    /// The number of records and headers that may still follow.
+    items_left: u64,
 }
 
 impl<R: BufRead> Input<R> {
@@ -84,6 +138,7 @@ impl<R: BufRead> Input<R> {
         if headers < 0 {
             return Err(RecordsError::Malformed);
         }
+        self.items_left = self.items_left.checked_sub(1 + headers as u64).ok_or(RecordsError::TooLarge)?;
         for _ in 0..headers {
             if !self.bytes()? {
                 return Err(RecordsError::Malformed);

@@ -160,3 +160,29 @@ fn a_leader_overwrites_a_batchs_timestamp_fields() {
     assert_eq!((header.max_timestamp, header.attributes.timestamp_type()), (77, TimestampType::CreateTime));
     assert_eq!(create_time(right, validate(&batch).unwrap().max_timestamp), batch);
 }
+
+#[test]
+fn batches_of_a_request_share_one_limit() {
+    let mut builder = BatchBuilder::new(BatchOptions::default());
+    builder.append(1, None, Some(&vec![0; 1 << 20]), &[]);
+    let plain = Batch::validated(builder.build()).unwrap();
+    let accepted = |batch: &Batch| {
+        let mut work = Decompression::default();
+        let walks = |_: &u32| {
+            !work.is_exhausted() && work.walk(&batch.header, &batch.body(), |_| ControlFlow::Continue(())).is_ok()
+        };
+        (0..300).take_while(walks).count()
+    };
+    assert_eq!(accepted(&plain), 300);
+    assert_eq!(accepted(&plain.compressed(Compression::Zstd)), 256);
+}
+
+#[test]
+fn millions_of_headers_are_refused_unread() {
+    // A record with a null key and value that announces 2^27 headers.
+    let record = [2, 0, 0, 0, 1, 1, 0x80, 0x80, 0x80, 0x80, 1];
+    let batch = with_body(&Batch::validated(plain(1)).unwrap(), &record).compressed(Compression::Zstd);
+    let walked = Decompression::default().walk(&batch.header, &batch.body(), |_| ControlFlow::Continue(()));
+    assert_eq!(walked, Err(RecordsError::TooLarge));
+    assert_eq!(marks(&batch), Err(RecordsError::Truncated), "stored batches have no such limit");
+}

@@ -13,12 +13,16 @@ use crate::subject;
 const MAX_REFERENCES: usize = 500;
 /// The largest text of a schema, in bytes. A record of the topic could not hold a larger one.
 const MAX_TEXT: usize = 1 << 20;
+/// The largest size of all schemas that a new one refers to, in bytes.
+const MAX_REFERENCED_TEXT: usize = 8 << 20;
 
 /// A parsed schema, and its record without version and id.
 #[derive(Clone, Debug)]
 pub(crate) struct Prepared {
     pub(crate) schema: Schema,
     pub(crate) value: SchemaValue,
+    /// The text under which an earlier release stored this schema, if that differs.
+    legacy: Option<String>,
 }
 
 impl State {
@@ -40,6 +44,7 @@ impl State {
             }
         }
         let texts = self.closure(name, &references, Which::Live).map_err(invalid)?;
+        Schema::check_limits(kind, text).map_err(invalid)?;
         let schema = Schema::parse(kind, text, &texts).map_err(invalid)?;
         let normal = normalize || self.config_for(Some(name)).normalize == Some(true);
         if normal {
@@ -57,7 +62,8 @@ impl State {
             schema: schema.canonical(normal),
             deleted: false,
         };
-        Ok(Prepared { schema, value })
+        let legacy = schema.legacy_text(normal).filter(|text| *text != value.schema);
+        Ok(Prepared { schema, value, legacy })
     }
 
     /// The schemas that these references lead to, directly or not, each after those that it refers to.
@@ -73,6 +79,7 @@ impl State {
         };
         let mut steps = enter(name, references);
         let mut seen = BTreeSet::new();
+        let mut size = 0;
         while let Some(step) = steps.pop() {
             let (parent, reference) = match step {
                 Step::Leave(named) => {
@@ -92,6 +99,10 @@ impl State {
             let entry = entry.filter(|entry| which == Which::All || !entry.value.deleted).ok_or_else(|| {
                 format!("No schema reference found for subject \"{target}\" and version {}", reference.version)
             })?;
+            size += entry.value.schema.len();
+            if which == Which::Live && size > MAX_REFERENCED_TEXT {
+                return Err(format!("the schemas that it refers to have more than {MAX_REFERENCED_TEXT} bytes"));
+            }
             steps.push(Step::Leave(Named { name: reference.name, text: entry.value.schema.clone() }));
             steps.extend(enter(&target, &entry.value.references));
         }
@@ -112,6 +123,12 @@ impl State {
         if let Some(same) = same {
             return Some(same);
         }
+        let is_whole = |entry: &&Entry| {
+            self.parsed(entry).is_ok_and(|stored| stored.canonical(true) == wanted.schema.canonical(true))
+        };
+        if let Some(same) = self.find_legacy(wanted, which).filter(is_whole) {
+            return Some(same);
+        }
         if !wanted.value.references.is_empty() {
             return None;
         }
@@ -122,6 +139,12 @@ impl State {
             .filter(|entry| !entry.value.references.is_empty() && entry.value.schema_type == wanted.value.schema_type)
             .find(|entry| self.parsed(entry).is_ok_and(is_wanted))
             .map(AsRef::as_ref)
+    }
+
+    /// The version that an earlier release made of this schema. It may lack some of the schema's options.
+    pub(crate) fn find_legacy(&self, wanted: &Prepared, which: Which) -> Option<&Entry> {
+        let guid = Guid::of(&SchemaValue { schema: wanted.legacy.clone()?, ..wanted.value.clone() });
+        self.versions(&wanted.value.subject, which).rev().find(|entry| entry.guid == guid).map(AsRef::as_ref)
     }
 
     /// The reasons that a schema may not follow these versions, which are in descending order.

@@ -21,10 +21,19 @@ impl State {
         }
     }
 
+    /// As [`State::answer`], for a registry that knows the id of its Kafka cluster.
+    pub fn answer_in(&self, cluster: &str, request: &Request) -> Option<Answer> {
+        if request.kind == Kind::Read(Read::ClusterId) { Some(cluster_id(cluster)) } else { self.answer(request) }
+    }
+
     pub(crate) fn read(&self, read: &Read) -> Result<Answer, Refusal> {
         Ok(match read {
             Read::Root => Answer::json(&json!({})),
             Read::Types => Answer::json(&schema::Kind::ALL),
+            Read::ClusterId => cluster_id(""),
+            Read::ServerVersion => {
+                Answer::json(&json!({ "version": env!("CARGO_PKG_VERSION"), "commitId": "unknown" }))
+            }
             Read::Contexts { page, prefix } => {
                 let contexts = self.contexts().filter(|context| context.starts_with(prefix.as_str()));
                 Answer::json(&page.of(contexts).collect::<Vec<_>>())
@@ -233,19 +242,20 @@ impl State {
         normalize: bool,
         which: Which,
     ) -> Result<Option<&Entry>, Refusal> {
+        let find = |wanted: &_| self.find(wanted, which).or_else(|| self.find_legacy(wanted, which));
         let mut prepared = self.prepare(name, schema, normalize)?;
-        if let Some(found) = self.find(&prepared, which) {
+        if let Some(found) = find(&prepared) {
             return Ok(Some(found));
         }
         if let Some(latest) = self.latest(name) {
             prepared.inherit(&latest.value);
-            if let Some(found) = self.find(&prepared, which) {
+            if let Some(found) = find(&prepared) {
                 return Ok(Some(found));
             }
         }
         for name in self.elsewhere(name) {
             prepared.value.subject = name;
-            if let Some(found) = self.find(&prepared, which) {
+            if let Some(found) = find(&prepared) {
                 return Ok(Some(found));
             }
         }
@@ -297,4 +307,9 @@ pub(crate) fn is_top(subject: Option<&str>) -> bool {
 pub(crate) fn with_level(config: &ConfigValue) -> ConfigValue {
     let level = config.compatibility_level.unwrap_or_default();
     ConfigValue { compatibility_level: Some(level), ..config.clone() }
+}
+
+fn cluster_id(kafka: &str) -> Answer {
+    let clusters = json!({ "kafka-cluster": kafka, "schema-registry-cluster": "schema-registry" });
+    Answer::json(&json!({ "scope": { "path": [], "clusters": clusters }, "id": "" }))
 }

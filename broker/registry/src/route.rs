@@ -37,6 +37,10 @@ pub(crate) enum Read {
     Root,
     /// `GET /schemas/types`
     Types,
+    /// `GET /v1/metadata/id`
+    ClusterId,
+    /// `GET /v1/metadata/version`
+    ServerVersion,
     /// `GET /contexts`
     Contexts { page: Page, prefix: String },
     /// `GET /subjects`
@@ -352,6 +356,8 @@ fn get(parts: &[&str], query: &Query) -> Result<Option<Read>, Refusal> {
     Ok(Some(match *parts {
         [] => Read::Root,
         ["schemas", "types"] => Read::Types,
+        ["v1", "metadata", "id"] => Read::ClusterId,
+        ["v1", "metadata", "version"] => Read::ServerVersion,
         ["contexts"] => Read::Contexts { page, prefix: query.text("contextPrefix") },
         ["subjects"] => Read::Subjects {
             prefix: query.get("subjectPrefix").unwrap_or(":*:").to_owned(),

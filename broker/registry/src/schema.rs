@@ -79,6 +79,17 @@ pub struct Version<'a> {
 
 /// The longest text of an old schema that a refusal repeats, in bytes.
 const MAX_REPEATED: usize = 10 * 1024;
+/// The number of differences that a comparison reports.
+const MAX_DIFFERENCES: usize = 100;
+/// The longest full name of a new type, in bytes. Everything inside a namespace has a copy of its name.
+const MAX_NAME: usize = 1_024;
+
+fn check_name_length(name: &str) -> Result<(), String> {
+    if name.len() > MAX_NAME {
+        return Err(format!("the name {name:.40}... is longer than {MAX_NAME} bytes"));
+    }
+    Ok(())
+}
 
 impl Schema {
     /// Parses a schema. `references` are the schemas that it refers to, each after those that it refers to itself.
@@ -91,6 +102,21 @@ impl Schema {
             Kind::Json => json_schema::Schema::parse(text, references).map(Schema::Json),
             Kind::Protobuf => protobuf::Schema::parse(text, references).map(Box::new).map(Schema::Protobuf),
         }
+    }
+
+    /// Checks the limits that apply to the schema of a request, and not to stored ones. Other mistakes are left to the parser.
+    pub(crate) fn check_limits(kind: Kind, text: &str) -> Result<(), String> {
+        match kind {
+            Kind::Avro => avro::check_limits(text),
+            Kind::Json => Ok(()),
+            Kind::Protobuf => protobuf::check_limits(text),
+        }
+    }
+
+    /// The canonical text that earlier releases stored, if they had another form.
+    pub(crate) fn legacy_text(&self, normal: bool) -> Option<String> {
+        let Schema::Protobuf(schema) = self else { return None };
+        Some(schema.legacy_text(normal))
     }
 
     /// The text in the form in which it is stored and compared. With `normal`, what has no order is sorted.

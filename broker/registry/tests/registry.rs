@@ -10,6 +10,10 @@ mod odd_input;
 mod published;
 #[path = "registry/settings.rs"]
 mod settings;
+#[path = "registry/texts.rs"]
+mod texts;
+#[path = "registry/work.rs"]
+mod work;
 
 use serde_json::{Value, json};
 use tribunal_registry::record::Change;

@@ -6,6 +6,7 @@ use std::mem;
 use bytes::Bytes;
 use tribunal_common::{Fx, Io, TopicIdPartition};
 use tribunal_contract::Disk;
+use tribunal_protocol::messages::produce_request::PartitionProduceData;
 use tribunal_protocol::{ErrorCode, Str, Uuid};
 use tribunal_records::BatchHeader;
 
@@ -63,7 +64,8 @@ impl Replicas {
         if let Some(header) = BatchHeader::parse(&batch).ok().filter(BatchHeader::is_idempotent) {
             return self.append_in_transaction(id, &header, batch, io);
         }
-        let appended = self.append(Some(id.topic), APPEND_VERSION, id.partition, Some(batch), -1, io);
+        let data = PartitionProduceData { index: id.partition, records: Some(batch) };
+        let appended = self.append(Some(id.topic), APPEND_VERSION, data, -1, &mut Default::default(), io);
         appended.map(|appended| appended.next_offset()).map_err(|refusal| refusal.error)
     }
 

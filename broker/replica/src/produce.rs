@@ -8,13 +8,13 @@ use tribunal_common::{
 };
 use tribunal_contract::{ConnId, Disk, Span, TimerId};
 use tribunal_log::{Duplicate, LogError, SequenceError};
-use tribunal_protocol::messages::produce_request::ProduceRequest;
+use tribunal_protocol::messages::produce_request::{PartitionProduceData, ProduceRequest};
 use tribunal_protocol::messages::produce_response::{
     LeaderIdAndEpoch, PartitionProduceResponse, ProduceResponse, TopicProduceResponse,
 };
 use tribunal_protocol::messages::write_txn_markers_response::WriteTxnMarkersResponse;
 use tribunal_protocol::{ErrorCode, ResponseBody, Str, Uuid};
-use tribunal_records::{BatchHeader, is_transactional};
+use tribunal_records::{BatchHeader, Decompression, is_transactional};
 
 use crate::internal::is_internal;
 use crate::merge::merge;
@@ -112,6 +112,7 @@ impl Replicas {
         let acks = request.acks;
         let mut waits = Vec::new();
         let mut failed = false;
+        let mut work = Decompression::default();
         let mut responses = Vec::with_capacity(request.topic_data.len());
         for (topic, data) in request.topic_data.into_iter().enumerate() {
             let id = if version >= TOPIC_IDS_SINCE { Some(data.topic_id) } else { self.topic_id(&data.name) };
@@ -123,7 +124,7 @@ impl Replicas {
                 let appended = match known.and_then(|partition| refused.get(&partition)) {
                     Some(&error) => Err(error.into()),
                     None if internal => Err(ErrorCode::InvalidTopicException.into()),
-                    None => self.append(id, version, data.index, data.records, acks, io),
+                    None => self.append(id, version, data, acks, &mut work, io),
                 };
                 match appended {
                     Ok(appended) => {
@@ -184,9 +185,9 @@ impl Replicas {
         &mut self,
         topic: Option<Uuid>,
         version: i16,
-        index: i32,
-        records: Option<Bytes>,
+        PartitionProduceData { index, records }: PartitionProduceData,
         acks: i16,
+        work: &mut Decompression,
         io: &mut Io<'_, D, F>,
     ) -> Result<AppendedBatch, Refusal> {
         if self.is_stopped() {
@@ -213,7 +214,7 @@ impl Replicas {
             io.fx.observe(Obs::NotEnoughReplicas { partition: partition.id });
             return Err(ErrorCode::NotEnoughReplicas.into());
         }
-        let batch = check_batch(batch, index, settings, io.now)?;
+        let batch = check_batch(batch, index, settings, io.now, work)?;
         if let Some(duplicate) = check_sequence(partition, &batch, io.cfg.bugs)? {
             io.fx.observe(Obs::DuplicateBatch { partition: partition.id, base: duplicate.first_offset });
             let required = duplicate.last_offset + 1;

@@ -10,8 +10,8 @@ use tribunal_protocol::messages::ProduceRequest;
 use tribunal_protocol::messages::produce_response::BatchIndexAndErrorMessage;
 use tribunal_protocol::{ErrorCode, Str};
 use tribunal_records::{
-    Batch, BatchError, BatchHeader, Compression, HEADER_LEN, MAGIC, NO_TIMESTAMP, RecordMark, RecordsError,
-    TimestampType, create_time, framed, is_intact, walk,
+    Batch, BatchError, BatchHeader, Compression, Decompression, HEADER_LEN, MAGIC, NO_TIMESTAMP, RecordMark,
+    RecordsError, TimestampType, create_time, framed, is_intact,
 };
 
 use crate::partition::TopicSettings;
@@ -122,7 +122,13 @@ pub(crate) fn one_batch(records: &Bytes, version: i16) -> Result<Bytes, ErrorCod
 /// Checks a batch against its partition: base offset 0, not too large, intact, with complete records whose timestamps
 /// are within the allowed range. Returns the batch to append: in the topic's codec, and with the greatest timestamp of its
 /// records in the header.
-pub(crate) fn check_batch(batch: Bytes, partition: i32, settings: &TopicSettings, now: Time) -> Result<Bytes, Refusal> {
+pub(crate) fn check_batch(
+    batch: Bytes,
+    partition: i32,
+    settings: &TopicSettings,
+    now: Time,
+    work: &mut Decompression,
+) -> Result<Bytes, Refusal> {
     if batch[..8] != [0; 8] {
         return Err(by_log(ErrorCode::InvalidRecord));
     }
@@ -137,7 +143,12 @@ pub(crate) fn check_batch(batch: Bytes, partition: i32, settings: &TopicSettings
         return Err(by_log(ErrorCode::UnknownServerError));
     }
     header.check_produced().map_err(|_| by_log(ErrorCode::InvalidRecord))?;
-    let newest = check_records(&header, &batch[HEADER_LEN..], partition, settings, now)?;
+    if work.is_exhausted() && header.attributes.compression() != Ok(Compression::None) {
+        // The batch itself may be sound, so the error is one that producers retry.
+        let message = Some("The request decompresses to more than 256 MiB. Send this batch again.".to_owned());
+        return Err(Refusal { message, ..ErrorCode::RequestTimedOut.into() });
+    }
+    let newest = check_records(&header, &batch[HEADER_LEN..], partition, settings, now, work)?;
     let batch = match settings.compression.filter(|codec| header.attributes.compression() != Ok(*codec)) {
         Some(codec) => recompress(&Batch { header, bytes: batch }, codec, settings.max_message_bytes)?,
         None => batch,
@@ -159,6 +170,7 @@ fn check_records(
     partition: i32,
     settings: &TopicSettings,
     now: Time,
+    work: &mut Decompression,
 ) -> Result<i64, Refusal> {
     let now = now.as_millis();
     let oldest = now.wrapping_sub(settings.timestamp_before_max_ms);
@@ -168,31 +180,28 @@ fn check_records(
     let compacts = settings.cleanup_policy.compacts();
     let mut refused = Vec::new();
     let (mut faults, mut only_keys) = (0, true);
-    let walked = walk(header, body, |RecordMark { offset_delta, timestamp, has_key }| {
+    let walked = work.walk(header, body, |RecordMark { offset_delta, timestamp, has_key }| {
         in_order &= offset_delta == index;
         let behind = now.wrapping_sub(timestamp);
-        let fault = if compacts && !has_key {
-            // Compaction could not tell which record it replaces.
-            Some(format!(
-                "Compacted topic cannot accept message without key in topic partition {}-{partition}",
-                settings.name
-            ))
-        } else if settings.log_append_time || timestamp == NO_TIMESTAMP {
-            stamped.then(|| "Producer should not set timestamp type to LogAppendTime.".to_owned())
-        } else {
-            let far =
-                behind > settings.timestamp_before_max_ms || behind.wrapping_neg() > settings.timestamp_after_max_ms;
-            far.then(|| {
-                format!(
-                    "Timestamp {timestamp} of message with offset {offset_delta} is out of range. The timestamp should \
-                     be within [{oldest}, {newest}]"
-                )
-            })
-        };
-        if let Some(fault) = fault {
+        // Without a key, compaction could not tell which record this one replaces.
+        let lacks_key = compacts && !has_key;
+        let has_time = !settings.log_append_time && timestamp != NO_TIMESTAMP;
+        let far = behind > settings.timestamp_before_max_ms || behind.wrapping_neg() > settings.timestamp_after_max_ms;
+        if lacks_key || if has_time { far } else { stamped } {
             faults += 1;
-            only_keys &= compacts && !has_key;
+            only_keys &= lacks_key;
             if refused.len() < MAX_RECORD_ERRORS {
+                let fault = if lacks_key {
+                    let topic = &settings.name;
+                    format!("Compacted topic cannot accept message without key in topic partition {topic}-{partition}")
+                } else if has_time {
+                    format!(
+                        "Timestamp {timestamp} of message with offset {offset_delta} is out of range. The timestamp \
+                         should be within [{oldest}, {newest}]"
+                    )
+                } else {
+                    "Producer should not set timestamp type to LogAppendTime.".to_owned()
+                };
                 let message = Some(Str::from(fault));
                 refused.push(BatchIndexAndErrorMessage { batch_index: index, batch_index_error_message: message });
             }

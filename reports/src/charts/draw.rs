@@ -43,7 +43,7 @@ pub fn svg(panel: &Panel, scene: &Scene) -> Result<String, String> {
     let root = SVGBackend::with_string(&mut text, (WIDTH, layout.height as u32)).into_drawing_area();
     picture(&root, panel, scene, &layout).map_err(|error| error.to_string())?;
     drop(root);
-    Ok(text)
+    Ok(crate::text::xml_characters(&text))
 }
 
 /// A panel as the bytes of a PNG file.

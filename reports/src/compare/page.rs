@@ -4,6 +4,7 @@ use super::{Comparison, Figures, Group, Mean};
 use crate::ReportError;
 use crate::charts::{Axis, Draw, Layer, Panel, distributions};
 use crate::page::{Section, charts, escaped, page_of_charts, table};
+use crate::text::cells;
 
 /// A figure to compare.
 struct Metric {
@@ -136,13 +137,13 @@ impl Comparison {
         let header = ["p50_ms", "p99_ms", "max_ms", "acknowledged_percent", "unavailable_s", "failover_s"];
         let knob = if self.knob.is_empty() { "run" } else { &self.knob };
         let header = [knob, "seed"].into_iter().chain(header).chain(["did_not_hold"]);
-        out.write_record(header).map_err(wrong)?;
+        out.write_record(cells(header)).map_err(wrong)?;
         for group in &self.groups {
             for run in &group.runs {
                 let mut row = vec![group.label.clone(), run.seed.clone()];
                 row.extend(METRICS.iter().map(|m| (m.of)(run).map_or_else(String::new, |value| format!("{value:.6}"))));
                 row.push(run.broken.join(" "));
-                out.write_record(&row).map_err(wrong)?;
+                out.write_record(cells(&row)).map_err(wrong)?;
             }
         }
         out.flush().map_err(ReportError::io(path))

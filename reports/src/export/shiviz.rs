@@ -26,7 +26,7 @@ pub(super) fn log(reading: &Reading, trace: &Trace) -> String {
     for (index, event) in part.events.iter().enumerate() {
         let Some(text) = told(&part, event) else { continue };
         // A host's name has no spaces.
-        let host = name_of(reading, event.node).replace(' ', "-");
+        let host = name_of(reading, event.node).replace(|c: char| c.is_whitespace() || c.is_control(), "-");
         let clock = clocks.entry(event.node).or_default();
         if let Some(other) = graph.sent_at(index).and_then(|from| sent.get(&from)) {
             for (host, count) in other {

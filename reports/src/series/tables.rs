@@ -6,6 +6,7 @@ use super::latency::Distribution;
 use super::{Owned, Rebalance, Series};
 use crate::ReportError;
 use crate::data::Data;
+use crate::text::cells;
 
 /// A CSV file: its name, its header, its rows.
 struct Sheet {
@@ -299,7 +300,7 @@ impl Sheet {
         let mut out = csv::Writer::from_path(&path).map_err(wrong)?;
         out.write_record(self.header).map_err(wrong)?;
         for row in &self.rows {
-            out.write_record(row).map_err(wrong)?;
+            out.write_record(cells(row)).map_err(wrong)?;
         }
         out.flush().map_err(ReportError::io(&path))
     }

@@ -37,12 +37,16 @@ pub struct SweepOutcome {
     pub violated: Vec<(String, u64, String)>,
 }
 
+/// The maximum number of runs of a sweep. Their figures are all in memory.
+const MAX_RUNS: u64 = 1_000_000;
+
 impl SweepRequest {
     /// Executes all runs. Calls `done` after each, on the thread of the run.
     ///
     /// # Errors
     /// If the scenario has no sweep, or a folder cannot be written or read.
     pub fn run(&self, world: &dyn World, done: &(dyn Fn() + Sync)) -> Result<SweepOutcome, RunError> {
+        self.runs()?;
         let sweep = self.sweep()?;
         let points = self.points(sweep)?;
         let seeds: Vec<u64> = self.seeds.unwrap_or(self.scenario.seeds).iter().collect();
@@ -86,10 +90,13 @@ impl SweepRequest {
     /// The number of runs.
     ///
     /// # Errors
-    /// If the scenario has no sweep.
+    /// If the scenario has no sweep, or too many runs.
     pub fn runs(&self) -> Result<u64, RunError> {
-        let seeds = self.seeds.unwrap_or(self.scenario.seeds).iter().count() as u64;
-        Ok(self.sweep()?.points.len() as u64 * seeds)
+        let seeds = self.seeds.unwrap_or(self.scenario.seeds).count();
+        match seeds.saturating_mul(self.sweep()?.points.len() as u64) {
+            runs @ ..=MAX_RUNS => Ok(runs),
+            runs => Err(RunError::new(format!("{runs} runs are more than the limit of {MAX_RUNS}: narrow --seeds"))),
+        }
     }
 
     fn sweep(&self) -> Result<&Sweep, RunError> {

@@ -22,6 +22,7 @@ mod outboxes;
 mod overlaps;
 mod registry;
 mod requests;
+pub(crate) mod totals;
 
 /// The checked contents that scenarios and plans share.
 #[derive(Clone)]
@@ -117,6 +118,7 @@ pub(crate) fn setup(cx: &mut Context, setup: &Setup<'_>) {
     }
     faults::check(cx, setup);
     expect(cx, setup);
+    totals::check(cx, setup);
 }
 
 /// Checks a name that is also the name of a folder.

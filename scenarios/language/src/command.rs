@@ -23,9 +23,10 @@ impl CommandLine {
         self
     }
 
-    /// Appends a path.
+    /// Appends a path, so that it is not taken for an option.
     pub fn path(self, path: &Path) -> CommandLine {
-        self.word(&path.display().to_string())
+        let path = path.display().to_string();
+        self.word(&if path.starts_with('-') { format!("./{path}") } else { path })
     }
 
     /// Appends an option and its value.

@@ -1,6 +1,7 @@
 //! Loads files from the disk, or from the built-in catalog and regressions.
 
 use std::fmt;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use crate::{Diagnostics, Source};
@@ -59,16 +60,37 @@ impl From<FileError> for LoadError {
 /// Reads a file from the disk. If there is none and a built-in file has this path, returns the built-in file.
 pub fn load(path: &Path) -> Result<Source, FileError> {
     let name = path.to_string_lossy().into_owned();
-    match std::fs::read(path) {
-        Ok(bytes) => match String::from_utf8(bytes) {
-            Ok(text) => Ok(Source::new(name, text)),
-            Err(_) => Err(FileError { path: name, why: "not UTF-8 text".into() }),
-        },
+    match read_text(path) {
+        Ok(text) => Ok(Source::new(name, text)),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => match builtin(&name) {
             Some(source) => Ok(source),
             None => Err(FileError { path: name, why: "no such file".into() }),
         },
         Err(error) => Err(FileError { path: name, why: error.to_string() }),
+    }
+}
+
+/// The maximum size of a file, in bytes.
+const MAX_FILE: u64 = 1 << 30;
+
+/// Reads UTF-8, or UTF-16 with a byte order mark, as Excel and PowerShell write it.
+fn read_text(path: &Path) -> io::Result<String> {
+    let (file, mut bytes) = (std::fs::File::open(path)?, Vec::new());
+    if file.metadata()?.len() >= MAX_FILE || file.take(MAX_FILE).read_to_end(&mut bytes)? as u64 == MAX_FILE {
+        return Err(io::Error::other("too large: a file must be smaller than 1 GiB"));
+    }
+    let utf_16 = |unit: fn([u8; 2]) -> u16| {
+        let (pairs, rest) = bytes[2..].as_chunks();
+        let text: Result<String, _> = char::decode_utf16(pairs.iter().copied().map(unit)).collect();
+        text.ok().filter(|_| rest.is_empty()).ok_or_else(|| io::Error::other("not UTF-8 text, and not valid UTF-16"))
+    };
+    match bytes[..] {
+        [0xff, 0xfe, ..] => utf_16(u16::from_le_bytes),
+        [0xfe, 0xff, ..] => utf_16(u16::from_be_bytes),
+        _ => String::from_utf8(bytes).map_err(|error| {
+            let line = error.as_bytes()[..error.utf8_error().valid_up_to()].split(|byte| *byte == b'\n').count();
+            io::Error::other(format!("not UTF-8 text in line {line}: save the file as UTF-8"))
+        }),
     }
 }
 

@@ -15,6 +15,9 @@ use super::live::Live;
 use super::nearest::suggestion;
 use super::source::Source;
 
+/// The number of mistakes that are reported. Each repeats its line, which may be the whole file.
+const MAX_MISTAKES: usize = 100;
+
 /// A type that is a table of a file. Its `Default` has the defaults of its keys.
 pub(crate) trait Keys: Default {
     /// Shows each key to the visitor.
@@ -156,7 +159,9 @@ impl Context {
     }
 
     fn push(&mut self, range: Range<usize>, message: String, label: String, help: Option<String>) {
-        self.diagnostics.0.push(Diagnostic { source: self.source.clone(), range, message, label, help });
+        if self.diagnostics.0.len() < MAX_MISTAKES {
+            self.diagnostics.0.push(Diagnostic { source: self.source.clone(), range, message, label, help });
+        }
     }
 }
 
@@ -230,7 +235,7 @@ impl<'t> Table<'t> {
 
     /// Reports unknown keys. Called when all known keys have been read.
     pub(crate) fn finish(self, cx: &mut Context) {
-        for key in self.unknown() {
+        for key in self.unknown().take(MAX_MISTAKES) {
             let name: &str = key.get_ref();
             let message = format!("unknown key `{name}` in {}", self.title);
             match self.elsewhere.iter().find(|(key, _)| *key == name) {

@@ -1,9 +1,16 @@
 //! Records from a CSV file with the columns `key,value,timestamp` and optionally `headers`.
 
+mod columns;
+mod dialect;
+mod times;
+
 use std::sync::Arc;
 
+pub(crate) use self::columns::Columns;
+use self::dialect::{Table, is_named};
+use self::times::Spelling;
 use super::diagnostic::{Diagnostic, Diagnostics};
-use super::nearest::suggestion;
+use super::nearest::nearest;
 use super::source::Source;
 use super::workload::Serializer;
 use tribunal_contract::Span;
@@ -26,8 +33,8 @@ pub struct FileRecord {
 
 /// Parses the records of a CSV file. The error has the first 20 mistakes, each with its line.
 ///
-/// `timestamp` is in milliseconds since the Unix epoch, or an RFC 3339 time (`2026-03-02T10:15:23.412Z`,
-/// `2026-03-02T12:15:23+02:00`). It may not go back from one row to the next. `headers` is `name=value;name=value`. A
+/// `timestamp` is in milliseconds since the Unix epoch, or a date and time (`2026-03-02T10:15:23.412Z`,
+/// `02.03.2026 10:15`). It may not go back from one row to the next. `headers` is `name=value;name=value`. A
 /// value equal to `null`, if given, is a tombstone. With `longest`, records are sent by their timestamps, and no row
 /// may be later than this after the first.
 pub fn parse_records(
@@ -36,34 +43,30 @@ pub fn parse_records(
     longest: Option<Span>,
     null: Option<&str>,
 ) -> Result<Arc<[FileRecord]>, Diagnostics> {
-    let mut reader = csv::ReaderBuilder::new().flexible(true).from_reader(source.text().as_bytes());
+    parse_columns(source, &Columns::default(), serializer, longest, null)
+}
+
+/// As [`parse_records`], for a file with its own column names.
+pub(crate) fn parse_columns(
+    source: &Source,
+    names: &Columns,
+    serializer: Serializer,
+    longest: Option<Span>,
+    null: Option<&str>,
+) -> Result<Arc<[FileRecord]>, Diagnostics> {
+    let table = Table::find(source, &names.names());
     let mut file = File { source, null, diagnostics: Diagnostics::default() };
-    let columns = match reader.headers() {
-        Ok(header) => header.clone(),
-        Err(error) => {
-            file.wrong(1, error.to_string(), "");
-            return Err(file.diagnostics);
-        }
-    };
-    let columns: Vec<&str> = columns.iter().map(str::trim).collect();
-    let Some(layout) = file.layout(&columns) else { return Err(file.diagnostics) };
+    let Some(layout) = file.layout(&table, names) else { return Err(file.diagnostics) };
+    let stamps = table.rows().filter_map(|(_, row)| row.get(layout.timestamp).map(str::to_owned));
+    let spelling = names.timestamp_format.as_deref().map_or_else(|| Spelling::of(stamps), Spelling::Given);
     let longest_ms = longest.map_or(i64::MAX, |span| (span.0 / 1_000_000) as i64);
     let mut records: Vec<FileRecord> = Vec::new();
-    for row in reader.records() {
+    for (line, row) in table.rows() {
         if file.diagnostics.0.len() >= 20 {
             break;
         }
-        let row = match row {
-            Ok(row) => row,
-            Err(error) => {
-                let line = error.position().map_or(1, |position| position.line());
-                file.wrong(line, format!("a row that is not CSV: {error}"), "");
-                break;
-            }
-        };
-        let line = row.position().map_or(1, |position| position.line());
         let last = records.last().map(|record| record.timestamp_ms);
-        if let Some(record) = file.record(line, &row, &columns, &layout, serializer, last) {
+        if let Some(record) = file.record(line, &row, spelling, &layout, serializer, last) {
             let first = records.first().map_or(record.timestamp_ms, |record| record.timestamp_ms);
             if record.timestamp_ms - first > longest_ms {
                 let message = "a timestamp more than a year after the first: the run would last as long".to_owned();
@@ -79,7 +82,7 @@ pub fn parse_records(
         }
     }
     if records.is_empty() && file.diagnostics.0.is_empty() {
-        file.wrong(1, "a file without records", "only a header");
+        file.wrong(table.line, "a file without records", "only a header");
     }
     if file.diagnostics.0.is_empty() { Ok(records.into()) } else { Err(file.diagnostics) }
 }
@@ -94,7 +97,9 @@ pub fn checksum(text: &str) -> String {
 
 /// The position of each column.
 struct Layout {
-    key: usize,
+    /// The number of columns, without unnamed ones at the end.
+    width: usize,
+    key: Option<usize>,
     value: usize,
     timestamp: usize,
     headers: Option<usize>,
@@ -131,54 +136,61 @@ impl File<'_> {
     }
 
     /// Reports a mistake in a column's name.
-    fn wrong_column(&mut self, columns: &[&str], at: usize, message: String, label: &str) {
-        let line = self.source.line(1);
-        let start: usize = line.split(',').take(at).map(|cell| cell.len() + 1).sum();
-        // A quoted header may contain commas; then the first occurrence of the name is marked.
-        let Some(rest) = line.get(start..).filter(|rest| rest.trim_start().starts_with(columns[at])) else {
-            return self.wrong_cell(1, columns[at], message, label);
-        };
-        let start = self.source.line_range(1).start + start + rest.len() - rest.trim_start().len();
-        let (source, range) = (self.source.clone(), start..start + columns[at].len());
+    fn wrong_column(&mut self, table: &Table, at: usize, name: &str, message: String, label: &str) {
+        let (line, mut range) = (self.source.line(table.line as usize), self.source.line_range(table.line as usize));
+        let before: usize = line.split(char::from(table.separator)).take(at).map(|cell| cell.len() + 1).sum();
+        if let Some(start) = line.get(before..).and_then(|rest| Some(range.start + before + rest.find(name)?)) {
+            range = start..start + name.len();
+        }
+        let source = self.source.clone();
         self.diagnostics.0.push(Diagnostic { source, range, message, label: label.to_owned(), help: None });
     }
 
-    fn layout(&mut self, columns: &[&str]) -> Option<Layout> {
-        const KNOWN: [&str; 4] = ["key", "value", "timestamp", "headers"];
-        for (at, column) in columns.iter().enumerate() {
-            if columns[..at].contains(column) {
-                self.wrong_column(columns, at, format!("a second column `{column}`"), "each column once");
-            } else if !KNOWN.contains(column) {
-                self.wrong_cell(1, column, format!("unknown column `{column}`"), &suggestion(column, &KNOWN));
+    /// Finds the columns. Others are ignored, unless they look like a missing one.
+    fn layout(&mut self, table: &Table, columns: &Columns) -> Option<Layout> {
+        let (header, names) = (table.header(), columns.names());
+        let cells = || header.iter().map(str::trim).enumerate();
+        let mut places = [None; 4];
+        for ((role, name), place) in Columns::ROLES.into_iter().zip(names).zip(&mut places) {
+            let mut found = cells().filter(|(_, cell)| is_named(cell, name));
+            *place = found.next().map(|(at, _)| at);
+            if let Some((at, cell)) = found.next() {
+                self.wrong_column(table, at, cell, format!("a second column `{cell}`"), "each column once");
+            }
+            if place.is_some() || (name.is_empty() && matches!(role, "key" | "headers")) {
+                continue;
+            }
+            let mut others = cells().filter(|(_, cell)| !names.iter().any(|name| is_named(cell, name)));
+            if let Some((at, cell)) = others.find(|(_, cell)| nearest(cell, [name]).is_some()) {
+                let label = format!("did you mean `{name}`? Rename it, or set `columns.{role}` in the workload");
+                self.wrong_column(table, at, cell, format!("unknown column `{cell}`"), &label);
+            } else if role != "headers" || columns.headers.is_some() {
+                let label = format!("add it to the header, or name yours in the workload: columns.{role} = \"NAME\"");
+                self.wrong(table.line, format!("no column `{name}`"), &label);
             }
         }
-        let at = |name: &str| columns.iter().position(|column| *column == name);
-        let missing = KNOWN[..3].iter().find(|name| at(name).is_none());
-        if let Some(name) = missing.filter(|_| self.diagnostics.0.is_empty()) {
-            self.wrong(1, format!("no column `{name}`"), "the header must be key,value,timestamp[,headers]");
-        }
-        if !self.diagnostics.0.is_empty() {
-            return None;
-        }
-        Some(Layout { key: at("key")?, value: at("value")?, timestamp: at("timestamp")?, headers: at("headers") })
+        let [key, value, timestamp, headers] = places;
+        let width = cells().filter(|(_, cell)| !cell.is_empty()).map(|(at, _)| at + 1).max()?;
+        self.diagnostics.0.is_empty().then_some(Layout { width, key, value: value?, timestamp: timestamp?, headers })
     }
 
     fn record(
         &mut self,
         line: u64,
         row: &csv::StringRecord,
-        columns: &[&str],
+        spelling: Spelling<'_>,
         layout: &Layout,
         serializer: Serializer,
         last: Option<i64>,
     ) -> Option<FileRecord> {
-        if row.len() != columns.len() {
-            let message = format!("a row of {} columns under a header of {}", row.len(), columns.len());
-            self.wrong(line, message, "");
+        if row.len() < layout.width || row.iter().skip(layout.width).any(|cell| !cell.trim().is_empty()) {
+            let message = format!("a row of {} columns under a header of {}", row.len(), layout.width);
+            let is_long = row.len() > layout.width;
+            self.wrong(line, message, if is_long { "put a cell that contains the separator in quotes" } else { "" });
             return None;
         }
-        let (key, value, stamp) = (&row[layout.key], &row[layout.value], &row[layout.timestamp]);
-        let timestamp_ms = match parse_timestamp(stamp) {
+        let (key, value, stamp) = (layout.key.map_or("", |at| &row[at]), &row[layout.value], &row[layout.timestamp]);
+        let timestamp_ms = match spelling.parse(stamp) {
             Ok(timestamp_ms) => timestamp_ms,
             Err(why) => {
                 self.wrong_cell(line, stamp, format!("`{stamp}` is not a timestamp"), &why);
@@ -211,7 +223,7 @@ impl File<'_> {
         }
         let mut headers = Vec::new();
         let cell = layout.headers.map_or("", |column| &row[column]);
-        for pair in cell.split(';').filter(|pair| !pair.is_empty()) {
+        for pair in cell.split(';').filter(|pair| !pair.trim().is_empty()) {
             let Some((name, value)) = pair.split_once('=') else {
                 self.wrong_cell(line, pair, format!("`{pair}` is not a header"), "headers are name=value;name=value");
                 return None;
@@ -221,62 +233,6 @@ impl File<'_> {
         let key = (!key.is_empty()).then(|| key.to_owned());
         Some(FileRecord { key, value: value.map(str::to_owned), timestamp_ms, headers })
     }
-}
-
-/// The last millisecond of the year 2199. Later times are mistakes of unit.
-const LAST_MILLIS: i64 = 7_258_118_399_999;
-
-/// Numbers of ten digits are likely seconds, of the years 2001 to 2286. As milliseconds they would be in early 1970.
-const LIKELY_SECONDS: std::ops::Range<i64> = 1_000_000_000..10_000_000_000;
-
-/// Milliseconds since the Unix epoch, from a number or an RFC 3339 time. The error is a sentence.
-fn parse_timestamp(text: &str) -> Result<i64, String> {
-    const FORMS: &str = "milliseconds since 1970, or an RFC 3339 time such as 2026-03-02T10:15:23.412Z";
-    let text = text.trim();
-    let millis = match text.parse::<i64>() {
-        Ok(seconds) if LIKELY_SECONDS.contains(&seconds) => {
-            return Err(format!("these are seconds, it seems: in milliseconds it is {seconds}000"));
-        }
-        Ok(millis) => millis,
-        // jiff accepts more forms than RFC 3339, and knows which days and times exist.
-        Err(_) if !has_rfc_3339_form(text) => return Err(FORMS.to_owned()),
-        Err(_) => match text.to_ascii_uppercase().parse::<jiff::Timestamp>() {
-            Ok(time) => time.as_millisecond(),
-            Err(error) => return Err(error.to_string()),
-        },
-    };
-    match (0..=LAST_MILLIS).contains(&millis) {
-        true => Ok(millis),
-        false => Err("from 1970 to 2199".to_owned()),
-    }
-}
-
-/// Whether a text has the form `date-time` of RFC 3339 §5.6: `YYYY-MM-DDTHH:MM:SS[.digits](Z|±HH:MM)`.
-fn has_rfc_3339_form(text: &str) -> bool {
-    const DATE_TIME: &str = "0000-00-00T00:00:00";
-    let matches = |text: &str, form: &str| {
-        text.len() == form.len()
-            && text.bytes().zip(form.bytes()).all(|(byte, form)| match form {
-                b'0' => byte.is_ascii_digit(),
-                _ => byte.eq_ignore_ascii_case(&form),
-            })
-    };
-    let Some((date_time, rest)) = text.split_at_checked(DATE_TIME.len()) else { return false };
-    let rest = match rest.strip_prefix('.') {
-        None => rest,
-        Some(fraction) => {
-            let zone = fraction.trim_start_matches(|c: char| c.is_ascii_digit());
-            if zone.len() == fraction.len() {
-                return false;
-            }
-            zone
-        }
-    };
-    let zone = ["Z", "+00:00", "-00:00"].iter().any(|form| matches(rest, form));
-    // jiff accepts offsets of more than a day.
-    let hours = rest.get(1..3).and_then(|hours| hours.parse::<u8>().ok()).unwrap_or(0);
-    let minutes = rest.get(4..6).and_then(|minutes| minutes.parse::<u8>().ok()).unwrap_or(0);
-    matches(date_time, DATE_TIME) && zone && hours < 24 && minutes < 60
 }
 
 #[cfg(test)]
@@ -325,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_those_of_rfc_3339() {
+    fn common_spellings_of_times_are_read() {
         for (text, millis) in [
             ("1970-01-01T00:00:00Z", 0),
             ("2000-02-29T00:00:00Z", 951_782_400_000),
@@ -338,8 +294,14 @@ mod tests {
             ("1990-12-31T23:59:60Z", 662_687_999_000),
             ("1772446523401", 1_772_446_523_401),
             ("5", 5),
+            ("2026-11-22 22:11", 1_795_385_460_000),
+            ("2026-11-23 00:11:00+02", 1_795_385_460_000),
+            ("2026/11/22 22:11:00 UTC", 1_795_385_460_000),
+            ("22.11.2026 22:11:00,000", 1_795_385_460_000),
+            ("Nov 22, 2026 10:11 PM", 1_795_385_460_000),
+            ("Sun, 22 Nov 2026 23:11:00 +0100", 1_795_385_460_000),
         ] {
-            assert_eq!(parse_timestamp(text), Ok(millis), "{text}");
+            assert_eq!(Spelling::Common(None).parse(text), Ok(millis), "{text}");
         }
         for text in [
             "2026-02-30T00:00:00Z",
@@ -352,11 +314,7 @@ mod tests {
             "2026-01-01T00:00:00.-99Z",
             "2026-01-01T00:00:00.Z",
             "2026-01-01T+5:-0:00Z",
-            "2026-01-01T00:00:00",
-            "2026-01-01T00:00Z",
             "2026-01-01T00Z",
-            "2026-01-01",
-            "2026-01-01T00:00:00+0200",
             "2026-01-01T00:00:00+24:00",
             "2026-01-01T00:00:00+02:60",
             "2026-01-01T00:00:00Z[UTC]",
@@ -364,9 +322,11 @@ mod tests {
             "1969-12-31T23:59:59Z",
             "2200-01-01T00:00:00Z",
             "-5",
+            "01/02/26",
+            "2026-01-01 00:00 EST",
             "",
         ] {
-            assert!(parse_timestamp(text).is_err(), "{text}");
+            assert!(Spelling::Common(None).parse(text).is_err(), "{text}");
         }
     }
 

@@ -14,7 +14,7 @@ use super::expect::Expect;
 use super::fault::ScenarioFault;
 use super::keys::{Clients, Context, Keys, Table, Visitor, Writer, read_keys};
 use super::live::Live;
-use super::records::{checksum, parse_records};
+use super::records::{Columns, checksum, parse_columns};
 use super::source::Source;
 use super::sweep::{Sweep, SweepKeys};
 use super::target::Target;
@@ -214,6 +214,9 @@ impl Places {
 /// Reads the tables of a file. None if the file is not TOML; the mistake is in `cx`.
 pub(crate) fn parse_file<T: Keys>(cx: &mut Context) -> Option<T> {
     let source = cx.source.clone();
+    if !check::totals::text(cx) {
+        return None;
+    }
     let (root, errors) = DeTable::parse_recoverable(source.text());
     for error in &errors {
         let end = source.text().len();
@@ -287,11 +290,16 @@ pub(crate) fn resolve_producer(cx: &mut Context, path: &str, producer: &mut Prod
         }
     }
     let Some(file) = producer.file.clone() else {
+        let key = format!("{path}.columns");
+        if cx.has(&key) {
+            cx.error_at(&key, "`columns` goes with `file`", "name a CSV file, or leave it out");
+        }
         producer.rate = producer.rate.or(Some(DEFAULT_RATE));
         let rest = duration.map(|duration| Span(duration.0.saturating_sub(producer.start.0)));
         producer.lasts = producer.lasts.or(rest).or(Some(DEFAULT_DURATION));
         return;
     };
+    let (file, columns) = Columns::split(&file);
     // A duration until the file is read, so that an unreadable file causes one mistake only.
     producer.lasts = producer.lasts.or(Some(Span(1)));
     let at = format!("{path}.file");
@@ -305,7 +313,7 @@ pub(crate) fn resolve_producer(cx: &mut Context, path: &str, producer: &mut Prod
             cx.error_at(&format!("{path}.{key}"), format!("`{key}` does not go with `file`"), why);
         }
     }
-    let source = match files::load_beside(cx.source.name(), &file) {
+    let source = match files::load_beside(cx.source.name(), file) {
         Ok(source) => source,
         Err(why) => return cx.error_at(&at, format!("cannot read {file}"), why.to_string()),
     };
@@ -314,9 +322,15 @@ pub(crate) fn resolve_producer(cx: &mut Context, path: &str, producer: &mut Prod
         let label = format!("it hashes to {found} now");
         return cx.error_at(&format!("{path}.file_checksum"), format!("{file} is not what it was ({noted})"), label);
     }
-    producer.file = Some(source.name().to_owned());
+    producer.file = Some(Columns::join(source.name(), columns.as_ref()));
     let longest = producer.rate.is_none().then_some(LONGEST);
-    match parse_records(&source, producer.serializer, longest, producer.null_value.as_deref()) {
+    match parse_columns(
+        &source,
+        &columns.unwrap_or_default(),
+        producer.serializer,
+        longest,
+        producer.null_value.as_deref(),
+    ) {
         Ok(records) => producer.records = records,
         Err(mut wrong) => return cx.diagnostics.0.append(&mut wrong.0),
     }

@@ -102,6 +102,9 @@ impl Value for Text {
     }
 }
 
+/// The maximum size of the scenario at all values together, in bytes. Each value has its own copy.
+const MAX_TEXT: usize = 16 << 20;
+
 impl SweepKeys {
     /// The sweep, if the file has one. `check` parses the scenario at each value; its error is the label of the
     /// mistake.
@@ -114,6 +117,11 @@ impl SweepKeys {
                 cx.error_at("sweep", format!("missing key `{key}` in [sweep]"), format!("needs `{key}`"));
                 return None;
             }
+        }
+        let most = MAX_TEXT / cx.source.text().len().max(1);
+        if self.values.0.len() > most {
+            cx.error_at("sweep.values", "too many values", format!("at most {most} in a file of this size"));
+            return None;
         }
         let places = self.places(cx)?;
         let mut points = Vec::new();

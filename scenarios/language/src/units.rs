@@ -1,5 +1,7 @@
 //! The values of a file: durations, ranges, rates, sizes and names.
 
+mod quantities;
+
 use std::fmt;
 use std::ops::RangeInclusive;
 
@@ -9,6 +11,8 @@ use tribunal_common::{CleanupPolicy, FlushPolicy, ObsKind, RarePath, TruncationM
 use tribunal_contract::Span;
 use tribunal_model::Property;
 
+use self::quantities::{parse_bandwidth, show_rate};
+pub use self::quantities::{parse_rate, parse_size, parse_span};
 use super::keys::{Context, Value, wrong_type};
 use super::nearest::suggestion;
 
@@ -88,52 +92,8 @@ impl Seeds {
     }
 }
 
-const UNITS: [(&str, u64); 7] = [
-    ("ns", 1),
-    ("us", 1_000),
-    ("ms", 1_000_000),
-    ("s", 1_000_000_000),
-    ("m", 60_000_000_000),
-    ("min", 60_000_000_000),
-    ("h", 3_600_000_000_000),
-];
-
 /// The maximum duration in a file: a year of simulated time.
 pub(crate) const LONGEST: Span = Span(365 * 24 * 3_600_000_000_000);
-
-/// Parses a duration such as `3s`, `1.5ms` or `200us`.
-pub fn parse_span(text: &str) -> Result<Span, String> {
-    let text = text.trim();
-    if text.starts_with('-') {
-        return Err("a time cannot be negative".into());
-    }
-    let unit_at = text.find(|c: char| !c.is_ascii_digit() && c != '.' && c != '_').unwrap_or(text.len());
-    let (number, unit) = (text[..unit_at].replace('_', ""), text[unit_at..].trim());
-    if number.is_empty() {
-        return Err("a duration is a number and a unit".into());
-    }
-    let Some(&(_, nanos)) = UNITS.iter().find(|(name, _)| *name == unit) else {
-        return Err(if unit.is_empty() {
-            format!("needs a unit: ns, us, ms, s, m or h, such as \"{number}s\"")
-        } else {
-            format!("unknown unit `{unit}`; units are ns, us, ms, s, m and h")
-        });
-    };
-    let (whole, fraction) = number.split_once('.').unwrap_or((&number, ""));
-    if fraction.contains('.') || whole.is_empty() {
-        return Err(format!("`{number}` is not a number"));
-    }
-    let mut total = whole.parse::<u64>().ok().and_then(|n| n.checked_mul(nanos)).unwrap_or(u64::MAX);
-    let mut part = nanos;
-    for digit in fraction.bytes() {
-        if part % 10 != 0 {
-            return Err("finer than a nanosecond".into());
-        }
-        part /= 10;
-        total = total.saturating_add(part * u64::from(digit - b'0'));
-    }
-    if total > LONGEST.0 { Err("longer than a year".into()) } else { Ok(Span(total)) }
-}
 
 /// The duration as text, exact: `12.345678s`.
 pub fn show_span(span: Span) -> String {
@@ -160,37 +120,6 @@ pub fn parse_span_range(text: &str) -> Result<SpanRange, String> {
     } else {
         Ok(SpanRange { min, max })
     }
-}
-
-/// Parses a rate such as `200/s`.
-pub fn parse_rate(text: &str) -> Result<Rate, String> {
-    let (count, unit) = text.split_once('/').ok_or("a rate is a number and a unit of time, such as \"200/s\"")?;
-    let per = parse_span(&format!("1{}", unit.trim()))?;
-    match count.trim().replace('_', "").parse::<i64>() {
-        Ok(0) => Err("a rate cannot be zero".into()),
-        Ok(n) if n < 0 => Err("a rate cannot be negative".into()),
-        Ok(n) if n as u64 > per.0 || n > i64::from(u32::MAX) => Err("more than one a nanosecond".into()),
-        Ok(n) => Ok(Rate { count: n as u32, per }),
-        Err(_) => Err(format!("`{}` is not a whole number", count.trim())),
-    }
-}
-
-/// Parses a size in bytes such as `64KiB` or `1MB`.
-pub fn parse_size(text: &str) -> Result<u64, String> {
-    let text = text.trim();
-    let unit_at = text.find(|c: char| !c.is_ascii_digit() && c != '_').unwrap_or(text.len());
-    let factor = match text[unit_at..].trim() {
-        "" | "B" => 1,
-        "KiB" => 1 << 10,
-        "MiB" => 1 << 20,
-        "GiB" => 1 << 30,
-        "kB" | "KB" => 1_000,
-        "MB" => 1_000_000,
-        "GB" => 1_000_000_000,
-        unit => return Err(format!("unknown unit `{unit}`; units are B, KiB, MiB, GiB, kB, MB and GB")),
-    };
-    let number = text[..unit_at].replace('_', "");
-    number.parse::<u64>().ok().and_then(|n| n.checked_mul(factor)).ok_or_else(|| format!("`{text}` is not a size"))
 }
 
 /// Parses a seed: decimal, or hexadecimal after `0x`.
@@ -327,10 +256,7 @@ string_value! {
         |offset: &Offset| {
             format!("{}{}", if offset.0 < 0 { "-" } else { "" }, show_span(Span(offset.0.unsigned_abs())))
         };
-    Rate, "a rate, such as \"200/s\"", parse_rate, |rate: &Rate| {
-        let unit = UNITS.iter().find(|(_, nanos)| *nanos == rate.per.0).map_or("s", |(unit, _)| unit);
-        format!("{}/{unit}", rate.count)
-    };
+    Rate, "a rate, such as \"200/s\"", parse_rate, show_rate;
     Seeds, "a range of seeds, such as \"0..20\"", parse_seeds, |seeds: &Seeds| seeds.to_string();
     After, "a duration, or \"never\"",
         |text| if text == "never" { Ok(After::Never) } else { parse_span(text).map(After::Span) },
@@ -397,9 +323,14 @@ impl Value for i32 {
 /// A number of bytes, with or without a unit.
 impl Value for u64 {
     const FORM: &'static str = "a number, or a size such as \"64KiB\"";
-    fn read(cx: &mut Context, _: &str, value: &Spanned<DeValue<'_>>) -> Option<u64> {
+    fn read(cx: &mut Context, path: &str, value: &Spanned<DeValue<'_>>) -> Option<u64> {
         if value.get_ref().is_str() {
-            return read_str(cx, value, Self::FORM, parse_size);
+            return read_str(
+                cx,
+                value,
+                Self::FORM,
+                if path.ends_with("bandwidth") || path.ends_with("throughput") { parse_bandwidth } else { parse_size },
+            );
         }
         read_int(cx, value, Self::FORM, 0..=i64::MAX).map(|n| n as u64)
     }

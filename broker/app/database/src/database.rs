@@ -12,8 +12,8 @@ use tribunal_contract::{Disk, FileId};
 
 use crate::vfs::{self, Change};
 
-/// The settings of every connection. A commit is durable when SQLite returns: it truncates its journal and syncs that.
-const SETTINGS: &str = "PRAGMA journal_mode = TRUNCATE; PRAGMA synchronous = FULL; PRAGMA temp_store = MEMORY;";
+/// The settings of every connection. A commit is durable when SQLite returns.
+const SETTINGS: &str = "PRAGMA synchronous = FULL; PRAGMA temp_store = MEMORY;";
 
 /// An SQLite database of an application. A clone is the same database.
 ///
@@ -76,6 +76,11 @@ impl OpenDatabase for Context {
             }
             None => simulated(self, name).await?,
         };
+        // A write-ahead log is a property of the file, and cannot be turned off while another connection has it open.
+        let mode = |row: &rusqlite::Row<'_>| row.get::<_, String>(0);
+        if open.simulated.is_some() || open.connection.pragma_query_value(None, "journal_mode", mode)? != "wal" {
+            open.connection.execute_batch("PRAGMA journal_mode = TRUNCATE;")?;
+        }
         open.connection.execute_batch(SETTINGS)?;
         open.store().await?;
         Ok(Database(Rc::new(Mutex::new(open))))

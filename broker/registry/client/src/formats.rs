@@ -10,7 +10,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tribunal_app::{Bytes, Deserializer, Header, SerdeError, Serializer};
-use tribunal_registry::schema::Kind;
+use tribunal_registry::schema::{self, Kind};
 
 use crate::{Schema, Serde};
 
@@ -60,9 +60,9 @@ pub(crate) enum Shape {
 impl Shape {
     pub(crate) fn parse(kind: Kind, text: &str) -> Result<Shape, String> {
         Ok(match kind {
-            Kind::Avro => {
-                Shape::Avro(Box::new(apache_avro::Schema::parse_str(text).map_err(|error| error.to_string())?))
-            }
+            Kind::Avro => Shape::Avro(Box::new(
+                apache_avro::Schema::parse_str(&plain_avro(text)).map_err(|error| error.to_string())?,
+            )),
             Kind::Json => Shape::Json,
             Kind::Protobuf => Shape::Protobuf(messages(text)?),
         })
@@ -76,21 +76,31 @@ impl Shape {
     }
 }
 
-/// The messages of a Protobuf schema.
+/// An Avro schema without comments and forward references, which only Java's parser and the registry read.
+fn plain_avro(text: &str) -> String {
+    schema::Schema::parse(Kind::Avro, text, &[]).map_or_else(|_| text.to_owned(), |schema| schema.canonical(false))
+}
+
+/// The messages of a Protobuf schema, in two numberings. The first is for writing: as in Confluent's Java serializer, only
+/// messages of the text count. The second also counts the entries of maps, as Python's and our earlier releases do.
 fn messages(text: &str) -> Result<Vec<(Vec<i32>, String)>, String> {
-    fn add(place: &[i32], prefix: &str, messages: &[DescriptorProto], to: &mut Vec<(Vec<i32>, String)>) {
-        for (number, message) in (0..).zip(messages) {
+    fn add(place: &[i32], prefix: &str, messages: &[DescriptorProto], entries: bool, to: &mut Vec<(Vec<i32>, String)>) {
+        let counts =
+            |one: &&DescriptorProto| entries || !one.options.as_ref().is_some_and(|options| options.map_entry());
+        for (number, message) in (0..).zip(messages.iter().filter(counts)) {
             let place = [place, &[number]].concat();
             let name = format!("{prefix}{}", message.name());
             to.push((place.clone(), name.clone()));
-            add(&place, &format!("{name}."), &message.nested_type, to);
+            add(&place, &format!("{name}."), &message.nested_type, entries, to);
         }
     }
     let file = File::from_source("schema.proto", text).map_err(|error| error.to_string())?;
     let file = file.file_descriptor_proto();
     let package = if file.package().is_empty() { String::new() } else { format!("{}.", file.package()) };
     let mut found = Vec::new();
-    add(&[], &package, &file.message_type, &mut found);
+    for entries in [false, true] {
+        add(&[], &package, &file.message_type, entries, &mut found);
+    }
     Ok(found)
 }
 
@@ -103,7 +113,8 @@ pub(crate) fn record_name(kind: Kind, schema: &Schema) -> Result<String, String>
         let mut all = messages(&schema.text)?.into_iter();
         return all.next().map(|(_, name)| name).ok_or_else(|| "the schema has no message".to_owned());
     }
-    let json: Value = serde_json::from_str(&schema.text).map_err(|error| format!("the schema is not JSON: {error}"))?;
+    let text = if kind == Kind::Avro { plain_avro(&schema.text) } else { schema.text.clone() };
+    let json: Value = serde_json::from_str(&text).map_err(|error| format!("the schema is not JSON: {error}"))?;
     let text = |key: &str| json[key].as_str().unwrap_or_default();
     Ok(match (kind, text("name"), text("namespace")) {
         (Kind::Json, ..) => text("title").to_owned(),
@@ -207,11 +218,28 @@ impl Protobuf {
     fn parse<T: ProstMessage>(&self, headers: &[Header], bytes: &Bytes) -> Result<T, SerdeError> {
         let (known, header, value) = self.written(headers, bytes)?;
         let Shape::Protobuf(messages) = &known.shape else { return Err(other(Kind::Protobuf)) };
-        let written = messages.iter().find(|(known, _)| Some(known) == header.message.as_ref()).map(|(_, name)| name);
-        let written = written.ok_or_else(|| format("the record's schema has no message at the place that it names"))?;
-        if let Some((_, own)) = self.message.as_ref().filter(|(_, own)| own != written) {
+        let mut names =
+            messages.iter().filter(|(known, _)| Some(known) == header.message.as_ref()).map(|(_, name)| name);
+        let written = names
+            .clone()
+            .next()
+            .ok_or_else(|| format("the record's schema has no message at the place that it names"))?;
+        if let Some((_, own)) = self.message.as_ref().filter(|(_, own)| names.all(|name| name != own)) {
             return Err(format(format_args!("the record is a {written} and no {own}")));
         }
         T::decode(value).map_err(format)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn map_entries_count_only_for_reading() {
+        let text = r#"syntax = "proto3"; message A { map<string, string> tags = 1; message B {} }"#;
+        let written = Shape::parse(Kind::Protobuf, text).unwrap().message("A.B");
+        assert_eq!(written, Ok(Some((vec![0, 0], "A.B".to_owned()))));
+        assert!(messages(text).unwrap().contains(&(vec![0, 1], "A.B".to_owned())));
     }
 }

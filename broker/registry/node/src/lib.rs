@@ -29,7 +29,7 @@ use tribunal_client::{
 };
 use tribunal_common::{Bugs, Fx, Obs, lanes, planted, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Span, Time, TimerId};
-use tribunal_protocol::{ErrorCode, Message, Str};
+use tribunal_protocol::{ErrorCode, Message, ResponseBody, Str};
 use tribunal_registry::record::Change;
 use tribunal_registry::state::{Basis, Place, State};
 use tribunal_registry::{Answer, Decision, Refusal, Request, TOPIC, Written};
@@ -101,6 +101,8 @@ pub struct Registry {
     producer: Producer,
     consumer: Consumer,
     state: State,
+    /// The id of the Kafka cluster, from its metadata.
+    cluster: Str,
     bugs: Bugs,
     /// The offset after the last record that the state has.
     next: i64,
@@ -170,6 +172,7 @@ impl Registry {
             producer: Producer::new(producer),
             consumer: Consumer::new(consumer),
             state: State::with_bugs(bugs),
+            cluster: Str::default(),
             bugs,
             next: 0,
             is_overtaken: false,
@@ -225,6 +228,11 @@ impl Registry {
                 }
             }
             event => {
+                if let Event::Msg { msg: Message::Response { body: ResponseBody::Metadata(metadata), .. }, .. } = &event
+                    && let Some(id) = &metadata.cluster_id
+                {
+                    self.cluster = id.clone();
+                }
                 if let Some(event) = self.producer.handle(event, io) {
                     let _ = self.consumer.handle(event, io);
                 }
@@ -236,7 +244,7 @@ impl Registry {
 
     fn take(&mut self, input: Input) {
         let is_ready = self.is_ready() || planted!(self.bugs, RegistryStaleStart);
-        match self.state.answer(&input.request).filter(|_| is_ready) {
+        match self.state.answer_in(&self.cluster, &input.request).filter(|_| is_ready) {
             Some(answer) => self.served.push_back(Served { ticket: input.ticket, answer }),
             None => {
                 if let Some(refused) = self.waiting.push(input) {

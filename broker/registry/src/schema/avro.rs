@@ -7,9 +7,13 @@
 mod compatibility;
 mod defaults;
 mod depth;
+mod parser;
+mod text;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use self::parser::Parser;
+pub(super) use self::text::check_limits;
 use super::Named as Reference;
 use crate::json::Json;
 
@@ -142,13 +146,16 @@ impl Schema {
     pub fn parse(text: &str, references: &[Reference]) -> Result<Schema, String> {
         let mut parser = Parser::default();
         for reference in references {
-            let json = Json::parse(&reference.text).map_err(|error| format!("{}: {error}", reference.name))?;
-            parser.parse(&json, None)?;
+            let json = text::parse(&reference.text).map_err(|error| format!("{}: {error}", reference.name))?;
+            parser.document(&json)?;
         }
         let foreign = parser.named.len();
-        let json = Json::parse(text).map_err(|error| error.to_string())?;
-        let root = parser.parse(&json, None)?;
+        let json = text::parse(text).map_err(|error| error.to_string())?;
+        let root = parser.document(&json)?;
         let schema = Schema { root, named: parser.named.into_iter().flatten().collect(), foreign };
+        if parser.looked_ahead {
+            schema.check_canonical_depth()?;
+        }
         schema.check_defaults()?;
         Ok(schema)
     }
@@ -278,162 +285,6 @@ fn ordered(props: &Props, normal: bool) -> Props {
     let place = |name: &str| FIRST.iter().position(|first| *first == name).unwrap_or(FIRST.len());
     props.sort_by(|(a, _), (b, _)| (place(a), a).cmp(&(place(b), b)));
     props
-}
-
-#[derive(Default)]
-struct Parser {
-    /// A place is empty while its type is being parsed.
-    named: Vec<Option<Named>>,
-    by_name: BTreeMap<String, usize>,
-}
-
-/// Members of a schema that are no custom properties.
-const RESERVED: [&str; 10] =
-    ["doc", "fields", "items", "name", "namespace", "size", "symbols", "values", "type", "aliases"];
-const RESERVED_OF_FIELDS: [&str; 6] = ["default", "doc", "name", "order", "type", "aliases"];
-
-impl Parser {
-    fn parse(&mut self, json: &Json, space: Option<&str>) -> Result<Type, String> {
-        match json {
-            Json::String(name) => self.by_name(name, space),
-            Json::Array(branches) => self.union(branches, space),
-            Json::Object(_) => self.object(json, space),
-            other => Err(format!("Schema not yet supported: {other}")),
-        }
-    }
-
-    fn by_name(&self, name: &str, space: Option<&str>) -> Result<Type, String> {
-        if let Some(primitive) = primitive(name) {
-            return Ok(Type::Primitive(primitive, Props::new()));
-        }
-        let places = [Name::new(name, space).full(), name.to_owned()];
-        let found = places.iter().find_map(|name| self.by_name.get(name));
-        found.map(|index| Type::Named(*index)).ok_or_else(|| format!("Undefined schema: {name}"))
-    }
-
-    fn union(&mut self, branches: &[Json], space: Option<&str>) -> Result<Type, String> {
-        let mut seen = BTreeSet::new();
-        let mut types = Vec::new();
-        for branch in branches {
-            let branch = self.parse(branch, space)?;
-            let name = match &branch {
-                Type::Union(_) => return Err("Nested union".into()),
-                Type::Primitive(primitive, _) => name_of(*primitive).to_owned(),
-                Type::Array(..) => "array".to_owned(),
-                Type::Map(..) => "map".to_owned(),
-                // Numbers are no names.
-                Type::Named(index) => index.to_string(),
-            };
-            if !seen.insert(name) {
-                return Err(format!("Duplicate in union: {}", branches[types.len()]));
-            }
-            types.push(branch);
-        }
-        Ok(Type::Union(types))
-    }
-
-    fn object(&mut self, json: &Json, space: Option<&str>) -> Result<Type, String> {
-        let kind = json.get("type").and_then(Json::as_str).ok_or_else(|| format!("No type: {json}"))?;
-        let part = |name: &str| json.get(name).ok_or_else(|| format!("Map or array has no {name} type: {json}"));
-        let has_default = matches!(kind, "enum");
-        let props = props(json, |name| RESERVED.contains(&name) || (has_default && name == "default"));
-        match kind {
-            "array" => Ok(Type::Array(Box::new(self.parse(part("items")?, space)?), props)),
-            "map" => Ok(Type::Map(Box::new(self.parse(part("values")?, space)?), props)),
-            "record" | "error" | "enum" | "fixed" => self.named(json, kind, space, props),
-            _ => match primitive(kind) {
-                Some(primitive) => Ok(Type::Primitive(primitive, props)),
-                None => self.by_name(kind, space),
-            },
-        }
-    }
-
-    fn named(&mut self, json: &Json, kind: &str, space: Option<&str>, props: Props) -> Result<Type, String> {
-        let name = json.get("name").and_then(Json::as_str).ok_or_else(|| format!("No name in schema: {json}"))?;
-        let space = json.get("namespace").and_then(Json::as_str).or(space);
-        let name = Name::new(name, space);
-        name.check()?;
-        if primitive(&name.name).is_some() && name.space.is_none() {
-            return Err(format!("Schemas may not be named after primitives: {}", name.name));
-        }
-        let index = self.named.len();
-        if self.by_name.insert(name.full(), index).is_some() {
-            return Err(format!("Can't redefine: {}", name.full()));
-        }
-        self.named.push(None);
-        let space = name.space.clone();
-        let shape = match kind {
-            "enum" => enumeration(json)?,
-            "fixed" => match json.get("size") {
-                Some(Json::Number(size)) if size.as_u64().is_some() => Shape::Fixed(size.as_u64().unwrap_or_default()),
-                _ => return Err(format!("Invalid or no size: {json}")),
-            },
-            _ => Shape::Record { is_error: kind == "error", fields: self.fields(json, space.as_deref())? },
-        };
-        let aliases = strings(json, "aliases")?.iter().map(|alias| Name::new(alias, space.as_deref())).collect();
-        let doc = json.get("doc").and_then(Json::as_str).map(str::to_owned);
-        self.named[index] = Some(Named { name, aliases, doc, props, shape });
-        Ok(Type::Named(index))
-    }
-
-    fn fields(&mut self, json: &Json, space: Option<&str>) -> Result<Vec<Field>, String> {
-        let fields = json.get("fields").and_then(Json::as_array);
-        let mut names = BTreeSet::new();
-        let mut parsed = Vec::new();
-        for field in fields.ok_or_else(|| format!("Record has no fields: {json}"))? {
-            let name = field.get("name").and_then(Json::as_str).ok_or_else(|| format!("No field name: {field}"))?;
-            check_name(name)?;
-            if !names.insert(name) {
-                return Err(format!("Duplicate field {name} in record {}", json.get("name").unwrap_or(&Json::Null)));
-            }
-            let kind = field.get("type").ok_or_else(|| format!("No field type: {field}"))?;
-            let order = field.get("order").and_then(Json::as_str).map(str::to_lowercase);
-            if order.as_ref().is_some_and(|order| !["ascending", "descending", "ignore"].contains(&order.as_str())) {
-                return Err(format!("Invalid order of the field {name}"));
-            }
-            parsed.push(Field {
-                name: name.to_owned(),
-                kind: self.parse(kind, space)?,
-                doc: field.get("doc").and_then(Json::as_str).map(str::to_owned),
-                default: field.get("default").cloned(),
-                order: order.filter(|order| order != "ascending"),
-                aliases: strings(field, "aliases")?,
-                props: props(field, |name| RESERVED_OF_FIELDS.contains(&name)),
-            });
-        }
-        Ok(parsed)
-    }
-}
-
-fn enumeration(json: &Json) -> Result<Shape, String> {
-    if json.get("symbols").and_then(Json::as_array).is_none() {
-        return Err(format!("Enum has no symbols: {json}"));
-    }
-    let symbols = strings(json, "symbols")?;
-    let mut seen = BTreeSet::new();
-    for symbol in &symbols {
-        check_name(symbol)?;
-        if !seen.insert(symbol) {
-            return Err(format!("Duplicate enum symbol: {symbol}"));
-        }
-    }
-    let default = json.get("default").and_then(Json::as_str).map(str::to_owned);
-    match &default {
-        Some(default) if !symbols.contains(default) => {
-            Err(format!("The Enum Default: {default} is not in the enum symbol set: {symbols:?}"))
-        }
-        _ => Ok(Shape::Enum { symbols, default }),
-    }
-}
-
-fn strings(json: &Json, member: &str) -> Result<Vec<String>, String> {
-    let Some(list) = json.get(member) else { return Ok(Vec::new()) };
-    let strings = list.as_array().map(|list| list.iter().map(|one| one.as_str().map(str::to_owned)).collect());
-    strings.flatten().ok_or_else(|| format!("{member} is no array of strings: {json}"))
-}
-
-fn props(json: &Json, reserved: impl Fn(&str) -> bool) -> Props {
-    json.as_object().unwrap_or_default().iter().filter(|(name, _)| !reserved(name)).cloned().collect()
 }
 
 #[cfg(test)]

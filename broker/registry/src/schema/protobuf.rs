@@ -5,6 +5,8 @@
 
 mod built_in;
 mod compatibility;
+mod limits;
+mod literals;
 mod options;
 mod print;
 
@@ -15,6 +17,8 @@ use protox::file::{ChainFileResolver, File, FileResolver, GoogleFileResolver};
 use protox::prost_reflect::prost::Message;
 use protox::prost_reflect::prost_types::FileDescriptorProto;
 
+pub(super) use self::limits::check_limits;
+use self::literals::Form;
 use super::Named;
 
 /// The name of the schema's own file.
@@ -54,9 +58,18 @@ impl Schema {
 
     /// The text as Confluent's registry writes it. With `normal`, fields are sorted by number and types are named in full.
     pub fn canonical(&self, normal: bool) -> String {
+        self.text(normal, Form::Exact)
+    }
+
+    /// The text in [`Form::Legacy`].
+    pub(super) fn legacy_text(&self, normal: bool) -> String {
+        self.text(normal, Form::Legacy)
+    }
+
+    fn text(&self, normal: bool, form: Form) -> String {
         match normal {
-            true => print::file(&options::restored(self.own(), &self.written), true),
-            false => print::file(&self.written, false),
+            true => print::file(&options::restored(self.own(), &self.written), true, form),
+            false => print::file(&self.written, false, form),
         }
     }
 

@@ -31,3 +31,11 @@ fn metadata_alone_makes_a_version_of_the_latest_text() {
     let (_, answer) = registry.ask("POST", url, json!({ "ruleSet": { "domainRules": [] } }));
     assert_eq!([&answer["version"], &answer["metadata"]], [&json!(3), &metadata]);
 }
+
+#[test]
+fn the_server_names_its_cluster_and_version() {
+    let mut registry = Registry::default();
+    let request = tribunal_registry::Request::new("GET", "/v1/metadata/id", "", b"").unwrap();
+    assert!(registry.state.answer_in("abc", &request).unwrap().body.contains(r#""kafka-cluster":"abc""#));
+    assert_eq!(registry.get("/v1/metadata/version").1["version"], env!("CARGO_PKG_VERSION"));
+}

@@ -53,6 +53,7 @@ use serde::Serialize;
 use args::{Cli, Command, MessageFormat, OutputArgs, RunArgs, ValidateArgs};
 use lookup_args::NewArgs;
 use select::Selection;
+use tribunal_language::command::CommandLine;
 use tribunal_language::files::{FileError, LoadError};
 use tribunal_language::nearest::nearest;
 use tribunal_language::template;
@@ -205,7 +206,8 @@ fn new(args: &NewArgs) -> Exit {
     }
     match write_new(&path, &text) {
         Ok(()) => {
-            print(&format!("wrote {0}\nnext: tribunal run {0}\n", path.display()));
+            let next = CommandLine::new("run").path(&path).finish();
+            print(&format!("wrote {}\nnext: {next}\n", path.display()));
             Exit::AllHeld
         }
         Err(error) => {

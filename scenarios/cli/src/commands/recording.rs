@@ -8,6 +8,7 @@ use std::time::Instant;
 use serde::Serialize;
 use tribunal_common::Bug;
 use tribunal_contract::{Span, Time};
+use tribunal_language::command::CommandLine;
 use tribunal_live::{FAULTS, Judges, Origin, Script};
 use tribunal_reports::causal::ChainStep;
 use tribunal_reports::{FaultRecord, ReportError, ReportOptions, RunFolder, write_report};
@@ -68,7 +69,8 @@ pub(super) fn told(recording: &Recording, folder: &Path) -> String {
     let size = bytes as f64 / 1e6;
     let limit = if recording.is_full() { "; it has reached --record-limit, so the end is missing" } else { "" };
     let kept = if recording.whole_from() > 0 { " and dropped the oldest" } else { "" };
-    format!("recorded {events} events{kept}, {size:.1} MB: tribunal replay {} runs them again{limit}", folder.display())
+    let replay = CommandLine::new("replay").path(folder).finish();
+    format!("recorded {events} events{kept}, {size:.1} MB: {replay} runs them again{limit}")
 }
 
 /// The result of a replay.

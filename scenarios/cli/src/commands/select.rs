@@ -59,25 +59,25 @@ impl Selection {
         }
     }
 
-    fn requests(self, seeds: &SeedArgs, all: &mut Vec<RunRequest>) {
+    fn count(&self, seeds: &SeedArgs) -> u64 {
+        match self {
+            Selection::Scenario(scenario) if seeds.seed.is_none() => seeds.seeds.unwrap_or(scenario.seeds).count(),
+            _ => 1,
+        }
+    }
+
+    /// The `nth` run, from 0.
+    fn request(&self, seeds: &SeedArgs, nth: u64) -> RunRequest {
         match self {
             Selection::Plan(plan, path) => {
-                all.push(RunRequest { subject: Subject::Plan(plan, path), recorded: None, required: false });
+                RunRequest { subject: Subject::Plan(plan.clone(), path.clone()), recorded: None, required: false }
             }
             Selection::Scenario(scenario) => {
-                let own = scenario.seeds;
-                let chosen = match (seeds.seed, seeds.seeds) {
-                    (Some(seed), _) => vec![seed],
-                    (None, chosen) => chosen.unwrap_or(own).iter().collect(),
-                };
-                let Seeds { start, end } = own;
+                let Seeds { start, end } = scenario.seeds;
+                let seed = seeds.seed.unwrap_or(seeds.seeds.map_or(start, |chosen| chosen.start) + nth);
                 // The requirements of a scenario over its seeds apply if all of these are run.
                 let required = seeds.seed.is_none() && seeds.seeds.is_none_or(|s| s.start <= start && s.end >= end);
-                all.extend(chosen.into_iter().map(|seed| RunRequest {
-                    subject: Subject::Seed(scenario.clone(), seed),
-                    recorded: None,
-                    required,
-                }));
+                RunRequest { subject: Subject::Seed(scenario.clone(), seed), recorded: None, required }
             }
         }
     }
@@ -98,14 +98,16 @@ impl fmt::Display for Selection {
 }
 
 /// The number of seeds of a scenario that are run before the next scenario has its turn.
-const SEEDS_OF_A_TURN: usize = 50;
+const SEEDS_OF_A_TURN: u64 = 50;
+/// The maximum number of runs of one command. Their requests are all in memory.
+const MAX_RUNS: u64 = 10_000_000;
 
 /// The runs of the given files. Without files, those of all regressions and the catalog.
 pub(super) fn runs(paths: &[PathBuf], seeds: &SeedArgs) -> Result<Vec<RunRequest>, Wrong> {
     let files: Vec<Source> =
         if paths.is_empty() { files::regressions().chain(files::catalog()).collect() } else { files(paths)? };
     // The mistakes of all files are reported before anything runs.
-    let (mut requests, mut wrong, mut turns) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut selections, mut wrong) = (Vec::new(), Vec::new());
     for source in files {
         match Selection::of(source) {
             Ok(Selection::Scenario(scenario)) if !scenario.apps().is_empty() => {
@@ -113,23 +115,32 @@ pub(super) fn runs(paths: &[PathBuf], seeds: &SeedArgs) -> Result<Vec<RunRequest
                 let why = format!("{name} strikes the application `{app}`, which only its test has: run that test");
                 return Err(Wrong::Usage(why));
             }
-            Ok(selection) => {
-                let from = requests.len();
-                selection.requests(seeds, &mut requests);
-                turns.extend((0..requests.len() - from).map(|n| n / SEEDS_OF_A_TURN));
-            }
+            Ok(selection) => selections.push(selection),
             Err(mut diagnostics) => wrong.append(&mut diagnostics.0),
         }
     }
-    // Scenarios take turns, so that a find in one of them does not wait for all seeds of the earlier ones.
-    let mut in_turns: Vec<(usize, RunRequest)> = turns.into_iter().zip(requests).collect();
-    in_turns.sort_by_key(|(turn, _)| *turn);
-    let requests: Vec<RunRequest> = in_turns.into_iter().map(|(_, request)| request).collect();
-    match () {
-        () if !wrong.is_empty() => Err(Wrong::File(Diagnostics(wrong).into())),
-        () if requests.is_empty() => Err(Wrong::Nothing("there is nothing to run".into())),
-        () => Ok(requests),
+    if !wrong.is_empty() {
+        return Err(Wrong::File(Diagnostics(wrong).into()));
     }
+    let total = selections.iter().map(|selection| selection.count(seeds)).fold(0, u64::saturating_add);
+    if total == 0 {
+        return Err(Wrong::Nothing("there is nothing to run".into()));
+    }
+    if total > MAX_RUNS {
+        let help = "narrow --seeds, or search with `tribunal hunt`, which takes any range";
+        return Err(Wrong::Usage(format!("{total} runs are more than the limit of {MAX_RUNS}: {help}")));
+    }
+    // Scenarios take turns, so that a find in one of them does not wait for all seeds of the earlier ones.
+    let (mut requests, mut from) = (Vec::with_capacity(total as usize), 0);
+    while !selections.is_empty() {
+        let to = from + SEEDS_OF_A_TURN;
+        for selection in &selections {
+            requests.extend((from..to.min(selection.count(seeds))).map(|nth| selection.request(seeds, nth)));
+        }
+        selections.retain(|selection| selection.count(seeds) > to);
+        from = to;
+    }
+    Ok(requests)
 }
 
 /// The files of the paths, which may be files, folders or built-in names.

@@ -50,6 +50,9 @@ pub(super) fn sweep(args: &SweepArgs, world: Option<&dyn World>) -> Exit {
             seeds: args.seeds,
             scenario,
         };
+        if let Err(error) = request.runs() {
+            return complain(&select::Wrong::Usage(error.to_string()), args.output);
+        }
         match one(&request, args, world) {
             Ok(Exit::AllHeld) => {}
             Ok(other) => exit = other,

@@ -9,6 +9,7 @@ mod dock;
 mod explanations;
 mod hunts;
 mod idle_faults;
+mod inputs;
 mod live_faults;
 mod manual;
 mod markdown_links;

@@ -9,7 +9,7 @@ use tribunal_contract::Span;
 use super::Outbox;
 use crate::keys::{Context, Keys, Value, Visitor};
 use crate::nearest::suggestion;
-use crate::records::FileRecord;
+use crate::records::{Columns, FileRecord};
 use crate::units::{Rate, SizeRange, quote, read_int, read_str, read_word, word_value};
 
 /// Clients that write records to a topic, open loop: they send at their rate, however slow the brokers are.
@@ -73,7 +73,8 @@ pub struct Producer {
     pub outbox: Option<Outbox>,
     /// The text in the file that stands for a null value (a tombstone); none if no value is null.
     pub null_value: Option<String>,
-    /// A CSV file with the records; its path is relative to the scenario file.
+    /// A CSV file with the records; its path is relative to the scenario file. If the workload has `columns`, they follow
+    /// the path: see [`Producer::file_path`].
     pub file: Option<String>,
     /// In a plan: the checksum of the file, so that a changed file is noticed.
     pub file_checksum: Option<String>,
@@ -171,6 +172,11 @@ impl Default for Producer {
 }
 
 impl Producer {
+    /// The path of the CSV file.
+    pub fn file_path(&self) -> Option<&str> {
+        self.file.as_deref().map(|file| Columns::split(file).0)
+    }
+
     /// Whether the other settings allow idempotence, and if not, which one is to blame: its key, and what it must be.
     pub(crate) fn idempotence(&self) -> Result<(), (&'static str, &'static str)> {
         match self {
@@ -262,11 +268,19 @@ impl Keys for Producer {
             "Messages are in a table of the application's database until Kafka has them, such as { name = \"bank\" }.",
             &mut self.outbox,
         );
+        let mut path = self.file_path().map(str::to_owned);
+        let mut columns = self.file.as_deref().and_then(|file| Columns::split(file).1);
         v.key(
             "file",
             "A CSV file with the records, each sent once; header key,value,timestamp and, if wanted, headers.",
-            &mut self.file,
+            &mut path,
         );
+        v.key(
+            "columns",
+            "With `file`: its own names for `key`, `value`, `timestamp` and `headers`, and a `timestamp_format`.",
+            &mut columns,
+        );
+        self.file = path.map(|path| Columns::join(&path, columns.as_ref()));
         v.key(
             "null_value",
             "With `file`: the value that stands for null (a tombstone), such as \"NULL\" or \"\".",

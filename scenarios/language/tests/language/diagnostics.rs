@@ -307,7 +307,7 @@ fn help_follows_where_a_label_is_not_enough() {
 #[test]
 fn an_unreadable_value_is_one_mistake() {
     for wrong in [
-        "clock = { broker = \"any\", offset = \"8d\" }",
+        "clock = { broker = \"any\", offset = \"8y\" }",
         "clock = { broker = \"any\", drift_ppm = \"fast\" }",
         "slow_disk = { broker = \"any\", factor = \"much\" }\nfor = \"1s\"",
         "partition = { groups = [[\"broker 1\"], [\"producer 0\"]] }\nheal_after = \"1s\"",

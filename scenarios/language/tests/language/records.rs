@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::PathBuf;
 
-use tribunal_language::{Scenario, Workload};
+use tribunal_language::plan::Plan;
+use tribunal_language::{FileRecord, Scenario, Source, Workload};
 
 /// Loads a scenario in a folder of its own, beside a file of records.
 fn load(test: &str, csv: &str, more: &str) -> Result<Scenario, String> {
@@ -57,4 +58,50 @@ fn a_partitioner_by_key_needs_keys() {
 fn a_run_is_as_long_as_its_file() {
     let scenario = load("long", ROWS, "start = \"28s\"\nrate = \"1/s\"\n").unwrap();
     assert_eq!(format!("{:?}", scenario.duration), "31s");
+}
+
+fn records(workloads: &[Workload]) -> Vec<FileRecord> {
+    let Workload::Producer(producer) = &workloads[0] else { unreachable!("it is a producer") };
+    producer.records.to_vec()
+}
+
+#[test]
+fn spreadsheet_forms_give_the_same_records() {
+    let read = |csv: &str| records(&load("forms", csv, "").unwrap().workloads);
+    for csv in [
+        ROWS.replace(',', ";"),
+        ROWS.replace(',', "\t"),
+        ROWS.replace(',', ", ").replace(" b,", " \"b\","),
+        ROWS.replace("key,value", "\u{feff}Key,VALUE"),
+        ROWS.replace('\n', ",note\r\n"),
+        ROWS.replace('\n', ",\n"),
+        ROWS.replace("0\n", "0,\n"),
+        ROWS.replace('\n', "\n\n,,\n  \n"),
+        format!("Clicks, by key\n\n{ROWS}"),
+        format!("sep=:\n{}", ROWS.replace(',', ":")),
+        ROWS.replace("1500", "1970-01-01 00:00:01.5"),
+    ] {
+        assert_eq!(read(&csv), read(ROWS), "{csv}");
+    }
+    assert_eq!(read(&ROWS.replace(",a,", ", a,"))[0].value.as_deref(), Some(" a"));
+    let said = load("forms", "Title\r\nkey;value;timestamp\r\n\r\na;b;soon\r\n", "").unwrap_err();
+    assert!(said.contains("clicks.csv:4:5"), "{said}");
+}
+
+#[test]
+fn day_and_month_are_never_guessed() {
+    let load = |rows: &str| load("dates", &format!("key,value,timestamp\na,b,02/01/1970\n{rows}"), "");
+    let first_day = |rows| records(&load(rows).unwrap().workloads)[0].timestamp_ms / 86_400_000;
+    assert_eq!([first_day("a,b,13/01/1970"), first_day("a,b,02/13/1970")], [1, 31]);
+    assert!(load("").unwrap_err().contains("ambiguous"));
+    assert!(load("a,b,13/01/1970\na,b,02/13/1970").is_err());
+}
+
+#[test]
+fn own_column_names_survive_in_plans() {
+    let columns = r#"columns = { key = "", value = "Page", timestamp = "At", timestamp_format = "%s" }"#;
+    let scenario = load("columns", "At;User;Page\n1772446523;u;home\n", columns).unwrap();
+    let plan = Plan::parse(Source::new("plan.toml", Plan::generate(&scenario, 0).to_toml())).unwrap();
+    let record = FileRecord { key: None, value: Some("home".into()), timestamp_ms: 1_772_446_523_000, headers: vec![] };
+    assert_eq!(records(&plan.workloads), [record]);
 }

@@ -53,7 +53,7 @@ impl Template {
         // The scenario is saved in another folder.
         for (index, workload) in given.plan.workloads.iter().enumerate() {
             if let Workload::Producer(producer) = workload
-                && let Some(file) = &producer.file
+                && let Some(file) = producer.file_path()
             {
                 document["workload"][index]["file"] = value(file);
             }

@@ -174,7 +174,9 @@ impl<'r> Gathered<'r> {
         self.latest_is_violation = !matches!(run.verdict, Verdict::Held | Verdict::Inconclusive);
         RunFolder::open(folder)?.link_latest(self.out)?;
         if run.report.is_some() {
-            self.summary.report = Some(self.out.join("latest").join("report.html"));
+            let latest = self.out.join("latest");
+            self.summary.report =
+                if latest.is_symlink() { Some(latest.join("report.html")) } else { run.report.clone() };
         }
         Ok(())
     }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::depth::MAX_DEPTH;
 use super::{Field, Named, Primitive, Schema, Shape, Type};
+use crate::schema::MAX_DIFFERENCES;
 
 /// The largest number of comparisons of types, fields and symbols. Only unions of many types need more than the schemas have,
 /// and unions inside each other could keep the registry from other requests for hours.
@@ -17,6 +18,8 @@ struct Comparison<'a> {
     steps: usize,
     depth: usize,
     is_too_deep: bool,
+    /// Whether a union's branch is being tried, so that nobody reads the differences.
+    is_trial: bool,
     /// Pairs of named types that are being compared or have been: a recursive type is as compatible as the rest of it.
     seen: BTreeSet<(usize, usize)>,
     /// The same pairs in the order in which they were met.
@@ -66,8 +69,18 @@ impl Schema {
     /// The reasons that this schema cannot read what `writer` wrote. None if it can.
     pub(crate) fn differences(&self, writer: &Schema) -> Vec<Difference> {
         let (seen, met, path, found) = (BTreeSet::new(), Vec::new(), Vec::new(), Vec::new());
-        let mut comparison =
-            Comparison { reader: self, writer, steps: 0, depth: 0, is_too_deep: false, seen, met, path, found };
+        let mut comparison = Comparison {
+            reader: self,
+            writer,
+            steps: 0,
+            depth: 0,
+            is_too_deep: false,
+            is_trial: false,
+            seen,
+            met,
+            path,
+            found,
+        };
         comparison.compare(&self.root, &writer.root);
         if comparison.is_too_deep {
             comparison.found.clear();
@@ -82,9 +95,14 @@ impl Schema {
 
 impl Comparison<'_> {
     fn differ(&mut self, kind: &'static str, info: String) {
-        let path = self.path.iter().map(|part| format!("/{part}")).collect::<String>();
+        self.steps += info.len() / 256;
+        if self.found.len() == MAX_DIFFERENCES {
+            return;
+        }
+        let parts = if self.is_trial { &[][..] } else { &self.path };
+        let path = parts.iter().map(|part| format!("/{part}")).collect::<String>();
         let path = if path.is_empty() { "/".to_owned() } else { path };
-        self.found.push(Difference { kind, path, info });
+        self.found.push(Difference { kind, path, info: format!("{info:.10000}") });
     }
 
     fn at(&mut self, place: impl ToString, what: impl FnOnce(&mut Self)) {
@@ -96,7 +114,9 @@ impl Comparison<'_> {
     /// Whether a pair of types is compatible, without a report.
     fn fits(&mut self, reader: &Type, writer: &Type) -> bool {
         let (found, met) = (std::mem::take(&mut self.found), self.met.len());
+        let was_trial = std::mem::replace(&mut self.is_trial, true);
         self.compare(reader, writer);
+        self.is_trial = was_trial;
         let fits = std::mem::replace(&mut self.found, found).is_empty();
         if !fits {
             self.met.drain(met..).for_each(|pair| _ = self.seen.remove(&pair));
@@ -156,6 +176,7 @@ impl Comparison<'_> {
     fn compare_named(&mut self, reader: usize, writer: usize) {
         let (schemas, places) = ((self.reader, self.writer), (reader, writer));
         let (reader, writer): (&Named, &Named) = (&schemas.0.named[places.0], &schemas.1.named[places.1]);
+        self.steps += reader.aliases.len() / 8;
         if reader.name.name != writer.name.name && !reader.aliases.contains(&writer.name) {
             self.at("name", |at| at.differ("NAME_MISMATCH", format!("expected: {}", writer.name.full())));
         }
@@ -175,7 +196,7 @@ impl Comparison<'_> {
                 }
             }
             (Shape::Record { fields, .. }, Shape::Record { fields: wrote, .. }) => {
-                self.steps += wrote.len();
+                self.steps += wrote.len().max(fields.iter().map(|field| 1 + field.aliases.len()).sum());
                 let wrote: BTreeMap<&String, &Field> = wrote.iter().map(|field| (&field.name, field)).collect();
                 for (place, field) in fields.iter().enumerate() {
                     let source = core::iter::once(&field.name).chain(&field.aliases).find_map(|name| wrote.get(name));

@@ -1,5 +1,7 @@
 //! Whether the default values of fields fit their types.
 
+use std::collections::BTreeMap;
+
 use super::{Primitive, Schema, Shape, Type};
 use crate::json::Json;
 
@@ -13,7 +15,10 @@ impl Schema {
         for named in &self.named[self.foreign..] {
             let Shape::Record { fields, .. } = &named.shape else { continue };
             for field in fields {
+                // The parser has checked floating-point numbers in quotes.
+                let is_float = matches!(field.kind, Type::Primitive(Primitive::Float | Primitive::Double, _));
                 if let Some(default) = &field.default
+                    && !(is_float && default.as_str().is_some())
                     && !self.accepts(&field.kind, default, &mut steps)
                 {
                     if steps > MAX_STEPS {
@@ -49,10 +54,12 @@ impl Schema {
             }
             (Type::Union(branches), value) => branches.iter().any(|branch| self.accepts(branch, value, steps)),
             (Type::Named(index), value) => match (&self.named[*index].shape, value) {
-                (Shape::Enum { symbols, .. }, Json::String(value)) => symbols.contains(value),
-                (Shape::Fixed(_), Json::String(_)) => true,
-                (Shape::Record { fields, .. }, Json::Object(_)) => {
-                    fields.iter().all(|field| match value.get(&field.name) {
+                // Java does not look the symbol up either.
+                (Shape::Enum { .. } | Shape::Fixed(_), Json::String(_)) => true,
+                (Shape::Record { fields, .. }, Json::Object(members)) => {
+                    *steps += (fields.len() + members.len()) / 8;
+                    let members: BTreeMap<_, _> = members.iter().map(|(name, value)| (name, value)).collect();
+                    fields.iter().all(|field| match members.get(&field.name) {
                         Some(value) => self.accepts(&field.kind, value, steps),
                         // That default is checked on its own. Following it would not end in a recursive record.
                         None => field.default.is_some(),

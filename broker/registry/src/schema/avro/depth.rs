@@ -11,6 +11,16 @@ use crate::json::Json;
 pub(super) const MAX_DEPTH: usize = 250;
 
 impl Schema {
+    /// The canonical text defines each type at its first use, which may nest it deeper than the parser reads.
+    pub(super) fn check_canonical_depth(&self) -> Result<(), String> {
+        if self.is_within(&self.root, MAX_DEPTH, &mut (0..self.foreign).collect())
+            && Json::parse(&self.canonical(false)).is_ok()
+        {
+            return Ok(());
+        }
+        Err("too many types are inside each other: define each type before its first use".into())
+    }
+
     /// A type with the definitions of all named types inside it.
     pub(super) fn spelled_out(&self, kind: &Type) -> Result<Json, String> {
         if !self.is_within(kind, MAX_DEPTH, &mut BTreeSet::new()) {

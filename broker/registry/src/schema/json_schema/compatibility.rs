@@ -5,14 +5,19 @@
 //! to a closed one, and removed only from an open one.
 
 mod content;
+mod cost;
 mod sentence;
+mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::content::{Array, Object};
+use self::values::{above, below, has_all, limit, numbers, strings};
+use super::references::{Resolver, address};
 use super::shape::{Criterion, Kind, Part, Shape};
 use super::{Place, Schema};
 use crate::json::Json;
+use crate::schema::MAX_DIFFERENCES;
 
 /// A change that may make an old document invalid.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,27 +33,41 @@ type Differences = Vec<Difference>;
 const MAX_STEPS: usize = 200_000;
 /// The largest number of schemas inside each other, references followed. It keeps the stack small.
 const MAX_DEPTH: usize = 150;
+/// The number of characters after which a reported path is cut.
+const MAX_PATH: usize = 1_000;
 const TOO_COMPLEX: &str = "TOO_COMPLEX";
 
 /// The schemas of a pair by their addresses and kinds, and which of the two documents the first one is in.
 type Pair = ((usize, u8), (usize, u8), bool);
 
 struct Comparison<'a> {
-    old: &'a Schema,
-    new: &'a Schema,
+    old: &'a Resolver<'a>,
+    new: &'a Resolver<'a>,
     /// Whether `old` and `new` are exchanged, as inside `not`.
     turned: bool,
     /// The result for each pair. A pair that is being compared counts as compatible, so that recursion ends.
     known: BTreeMap<Pair, Differences>,
     depth: usize,
     steps: usize,
+    /// The work so far, see [`cost`].
+    work: usize,
 }
 
 impl Schema {
     /// The changes from `old` to this schema that may make an old document invalid.
     pub(crate) fn differences(&self, old: &Schema) -> Differences {
-        let mut comparison = Comparison { old, new: self, turned: false, known: BTreeMap::new(), depth: 0, steps: 0 };
-        comparison.schemas(Some(old.root()), Some(self.root()))
+        let (before, after) = (Resolver::new(old), Resolver::new(self));
+        let mut comparison = Comparison {
+            old: &before,
+            new: &after,
+            turned: false,
+            known: BTreeMap::new(),
+            depth: 0,
+            steps: 0,
+            work: 0,
+        };
+        let found = comparison.schemas(Some(old.root()), Some(self.root()));
+        if comparison.work > cost::MAX_WORK { one(TOO_COMPLEX) } else { found }
     }
 }
 
@@ -59,52 +78,51 @@ fn one(kind: &'static str) -> Differences {
 fn at(path: &str, mut found: Differences) -> Differences {
     for difference in &mut found {
         difference.path = match difference.path.as_str() {
-            "" => path.to_owned(),
-            below => format!("{path}/{below}"),
+            "" => format!("{path:.MAX_PATH$}"),
+            below => format!("{path:.MAX_PATH$}/{below:.MAX_PATH$}"),
         };
     }
     found
 }
 
-/// Compares a limit. `tighter` says whether the second value permits less than the first one.
-fn limit(old: &Json, new: &Json, name: &str, kinds: [&'static str; 2], tighter: fn(f64, f64) -> bool) -> Differences {
-    let value = |json: &Json| match json.get(name) {
-        Some(Json::Number(number)) => number.as_f64(),
-        _ => None,
-    };
-    match (value(old), value(new)) {
-        (None, Some(_)) => at(name, one(kinds[0])),
-        (Some(old), Some(new)) if tighter(old, new) => at(name, one(kinds[1])),
-        _ => Vec::new(),
-    }
-}
-
-fn below(old: f64, new: f64) -> bool {
-    new < old
-}
-
-fn above(old: f64, new: f64) -> bool {
-    new > old
-}
-
 impl<'a> Comparison<'a> {
+    /// Counts work, and returns whether a limit is exceeded. After that, no cost is computed any more.
+    fn exceeds(&mut self, cost: impl FnOnce() -> usize) -> bool {
+        if self.steps > MAX_STEPS || self.work > cost::MAX_WORK {
+            return true;
+        }
+        self.work += cost();
+        self.work > cost::MAX_WORK
+    }
+
+    /// The shape of a part, once its references are followed. `None` beyond the limits.
+    fn shape(&mut self, schema: &Resolver<'a>, part: &Part<'a>) -> Option<Shape<'a>> {
+        match part {
+            Part::Place(place) => {
+                let place = schema.resolve(*place).unwrap_or(*place);
+                (!self.exceeds(|| cost::shape(place.json))).then(|| Shape::of(place))
+            }
+            Part::Shape(shape) => (!self.exceeds(|| cost::shape(shape.place.json))).then(|| shape.clone()),
+        }
+    }
+
+    fn is_any(&mut self, schema: &Resolver<'a>, place: Place<'a>) -> bool {
+        self.shape(schema, &Part::Place(place)).is_some_and(|shape| matches!(shape.kind, Kind::Any))
+    }
+
     fn schemas(&mut self, old: Option<Place<'a>>, new: Option<Place<'a>>) -> Differences {
         match (old, new) {
-            (Some(old), Some(new)) => self.shapes(&self.old.shape(old), &self.new.shape(new)),
+            (Some(old), Some(new)) => self.parts(&Part::Place(old), &Part::Place(new)),
             (None, Some(_)) => one("SCHEMA_ADDED"),
             (_, None) => Vec::new(),
         }
     }
 
     fn parts(&mut self, old: &Part<'a>, new: &Part<'a>) -> Differences {
-        if self.steps > MAX_STEPS {
-            return one(TOO_COMPLEX);
+        match (self.shape(self.old, old), self.shape(self.new, new)) {
+            (Some(old), Some(new)) => self.shapes(&old, &new),
+            _ => one(TOO_COMPLEX),
         }
-        let shape = |schema: &'a Schema, part: &Part<'a>| match part {
-            Part::Place(place) => schema.shape(*place),
-            Part::Shape(shape) => shape.clone(),
-        };
-        self.shapes(&shape(self.old, old), &shape(self.new, new))
     }
 
     fn shapes(&mut self, old: &Shape<'a>, new: &Shape<'a>) -> Differences {
@@ -112,16 +130,23 @@ impl<'a> Comparison<'a> {
         if self.depth == MAX_DEPTH || self.steps > MAX_STEPS {
             return one(TOO_COMPLEX);
         }
-        let key = |shape: &Shape<'a>| (std::ptr::from_ref(shape.place.json).addr(), shape.tag());
+        let key = |shape: &Shape<'a>| (address(shape.place.json), shape.tag());
         let pair = (key(old), key(new), self.turned);
-        if let Some(found) = self.known.get(&pair) {
-            return found.clone();
+        if !self.known.contains_key(&pair) {
+            if self.exceeds(|| cost::keywords(old.place.json) + cost::keywords(new.place.json)) {
+                return one(TOO_COMPLEX);
+            }
+            self.known.insert(pair, Vec::new());
+            self.depth += 1;
+            let mut found = self.kinds(old, new);
+            self.depth -= 1;
+            // Shared references can double the number of paths to a difference at each level.
+            found.truncate(MAX_DIFFERENCES);
+            found.shrink_to_fit();
+            self.known.insert(pair, found);
         }
-        self.known.insert(pair, Vec::new());
-        self.depth += 1;
-        let found = self.kinds(old, new);
-        self.depth -= 1;
-        self.known.insert(pair, found.clone());
+        let found = self.known[&pair].clone();
+        self.work += found.iter().map(|difference| cost::VALUE + difference.path.len()).sum::<usize>();
         found
     }
 
@@ -187,6 +212,13 @@ impl<'a> Comparison<'a> {
         (was, olds): (Criterion, Vec<Part<'a>>),
         (is, news): (Criterion, Vec<Part<'a>>),
     ) -> Differences {
+        let size = |part: &Part<'a>| match part {
+            Part::Place(place) => cost::size(place.json, u8::MAX),
+            Part::Shape(_) => cost::VALUE,
+        };
+        if self.exceeds(|| olds.iter().chain(&news).map(size).sum()) {
+            return one(TOO_COMPLEX);
+        }
         let (olds, news) = (distinct(olds), distinct(news));
         if olds.len().saturating_mul(news.len()) > MAX_STEPS {
             return one(TOO_COMPLEX);
@@ -239,6 +271,7 @@ impl<'a> Comparison<'a> {
                 (None, None) => Vec::new(),
             };
             found.extend(at(&format!("properties/{name}"), differences));
+            found.truncate(MAX_DIFFERENCES);
         }
         found.extend(at("dependencies", self.dependencies(old, new)));
         let kinds = ["ADDITIONAL_PROPERTIES_REMOVED", "ADDITIONAL_PROPERTIES_NARROWED"];
@@ -254,7 +287,7 @@ impl<'a> Comparison<'a> {
     /// Counts the search for a pattern that covers `name`. Returns whether there have been too many comparisons.
     fn is_exhausted_by(&mut self, name: &str, object: &Object<'_>) -> bool {
         self.steps = self.steps.saturating_add(object.patterns.len().saturating_mul(1 + name.len() / 4));
-        self.steps > MAX_STEPS
+        self.exceeds(|| object.cost_of_covering(name))
     }
 
     fn removed(&mut self, name: &str, old: Place<'a>, after: &Object<'a>) -> Differences {
@@ -281,7 +314,7 @@ impl<'a> Comparison<'a> {
         let has_default = new.json.get("default").is_some();
         if before.is_open() {
             return match (after.requires(name), has_default) {
-                _ if matches!(self.new.shape(new).kind, Kind::Any) => Vec::new(),
+                _ if self.is_any(self.new, new) => Vec::new(),
                 (true, true) => one("REQUIRED_PROPERTY_WITH_DEFAULT_ADDED_TO_OPEN_CONTENT_MODEL"),
                 (true, false) => one("REQUIRED_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL"),
                 (false, _) => one("OPTIONAL_PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL"),
@@ -343,9 +376,8 @@ impl<'a> Comparison<'a> {
     }
 
     fn unevaluated(&mut self, old: Option<Place<'a>>, new: Option<Place<'a>>, kinds: [&'static str; 2]) -> Differences {
-        let is_any = |schema: &'a Schema, place: Place<'a>| matches!(schema.shape(place).kind, Kind::Any);
         match (old, new) {
-            (Some(old), Some(new)) if is_any(self.old, old) && !is_any(self.new, new) => {
+            (Some(old), Some(new)) if self.is_any(self.old, old) && !self.is_any(self.new, new) => {
                 one(kinds[usize::from(*new.json != Json::Bool(false))])
             }
             _ => self.additional(old, new, kinds),
@@ -369,9 +401,9 @@ impl<'a> Comparison<'a> {
                     None if *old.json == Json::Bool(false) => Vec::new(),
                     None => one("ITEM_REMOVED_FROM_CLOSED_CONTENT_MODEL"),
                 },
-                (None, Some(new)) if before.is_open() => match self.new.shape(*new).kind {
-                    Kind::Any => Vec::new(),
-                    _ => one("ITEM_ADDED_TO_OPEN_CONTENT_MODEL"),
+                (None, Some(new)) if before.is_open() => match self.is_any(self.new, *new) {
+                    true => Vec::new(),
+                    false => one("ITEM_ADDED_TO_OPEN_CONTENT_MODEL"),
                 },
                 (None, Some(new)) => match before.covering() {
                     Some(covering) => {
@@ -406,6 +438,10 @@ impl<'a> Comparison<'a> {
 
 /// Finds a partner for `old`, if need be by giving others a new one. Returns whether there is one.
 fn assign(old: usize, edges: &[Vec<usize>], taken: &mut [Option<usize>], tried: &mut BTreeSet<usize>) -> bool {
+    if let Some(&free) = edges[old].iter().find(|new| taken[**new].is_none()) {
+        taken[free] = Some(old);
+        return true;
+    }
     for &new in &edges[old] {
         if tried.insert(new) && taken[new].is_none_or(|other| assign(other, edges, taken, tried)) {
             taken[new] = Some(old);
@@ -419,44 +455,9 @@ fn assign(old: usize, edges: &[Vec<usize>], taken: &mut [Option<usize>], tried: 
 fn distinct(parts: Vec<Part<'_>>) -> Vec<Part<'_>> {
     let key = |part: &Part<'_>| match part {
         Part::Place(place) => (place.json.sorted().to_string(), None),
-        Part::Shape(shape) => (shape.place.json.sorted().to_string(), Some(shape.tag())),
+        // Implied parts all belong to one schema.
+        Part::Shape(shape) => (String::new(), Some(shape.tag())),
     };
     let mut seen = BTreeSet::new();
     parts.into_iter().filter(|part| seen.insert(key(part))).collect()
-}
-
-/// Whether `set` has each value of `of`.
-fn has_all(set: &[Json], of: &[Json]) -> bool {
-    let set: BTreeSet<String> = set.iter().map(Json::to_string).collect();
-    of.iter().all(|value| set.contains(&value.to_string()))
-}
-
-fn strings(old: &Json, new: &Json) -> Differences {
-    let mut found = limit(old, new, "maxLength", ["MAX_LENGTH_ADDED", "MAX_LENGTH_DECREASED"], below);
-    found.extend(limit(old, new, "minLength", ["MIN_LENGTH_ADDED", "MIN_LENGTH_INCREASED"], above));
-    found.extend(match (old.get("pattern"), new.get("pattern")) {
-        (None, Some(_)) => at("pattern", one("PATTERN_ADDED")),
-        (Some(old), Some(new)) if old != new => at("pattern", one("PATTERN_CHANGED")),
-        _ => Vec::new(),
-    });
-    found
-}
-
-fn numbers(old: &Json, new: &Json) -> Differences {
-    let mut found = limit(old, new, "maximum", ["MAXIMUM_ADDED", "MAXIMUM_DECREASED"], below);
-    found.extend(limit(old, new, "minimum", ["MINIMUM_ADDED", "MINIMUM_INCREASED"], above));
-    let kinds = ["EXCLUSIVE_MAXIMUM_ADDED", "EXCLUSIVE_MAXIMUM_DECREASED"];
-    found.extend(limit(old, new, "exclusiveMaximum", kinds, below));
-    let kinds = ["EXCLUSIVE_MINIMUM_ADDED", "EXCLUSIVE_MINIMUM_INCREASED"];
-    found.extend(limit(old, new, "exclusiveMinimum", kinds, above));
-    let divides = |part: f64, whole: f64| part != 0.0 && ((whole / part).round() - whole / part).abs() < 1e-9;
-    let value = |json: &Json| json.get("multipleOf").and_then(|value| value.to_string().parse::<f64>().ok());
-    found.extend(match (value(old), value(new)) {
-        (None, Some(_)) => at("multipleOf", one("MULTIPLE_OF_ADDED")),
-        (Some(old), Some(new)) if divides(new, old) => Vec::new(),
-        (Some(old), Some(new)) if divides(old, new) => at("multipleOf", one("MULTIPLE_OF_EXPANDED")),
-        (Some(_), Some(_)) => at("multipleOf", one("MULTIPLE_OF_CHANGED")),
-        _ => Vec::new(),
-    });
-    found
 }

@@ -10,6 +10,7 @@ use protox::prost_reflect::prost_types::{DescriptorProto, FieldDescriptorProto};
 
 use super::Schema;
 use super::print::is_map_entry;
+use crate::schema::MAX_DIFFERENCES;
 
 /// A change that breaks a reader.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,6 +65,7 @@ impl Schema {
             comparison.found.clear();
             comparison.differ("TOO_COMPLEX");
         }
+        comparison.found.truncate(MAX_DIFFERENCES);
         comparison.found
     }
 
@@ -90,7 +92,9 @@ impl Schema {
 
 impl Comparison<'_> {
     fn differ(&mut self, kind: &'static str) {
-        self.found.push(Difference { kind, path: self.path.join("/") });
+        // Later differences are only counted.
+        let path = if self.found.len() < MAX_DIFFERENCES { self.path.join("/") } else { String::new() };
+        self.found.push(Difference { kind, path });
     }
 
     fn at(&mut self, place: impl ToString, what: impl FnOnce(&mut Self)) {

@@ -1,6 +1,6 @@
 //! The text of a Protobuf file, in the layout of Confluent's registry. No crate writes `.proto` files.
 
-use std::fmt::Write;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protox::prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use protox::prost_reflect::prost_types::{
@@ -8,24 +8,27 @@ use protox::prost_reflect::prost_types::{
     UninterpretedOption,
 };
 
-/// The number after the largest field number.
-const MAX_FIELD: i32 = 1 << 29;
+use super::literals::{Form, Setting, file_options, interpreted};
+
+/// The largest field number.
+const MAX_FIELD: i32 = (1 << 29) - 1;
+
+/// The messages that are declared beside a field, by name.
+type Scope<'a> = BTreeMap<&'a str, &'a DescriptorProto>;
 
 struct Printer<'a> {
     out: String,
     depth: usize,
     normal: bool,
+    form: Form,
     file: &'a FileDescriptorProto,
 }
 
-pub(super) fn file(file: &FileDescriptorProto, normal: bool) -> String {
-    let mut printer = Printer { out: String::new(), depth: 0, normal, file };
+pub(super) fn file(file: &FileDescriptorProto, normal: bool, form: Form) -> String {
+    let mut printer = Printer { out: String::new(), depth: 0, normal, form, file };
     printer.file();
     printer.out
 }
-
-/// An option and its value as text.
-type Setting = (String, String);
 
 impl Printer<'_> {
     fn line(&mut self, text: &str) {
@@ -75,17 +78,27 @@ impl Printer<'_> {
         if !file.dependency.is_empty() {
             self.out.push('\n');
             let is_public = |index: usize| file.public_dependency.contains(&(index as i32));
-            let mut imports: Vec<(bool, &String)> =
-                file.dependency.iter().enumerate().map(|(index, import)| (is_public(index), import)).collect();
+            let is_weak = |index: usize| self.form == Form::Exact && file.weak_dependency.contains(&(index as i32));
+            let modifier = |index| {
+                if is_public(index) {
+                    "public "
+                } else if is_weak(index) {
+                    "weak "
+                } else {
+                    ""
+                }
+            };
+            let mut imports: Vec<(&str, &String)> =
+                file.dependency.iter().enumerate().map(|(index, import)| (modifier(index), import)).collect();
             if self.normal {
                 imports.sort();
             }
-            imports.sort_by_key(|(is_public, _)| *is_public);
-            for (is_public, import) in imports {
-                self.line(&format!("import {}\"{import}\";", if is_public { "public " } else { "" }));
+            imports.sort_by_key(|(modifier, _)| *modifier);
+            for (modifier, import) in imports {
+                self.line(&format!("import {modifier}{};", self.form.quoted(import.as_bytes())));
             }
         }
-        let options = file_options(file);
+        let options = file_options(file, self.form);
         if !options.is_empty() {
             self.out.push('\n');
         }
@@ -93,16 +106,25 @@ impl Printer<'_> {
         if !file.message_type.is_empty() || !file.enum_type.is_empty() {
             self.out.push('\n');
         }
-        file.message_type.iter().for_each(|message| self.message(message));
+        let groups = groups(file.extension.iter().filter(|_| self.form == Form::Exact));
+        file.message_type.iter().filter(|one| !groups.contains(one.name())).for_each(|message| self.message(message));
         file.enum_type.iter().for_each(|one| self.enumeration(one));
         if !file.extension.is_empty() {
             self.out.push('\n');
         }
-        self.extensions(&file.extension);
+        self.extensions(&file.extension, &by_name(&file.message_type));
         if !file.service.is_empty() {
             self.out.push('\n');
         }
         file.service.iter().for_each(|service| self.service(service));
+    }
+
+    /// The options of a declaration that has none in [`Form::Legacy`].
+    fn settings(&self, known: &[(&str, Option<String>)], written: &[UninterpretedOption]) -> Vec<Setting> {
+        match self.form {
+            Form::Exact => interpreted(known).into_iter().chain(self.form.written(written)).collect(),
+            Form::Legacy => Vec::new(),
+        }
     }
 
     fn options(&mut self, mut options: Vec<Setting>) {
@@ -119,14 +141,19 @@ impl Printer<'_> {
     }
 
     fn body(&mut self, message: &DescriptorProto) {
-        let ranges = message.reserved_range.iter().map(|range| (range.start(), range.end()));
-        self.reserved(ranges.collect(), &message.reserved_name);
+        let mut scope = by_name(&message.nested_type);
+        let spells_entries = self.form == Form::Exact && !self.normal && entries_shift_indexes(message);
+        scope.retain(|_, one| !(spells_entries && is_map_entry(one)));
+        let ranges = message.reserved_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
+        self.reserved(ranges.collect(), MAX_FIELD, &message.reserved_name);
         let options = message.options.as_ref().map(|options| {
             let mut found = interpreted(&[
                 ("deprecated", options.deprecated.map(|value| value.to_string())),
                 ("message_set_wire_format", options.message_set_wire_format.map(|value| value.to_string())),
+                ("map_entry", options.map_entry.filter(|is| *is).map(|value| value.to_string())),
+                ("no_standard_descriptor_accessor", self.form.exact(options.no_standard_descriptor_accessor)),
             ]);
-            found.extend(options.uninterpreted_option.iter().map(written));
+            found.extend(self.form.written(&options.uninterpreted_option));
             found
         });
         self.options(options.unwrap_or_default());
@@ -142,36 +169,42 @@ impl Printer<'_> {
         if !plain.is_empty() {
             self.gap();
         }
-        plain.iter().for_each(|field| self.field(field, message, false));
-        let mut oneofs: Vec<(usize, Vec<&FieldDescriptorProto>)> = (0..message.oneof_decl.len())
-            .map(|index| (index, chosen.iter().copied().filter(|field| choice(field) == Some(index)).collect()))
-            .filter(|(_, fields): &(usize, Vec<_>)| !fields.is_empty())
-            .collect();
+        plain.iter().for_each(|field| self.field(field, &scope, false));
+        let mut members = vec![Vec::new(); message.oneof_decl.len()];
+        for field in chosen {
+            if let Some(members) = choice(field).and_then(|index| members.get_mut(index)) {
+                members.push(field);
+            }
+        }
+        let mut oneofs: Vec<_> =
+            message.oneof_decl.iter().zip(members).filter(|(_, fields)| !fields.is_empty()).collect();
         if self.normal {
             oneofs.sort_by_key(|(_, fields)| fields[0].number());
         }
         if !oneofs.is_empty() {
             self.gap();
         }
-        for (index, fields) in oneofs {
-            self.block(&format!("oneof {}", message.oneof_decl[index].name()), |at| {
-                fields.iter().for_each(|field| at.field(field, message, true));
+        for (oneof, fields) in oneofs {
+            self.block(&format!("oneof {}", oneof.name()), |at| {
+                at.options(oneof.options.iter().flat_map(|own| at.settings(&[], &own.uninterpreted_option)).collect());
+                fields.iter().for_each(|field| at.field(field, &scope, true));
             });
         }
         if !message.extension_range.is_empty() {
             self.gap();
             for range in &message.extension_range {
-                self.line(&format!("extensions {};", span((range.start(), range.end()))));
+                let options = range.options.iter().flat_map(|own| self.settings(&[], &own.uninterpreted_option));
+                let numbers = span((range.start(), range.end().saturating_sub(1)), MAX_FIELD);
+                self.line(&format!("extensions {numbers}{};", self.inline(options.collect())));
             }
         }
         if !message.extension.is_empty() {
             self.gap();
         }
-        self.extensions(&message.extension);
-        let is_group = |name: &str| {
-            message.field.iter().any(|field| field.r#type() == Type::Group && last(field.type_name()) == name)
-        };
-        let is_written = |one: &&DescriptorProto| !is_map_entry(one) && !is_group(one.name());
+        self.extensions(&message.extension, &scope);
+        let groups = groups(message.field.iter().chain(message.extension.iter().filter(|_| self.form == Form::Exact)));
+        let is_written =
+            |one: &&DescriptorProto| (spells_entries || !is_map_entry(one)) && !groups.contains(one.name());
         let nested: Vec<&DescriptorProto> = message.nested_type.iter().filter(is_written).collect();
         if !nested.is_empty() || !message.enum_type.is_empty() {
             self.gap();
@@ -180,8 +213,8 @@ impl Printer<'_> {
         message.enum_type.iter().for_each(|one| self.enumeration(one));
     }
 
-    fn field(&mut self, field: &FieldDescriptorProto, message: &DescriptorProto, in_oneof: bool) {
-        let nested = |name: &str| message.nested_type.iter().find(|one| one.name() == last(name));
+    fn field(&mut self, field: &FieldDescriptorProto, scope: &Scope<'_>, in_oneof: bool) {
+        let nested = |name: &str| scope.get(last(name)).copied();
         let mut label = match field.label() {
             _ if in_oneof => "",
             Label::Repeated => "repeated ",
@@ -189,38 +222,48 @@ impl Printer<'_> {
             Label::Optional if !self.is_proto3() || field.proto3_optional() => "optional ",
             Label::Optional => "",
         };
-        let kind = match nested(field.type_name()).filter(|one| is_map_entry(one)) {
+        let kind = match nested(field.type_name()).filter(|one| is_entry_of(field, one)) {
             Some(entry) if entry.field.len() == 2 => {
                 label = "";
                 format!("map<{}, {}>", type_name(&entry.field[0]), type_name(&entry.field[1]))
             }
             _ => type_name(field),
         };
+        let mut options = field.options.as_ref().map_or_else(Vec::new, |options| {
+            let mut found = interpreted(&[
+                ("packed", options.packed.map(|value| value.to_string())),
+                ("deprecated", options.deprecated.map(|value| value.to_string())),
+                ("lazy", options.lazy.map(|value| value.to_string())),
+                ("ctype", self.form.exact(options.ctype.map(|_| options.ctype().as_str_name()))),
+                ("jstype", self.form.exact(options.jstype.map(|_| options.jstype().as_str_name()))),
+                ("weak", self.form.exact(options.weak)),
+            ]);
+            found.extend(self.form.written(&options.uninterpreted_option));
+            found
+        });
+        if let Some(default) = &field.default_value {
+            let value = match field.r#type() {
+                // A descriptor has the default of a bytes field with its escapes.
+                Type::Bytes if self.form == Form::Exact => format!("\"{default}\""),
+                Type::String | Type::Bytes => self.form.quoted(default.as_bytes()),
+                Type::Float | Type::Double if field.r#type.is_some() => self.form.float(default),
+                _ => default.clone(),
+            };
+            options.push(("default".into(), value));
+        }
+        if field.json_name.as_ref().is_some_and(|name| *name != camel_case(field.name())) {
+            options.push(("json_name".into(), self.form.quoted(field.json_name().as_bytes())));
+        }
+        let options = self.inline(options);
         if field.r#type.is_some() && field.r#type() == Type::Group {
-            let head = format!("{label}group {} = {}", last(field.type_name()), field.number());
+            let options = self.form.exact(Some(options)).unwrap_or_default();
+            let head = format!("{label}group {} = {}{options}", last(field.type_name()), field.number());
             match nested(field.type_name()) {
                 Some(group) => self.block(&head, |at| at.body(group)),
                 None => self.line(&format!("{head} {{}}")),
             }
             return;
         }
-        let mut options = field.options.as_ref().map_or_else(Vec::new, |options| {
-            let mut found = interpreted(&[
-                ("packed", options.packed.map(|value| value.to_string())),
-                ("deprecated", options.deprecated.map(|value| value.to_string())),
-                ("lazy", options.lazy.map(|value| value.to_string())),
-            ]);
-            found.extend(options.uninterpreted_option.iter().map(written));
-            found
-        });
-        if let Some(default) = &field.default_value {
-            let is_text = field.r#type.is_some() && matches!(field.r#type(), Type::String | Type::Bytes);
-            options.push(("default".into(), if is_text { quoted(default.as_bytes()) } else { default.clone() }));
-        }
-        if field.json_name.as_ref().is_some_and(|name| *name != camel_case(field.name())) {
-            options.push(("json_name".into(), quoted(field.json_name().as_bytes())));
-        }
-        let options = self.inline(options);
         self.line(&format!("{label}{kind} {} = {}{options};", field.name(), field.number()));
     }
 
@@ -244,25 +287,28 @@ impl Printer<'_> {
     fn enumeration(&mut self, one: &EnumDescriptorProto) {
         self.block(&format!("enum {}", one.name()), |at| {
             // The end of a range belongs to it here, unlike in messages.
-            let ranges = one.reserved_range.iter().map(|range| (range.start(), range.end().saturating_add(1)));
-            at.reserved(ranges.collect(), &one.reserved_name);
+            let ranges = one.reserved_range.iter().map(|range| (range.start(), range.end()));
+            let max = if at.form == Form::Exact { i32::MAX } else { MAX_FIELD };
+            at.reserved(ranges.collect(), max, &one.reserved_name);
             let options = one.options.as_ref().map_or_else(Vec::new, |options| {
                 let mut found = interpreted(&[
                     ("allow_alias", options.allow_alias.map(|value| value.to_string())),
                     ("deprecated", options.deprecated.map(|value| value.to_string())),
                 ]);
-                found.extend(options.uninterpreted_option.iter().map(written));
+                found.extend(at.form.written(&options.uninterpreted_option));
                 found
             });
             at.options(options);
             let mut values: Vec<_> = one.value.iter().collect();
             if at.normal {
-                values.sort_by_key(|value| (value.number(), value.name().to_owned()));
+                // The first number is the default, and must be 0 in proto3.
+                let first = values.first().map(|value| value.number()).filter(|_| at.form == Form::Exact);
+                values.sort_by_key(|value| (Some(value.number()) != first, value.number(), value.name().to_owned()));
             }
             for value in values {
                 let options = value.options.as_ref().map_or_else(Vec::new, |options| {
                     let mut found = interpreted(&[("deprecated", options.deprecated.map(|value| value.to_string()))]);
-                    found.extend(options.uninterpreted_option.iter().map(written));
+                    found.extend(at.form.written(&options.uninterpreted_option));
                     found
                 });
                 let options = at.inline(options);
@@ -271,41 +317,82 @@ impl Printer<'_> {
         });
     }
 
-    fn reserved(&mut self, mut ranges: Vec<(i32, i32)>, names: &[String]) {
+    fn reserved(&mut self, mut ranges: Vec<(i32, i32)>, max: i32, names: &[String]) {
         if self.normal {
             ranges.sort_unstable();
         }
         for range in ranges {
-            self.line(&format!("reserved {};", span(range)));
+            self.line(&format!("reserved {};", span(range, max)));
         }
         for name in names {
             self.line(&format!("reserved \"{name}\";"));
         }
     }
 
-    fn extensions(&mut self, extensions: &[FieldDescriptorProto]) {
+    fn extensions(&mut self, extensions: &[FieldDescriptorProto], scope: &Scope<'_>) {
+        let scope = if self.form == Form::Exact { scope } else { &Scope::new() };
         for extension in extensions {
             self.block(&format!("extend {}", extension.extendee()), |at| {
-                at.field(extension, &DescriptorProto::default(), false);
+                at.field(extension, scope, false);
             });
         }
     }
 
     fn service(&mut self, service: &ServiceDescriptorProto) {
         self.block(&format!("service {}", service.name()), |at| {
+            if let Some(own) = &service.options {
+                at.options(
+                    at.settings(&[("deprecated", own.deprecated.map(|is| is.to_string()))], &own.uninterpreted_option),
+                );
+            }
             for method in &service.method {
                 let stream = |streams: bool| if streams { "stream " } else { "" };
-                at.line(&format!(
-                    "rpc {} ({}{}) returns ({}{});",
+                let head = format!(
+                    "rpc {} ({}{}) returns ({}{})",
                     method.name(),
                     stream(method.client_streaming()),
                     method.input_type(),
                     stream(method.server_streaming()),
-                    method.output_type(),
-                ));
+                    method.output_type()
+                );
+                let options = method.options.as_ref().map_or_else(Vec::new, |own| {
+                    let level = own.idempotency_level.map(|_| own.idempotency_level().as_str_name().to_owned());
+                    let known = [("deprecated", own.deprecated.map(|is| is.to_string())), ("idempotency_level", level)];
+                    at.settings(&known, &own.uninterpreted_option)
+                });
+                match options.is_empty() {
+                    true => at.line(&format!("{head};")),
+                    false => at.block(&head, |at| at.options(options)),
+                }
             }
         });
     }
+}
+
+fn by_name(messages: &[DescriptorProto]) -> Scope<'_> {
+    messages.iter().map(|message| (message.name(), message)).collect()
+}
+
+/// The names of the messages that these fields declare as groups.
+fn groups<'a>(fields: impl Iterator<Item = &'a FieldDescriptorProto>) -> BTreeSet<&'a str> {
+    fields.filter(|field| field.r#type() == Type::Group).map(|field| last(field.type_name())).collect()
+}
+
+/// Whether a compiled message has a map's entry before another nested message. Its sender counts the entry in message
+/// indexes, and readers count the messages of the text, so the text must declare the entry.
+fn entries_shift_indexes(message: &DescriptorProto) -> bool {
+    let entries: BTreeSet<_> =
+        message.nested_type.iter().filter(|one| is_map_entry(one)).map(|one| one.name()).collect();
+    let mut maps = message.field.iter().filter(|field| entries.contains(last(field.type_name())));
+    // Only a compiler names an entry in full.
+    maps.all(|field| field.type_name().starts_with('.')) && !message.nested_type.is_sorted_by_key(is_map_entry)
+}
+
+/// Whether the field is a map with this entry, and not of another type that has the same short name.
+fn is_entry_of(field: &FieldDescriptorProto, entry: &DescriptorProto) -> bool {
+    let is_foreign = field.label() != Label::Repeated
+        || !entry.name().eq_ignore_ascii_case(&format!("{}Entry", camel_case(field.name())));
+    is_map_entry(entry) && !is_foreign
 }
 
 pub(super) fn is_map_entry(message: &DescriptorProto) -> bool {
@@ -341,10 +428,10 @@ fn type_name(field: &FieldDescriptorProto) -> String {
     .to_owned()
 }
 
-fn span((start, end): (i32, i32)) -> String {
-    match end - 1 {
+fn span((start, end): (i32, i32), max: i32) -> String {
+    match end {
         last if last == start => start.to_string(),
-        _ if end >= MAX_FIELD => format!("{start} to max"),
+        _ if end >= max => format!("{start} to max"),
         last => format!("{start} to {last}"),
     }
 }
@@ -364,77 +451,4 @@ fn camel_case(name: &str) -> String {
         }
     }
     out
-}
-
-fn quoted(bytes: &[u8]) -> String {
-    let mut out = String::from("\"");
-    for c in String::from_utf8_lossy(bytes).chars() {
-        match c {
-            '"' => out.push_str("\\\""),
-            '\\' => out.push_str("\\\\"),
-            '\n' => out.push_str("\\n"),
-            '\r' => out.push_str("\\r"),
-            '\t' => out.push_str("\\t"),
-            c if c.is_control() => {
-                let _ = write!(out, "\\{:03o}", u32::from(c));
-            }
-            c => out.push(c),
-        }
-    }
-    out.push('"');
-    out
-}
-
-fn interpreted(options: &[(&str, Option<String>)]) -> Vec<Setting> {
-    options.iter().filter_map(|(name, value)| Some(((*name).to_owned(), value.clone()?))).collect()
-}
-
-fn written(option: &UninterpretedOption) -> Setting {
-    let part = |part: &protox::prost_reflect::prost_types::uninterpreted_option::NamePart| {
-        if part.is_extension { format!("({})", part.name_part) } else { part.name_part.clone() }
-    };
-    let name = option.name.iter().map(part).collect::<Vec<_>>().join(".");
-    let value = if let Some(value) = &option.identifier_value {
-        value.clone()
-    } else if let Some(value) = option.positive_int_value {
-        value.to_string()
-    } else if let Some(value) = option.negative_int_value {
-        value.to_string()
-    } else if let Some(value) = option.double_value {
-        value.to_string()
-    } else if let Some(value) = &option.string_value {
-        quoted(value)
-    } else {
-        format!("{{\n{}\n}}", option.aggregate_value())
-    };
-    (name, value)
-}
-
-fn file_options(file: &FileDescriptorProto) -> Vec<Setting> {
-    let Some(options) = &file.options else { return Vec::new() };
-    let text = |value: &Option<String>| value.as_ref().map(|value| quoted(value.as_bytes()));
-    let flag = |value: Option<bool>| value.map(|value| value.to_string());
-    let speed = options.optimize_for.map(|_| options.optimize_for().as_str_name().to_owned());
-    let mut found = interpreted(&[
-        ("java_package", text(&options.java_package)),
-        ("java_outer_classname", text(&options.java_outer_classname)),
-        ("java_multiple_files", flag(options.java_multiple_files)),
-        ("java_string_check_utf8", flag(options.java_string_check_utf8)),
-        ("optimize_for", speed),
-        ("go_package", text(&options.go_package)),
-        ("cc_generic_services", flag(options.cc_generic_services)),
-        ("java_generic_services", flag(options.java_generic_services)),
-        ("py_generic_services", flag(options.py_generic_services)),
-        ("deprecated", flag(options.deprecated)),
-        ("cc_enable_arenas", flag(options.cc_enable_arenas)),
-        ("objc_class_prefix", text(&options.objc_class_prefix)),
-        ("csharp_namespace", text(&options.csharp_namespace)),
-        ("swift_prefix", text(&options.swift_prefix)),
-        ("php_class_prefix", text(&options.php_class_prefix)),
-        ("php_namespace", text(&options.php_namespace)),
-        ("php_metadata_namespace", text(&options.php_metadata_namespace)),
-        ("ruby_package", text(&options.ruby_package)),
-    ]);
-    found.extend(options.uninterpreted_option.iter().map(written));
-    found
 }
