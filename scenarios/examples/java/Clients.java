@@ -3,6 +3,7 @@ import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
@@ -11,10 +12,11 @@ import org.apache.kafka.common.serialization.StringSerializer;
 /** What the Java examples share. */
 final class Clients {
     static final boolean FIXED = "1".equals(System.getenv("FIXED"));
+    static final String BROKERS = Objects.requireNonNull(System.getenv("KAFKA_BOOTSTRAP_SERVERS"), "KAFKA_BOOTSTRAP_SERVERS is not set");
 
     static Map<String, Object> config(Map<String, Object> own) {
         Map<String, Object> config = new HashMap<>(own);
-        config.put("bootstrap.servers", System.getenv("KAFKA_BOOTSTRAP_SERVERS"));
+        config.put("bootstrap.servers", BROKERS);
         config.put("key.serializer", StringSerializer.class);
         config.put("value.serializer", StringSerializer.class);
         config.put("key.deserializer", StringDeserializer.class);
