@@ -19,7 +19,7 @@ pub struct RunFolder {
 }
 
 /// Every file that a run's folder may hold. A repeated run removes them first.
-const FILES: [&str; 11] = [
+const FILES: [&str; 12] = [
     "faults.jsonl",
     "groups.jsonl",
     "history.jsonl",
@@ -31,6 +31,7 @@ const FILES: [&str; 11] = [
     "series.csv",
     "trace.bin",
     "verdict.json",
+    "world.txt",
 ];
 
 impl RunFolder {

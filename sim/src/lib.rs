@@ -9,6 +9,7 @@
 //! | for | open |
 //! |---|---|
 //! | the run loop and the calls allowed between events | `kernel/mod.rs`, `kernel/process.rs` |
+//! | the network and clock of another simulator | `kernel/external.rs` |
 //! | every fault, as a value | `fault.rs` |
 //! | connections and links: latency, cuts, resets | `net/mod.rs`, `net/link.rs`, `net/faults.rs` |
 //! | the state of a disk after a crash or a power loss | `disk/mod.rs`, `disk/file.rs`, `disk/faults.rs` |
@@ -36,6 +37,6 @@ pub use config::{Config, DiskConfig, Latency, NetConfig, Range};
 pub use disk::NodeDisk;
 pub use fault::{DiskOp, Fault, Repeat};
 pub use judge::{Digest, Judge, Lifecycle, Machines, Stop, Wire};
-pub use kernel::{Kernel, Mode, Ran, Stats};
+pub use kernel::{Command, Kernel, Mode, Ran, Stats};
 pub use net::Place;
 pub use seed::{Seed, StableHasher, stable_hash};

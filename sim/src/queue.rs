@@ -86,6 +86,11 @@ impl Queue {
         Some((at, Target(next as u32 & ((1 << TARGET_BITS) - 1))))
     }
 
+    /// The time of the first entry.
+    pub(crate) fn next_time(&self) -> Option<u64> {
+        self.heap.peek().map(|Reverse(next)| (next >> 64) as u64)
+    }
+
     /// Takes the first entry that `wanted` accepts, at whatever time it is due.
     pub(crate) fn take_first(&mut self, mut wanted: impl FnMut(Target) -> bool) -> Option<(u64, Target)> {
         let target = |entry: u128| Target(entry as u32 & ((1 << TARGET_BITS) - 1));

@@ -6,7 +6,7 @@ use std::future::Future;
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 use std::rc::Rc;
-use std::task::Poll;
+use std::task::{Poll, Waker};
 
 use tribunal_client::group::GroupConfig;
 use tribunal_client::{ConsumerConfig, NetConfig, OffsetReset, PatternError, ProducerConfig, TopicPattern};
@@ -50,6 +50,8 @@ pub(crate) enum Ask {
 pub(crate) struct Shared {
     pub(crate) now: Cell<Time>,
     pub(crate) asks: RefCell<VecDeque<Ask>>,
+    /// Woken by the next call, if the tasks run on another executor.
+    pub(crate) on_ask: Cell<Option<Waker>>,
     pub(crate) sleeps: RefCell<Sleeps>,
     pub(crate) syncs: RefCell<crate::files::Syncs>,
     /// The state of the generator of [`Context::random`].
@@ -72,6 +74,7 @@ impl Context {
         Context(Rc::new(Shared {
             now: Cell::new(Time(0)),
             asks: RefCell::default(),
+            on_ask: Cell::default(),
             sleeps: RefCell::default(),
             syncs: RefCell::default(),
             random: Cell::new(0),
@@ -89,6 +92,7 @@ impl Context {
 
     pub(crate) fn ask(&self, ask: Ask) {
         self.0.asks.borrow_mut().push_back(ask);
+        self.0.on_ask.take().into_iter().for_each(Waker::wake);
     }
 
     pub(crate) fn sleeps(&self) -> &RefCell<Sleeps> {

@@ -44,6 +44,7 @@ mod admin;
 mod clients;
 mod consumer;
 mod context;
+mod detached;
 mod error;
 mod files;
 mod machine;
@@ -61,6 +62,8 @@ pub use admin::{Admin, NewTopic};
 pub use clients::Observed;
 pub use consumer::{Consumer, Rebalance};
 pub use context::Context;
+#[doc(hidden)]
+pub use detached::Detached;
 pub use error::{AdminError, Error, ProduceError};
 pub use files::Files;
 pub use machine::{Application, Outcome, Place};

@@ -14,7 +14,7 @@ use crate::clients::Client;
 use crate::context::Ask;
 use crate::tasks::{MAIN, Tasks, Work};
 use crate::wiring::{Wire, Wiring};
-use crate::{Context, Observed};
+use crate::{Context, Detached, Observed};
 
 /// What an application's function returns: nothing, or a result whose error ends the process as a failure.
 pub trait Outcome {
@@ -85,6 +85,14 @@ impl Application {
         let addresses = brokers.iter().map(|node| format!("b{}:9092", node.0)).collect();
         let place = Place { brokers, addresses, folder: None, waker: Waker::noop().clone() };
         Application::at(place, main)
+    }
+
+    /// An application without a function. Tasks of another executor use its context.
+    #[doc(hidden)]
+    pub fn detached(brokers: Vec<NodeId>) -> (Application, Detached) {
+        let application = Application::new(|_| std::future::pending::<()>(), brokers);
+        let detached = Detached(application.context.clone());
+        (application, detached)
     }
 
     /// An application at any place.

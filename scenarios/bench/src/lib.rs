@@ -7,6 +7,7 @@
 //! |---|---|
 //! | the kernel in comparison with turmoil and madsim | `kernel.rs`, `references.rs` |
 //! | the standard scenario, and idle brokers | `runs.rs`, `instructions.rs`, `standard.toml`, `idle.toml` |
+//! | the standard scenario in turmoil and madsim | `worlds.rs` |
 //! | the cost of an event in large clusters | `scale.rs` |
 //! | consumer groups: rebalances, memory, the start of a coordinator | `groups.rs`, `rebalance.toml` |
 //! | the judge of histories with transactions | `history.rs` |
@@ -36,6 +37,7 @@ mod registry;
 mod runs;
 mod scale;
 mod serve;
+mod worlds;
 mod zoo;
 
 use std::fmt;
@@ -46,6 +48,8 @@ use tribunal_reports::ReportError;
 use tribunal_world::run::World;
 
 pub use figure::{Figure, Goal};
+#[doc(hidden)]
+pub use worlds::compare_worlds;
 pub use zoo::{Find, Zoo, ZooFigure, zoo};
 
 /// The available measurements.

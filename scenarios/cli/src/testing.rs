@@ -26,7 +26,7 @@ use tribunal_common::{Bug, Obs};
 use tribunal_contract::{Machine, Span};
 use tribunal_language::command::CommandLine;
 use tribunal_language::plan::Plan;
-use tribunal_language::{Scenario, Seeds, Source, files, parse_seed, parse_seeds};
+use tribunal_language::{Scenario, Seeds, Source, files};
 use tribunal_protocol::Message;
 use tribunal_reports::causal::chain_line;
 use tribunal_world::run::{How, Violation, World, judge, run_caught};
@@ -192,7 +192,7 @@ impl Trials {
     /// # Panics
     /// If one of them is invalid.
     pub fn runs(&self) -> u64 {
-        chosen(self.seeds, |name| std::env::var(name).ok()).count()
+        chosen(self.seeds).count()
     }
 
     /// Runs every seed; every run must hold. If the seeds include all of the scenario's own, at least one run must show
@@ -222,7 +222,7 @@ impl Trials {
         }
         let idle = self.scenario.workloads.is_empty() && self.extras.apps.is_empty();
         assert!(!idle, "{}: there is no [[workload]] and no application; add one with `.app`", self.scenario.name);
-        let seeds = chosen(self.seeds, |name| std::env::var(name).ok());
+        let seeds = chosen(self.seeds);
         let world = TestWorld(&self.extras);
         let (mut shown, mut reached) = (BTreeSet::new(), BTreeSet::new());
         for seed in seeds.iter() {
@@ -281,16 +281,9 @@ impl Trials {
 }
 
 /// The seeds of the environment variables, or else those of the test.
-fn chosen(own: Seeds, variable: impl Fn(&str) -> Option<String>) -> Seeds {
-    let wrong = |name: &str, text: &str, why: String| -> ! { panic!("{name}={text}: {why}") };
-    if let Some(text) = variable("TRIBUNAL_SEED") {
-        let seed = parse_seed(&text).unwrap_or_else(|why| wrong("TRIBUNAL_SEED", &text, why));
-        return Seeds { start: seed, end: seed.saturating_add(1) };
-    }
-    match variable("TRIBUNAL_SEEDS") {
-        Some(text) => parse_seeds(&text).unwrap_or_else(|why| wrong("TRIBUNAL_SEEDS", &text, why)),
-        None => own,
-    }
+fn chosen(own: Seeds) -> Seeds {
+    let seeds = tribunal_world::run::seeds(own.start..own.end);
+    Seeds { start: seeds.start, end: seeds.end }
 }
 
 /// The kernel with the extras of a test.
@@ -307,16 +300,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_environment_chooses_the_seeds() {
-        let own = Seeds { start: 0, end: 5 };
-        let set =
-            |name: &'static str, value: &'static str| move |asked: &str| (asked == name).then(|| value.to_owned());
-        assert_eq!(chosen(own, |_| None), own);
-        assert_eq!(chosen(own, set("TRIBUNAL_SEED", "0x2a")), Seeds { start: 42, end: 43 });
-        assert_eq!(chosen(own, set("TRIBUNAL_SEEDS", "7..9")), Seeds { start: 7, end: 9 });
-    }
-
-    #[test]
     fn only_the_scenarios_own_seeds_must_show_everything() {
         let text = "name = \"calm\"\nseeds = \"0..2\"\nduration = \"1s\"\n[[topic]]\nname = \"orders\"\n[[workload]]\n\
                     kind = \"producer\"\ntopic = \"orders\"\nrate = \"10/s\"\nfor = \"1s\"\n\
@@ -325,11 +308,5 @@ mod tests {
         assert_eq!(failed.message, "calm: no run of seeds 0..2 showed lost-write, isr-shrunk");
         assert_eq!((failed.seed, failed.violation), (None, None));
         Trials::of_text(text).seeds(0..1).run();
-    }
-
-    #[test]
-    #[should_panic(expected = "TRIBUNAL_SEED=many")]
-    fn an_invalid_seed_is_refused() {
-        chosen(Seeds { start: 0, end: 5 }, |name| (name == "TRIBUNAL_SEED").then(|| "many".to_owned()));
     }
 }

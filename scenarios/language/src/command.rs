@@ -2,8 +2,12 @@
 
 use std::borrow::Cow;
 use std::path::Path;
+use std::sync::OnceLock;
 
 use tribunal_common::Bug;
+
+/// The program and the flags that select this process's world, if it is not the default one.
+static WORLD: OnceLock<(&str, &str)> = OnceLock::new();
 
 /// A command line that starts with `tribunal` and a subcommand.
 pub struct CommandLine(String);
@@ -11,7 +15,14 @@ pub struct CommandLine(String);
 impl CommandLine {
     /// A command line with a subcommand only.
     pub fn new(subcommand: &str) -> CommandLine {
-        CommandLine(format!("tribunal {subcommand}"))
+        let (program, flags) = WORLD.get().unwrap_or(&("tribunal", ""));
+        CommandLine(format!("{program} {subcommand}{flags}"))
+    }
+
+    /// Makes every later command line run in another world. Only the first call counts.
+    #[doc(hidden)]
+    pub fn set_world(program: &'static str, flags: &'static str) {
+        WORLD.get_or_init(|| (program, flags));
     }
 
     /// Appends a word, quoted where a shell would split or expand it.

@@ -90,7 +90,7 @@ pub(super) struct Court {
 }
 
 /// A violation of a property of the user's test.
-fn own(detail: String, at: Time, node: Option<NodeId>) -> Violation {
+pub(super) fn own(detail: String, at: Time, node: Option<NodeId>) -> Violation {
     Violation { property: Property::OwnProperty, partition: None, at, node, detail, cause: Vec::new() }
 }
 

@@ -23,6 +23,7 @@
 //! | the files and the answers of brokers at the end | `examination.rs` |
 //! | the judge of schema registries | `schemas.rs` |
 //! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/outcome.rs`, `run/tally.rs` |
+//! | runs inside turmoil and madsim | `hosted/mod.rs` |
 //! | replays of the checker's counterexamples | `counterexample.rs`, `script.rs` |
 //!
 //! The world knows one run at a time. It knows neither which seeds are worth running nor what is shown to people.
@@ -49,6 +50,7 @@ mod film;
 mod footage;
 mod group_records;
 mod healing;
+pub mod hosted;
 mod images;
 mod membership;
 mod moves;
@@ -64,6 +66,9 @@ mod targets;
 mod topic_actions;
 mod triggers;
 mod zombie;
+
+use std::pin::pin;
+use std::task::{Context, Poll, Waker};
 
 pub use build::{broker_config, creatable_topic, producers};
 pub use cuts::shaped;
@@ -96,7 +101,12 @@ impl KernelWorld {
     /// # Errors
     /// If writing into the folder fails.
     pub fn run_with(&self, plan: &Plan, how: &How<'_>, extras: &Extras) -> Result<Trial, ReportError> {
-        phases::Run::new(plan, how, extras).finish(how.folder)
+        let mut folder = |_: &[run::Violation]| Ok(how.folder.cloned());
+        let phases = pin!(phases::Run::new(plan, how, extras, None).finish(&mut folder));
+        match phases.poll(&mut Context::from_waker(Waker::noop())) {
+            Poll::Ready(trial) => trial,
+            Poll::Pending => unreachable!("the phases wait only for another simulator"),
+        }
     }
 }
 

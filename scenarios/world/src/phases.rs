@@ -1,5 +1,6 @@
 //! The phases of a run.
 
+mod guests;
 mod liveness;
 mod machines;
 mod outboxes;
@@ -24,12 +25,13 @@ use super::bounds::Counts;
 use super::build::{self, ADMIN, ClientConfig};
 use super::court::Court;
 use super::examination::examine;
-use super::faults::{Faults, SimKernel};
+use super::faults::Faults;
 use super::images::Images;
 use super::node::Node;
 use super::service::{self, LOOK, World};
 use crate::apps::outbox::OutboxApp;
-use crate::run::{How, Trial};
+use crate::hosted::{Hub, Lent};
+use crate::run::{How, Trial, Violation};
 use crate::stand_in::TopicIds;
 
 /// A cluster without faults must be up within this time.
@@ -37,10 +39,15 @@ const WARM_UP_LIMIT: Span = Span::from_secs(60);
 /// The interval at which a phase is checked for its end.
 const STEP: Span = Span::from_millis(100);
 
-/// One run.
+/// Gives a run its folder, if it gets one, once its violations are known.
+pub(super) type FolderOf<'a> = &'a mut dyn FnMut(&[Violation]) -> Result<Option<RunFolder>, ReportError>;
+
+/// One run. Its phases are async, so that another simulator can run while they wait.
 pub(super) struct Run<'p> {
     plan: &'p Plan,
-    kernel: SimKernel,
+    kernel: Lent,
+    /// The other simulator, if one carries the run.
+    hub: Option<Rc<Hub>>,
     faults: Faults,
     producers: Vec<NodeId>,
     idempotent: BTreeSet<NodeId>,
@@ -79,7 +86,7 @@ pub(super) struct Run<'p> {
 
 impl<'p> Run<'p> {
     /// The cluster and its clients, with no process started.
-    pub(super) fn new(plan: &'p Plan, how: &How<'_>, extras: &Extras) -> Run<'p> {
+    pub(super) fn new(plan: &'p Plan, how: &How<'_>, extras: &Extras, hub: Option<Rc<Hub>>) -> Run<'p> {
         let brokers = build::broker_nodes(&plan.cluster);
         let clients = build::clients(plan);
         let first_client = brokers.len() as u32 + 1;
@@ -142,6 +149,11 @@ impl<'p> Run<'p> {
         let voters = plan.cluster.controller_ids().map(|id| id as i32).collect();
         let config = ModelConfig { voters, acks_all, names: names.clone() };
         let mut court = Court::new(config, plan, how);
+        let is_embedded = hub.as_ref().is_some_and(|hub| hub.is_embedded);
+        if is_embedded {
+            // Service bounds start when faults end, and the faults of the user's simulator are unknown here.
+            (court.service, court.series) = (None, Some(Default::default()));
+        }
         court.auditor = Some(auditor);
         court.watches = extras.watches.iter().map(|watch| (watch.name.clone(), (watch.make)())).collect();
         court.transactions = Transactions::new(read_committed(plan, &clients, first_client, auditor));
@@ -156,6 +168,7 @@ impl<'p> Run<'p> {
             bugs: how.bugs.to_vec(),
             clients,
             extras: extras.clone(),
+            is_embedded,
             outboxes: outboxes.clone(),
             upgrades: faults.upgrades.clone(),
             made: made.clone(),
@@ -163,6 +176,9 @@ impl<'p> Run<'p> {
         };
         let factory = move |node, incarnation| machines.make(node, incarnation);
         let mut kernel = Kernel::new(build::kernel_config(plan, record), court, factory);
+        if hub.is_some() {
+            kernel.use_external_network();
+        }
         for _ in 0..=auditor.0 + faults.apps.len() as u32 {
             kernel.add_node();
         }
@@ -171,7 +187,8 @@ impl<'p> Run<'p> {
         }
         Run {
             plan,
-            kernel,
+            kernel: Lent::new(kernel),
+            hub,
             faults,
             producers,
             idempotent,
@@ -201,10 +218,10 @@ impl<'p> Run<'p> {
     }
 
     /// Runs all phases and judges the run.
-    pub(super) fn finish(mut self, folder: Option<&RunFolder>) -> Result<Trial, ReportError> {
-        if self.warm_up() {
-            self.safety();
-            self.liveness();
+    pub(super) async fn finish(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
+        if self.warm_up().await {
+            self.safety().await;
+            self.liveness().await;
         }
         if self.audited {
             self.extra.extend(examine(&mut self.kernel, self.plan, &self.faults.brokers, &self.names));
@@ -213,7 +230,7 @@ impl<'p> Run<'p> {
     }
 
     /// Returns whether the cluster came up with every replica in sync.
-    fn warm_up(&mut self) -> bool {
+    async fn warm_up(&mut self) -> bool {
         for id in 1..=self.plan.cluster.first_brokers() {
             self.kernel.start(NodeId(id));
         }
@@ -221,7 +238,7 @@ impl<'p> Run<'p> {
         let limit = self.kernel.now() + WARM_UP_LIMIT;
         loop {
             let now = self.kernel.now();
-            if self.kernel.run_until(now + STEP) == Ran::Stopped {
+            if self.run_until(now + STEP).await == Ran::Stopped {
                 return false;
             }
             if let Some(Node::Admin(admin)) = self.kernel.machine(ADMIN)
@@ -273,7 +290,7 @@ impl<'p> Run<'p> {
         names
     }
 
-    fn safety(&mut self) {
+    async fn safety(&mut self) {
         let court = self.kernel.judge_mut();
         court.invariants.set_names(self.names.clone());
         court.open = true;
@@ -306,20 +323,30 @@ impl<'p> Run<'p> {
         for (node, _) in &self.outboxes {
             self.kernel.start(*node);
         }
+        if let Some(hub) = self.embedded() {
+            return self.serve_guests(&hub).await;
+        }
         let end = self.zero + self.until.map_or(self.plan.duration, |until| until.min(self.plan.duration));
         while self.kernel.now() < end && self.kernel.stop().is_none() {
             self.resolve_conditions();
             // Every election may change the node that a condition's `of` means, so it is resolved often.
             let limit = if self.has_moving_conditions() { (self.kernel.now() + STEP).min(end) } else { end };
-            self.run_to(limit);
+            self.run_to(limit).await;
+        }
+    }
+
+    async fn run_until(&mut self, limit: Time) -> Ran {
+        match &self.hub {
+            Some(hub) => hub.run_until(&mut self.kernel, limit).await,
+            None => self.kernel.run_until(limit),
         }
     }
 
     /// Runs to `limit` and performs what is scheduled on the way.
-    fn run_to(&mut self, limit: Time) {
+    async fn run_to(&mut self, limit: Time) {
         loop {
             let until = self.next_look.map_or(limit, |look| look.min(limit));
-            match self.kernel.run_until(until) {
+            match self.run_until(until).await {
                 Ran::Limit => {
                     if self.next_look.is_some_and(|look| look <= until) {
                         self.next_look = Some(until + LOOK);
@@ -343,8 +370,8 @@ impl<'p> Run<'p> {
 
     /// Judges the service of the cluster.
     fn look(&mut self) {
-        let Some(mut service) = self.kernel.judge_mut().service.take() else { return };
         self.name_internal_topics();
+        let Some(mut service) = self.kernel.judge_mut().service.take() else { return };
         service::follow_settings(&mut service, self.plan, &self.faults.ids, &self.kernel);
         let truth = self.kernel.judge().invariants.truth();
         let mut found = service.look(self.kernel.now(), truth, &World(&self.kernel));

@@ -1,5 +1,6 @@
 //! The kernel: nodes, the run loop, and the calls allowed between events.
 
+mod external;
 mod process;
 mod script;
 mod trouble;
@@ -15,6 +16,7 @@ use crate::judge::{Digest, Judge, Machines, Stop, Wire};
 use crate::net::Arrival;
 use crate::queue::{Kind, Target};
 use crate::trace::{Trace, TraceKind};
+pub use external::Command;
 pub use process::Mode;
 use process::Node;
 use trouble::Troubles;

@@ -16,8 +16,8 @@ use std::rc::Rc;
 
 use tribunal_contract::{Event, Machine, NodeId, Time};
 
-use super::Kernel;
 use super::world::{KernelEvent, World};
+use super::{Command, Kernel};
 use crate::fault::Fault;
 use crate::judge::{Digest, Judge, Lifecycle, Wire};
 use crate::queue::{Kind, Target};
@@ -104,6 +104,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         let digest = stable_hash(&fault);
         self.world.tracer.emit(self.world.now, node, TraceKind::Fault { label, digest });
         self.troubles.note(&fault, self.world.now);
+        self.world.external.iter_mut().for_each(|external| external.note(&fault));
         self.perform(fault)
     }
 
@@ -255,6 +256,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         node.incarnation += 1;
         node.mode = Mode::Running;
         self.troubles.turned(id, world.now);
+        world.announce(id, Command::Start);
         if was_off {
             world.net.host_returned(&mut world.queue, world.now, id);
         }
@@ -285,6 +287,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         node.mode = Mode::Down;
         self.troubles.turned(id, world.now);
         world.tracer.emit(world.now, id, trace);
+        world.announce(id, Command::Crash);
         world.net.process_ended(&mut world.queue, world.now, id);
         world.timers.cancel_all(id);
         self.disks[id.index()].process_ended();
@@ -302,6 +305,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         node.mode = Mode::Off;
         self.troubles.turned(id, world.now);
         world.tracer.emit(world.now, id, TraceKind::PowerLost);
+        world.announce(id, Command::PowerLoss);
         world.net.host_vanished(id);
         world.timers.cancel_all(id);
         self.disks[id.index()].power_lost();

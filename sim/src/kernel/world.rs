@@ -6,6 +6,7 @@ use std::rc::Rc;
 use tribunal_contract::{ConnId, Effects, Event, Lane, Machine, NodeId, Span, Time, TimerId};
 
 use super::Stats;
+use super::external::{Command, External};
 use super::process::Node;
 use crate::config::Config;
 use crate::disk::NodeDisk;
@@ -40,6 +41,8 @@ pub(super) struct World<M: Machine> {
     pub(super) now: u64,
     pub(super) queue: Queue,
     pub(super) net: Net<M::Msg>,
+    /// Replaces `net` if another simulator carries the messages.
+    pub(super) external: Option<Box<External<M::Msg>>>,
     pub(super) timers: Timers,
     pub(super) nodes: Vec<Node>,
     pub(super) events: Slab<KernelEvent<M>>,
@@ -57,6 +60,7 @@ impl<M: Machine<Msg: Wire>> World<M> {
             now: 0,
             queue: Queue::default(),
             net: Net::new(config.seed, config.net.clone()),
+            external: None,
             timers: Timers::new(config.seed),
             nodes: Vec::new(),
             events: Slab::new(),
@@ -71,6 +75,13 @@ impl<M: Machine<Msg: Wire>> World<M> {
     pub(super) fn add_node(&mut self, node: NodeId) {
         self.timers.add_node();
         self.nodes.push(Node::new(&self.config, node));
+    }
+
+    /// Tells an external network that a process has started or ended.
+    pub(super) fn announce(&mut self, node: NodeId, command: Command<M::Msg>) {
+        if let Some(external) = &mut self.external {
+            external.push(node, command);
+        }
     }
 
     pub(super) fn schedule(&mut self, at: u64, event: KernelEvent<M>) {
@@ -118,12 +129,18 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Effects<M::Msg, M::Obs> fo
             return;
         }
         self.world.tracer.sent(self.world.now, self.node, conn, || (msg.label(), msg.wire_size()));
+        if let Some(external) = &mut self.world.external {
+            return external.push(self.node, Command::Send(conn, msg));
+        }
         self.world.net.send(&mut self.world.queue, self.world.now, self.node, conn, msg);
     }
 
     fn close(&mut self, conn: ConnId) {
         if self.is_dead() || self.world.asked.as_ref().is_some_and(|(asked, _)| *asked == conn) {
             return;
+        }
+        if let Some(external) = &mut self.world.external {
+            return external.push(self.node, Command::Close(conn));
         }
         self.world.net.close(&mut self.world.queue, self.world.now, self.node, conn);
     }
@@ -132,6 +149,9 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Effects<M::Msg, M::Obs> fo
         assert!(peer.index() < self.world.nodes.len(), "connect to {peer:?}, which the world does not have");
         if self.is_dead() {
             return;
+        }
+        if let Some(external) = &mut self.world.external {
+            return external.push(self.node, Command::Connect(peer, lane));
         }
         self.world.net.connect(&mut self.world.queue, self.world.now, self.node, peer, lane);
     }

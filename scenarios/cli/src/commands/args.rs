@@ -16,6 +16,7 @@ use super::lookup_args::{CompletionsArgs, ExplainArgs, ListArgs, ManArgs, NewArg
 #[cfg(feature = "registry")]
 use super::serve_args::RegistryArgs;
 use super::serve_args::ServeArgs;
+use super::worlds::WorldArgs;
 
 /// Simulates a Kafka cluster deterministically, injects faults, and checks safety and liveness properties.
 #[derive(Debug, Parser)]
@@ -102,6 +103,8 @@ pub(crate) struct RunArgs {
     pub(crate) jobs: Option<NonZeroUsize>,
     #[command(flatten)]
     pub(crate) machines: MachineArgs,
+    #[command(flatten)]
+    pub(crate) world: WorldArgs,
 }
 
 #[derive(Debug, Args)]
@@ -136,6 +139,8 @@ pub(crate) struct ReplayArgs {
     pub(crate) events: bool,
     #[command(flatten)]
     pub(crate) how: HowArgs,
+    #[command(flatten)]
+    pub(crate) world: WorldArgs,
 }
 
 /// The end of a replay.
@@ -320,6 +325,8 @@ pub(crate) struct SweepArgs {
     pub(crate) out: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) output: OutputArgs,
+    #[command(flatten)]
+    pub(crate) world: WorldArgs,
 }
 
 #[derive(Debug, Args)]
@@ -381,6 +388,8 @@ pub(crate) enum Benched {
     Patterns,
     /// The standard scenario: real brokers, every property on
     Scenario,
+    /// The standard scenario in each simulator; with `cargo madsim`, in all three; not in `all`
+    Worlds,
     /// A hundred brokers with nothing to do
     Idle,
     /// Brokers behind real sockets, compared with Apache Kafka 4.1.1, once; needs tests/interop/install.sh

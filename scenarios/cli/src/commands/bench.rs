@@ -3,12 +3,15 @@
 use std::io::IsTerminal;
 
 use serde::Serialize;
-use tribunal_bench::{Bench, BenchError, BenchOptions, Figure, Find, Goal, Zoo, ZooFigure, measure, zoo};
+use tribunal_bench::{
+    Bench, BenchError, BenchOptions, Figure, Find, Goal, Zoo, ZooFigure, compare_worlds, measure, zoo,
+};
 use tribunal_common::Bug;
 use tribunal_hunt::shrink::Size;
 use tribunal_world::run::World;
 
 use super::args::{BenchArgs, Benched, MessageFormat, distinct};
+use super::worlds::Worlds;
 use super::{Exit, json, print, say_error};
 
 /// A figure as JSON.
@@ -29,8 +32,8 @@ struct FigureRecord<'f> {
 
 /// Measures and prints. A missed goal is printed but is no failure, because goals hold only for the machine they were
 /// set on.
-pub(super) fn bench(args: &BenchArgs, world: Option<&dyn World>) -> Exit {
-    let Some(world) = world else {
+pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
+    let Some(world) = worlds.sim else {
         say_error("this build has no world to run plans in", args.output);
         return Exit::Failed;
     };
@@ -42,6 +45,17 @@ pub(super) fn bench(args: &BenchArgs, world: Option<&dyn World>) -> Exit {
     if cfg!(debug_assertions) {
         eprintln!("warning: this is a debug build; for figures: cargo run --release -- bench");
     }
+    let tell: &mut dyn FnMut(&Figure) = match args.output.message_format {
+        MessageFormat::Human => &mut |figure| print(&format!("{figure}\n")),
+        MessageFormat::Json => &mut |figure| json::print(&record(figure)),
+    };
+    let failed = |error: BenchError| {
+        say_error(&error, args.output);
+        match error {
+            BenchError::Failed(_) => Exit::Failed,
+            BenchError::Violated(_) => Exit::Violation,
+        }
+    };
     // The standard scenario runs first, because later the peak memory of the process would include other benches.
     let benches: &[Bench] = match args.what {
         Benched::Check => &[Bench::Check],
@@ -60,6 +74,9 @@ pub(super) fn bench(args: &BenchArgs, world: Option<&dyn World>) -> Exit {
         Benched::Start => &[Bench::Start],
         #[cfg(feature = "registry")]
         Benched::Registry => &[Bench::Registry],
+        Benched::Worlds => {
+            return compare_worlds(args.rounds.get(), &worlds.all(), tell).map_or_else(failed, |()| Exit::AllHeld);
+        }
         Benched::Zoo => return zoo_of(args, &bugs, world),
         Benched::All => &[Bench::Scenario, Bench::Groups, Bench::Idle, Bench::Kernel, Bench::History, Bench::Check],
     };
@@ -68,16 +85,8 @@ pub(super) fn bench(args: &BenchArgs, world: Option<&dyn World>) -> Exit {
         if std::io::stderr().is_terminal() {
             eprintln!("measuring: {bench:?}, {} rounds …", args.rounds);
         }
-        let tell: &mut dyn FnMut(&Figure) = match args.output.message_format {
-            MessageFormat::Human => &mut |figure| print(&format!("{figure}\n")),
-            MessageFormat::Json => &mut |figure| json::print(&record(figure)),
-        };
         if let Err(error) = measure(bench, options, world, tell) {
-            say_error(&error, args.output);
-            return match error {
-                BenchError::Failed(_) => Exit::Failed,
-                BenchError::Violated(_) => Exit::Violation,
-            };
+            return failed(error);
         }
     }
     Exit::AllHeld

@@ -8,6 +8,7 @@ use clap::{ArgGroup, Args};
 
 use super::args::{HowArgs, OutputArgs, parse_count};
 use super::hunt_program::ProgramArgs;
+use super::worlds::WorldArgs;
 use tribunal_language::{Seeds, parse_seed, parse_seeds, parse_span};
 use tribunal_model::Property;
 
@@ -79,6 +80,8 @@ pub(crate) struct ShrinkArgs {
     pub(crate) out: PathBuf,
     #[command(flatten)]
     pub(crate) output: OutputArgs,
+    #[command(flatten)]
+    pub(crate) world: WorldArgs,
 }
 
 #[derive(Debug, Args)]

@@ -37,6 +37,7 @@ mod shrink;
 mod sweep;
 mod terminal;
 mod welcome;
+mod worlds;
 
 #[cfg(test)]
 mod guide;
@@ -59,6 +60,7 @@ use tribunal_language::nearest::nearest;
 use tribunal_language::template;
 use tribunal_reports::cases::Case;
 use tribunal_world::run::{Reporter, RunOptions, RunRequest, World, execute};
+use worlds::{WorldName, Worlds};
 
 pub use exit::{EXIT_CODES, Exit};
 pub use json::JsonReporter;
@@ -66,14 +68,32 @@ pub use terminal::TerminalReporter;
 
 /// Runs the command of the process's arguments. `world` runs plans; without it, commands that run plans fail.
 pub fn main(world: Option<&dyn World>) -> ExitCode {
+    dispatch(Worlds { sim: world, madsim: None })
+}
+
+/// The command line of `cargo madsim`.
+#[doc(hidden)]
+pub fn main_with_madsim(madsim: &dyn World) -> ExitCode {
+    dispatch(Worlds { sim: Some(&tribunal_world::KernelWorld), madsim: Some(madsim) })
+}
+
+fn dispatch(worlds: Worlds<'_>) -> ExitCode {
     tribunal_language::build::set_id(crate::BUILD);
     tribunal_server::build::set_id(crate::BUILD);
     let Some(command) = Cli::try_parse().unwrap_or_else(|error| suggested(error).exit()).command else {
         print(welcome::PAGE);
         return Exit::Usage.into();
     };
+    let name = match worlds.choose(&command) {
+        Ok(name) => name,
+        Err(why) => {
+            eprintln!("error: {why}");
+            return Exit::Usage.into();
+        }
+    };
+    let world = worlds.get(name);
     let exit = match command {
-        Command::Bench(args) => bench::bench(&args, world),
+        Command::Bench(args) => bench::bench(&args, worlds),
         Command::Check(args) => check::check(&args),
         Command::Completions(args) => manual::completions(&args),
         Command::Demo(args) => demo::demo(&args, world),
@@ -91,7 +111,7 @@ pub fn main(world: Option<&dyn World>) -> ExitCode {
         Command::Registry(args) => registry::registry(&args),
         Command::Report(args) => report::report(&args),
         Command::Replay(args) => replay::replay(&args, world),
-        Command::Run(args) => run(&args, world),
+        Command::Run(args) => run(&args, name, world),
         Command::Serve(args) => serve::serve(&args),
         Command::Shrink(args) => shrink::shrink(&args, world),
         Command::Sweep(args) => sweep::sweep(&args, world),
@@ -112,9 +132,9 @@ fn suggested(mut error: clap::Error) -> clap::Error {
     error
 }
 
-fn run(args: &RunArgs, world: Option<&dyn World>) -> Exit {
+fn run(args: &RunArgs, name: WorldName, world: Option<&dyn World>) -> Exit {
     let output = args.how.output;
-    match select::runs(&args.paths, &args.seeds) {
+    match select::runs(&args.paths, &args.seeds).and_then(|runs| worlds::supported(name, runs, args.paths.is_empty())) {
         Ok(requests) => {
             if args.paths.is_empty() && output.message_format == MessageFormat::Human {
                 let runs = requests.len();

@@ -59,7 +59,7 @@ impl Reader<'_> {
 
 impl Run<'_> {
     /// Heals the cluster, requires that every partition serves again, and reads everything.
-    pub(super) fn liveness(&mut self) {
+    pub(super) async fn liveness(&mut self) {
         if self.kernel.stop().is_some() || self.is_cut_short() {
             return;
         }
@@ -70,10 +70,10 @@ impl Run<'_> {
         // A trigger that came true now would break what is healed.
         self.kernel.judge_mut().triggers = Triggers::default();
         if self.settle > Span::ZERO {
-            self.settle_apps();
+            self.settle_apps().await;
         }
         self.find_made_topics();
-        self.await_topics();
+        self.await_topics().await;
         let healed = self.kernel.now();
         self.healed = Some(healed);
         let partitions: Vec<TopicIdPartition> = build::all_partitions(self.plan)
@@ -113,7 +113,7 @@ impl Run<'_> {
         for turn in 1u64.. {
             let now = self.kernel.now();
             let step = now + STEP;
-            self.run_to(self.until.map_or(step, |until| step.min(self.zero + until)));
+            self.run_to(self.until.map_or(step, |until| step.min(self.zero + until))).await;
             let now = self.kernel.now();
             if self.kernel.stop().is_some() || self.is_cut_short() {
                 return;
@@ -209,11 +209,7 @@ impl Run<'_> {
 
     /// The metadata of the broker that knows most.
     pub(super) fn newest_image(&self) -> Option<&MetadataImage> {
-        let images = self.kernel.machines().iter().filter_map(|(_, machine)| match machine {
-            Node::Broker(broker) => broker.image(),
-            _ => None,
-        });
-        images.max_by_key(|image| image.offset())
+        crate::images::newest(&self.kernel)
     }
 
     fn end_apps(&mut self) {
@@ -223,19 +219,19 @@ impl Run<'_> {
     }
 
     /// Lets the applications finish what they have begun, and ends them.
-    fn settle_apps(&mut self) {
+    async fn settle_apps(&mut self) {
         for node in self.app_nodes() {
             if !self.kernel.judge().returned.contains(&node) {
                 self.kernel.apply(Fault::Restart { node });
             }
         }
-        self.run_to(self.kernel.now() + self.settle);
+        self.run_to(self.kernel.now() + self.settle).await;
         self.end_apps();
     }
 
     /// Finds the topics that applications have made, so that the auditor reads them as well.
     fn find_made_topics(&mut self) {
-        if self.apps.is_empty() {
+        if self.apps.is_empty() && self.embedded().is_none() {
             return;
         }
         let Some(image) = self.newest_image() else { return };
@@ -249,7 +245,7 @@ impl Run<'_> {
     }
 
     /// Lets the admin make every topic again that it has deleted, and add the partitions that it was asked for.
-    fn await_topics(&mut self) {
+    async fn await_topics(&mut self) {
         let limit = self.kernel.now() + FINAL_LIMIT;
         let creates =
             |run: &Self| matches!(run.kernel.machine(ADMIN), Some(Node::Admin(admin)) if admin.creates_partitions());
@@ -262,7 +258,7 @@ impl Run<'_> {
                 self.faults.revive_all(&mut self.kernel);
             }
             let step = self.kernel.now() + STEP;
-            self.run_to(step);
+            self.run_to(step).await;
         }
         self.faults.renew_topics(&mut self.kernel);
         for (name, &id) in &self.faults.ids {

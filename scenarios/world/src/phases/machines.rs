@@ -24,6 +24,7 @@ pub(super) struct Machines {
     pub(super) bugs: Vec<Bug>,
     pub(super) clients: Vec<Client>,
     pub(super) extras: Extras,
+    pub(super) is_embedded: bool,
     pub(super) outboxes: Vec<Rc<OutboxApp>>,
     pub(super) upgrades: Upgrades,
     /// The partitions of topics that applications have made.
@@ -62,7 +63,7 @@ impl Machines {
         (cfg.groups.consumer.session_timeout_ms, cfg.groups.consumer.heartbeat_interval_ms) =
             build::consumer_sessions(plan);
         // Without transactions the feature stays at level 0, which needs no metadata record. Applications may have some.
-        let has_transactions = build::has_transactions(plan) || !self.extras.apps.is_empty();
+        let has_transactions = build::has_transactions(plan) || !self.extras.apps.is_empty() || self.is_embedded;
         cfg.transactions.version = if has_transactions { plan.cluster.transaction_version as i16 } else { 0 };
         let upgrade = self.upgrades.borrow().get(&node).copied().unwrap_or_default();
         cfg.truncation = upgrade.truncation.unwrap_or(cfg.truncation);

@@ -13,7 +13,7 @@ use tribunal_reports::{
 };
 use tribunal_sim::Stop;
 
-use super::Run;
+use super::{FolderOf, Run};
 use crate::build::{self, ADMIN};
 use crate::coverage::Coverage;
 use crate::explain::{Observations, snapshots};
@@ -24,7 +24,7 @@ use crate::service::{self, ClientNodes};
 
 impl Run<'_> {
     /// Judges what needs the whole run, and writes the folder.
-    pub(super) fn judge(mut self, folder: Option<&RunFolder>) -> Result<Trial, ReportError> {
+    pub(super) fn judge(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
         let now = self.kernel.now();
         for (zombie, was) in &self.faults.zombies {
             self.names.node(*zombie, &format!("old b{}", was.0));
@@ -94,7 +94,11 @@ impl Run<'_> {
         for violation in &mut violations {
             snapshots::compare(violation, &self.kernel, &self.faults.brokers, &self.names);
         }
-        let notes = unread_note(&judgement.deleted_unread, &self.names).into_iter().collect();
+        let mut notes: Vec<String> = unread_note(&judgement.deleted_unread, &self.names).into_iter().collect();
+        if self.embedded().is_some() {
+            notes
+                .push("service properties are not checked: the simulator does not report the test's faults".to_owned());
+        }
         violations.append(&mut self.extra);
         if self.is_cut_short() {
             // Only what is judged on the way can be judged on a part of a run.
@@ -104,13 +108,13 @@ impl Run<'_> {
         violations.extend(self.kernel.judge().counts.exceeded(now));
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
         let observations = Observations::new(&self.kernel, &self.names, self.zero);
-        if let Some(folder) = folder {
+        let mut told: Vec<Violation> =
+            violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
+        if let Some(folder) = &folder(&told)? {
             records::write(folder, &self.kernel, &self.names, self.zero)?;
             self.write_scene(folder, &promises.read_committed)?;
             observations.write(folder)?;
         }
-        let mut told: Vec<Violation> =
-            violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
         // The trace knows processes only.
         for violation in &mut violations {
             violation.node = violation.node.map(|node| clients.process(node));

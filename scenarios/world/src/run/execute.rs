@@ -15,7 +15,7 @@ use tribunal_reports::{ReportError, ReportOptions, RunFolder, write_report};
 use super::hints::hints;
 use super::outcome::{RunOutcome, Summary, Trial, Verdict, Violation};
 use super::panics::caught;
-use super::tally::{Tally, fates, judge};
+use super::tally::{Tally, judge};
 use super::{How, Reporter, RunOptions, RunRequest, Subject};
 
 /// Something that can run a plan.
@@ -231,53 +231,36 @@ impl<'r> Runner<'r> {
         // The first run of a scenario always has a folder. Other runs are executed without one, and again with one if
         // they are worth it, because most are not and writing is slow.
         let mut folder = if self.first[index] { Some(self.folder(plan)?) } else { None };
-        let trial = self.trial(plan, folder.as_ref())?;
+        let mut trial = self.trial(plan, folder.as_ref())?;
         let mut hashes = Vec::new();
         if self.options.check_determinism {
             hashes.push(self.trial(plan, None)?.trace_hash);
         }
-        let [mut violations, mut expected, mut allowed] = judge(&plan.expect, trial.violations);
+        let [violations, ..] = judge(&plan.expect, trial.violations.clone());
         if folder.is_none() && !violations.is_empty() && self.may_have_a_folder(request.subject.scenario()) {
             let made = self.folder(plan)?;
             // A recorded run knows more about what led to a violation.
             let recorded = self.trial(plan, Some(&made))?;
             hashes.push(recorded.trace_hash);
-            [violations, expected, allowed] = judge(&plan.expect, recorded.violations);
+            trial.violations = recorded.violations;
             folder = Some(made);
         }
         let other_hash = hashes.into_iter().find(|hash| *hash != trial.trace_hash);
         let recorded = request.recorded.filter(|recorded| *recorded != trial.trace_hash);
-        let verdict = match () {
-            () if other_hash.is_some() => Verdict::NotDeterministic,
-            () if recorded.is_some() => Verdict::NotReproduced,
-            () if !violations.is_empty() => Verdict::Violated,
-            () if trial.limit.is_some() => Verdict::Inconclusive,
-            () => Verdict::Held,
-        };
+        let outcome = RunOutcome::new(plan, trial, &self.options.bugs);
         let mut outcome = RunOutcome {
-            scenario: plan.scenario.clone(),
             path: request.subject.path().to_owned(),
-            scenario_path: plan.path.clone(),
-            seed: plan.seed,
-            verdict,
-            violations,
-            expected,
-            allowed,
-            simulated: trial.simulated,
+            verdict: match () {
+                () if other_hash.is_some() => Verdict::NotDeterministic,
+                () if recorded.is_some() => Verdict::NotReproduced,
+                () => outcome.verdict,
+            },
             wall: started.elapsed(),
-            operations: trial.operations,
-            faults: trial.faults,
-            trace_hash: trial.trace_hash,
             other_hash: other_hash.or(recorded),
-            fates: fates(plan, &trial.struck),
-            reached: trial.reached,
-            limit: trial.limit,
-            notes: trial.notes,
-            bugs: self.options.bugs.clone(),
             of_seed: matches!(request.subject, Subject::Seed(..)),
             identical: request.recorded.is_some() && recorded.is_none(),
             folder: folder.as_ref().map(|folder| folder.path().to_owned()),
-            report: None,
+            ..outcome
         };
         if let Some(folder) = &folder {
             folder.write_text("plan.toml", &plan.to_toml())?;

@@ -8,6 +8,7 @@ mod hints;
 mod marks;
 mod outcome;
 mod panics;
+mod seeds;
 mod tally;
 
 use std::num::NonZeroUsize;
@@ -26,6 +27,7 @@ pub use marks::{Mark, MarkClass, Marks};
 pub use outcome::{
     AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Trial, Verdict, Violation,
 };
+pub use seeds::seeds;
 pub use tally::{Tally, counts, judge};
 
 /// A request to run a plan.

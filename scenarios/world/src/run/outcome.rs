@@ -8,6 +8,7 @@ use std::time::Duration;
 use tribunal_common::{Bug, ObsKind};
 use tribunal_contract::{NodeId, Span};
 use tribunal_language::command::CommandLine;
+use tribunal_language::plan::Plan;
 use tribunal_model::Property;
 use tribunal_reports::causal::ChainStep;
 use tribunal_reports::{CycleRecord, VerdictRecord, ViolationRecord};
@@ -188,6 +189,40 @@ pub struct RunOutcome {
 }
 
 impl RunOutcome {
+    /// The outcome of a trial by itself, without a folder or another run to compare with.
+    pub(crate) fn new(plan: &Plan, trial: Trial, bugs: &[Bug]) -> RunOutcome {
+        let [violations, expected, allowed] = super::judge(&plan.expect, trial.violations);
+        RunOutcome {
+            scenario: plan.scenario.clone(),
+            path: plan.path.clone(),
+            scenario_path: plan.path.clone(),
+            seed: plan.seed,
+            verdict: match () {
+                () if !violations.is_empty() => Verdict::Violated,
+                () if trial.limit.is_some() => Verdict::Inconclusive,
+                () => Verdict::Held,
+            },
+            violations,
+            expected,
+            allowed,
+            simulated: trial.simulated,
+            wall: Duration::ZERO,
+            operations: trial.operations,
+            faults: trial.faults,
+            trace_hash: trial.trace_hash,
+            other_hash: None,
+            fates: super::tally::fates(plan, &trial.struck),
+            reached: trial.reached,
+            limit: trial.limit,
+            notes: trial.notes,
+            bugs: bugs.to_vec(),
+            of_seed: true,
+            identical: false,
+            folder: None,
+            report: None,
+        }
+    }
+
     /// The command that repeats the run.
     pub fn replay_command(&self) -> String {
         let line = CommandLine::new("replay").word(&self.path);

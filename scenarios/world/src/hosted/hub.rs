@@ -1,0 +1,164 @@
+//! What the hosts and the phases of a hosted run share.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Deref, DerefMut};
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+use std::time::Duration;
+
+use tribunal_contract::{NodeId, Time};
+use tribunal_language::Workload;
+use tribunal_language::plan::Plan;
+use tribunal_sim::{Fault, Ran};
+
+use super::{CONTROL_HOST, Local, Simulator};
+use crate::build::{self, ADMIN};
+use crate::faults::SimKernel;
+
+/// The kernel of a run. While the phases of a hosted run wait, the hosts have it.
+pub(crate) struct Lent(Option<Box<SimKernel>>);
+
+impl Lent {
+    pub(crate) fn new(kernel: SimKernel) -> Lent {
+        Lent(Some(Box::new(kernel)))
+    }
+}
+
+impl Deref for Lent {
+    type Target = SimKernel;
+
+    fn deref(&self) -> &SimKernel {
+        self.0.as_ref().expect("the hosts have returned the kernel")
+    }
+}
+
+impl DerefMut for Lent {
+    fn deref_mut(&mut self) -> &mut SimKernel {
+        self.0.as_mut().expect("the hosts have returned the kernel")
+    }
+}
+
+pub(crate) struct Hub {
+    pub(super) simulator: &'static dyn Simulator,
+    /// The host of each of the plan's nodes.
+    pub(super) hosts: Vec<String>,
+    pub(super) kernel: RefCell<Option<Box<SimKernel>>>,
+    /// Whether the cluster is part of a user's simulation, whose faults the kernel does not see.
+    pub(crate) is_embedded: bool,
+    /// The user's clients. The first stands for all foreign ones, and is added when the cluster is ready.
+    pub(crate) guests: RefCell<Vec<(String, NodeId)>>,
+    /// Whether the user's test has asked for the final checks.
+    pub(crate) is_ending: Cell<bool>,
+    /// The number of hosts that have run each node. Only the last one counts.
+    pub(super) generations: RefCell<BTreeMap<NodeId, u32>>,
+    pub(super) wakers: RefCell<BTreeMap<NodeId, Waker>>,
+    origin: Cell<Option<Duration>>,
+    attempts: Cell<u32>,
+    cuts: RefCell<BTreeSet<(NodeId, NodeId)>>,
+}
+
+impl Hub {
+    pub(super) fn new(simulator: &'static dyn Simulator, plan: &Plan, is_embedded: bool) -> Rc<Hub> {
+        // In the order in which `Machines` numbers the nodes.
+        let mut hosts = vec![CONTROL_HOST.to_owned()];
+        hosts.extend(plan.cluster.broker_ids().map(|id| format!("b{id}")));
+        hosts.extend((0..build::clients(plan).len()).map(|n| format!("tribunal-client-{n}")));
+        hosts.extend([CONTROL_HOST; 2].map(str::to_owned));
+        let outboxes = plan.workloads.iter().filter_map(Workload::outbox);
+        hosts.extend((0..outboxes.count()).map(|n| format!("tribunal-outbox-{n}")));
+        Rc::new(Hub {
+            simulator,
+            hosts,
+            kernel: RefCell::default(),
+            is_embedded,
+            guests: RefCell::default(),
+            is_ending: Cell::new(false),
+            generations: RefCell::default(),
+            wakers: RefCell::default(),
+            origin: Cell::new(None),
+            attempts: Cell::new(0),
+            cuts: RefCell::default(),
+        })
+    }
+
+    pub(super) fn nodes_of(&self, host: &str) -> impl Iterator<Item = NodeId> {
+        (0..).map(NodeId).zip(&self.hosts).filter_map(move |(node, name)| (name == host).then_some(node))
+    }
+
+    /// The current host's time since the run began.
+    pub(super) fn now(&self) -> Time {
+        let now = self.simulator.now();
+        let origin = self.origin.get().unwrap_or(now);
+        self.origin.set(Some(origin));
+        Time(now.saturating_sub(origin).as_nanos() as u64)
+    }
+
+    /// A number that is greater than that of every earlier connection.
+    pub(super) fn attempt(&self) -> u32 {
+        self.attempts.replace(self.attempts.get() + 1)
+    }
+
+    /// Wakes the phases, which share a task with the admin.
+    pub(super) fn wake_phases(&self) {
+        self.wakers.borrow().get(&ADMIN).into_iter().for_each(Waker::wake_by_ref);
+    }
+
+    pub(crate) fn add_guest(&self, kernel: &mut SimKernel, name: String) -> NodeId {
+        let node = kernel.add_node();
+        kernel.judge_mut().invariants.name_node(node, &name);
+        self.guests.borrow_mut().push((name, node));
+        node
+    }
+
+    /// Like `Kernel::run_until`, but the hosts take the steps.
+    pub(crate) async fn run_until(&self, lent: &mut Lent, limit: Time) -> Ran {
+        self.apply_cuts(lent);
+        self.kernel.replace(lent.0.take());
+        self.wakers.borrow().values().for_each(Waker::wake_by_ref);
+        let mut alarm = Alarm::default();
+        let ran = std::future::poll_fn(|cx| {
+            let mut kernel = self.kernel.borrow_mut();
+            let kernel = kernel.as_mut().expect("only the phases take the kernel");
+            kernel.advance(self.now());
+            let ran = kernel.take_interruption().or((kernel.now() >= limit).then_some(Ran::Limit));
+            if ran.is_none() {
+                alarm.wake_at(self, limit, cx);
+            }
+            ran.map_or(Poll::Pending, Poll::Ready)
+        });
+        let ran = ran.await;
+        lent.0 = self.kernel.take();
+        ran
+    }
+
+    fn apply_cuts(&self, kernel: &mut SimKernel) {
+        let wanted = kernel.cuts().clone();
+        for &(a, b) in self.cuts.replace(wanted.clone()).symmetric_difference(&wanted) {
+            let (Some(from), Some(to)) = (self.hosts.get(a.index()), self.hosts.get(b.index())) else { continue };
+            let cut = wanted.contains(&(a, b));
+            self.simulator.set_cut(from, to, cut);
+            if !cut && self.simulator.loses_bytes() {
+                kernel.apply(Fault::Reset { a, b, lane: None });
+            }
+        }
+    }
+}
+
+/// A sleep that is replaced only by an earlier one.
+#[derive(Default)]
+pub(super) struct Alarm(Option<(Time, Local<()>)>);
+
+impl Alarm {
+    /// Wakes the task at `at`, or sooner.
+    pub(super) fn wake_at(&mut self, hub: &Hub, at: Time, cx: &mut Context<'_>) {
+        if self.0.as_mut().is_some_and(|(set, sleep)| *set <= at && sleep.as_mut().poll(cx).is_pending()) {
+            return;
+        }
+        let mut sleep = hub.simulator.sleep(Duration::from_nanos(at.0.saturating_sub(hub.now().0).max(1)));
+        self.0 = sleep.as_mut().poll(cx).is_pending().then_some((at, sleep));
+        if self.0.is_none() {
+            cx.waker().wake_by_ref();
+        }
+    }
+}

@@ -1,0 +1,152 @@
+//! Runs inside another simulator, such as turmoil or madsim. Use it through `tribunal-turmoil` or `tribunal-madsim`.
+//!
+//! Each node is a host of that simulator, and exchanges Kafka frames on its TCP. The kernel keeps the machines, their disks and
+//! the checks, so phases, faults and reports are those of every other run.
+
+mod builder;
+mod clients;
+mod connection;
+mod embedded;
+mod host;
+mod hub;
+mod sockets;
+
+use std::cell::{Cell, RefCell};
+use std::io;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::Poll;
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncWrite};
+use tribunal_language::Action;
+use tribunal_language::plan::Plan;
+use tribunal_reports::{ReportError, RunFolder};
+
+pub use self::builder::Builder;
+pub use self::clients::{Admin, Client, Consumer, Producer, Reader};
+pub use self::embedded::{Checked, Failure, Kafka};
+use self::host::Host;
+pub(crate) use self::hub::{Hub, Lent};
+use crate::Extras;
+use crate::phases::Run;
+use crate::run::{How, Trial};
+
+/// The port at which brokers listen.
+pub const PORT: u16 = 9092;
+/// The host of the run's phases, and of the clients that create topics and do the final reads.
+pub const CONTROL_HOST: &str = "tribunal";
+/// The file of a run folder that names the simulator, unless it was ours.
+pub const WORLD_FILE: &str = "world.txt";
+
+/// A future that stays on its thread.
+pub type Local<T> = Pin<Box<dyn Future<Output = T>>>;
+/// Accepts the next connection. Dropping it frees the port.
+pub type Listener = Box<dyn Fn() -> Local<io::Result<Box<dyn Socket>>>>;
+
+/// A TCP stream.
+pub trait Socket: AsyncRead + AsyncWrite + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin> Socket for T {}
+
+/// The clock and network of a simulator, as its current host sees them.
+pub trait Simulator {
+    /// Its name.
+    fn name(&self) -> &'static str;
+    /// The time since the simulation began.
+    fn now(&self) -> Duration;
+    /// Waits.
+    fn sleep(&self, duration: Duration) -> Local<()>;
+    /// Listens at [`PORT`].
+    fn listen(&self) -> Local<io::Result<Listener>>;
+    /// Connects to [`PORT`] of a host.
+    fn connect(&self, host: String) -> Local<io::Result<Box<dyn Socket>>>;
+    /// Cuts or heals one direction of a link.
+    fn set_cut(&self, from: &str, to: &str, cut: bool);
+    /// Whether a cut drops bytes for good, so that the link's streams must be reset when it heals.
+    fn loses_bytes(&self) -> bool;
+}
+
+/// The software of a run's hosts.
+#[derive(Clone)]
+pub struct Hosts {
+    hub: Rc<Hub>,
+    phases: Rc<Cell<Option<Local<Option<Failure>>>>>,
+}
+
+/// The result of a run, once it has ended.
+pub type Slot<T> = Rc<RefCell<Option<T>>>;
+
+impl Hosts {
+    /// The hosts that run a plan.
+    ///
+    /// # Errors
+    /// If the plan is [`unsupported`], or the folder cannot be written.
+    pub fn of_plan(
+        simulator: &'static dyn Simulator,
+        plan: &Plan,
+        how: &How<'_>,
+    ) -> Result<(Hosts, Slot<Result<Trial, ReportError>>), ReportError> {
+        if let Some(error) = unsupported(simulator.name(), plan) {
+            return Err(error);
+        }
+        how.folder.map(|folder| folder.write_text(WORLD_FILE, simulator.name())).transpose()?;
+        let (hub, result) = (Hub::new(simulator, plan, false), Slot::default());
+        let (plan, bugs, folder): (_, _, Option<RunFolder>) = (plan.clone(), how.bugs.to_vec(), how.folder.cloned());
+        let How { explain, refinement, coverage, ends_at, until, .. } = *how;
+        let (shared, slot) = (hub.clone(), result.clone());
+        let phases = async move {
+            let how = How { bugs: &bugs, folder: folder.as_ref(), explain, refinement, coverage, ends_at, until };
+            let run = Run::new(&plan, &how, &Extras::default(), Some(shared));
+            let trial = run.finish(&mut |_| Ok(folder.clone())).await;
+            slot.replace(Some(trial));
+            None
+        };
+        Ok((Hosts::new(hub, Box::pin(phases)), result))
+    }
+
+    fn new(hub: Rc<Hub>, phases: Local<Option<Failure>>) -> Hosts {
+        Hosts { hub, phases: Rc::new(Cell::new(Some(phases))) }
+    }
+
+    /// The names under which the simulator must register them.
+    pub fn names(&self) -> Vec<String> {
+        let own = self.hub.hosts.iter().filter(|name| *name != CONTROL_HOST).cloned();
+        [CONTROL_HOST.to_owned()].into_iter().chain(own).collect()
+    }
+
+    /// Runs a host. Dropping the future crashes its process, and another call restarts it. It ends only if the run cannot go on.
+    pub fn run(&self, name: &str) -> Local<Failure> {
+        let mut phases = if name == CONTROL_HOST { self.phases.take() } else { None };
+        if name == CONTROL_HOST && phases.is_none() {
+            let why = format!("the host `{CONTROL_HOST}` runs the checks: do not crash or restart it");
+            return Box::pin(std::future::ready(Failure::new(why)));
+        }
+        let mut hosts: Vec<Host> =
+            self.hub.nodes_of(name).map(|node| Host::new(self.hub.clone(), node, None)).collect();
+        Box::pin(std::future::poll_fn(move |cx| {
+            if let Some(Poll::Ready(failure)) = phases.as_mut().map(|phases| phases.as_mut().poll(cx)) {
+                phases = None;
+                return failure.map_or(Poll::Pending, Poll::Ready);
+            }
+            hosts.iter_mut().for_each(|host| host.poll(cx));
+            Poll::Pending
+        }))
+    }
+}
+
+/// The first thing in a plan that needs our own simulator's network, with its line.
+pub fn unsupported(world: &str, plan: &Plan) -> Option<ReportError> {
+    let fault = plan.faults.iter().find_map(|fault| match &fault.action {
+        Action::SlowLink { .. } => Some(("slow_link", fault.line)),
+        Action::Reset(reset) if reset.half_open => Some(("half_open", fault.line)),
+        Action::Crash { what, .. } if what.zombie => Some(("zombie", fault.line)),
+        _ => None,
+    });
+    let (key, place) = match fault {
+        Some((key, line)) => (key, format!("{}:{line}", plan.path)),
+        None => plan.cluster.bandwidth.map(|_| ("cluster.bandwidth", plan.path.clone()))?,
+    };
+    let why = format!("`{key}` is not supported in {world}: remove it, or use --world sim");
+    Some(ReportError::Corrupt { path: place.into(), why })
+}

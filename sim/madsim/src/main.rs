@@ -1,0 +1,8 @@
+//! The `tribunal` command line, with madsim as its default world.
+
+#[cfg(not(madsim))]
+compile_error!("this program needs madsim's simulator: run it as `cargo madsim`");
+
+fn main() -> std::process::ExitCode {
+    tribunal::commands::main_with_madsim(&tribunal_madsim::Madsim)
+}
