@@ -86,6 +86,11 @@ example_hunts() {
     tests/interop/run.sh examples --long
 }
 
+# Our clients against four releases of Apache Kafka.
+client_releases() {
+    tests/interop/run.sh releases --long
+}
+
 # A tenth of a sample of mutants, another one each night. MUTANTS=K/N chooses the part. Only 1/1 is held against the goals.
 readonly CARGO_MUTANTS=27.1.0
 mutants() {

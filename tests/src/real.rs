@@ -105,7 +105,7 @@ impl Effects<Message, Obs> for Real<'_> {
         let Some(connection) = self.connections.get_mut(&conn) else { return };
         let Message::Request { version, body } = msg else { panic!("a client sends requests") };
         let frame = encode_request(0, None, version, &body).expect("its own request can be encoded");
-        connection.calls.lock().unwrap().push_back((body.api_key(), version));
+        connection.calls.lock().unwrap().extend(body.has_response().then_some((body.api_key(), version)));
         // The thread that reads the connection notices that it is lost.
         let _ = connection.stream.write_all(&frame);
     }

@@ -54,11 +54,18 @@ impl Consumer {
         Consumer(context.open(Core::new(config, topics), kind))
     }
 
+    /// A partition that cannot be read, and why: it has no valid offset and `auto.offset.reset` is `none`, its records are
+    /// corrupt, or the broker forbids it.
+    pub fn failure(&self) -> Option<(TopicPartition, ErrorCode)> {
+        self.0.core.borrow().member.failure().map(|(partition, error)| (partition.clone(), error))
+    }
+
     /// The next records, at most 500 or as many as [`Consumer::set_max_poll_records`] says. Waits for the first one for at
     /// most this time, and then returns none. What was returned before counts as processed.
     ///
     /// # Errors
-    /// If the member cannot continue: its settings are refused, or another member has its instance id.
+    /// If the member cannot continue: its settings are refused, or another member has its instance id. Or if a partition
+    /// cannot be read: [`Consumer::failure`] names it, and polls fail until you seek in it.
     pub async fn poll(&self, within: impl Into<Span>) -> Result<Vec<Record>, ErrorCode> {
         let (answer, records) = reply();
         self.0.call(|core| core.calls.push_back(Call::Poll(answer)));
@@ -206,7 +213,7 @@ impl Core {
         let Some(answer) = self.polling.take_if(|answer| self.failed.is_some() || answer.is_awaited()) else {
             return self.polling = None;
         };
-        if let Some(error) = self.failed {
+        if let Some(error) = self.error() {
             return answer.give(Err(error));
         }
         let mut records = Vec::new();
@@ -217,11 +224,15 @@ impl Core {
                 records.push(Record::new(partition, record));
             }
         }
-        if records.is_empty() {
-            self.polling = Some(answer);
-        } else {
-            answer.give(Ok(records));
+        match self.error() {
+            _ if !records.is_empty() => answer.give(Ok(records)),
+            Some(error) => answer.give(Err(error)),
+            None => self.polling = Some(answer),
         }
+    }
+
+    fn error(&self) -> Option<ErrorCode> {
+        self.failed.or_else(|| self.member.failure().map(|(_, error)| error))
     }
 }
 

@@ -84,4 +84,4 @@ pub use tribunal_client::{
 };
 pub use tribunal_contract::{DiskError, Span, Time};
 pub use tribunal_protocol::{ErrorCode, Str};
-pub use tribunal_records::Header;
+pub use tribunal_records::{Compression, Header};

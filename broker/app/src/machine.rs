@@ -117,6 +117,30 @@ impl Application {
         }
     }
 
+    /// Ends the tasks and all clients but the producers, which go on with what they have accepted. Consumers commit nothing more.
+    #[doc(hidden)]
+    pub fn end<D: Disk, F: Effects<Message, Observed>>(&mut self, disk: &mut D, fx: &mut F) {
+        self.tasks.clear();
+        while let Some(ask) = self.next_ask() {
+            let is_producer = |id| matches!(self.clients.get(id), Some(Client::Producer(_)));
+            if matches!(&ask, Ask::Open(..)) || matches!(&ask, Ask::Work(id) | Ask::Close(id) if is_producer(id)) {
+                self.perform(ask, disk, fx);
+            }
+        }
+        for (id, _) in self.clients.extract_if(.., |_, client| !matches!(client, Client::Producer(_))) {
+            self.wiring.close(id, fx);
+        }
+    }
+
+    /// The number of records that its producers have accepted, and whose outcome is open.
+    #[doc(hidden)]
+    pub fn undelivered(&self) -> u64 {
+        let of = |client: &Client| {
+            if let Client::Producer(core) = client { core.borrow().producer.undelivered() } else { 0 }
+        };
+        self.clients.values().map(of).sum()
+    }
+
     fn handle<F: Effects<Message, Observed>>(&mut self, event: Event<Message, ()>, fx: &mut F) {
         match event {
             Event::Start => {
@@ -189,9 +213,14 @@ impl Application {
             match self.tasks.poll_next() {
                 Some((MAIN, true)) => {
                     // Nothing that it has begun is done any more, but its last words count.
-                    while let Some(ask) = self.next_ask() {
-                        if matches!(ask, Ask::Observe(_)) {
-                            self.perform(ask, disk, fx);
+                    for ask in self.context.shared().asks.take() {
+                        match ask {
+                            Ask::Observe(_) => self.perform(ask, disk, fx),
+                            // For a world that calls `end`.
+                            Ask::Open(_, Client::Producer(_), _) | Ask::Work(_) | Ask::Close(_) => {
+                                self.context.ask(ask)
+                            }
+                            _ => {}
                         }
                     }
                     return true;

@@ -56,6 +56,11 @@ impl Producer {
         Producer(Rc::new(context.open(Core::new(config), kind)))
     }
 
+    /// Sets `compression.type` for the batches that are sent from now on. The default is none.
+    pub fn set_compression(&self, codec: crate::Compression) {
+        self.0.core.borrow_mut().producer.set_compression(codec);
+    }
+
     /// Sends a record. It is on its way as soon as this returns, in the order of calls; the returned future only tells
     /// what became of it. Await it for one record after another, or keep many and await them later.
     pub fn send(&self, record: ProducerRecord) -> Delivery {
@@ -143,7 +148,7 @@ enum Call {
 
 #[derive(Debug)]
 pub(crate) struct Core {
-    producer: tribunal_client::Producer,
+    pub(crate) producer: tribunal_client::Producer,
     calls: VecDeque<Call>,
     sent: BTreeMap<RecordId, Answer<Sent>>,
     flushes: Vec<Answer<()>>,

@@ -14,8 +14,7 @@ use tribunal_common::{ClientKind, Fx, lanes};
 use tribunal_contract::{ConnId, Event, NodeId};
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::{
-    DecodeErrorKind, Frames, Message, RequestBody, ResponseBody, decode_request, encode_response,
-    encode_unsupported_api_versions,
+    DecodeErrorKind, Frames, Message, ResponseBody, decode_request, encode_response, encode_unsupported_api_versions,
 };
 
 use crate::Context;
@@ -126,8 +125,7 @@ impl Core {
             };
             match decode_request(frame) {
                 Ok((header, body)) => {
-                    // A produce with acks=0 has no answer.
-                    if !matches!(&body, RequestBody::Produce(produce) if produce.acks == 0) {
+                    if body.has_response() {
                         self.calls.push_back(header.correlation_id);
                     }
                     io.fx.send(conn, Message::Request { version: header.request_api_version, body });

@@ -104,6 +104,11 @@ impl Tasks {
         waker.wake();
     }
 
+    /// Drops every task.
+    pub(crate) fn clear(&mut self) {
+        self.tasks.clear();
+    }
+
     /// Drops a task.
     pub(crate) fn remove(&mut self, id: u64) {
         self.tasks.remove(&id);

@@ -346,6 +346,11 @@ impl GroupConsumer {
         self.owned.keys()
     }
 
+    /// An owned partition that is not read until a seek, and why. See [`Consumer::failure`](crate::Consumer::failure).
+    pub fn failure(&self) -> Option<(&TopicPartition, ErrorCode)> {
+        self.owned.iter().find_map(|(partition, source)| Some((partition, self.consumer.failure((*source)?)?)))
+    }
+
     /// The partition of a record with this `source`.
     pub fn partition_of(&self, source: u32) -> Option<&TopicPartition> {
         self.owned.iter().find(|(_, known)| **known == Some(source)).map(|(partition, _)| partition)

@@ -27,6 +27,8 @@ struct Link<C> {
     stage: Stage,
     /// The number of failed attempts to connect in a row.
     failures: u8,
+    /// Whether a quota of the broker holds back new requests (KIP-219).
+    is_throttled: bool,
     calls: VecDeque<Call<C>>,
 }
 
@@ -51,7 +53,7 @@ enum Stage {
 pub(crate) enum Readiness {
     /// Now, behind `calls` other requests.
     Up { calls: usize },
-    /// Once the connection that is being opened is up.
+    /// Once the connection that is being opened is up, or a throttle is over.
     Connecting,
     /// After a new connection was opened.
     Closed,
@@ -104,7 +106,9 @@ impl<C> Links<C> {
             }
             Event::Msg { conn, peer, msg } if self.owns(conn, peer) => match msg {
                 Message::Response { body, .. } => {
-                    self.answered(fx, conn, peer).map_or(Heard::Nothing, |call| Heard::Answered(peer, call, body))
+                    let throttle = Span::from_millis(body.throttle_time_ms().max(0) as u64);
+                    self.answered(fx, conn, peer, throttle)
+                        .map_or(Heard::Nothing, |call| Heard::Answered(peer, call, body))
                 }
                 Message::Request { .. } => Heard::Nothing,
             },
@@ -126,6 +130,7 @@ impl<C> Links<C> {
         match self.links.get(&peer) {
             None => Readiness::Closed,
             Some(link) => match link.stage {
+                Stage::Up(_) if link.is_throttled => Readiness::Connecting,
                 Stage::Up(_) => Readiness::Up { calls: link.calls.len() },
                 Stage::Connecting => Readiness::Connecting,
                 Stage::Closed => Readiness::Closed,
@@ -147,7 +152,7 @@ impl<C> Links<C> {
     }
 
     fn connect<F: Fx>(&mut self, fx: &mut F, peer: NodeId) {
-        let new = Link { stage: Stage::Closed, failures: 0, calls: VecDeque::new() };
+        let new = Link { stage: Stage::Closed, failures: 0, is_throttled: false, calls: VecDeque::new() };
         self.links.entry(peer).or_insert(new).stage = Stage::Connecting;
         fx.connect(peer, self.lane);
     }
@@ -215,16 +220,21 @@ impl<C> Links<C> {
     }
 
     /// The request that an answer on this connection belongs to.
-    fn answered<F: Fx>(&mut self, fx: &mut F, conn: ConnId, peer: NodeId) -> Option<C> {
+    fn answered<F: Fx>(&mut self, fx: &mut F, conn: ConnId, peer: NodeId, throttle: Span) -> Option<C> {
         let timer = self.timer(timers::CLIENT_REQUEST, peer);
         let (open, link) = self.up_mut(peer)?;
         if open != conn {
             return None;
         }
         let call = link.calls.pop_front()?;
+        if throttle > Span::ZERO {
+            link.is_throttled = true;
+            fx.set_timer(TimerId { class: timers::CLIENT_BACKOFF, ..timer }, throttle, throttle);
+        }
         match link.calls.front() {
             None => fx.cancel_timer(timer),
-            Some(next) => fx.set_timer(timer, next.timeout, next.timeout),
+            // A throttling broker reads the next request only afterwards.
+            Some(next) => fx.set_timer(timer, next.timeout + throttle, next.timeout + throttle),
         }
         Some(call.what)
     }
@@ -235,6 +245,10 @@ impl<C> Links<C> {
         match (id.class, link.stage) {
             (timers::CLIENT_BACKOFF, Stage::BackingOff) => {
                 link.stage = Stage::Closed;
+                Heard::Nothing
+            }
+            (timers::CLIENT_BACKOFF, Stage::Up(_)) => {
+                link.is_throttled = false;
                 Heard::Nothing
             }
             (timers::CLIENT_REQUEST, Stage::Up(conn)) if !link.calls.is_empty() => {
@@ -270,7 +284,7 @@ impl<C> Links<C> {
     fn back_off<F: Fx>(&mut self, fx: &mut F, peer: NodeId) {
         let id = self.timer(timers::CLIENT_BACKOFF, peer);
         let Some(link) = self.links.get_mut(&peer) else { return };
-        link.stage = Stage::BackingOff;
+        (link.stage, link.is_throttled) = (Stage::BackingOff, false);
         link.failures = backoff::bump(link.failures, self.backoff, self.backoff_max);
         let (min, max) = backoff::range(self.backoff, self.backoff_max, link.failures);
         fx.set_timer(id, min, max);

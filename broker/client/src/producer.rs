@@ -17,6 +17,7 @@ use std::ops::ControlFlow;
 use tribunal_common::{ClientObs, Fx, Obs, TopicIdPartition, rare, timers};
 use tribunal_contract::{Event, NodeId, Span, TimerId};
 use tribunal_protocol::{Message, RequestBody, Uuid};
+use tribunal_records::Compression;
 
 use crate::limits::{MAX_PARTITIONS, MAX_WAITING};
 use crate::links::{Heard, Links};
@@ -44,6 +45,7 @@ use crate::{ClientIo, ProducerConfig, ProducerRecord, RecordId, versions};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Producer {
     config: ProducerConfig,
+    compression: Compression,
     metadata: Metadata,
     refresh: Refresh,
     links: Links<Call>,
@@ -131,7 +133,13 @@ impl Producer {
             flushing: false,
             deliveries: VecDeque::new(),
             config,
+            compression: Compression::None,
         }
+    }
+
+    /// Sets `compression.type` for the batches that are sent from now on. `batch.size` counts bytes before compression.
+    pub fn set_compression(&mut self, codec: Compression) {
+        self.compression = codec;
     }
 
     /// Accepts a record for delivery.

@@ -1,6 +1,6 @@
 //! The versions that a client uses: the newest of Kafka 4.1.
 //!
-//! Once clients talk to brokers other than ours, the version ranges of an ApiVersions response belong here.
+//! On real sockets, `tribunal-host` lowers each to what the broker has.
 
 /// The Metadata version with topic ids and an error for the whole response (KIP-1102).
 pub const METADATA: i16 = 13;

@@ -3,38 +3,26 @@
 //! A broker is known by its id. Its address comes from the metadata that the machine asks for anyway. The addresses that
 //! the user gave are nodes of their own, with ids that no broker has.
 
-use std::collections::{HashMap, VecDeque};
-use std::io;
-use std::sync::{Arc, Mutex, OnceLock};
+mod connection;
+mod versions;
+
+use std::collections::{HashMap, HashSet};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use bytes::Bytes;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tribunal_contract::{ConnId, Effects, Event, Lane, NodeId, Span, Time, TimerId};
-use tribunal_protocol::{ApiKey, Frames, Message, ResponseBody, Str, decode_response, encode_request};
-use tribunal_security::{Connector, Stream};
+use tribunal_protocol::{Message, RequestBody, ResponseBody, Str, Uuid};
+use tribunal_security::Connector;
 
+use self::connection::{Connection, PATIENCE};
 use crate::Timers;
 
 /// The node id of the machine.
 const ME: NodeId = NodeId(1 << 26);
 /// The node id of the first bootstrap server.
 const BOOTSTRAP: u32 = 1 << 25;
-/// The largest answer of a broker, in bytes. A fetch may return `fetch.max.bytes` and one batch more.
-const MAX_ANSWER: usize = 128 << 20;
-/// A connection that is not open after this time has failed.
-const CONNECT_WITHIN: Duration = Duration::from_secs(10);
-
-/// The API and version of each request without an answer, oldest first.
-type Calls = Arc<Mutex<VecDeque<(ApiKey, i16)>>>;
-
-#[derive(Debug)]
-struct Connection {
-    frames: mpsc::UnboundedSender<Bytes>,
-    calls: Calls,
-}
 
 /// The world of one client machine. `I` is the machine's type of inputs.
 ///
@@ -44,14 +32,18 @@ struct Connection {
 pub struct ClientHost<I> {
     name: Str,
     addresses: HashMap<NodeId, String>,
-    connections: HashMap<ConnId, Connection>,
+    connections: HashMap<ConnId, mpsc::UnboundedSender<(i16, RequestBody)>>,
+    /// The connections that have carried a request without a response, until their tasks have ended.
+    unconfirmed: HashSet<ConnId>,
+    /// The names of topics, which Produce needs before version 13.
+    topics: HashMap<Uuid, Str>,
     attempts: u32,
     timers: Timers,
     heard: mpsc::UnboundedSender<Event<Message, I>>,
     hear: mpsc::UnboundedReceiver<Event<Message, I>>,
     halted: Option<String>,
     connector: Connector,
-    /// The first failure of TLS or SASL. As in Kafka's clients, it is not retried.
+    /// The first failure of TLS, SASL or API versions. As in Kafka's clients, it is not retried.
     denied: Arc<OnceLock<String>>,
 }
 
@@ -65,6 +57,8 @@ impl<I: Send + 'static> ClientHost<I> {
             name: Str::from(client_id),
             addresses: nodes.iter().copied().zip(bootstrap).collect(),
             connections: HashMap::new(),
+            unconfirmed: HashSet::new(),
+            topics: HashMap::new(),
             attempts: 0,
             timers: Timers::default(),
             heard,
@@ -100,6 +94,19 @@ impl<I: Send + 'static> ClientHost<I> {
         }
     }
 
+    /// Closes every connection, and waits up to 10 s until the brokers have handled what was sent with `acks=0`.
+    pub async fn shut_down(mut self) {
+        self.connections.clear();
+        let confirmed = async {
+            while !self.unconfirmed.is_empty()
+                && let Some(event) = self.hear.recv().await
+            {
+                self.is_current(&event);
+            }
+        };
+        let _ = tokio::time::timeout(PATIENCE, confirmed).await;
+    }
+
     /// The reason for which the machine has ended, if it has.
     pub fn halted(&self) -> Option<&str> {
         self.halted.as_ref().or(self.denied.get()).map(String::as_str)
@@ -116,6 +123,8 @@ impl<I: Send + 'static> ClientHost<I> {
         };
         match body {
             ResponseBody::Metadata(metadata) => {
+                let known = metadata.topics.iter().filter(|topic| !topic.topic_id.is_zero());
+                self.topics.extend(known.filter_map(|topic| Some((topic.topic_id, topic.name.clone()?))));
                 metadata.brokers.iter().for_each(|one| note(one.node_id, &one.host, one.port))
             }
             ResponseBody::FindCoordinator(answer) => {
@@ -135,7 +144,10 @@ impl<I: Send + 'static> ClientHost<I> {
                 self.connections.retain(|conn, _| (conn.acceptor, conn.lane) != (*peer, *lane));
                 true
             }
-            Event::Down { conn, .. } => self.connections.remove(conn).is_some(),
+            Event::Down { conn, .. } => {
+                self.unconfirmed.remove(conn);
+                self.connections.remove(conn).is_some()
+            }
             _ => true,
         }
     }
@@ -152,15 +164,15 @@ async fn until(at: Option<Instant>) {
 impl<I: Send + 'static, O> Effects<Message, O> for ClientHost<I> {
     fn send(&mut self, conn: ConnId, msg: Message) {
         let Some(connection) = self.connections.get(&conn) else { return };
-        let Message::Request { version, body } = msg else { return };
-        match encode_request(0, Some(&self.name), version, &body) {
-            Ok(frame) => {
-                connection.calls.lock().expect("no holder panics").push_back((body.api_key(), version));
-                // The reader notices that the connection is lost.
-                let _ = connection.frames.send(frame);
+        let Message::Request { version, mut body } = msg else { return };
+        if let RequestBody::Produce(produce) = &mut body {
+            for topic in &mut produce.topic_data {
+                self.topics.get(&topic.topic_id).into_iter().for_each(|name| topic.name = name.clone());
             }
-            Err(error) => self.halted = Some(format!("a request cannot be encoded: {error}")),
+            self.unconfirmed.extend((produce.acks == 0).then_some(conn));
         }
+        // The machine learns of a lost connection by an event.
+        let _ = connection.send((version, body));
     }
 
     fn close(&mut self, conn: ConnId) {
@@ -171,11 +183,16 @@ impl<I: Send + 'static, O> Effects<Message, O> for ClientHost<I> {
     fn connect(&mut self, peer: NodeId, lane: Lane) {
         self.attempts += 1;
         let conn = ConnId { initiator: ME, acceptor: peer, lane, attempt: self.attempts };
-        let (frames, outbox) = mpsc::unbounded_channel();
-        let calls = Calls::default();
-        self.connections.insert(conn, Connection { frames, calls: calls.clone() });
-        let (address, security) = (self.addresses.get(&peer).cloned(), (self.connector.clone(), self.denied.clone()));
-        tokio::spawn(connection(conn, address, security, outbox, calls, self.heard.clone()));
+        let (requests, outbox) = mpsc::unbounded_channel();
+        self.connections.insert(conn, requests);
+        let connection = Connection {
+            conn,
+            client_id: self.name.clone(),
+            address: self.addresses.get(&peer).cloned(),
+            heard: self.heard.clone(),
+            fatal: self.denied.clone(),
+        };
+        tokio::spawn(connection.run(self.connector.clone(), outbox));
     }
 
     fn set_timer(&mut self, id: TimerId, min: Span, _: Span) {
@@ -195,83 +212,6 @@ impl<I: Send + 'static, O> Effects<Message, O> for ClientHost<I> {
     fn halt(&mut self, reason: &'static str) {
         self.halted = Some(reason.to_owned());
     }
-}
-
-/// Opens a connection, and carries frames until either end closes it.
-async fn connection<I>(
-    conn: ConnId,
-    address: Option<String>,
-    (connector, denied): (Connector, Arc<OnceLock<String>>),
-    outbox: mpsc::UnboundedReceiver<Bytes>,
-    calls: Calls,
-    heard: mpsc::UnboundedSender<Event<Message, I>>,
-) {
-    let peer = conn.acceptor;
-    let deny = |why: String| drop(denied.set(format!("{}: {why}", address.as_deref().unwrap_or_default())));
-    let opened = match &address {
-        Some(address) => tokio::time::timeout(CONNECT_WITHIN, connector.connect(address)).await.ok(),
-        None => None,
-    };
-    if let Some(Err(error)) = &opened
-        && error.kind() == io::ErrorKind::PermissionDenied
-    {
-        deny(error.to_string());
-    }
-    let Some(Ok(stream)) = opened else {
-        let _ = heard.send(Event::Refused { peer, lane: conn.lane });
-        return;
-    };
-    let _ = heard.send(Event::Up { conn, peer, inbound: false });
-    let failure = match stream {
-        Stream::Plain(tcp) => carry(conn, tcp.into_split(), outbox, calls, &heard).await,
-        Stream::Tls(tls) => carry(conn, tokio::io::split(tls), outbox, calls, &heard).await,
-    };
-    // In TLS 1.3 a client learns only by its first read that its certificate was refused.
-    if let Some(error) = failure.filter(tribunal_security::is_certificate_refused) {
-        deny(format!("TLS failed ({error}): check the client's certificate"));
-    }
-    let _ = heard.send(Event::Down { conn, peer });
-}
-
-/// Carries frames until either end closes the connection. Returns the error of a failed read.
-async fn carry<I>(
-    conn: ConnId,
-    (mut reads, mut writes): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
-    mut outbox: mpsc::UnboundedReceiver<Bytes>,
-    calls: Calls,
-    heard: &mpsc::UnboundedSender<Event<Message, I>>,
-) -> Option<io::Error> {
-    let (peer, mut failure) = (conn.acceptor, None);
-    let mut frames = Frames::new(MAX_ANSWER);
-    let reading = async {
-        while let Ok(1..) = reads.read_buf(frames.received()).await.map_err(|error| failure = Some(error)) {
-            loop {
-                let frame = match frames.next_frame() {
-                    Ok(Some(frame)) => frame,
-                    Ok(None) => break,
-                    Err(_) => return,
-                };
-                let Some((api, version)) = calls.lock().expect("no holder panics").pop_front() else { return };
-                let Ok((_, body)) = decode_response(frame, api, version) else { return };
-                let msg = Message::Response { version, body };
-                if heard.send(Event::Msg { conn, peer, msg }).is_err() {
-                    return;
-                }
-            }
-        }
-    };
-    let writing = async {
-        while let Some(frame) = outbox.recv().await {
-            if writes.write_all(&frame).await.is_err() || writes.flush().await.is_err() {
-                return;
-            }
-        }
-    };
-    tokio::select! {
-        () = reading => {}
-        () = writing => {}
-    }
-    failure
 }
 
 /// The present time of this machine.

@@ -110,7 +110,7 @@ impl<H: Handler> ListenerNode<H> {
 
     /// Why the member cannot continue, if it cannot.
     pub fn failed(&self) -> Option<ErrorCode> {
-        self.failed
+        self.failed.or_else(|| self.member.failure().map(|(_, error)| error))
     }
 
     /// Whether every record of an owned partition below this offset is dealt with.

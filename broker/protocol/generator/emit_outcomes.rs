@@ -4,7 +4,7 @@ use super::code::Code;
 use super::model::{Field, Message, Struct, Type};
 use super::types::ident;
 
-/// Emits `ResponseBody::for_each_error`. `responses` has the name of each API with its response.
+/// Emits `ResponseBody::for_each_error` and `throttle_time_ms`. `responses` has the name of each API with its response.
 pub fn all(out: &mut Code, responses: &[(&str, &Message)]) {
     out.line("impl ResponseBody {");
     out.line("/// Calls `found` with each error code other than 0: that of the response, and those of its parts.");
@@ -16,7 +16,15 @@ pub fn all(out: &mut Code, responses: &[(&str, &Message)]) {
         walk(out, message, &message.structs[0]);
         out.line("}");
     }
-    out.lines(["}", "}", "}", ""]);
+    out.lines(["}", "}", ""]);
+    out.line("/// The time for which a quota asks the client to send nothing, in milliseconds (KIP-219).");
+    out.lines(["pub fn throttle_time_ms(&self) -> i32 {", "match self {"]);
+    for (api, message) in responses {
+        if message.structs[0].fields.iter().any(|field| field.name == "ThrottleTimeMs") {
+            out.line(format!("Self::{api}(part) => part.throttle_time_ms,"));
+        }
+    }
+    out.lines(["_ => 0,", "}", "}", "}", ""]);
 }
 
 fn walk(out: &mut Code, message: &Message, of: &Struct) {

@@ -27,6 +27,13 @@ pub enum Message {
 // Messages are moved through queues by the million, so large and rare bodies are boxed (`boxed` in their table).
 const _: () = assert!(size_of::<Message>() <= 192);
 
+impl RequestBody {
+    /// Whether a broker responds. It does not to a Produce with `acks=0`.
+    pub fn has_response(&self) -> bool {
+        !matches!(self, RequestBody::Produce(produce) if produce.acks == 0)
+    }
+}
+
 impl Message {
     /// A request in a version of its API.
     pub fn request(version: i16, body: impl Into<RequestBody>) -> Message {

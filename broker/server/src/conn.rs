@@ -259,7 +259,7 @@ impl Handler for Inbound<'_> {
         }
         crate::settings::warn_of_ignored(&body);
         // A produce with `acks=0` gets no answer.
-        let answered = !matches!(&body, RequestBody::Produce(produce) if produce.acks == 0);
+        let answered = body.has_response();
         if answered {
             let traffic = self.callers.network.traffic.get().filter(|_| lane_of(conn).is_none());
             self.link.serving(Call { correlation_id: header.correlation_id, api, version }, traffic);

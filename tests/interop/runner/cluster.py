@@ -10,7 +10,7 @@ import sys
 import time
 import uuid
 
-from places import SHORT, TRIBUNAL, java
+from places import JARS, SHORT, TRIBUNAL, java
 
 # How long a cluster may take to get ready, in seconds, on a machine that does other things.
 READY = 90
@@ -225,10 +225,10 @@ class Kafka(Cluster):
         "group.initial.rebalance.delay.ms": "0",
     }
 
-    def __init__(self, folder, nodes=1, settings=(), heap="512m", advertised=(), jvm=SHORT):
+    def __init__(self, folder, nodes=1, settings=(), heap="512m", advertised=(), jvm=SHORT, jars=JARS):
         """`advertised` has the ports that clients are told, if they are others."""
         super().__init__(folder)
-        self.nodes, self.heap, self.jvm = nodes, heap, jvm
+        self.nodes, self.heap, self.jvm, self.jars = nodes, heap, jvm, jars
         ports = free_ports(2 * nodes)
         self.ports, self.controllers = ports[:nodes], ports[nodes:]
         voters = ",".join(f"{node}@127.0.0.1:{port}" for node, port in enumerate(self.controllers, 1))
@@ -245,7 +245,7 @@ class Kafka(Cluster):
                 config["advertised.listeners"] = f"PLAINTEXT://127.0.0.1:{advertised[node - 1]}"
             properties = self.properties_of(node)
             properties.write_text("".join(f"{name}={value}\n" for name, value in config.items()))
-            done = subprocess.run(java("kafka.tools.StorageTool", "format", "-t", cluster_id, "-c", properties),
+            done = subprocess.run(java("kafka.tools.StorageTool", "format", "-t", cluster_id, "-c", properties, jars=jars),
                                   capture_output=True, text=True, timeout=READY, check=False)
             if done.returncode:
                 raise Failed(f"StorageTool: {done.stdout}{done.stderr}")
@@ -266,7 +266,7 @@ class Kafka(Cluster):
         return self.folder / f"{node}.properties"
 
     def commands(self):
-        return {node: java("kafka.Kafka", self.properties_of(node), heap=self.heap, jvm=self.jvm)
+        return {node: java("kafka.Kafka", self.properties_of(node), heap=self.heap, jvm=self.jvm, jars=self.jars)
                 for node in range(1, self.nodes + 1)}
 
     def bootstrap_of(self, node):

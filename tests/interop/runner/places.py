@@ -20,8 +20,8 @@ SERVER = ("-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingH
           "-XX:+ExplicitGCInvokesConcurrent")
 
 
-def java(main, *arguments, heap="512m", jvm=SHORT):
+def java(main, *arguments, heap="512m", jvm=SHORT, jars=JARS):
     """The command that runs a class of Apache Kafka, or our Java client."""
-    classpath = f"{INSTALLED / 'kafka/classes'}:{JARS}/*"
+    classpath = f"{INSTALLED / 'kafka/classes'}:{jars}/*"
     logging = f"-Dlog4j2.configurationFile={HERE / 'clients/java/log4j2.properties'}"
     return ["java", f"-Xmx{heap}", *jvm, logging, "-cp", classpath, main, *map(str, arguments)]

@@ -26,6 +26,7 @@ import producers
 import readme
 import registries
 import registry
+import releases
 import screens
 import security
 import suites
@@ -193,6 +194,9 @@ class Judges:
     def injected(self):
         injected.check(self.folder / "injected")
 
+    def releases(self):
+        releases.check(self.folder / "releases", releases.RELEASES if self.effort is LONG else [releases.INSTALLED_RELEASE])
+
     def examples(self):
         if self.effort is LONG:
             examples.check(self.folder / "examples", list(examples.EXAMPLES), "3m")
@@ -233,12 +237,13 @@ class Judges:
 
 NAMES = [
     "clients", "readme", "answers", "files", "hostile", "producers", "groups", "transactions", "compaction", "registry",
-    "registries", "helpers", "tools", "screens", "security", "applications", "dock", "injected", "examples", "durability",
+    "registries", "helpers", "tools", "screens", "security", "applications", "dock", "injected", "examples", "releases",
+    "durability",
 ]
 # They take long, and run only if they are named.
 MORE = ["damage", "suites", "rskafka"]
 # They run debug builds of programs of ours.
-NEED_DEBUG = {"answers", "hostile", "registry", "applications", "dock"}
+NEED_DEBUG = {"answers", "hostile", "registry", "applications", "dock", "releases"}
 
 
 def main():
@@ -250,7 +255,7 @@ def main():
     parser.add_argument("--seed", type=int, default=1, metavar="N",
                         help="determines the random requests of `answers` and `registries` [default: 1]")
     parser.add_argument("--long", action="store_true",
-                        help="run `hostile`, `producers` and `transactions` for longer, and all `examples`")
+                        help="run `hostile`, `producers` and `transactions` for longer, and all `examples` and `releases`")
     parser.add_argument("--needing", choices=["release", "debug"],
                         help="only the judges that need just the release build, or only those that need the debug build too")
     args = parser.parse_args()

@@ -26,12 +26,16 @@ use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::{Wake, Waker};
+use std::time::Duration;
 
 use tokio::sync::Notify;
 use tribunal_app::{Application, Context, Place};
 use tribunal_contract::{Event, Machine};
 use tribunal_host::{ClientHost, Files, Syncer, wall_clock};
 pub use tribunal_security::{ClientTls, Connector, Credentials, Identity, Mechanism};
+
+/// The time that queued records get after the function has returned.
+const FLUSH_LIMIT: Duration = Duration::from_secs(10);
 
 /// Wakes the loop when the function was woken by something that is no event of its machine.
 struct Bell(Notify);
@@ -49,11 +53,13 @@ impl Wake for Bell {
 /// Runs a function until it returns. It finds its cluster through the brokers at these addresses, `host:port`, and keeps its
 /// files in `folder`, which is made if it does not exist. No two processes may use one folder.
 ///
+/// Records that are still queued then get 10 s to be delivered. To know that they were, await their deliveries.
+///
 /// The returned future stays on one thread; `#[tokio::main]` and `LocalSet` run it. TLS and SASL are those of
 /// [`Connector::from_environment`].
 ///
 /// # Errors
-/// If the folder cannot be made, its thread for syncs cannot be started, or TLS or SASL fails.
+/// If the folder cannot be made, its thread for syncs cannot be started, TLS or SASL fails, or a broker is too old.
 pub async fn run<T>(
     brokers: impl IntoIterator<Item = impl Into<String>>,
     folder: impl AsRef<Path>,
@@ -97,7 +103,18 @@ where
     let mut event = Event::Start;
     loop {
         application.step(wall_clock(), event, &mut disk, &mut host);
-        if let Some(output) = returned.borrow_mut().take() {
+        if let Some(output) = returned.take() {
+            application.end(&mut disk, &mut host);
+            let flush = async {
+                while application.undelivered() > 0 {
+                    let event = host.next().await;
+                    application.step(wall_clock(), event, &mut disk, &mut host);
+                }
+            };
+            if tokio::time::timeout(FLUSH_LIMIT, flush).await.is_err() {
+                tracing::warn!("the application has ended with {} undelivered records", application.undelivered());
+            }
+            host.shut_down().await;
             return Ok(output);
         }
         if let Some(why) = host.halted() {

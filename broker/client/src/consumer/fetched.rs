@@ -123,8 +123,8 @@ impl Fetched {
         if header.next_offset() <= position || is_aborted {
             return Ok(true);
         }
-        let records = Batch { header, bytes }.records().map_err(|error| match error {
-            RecordsError::Compressed(_) | RecordsError::UnknownCodec(_) => ErrorCode::UnsupportedCompressionType,
+        let records = Batch { header, bytes }.decompressed_records().map_err(|error| match error {
+            RecordsError::UnknownCodec(_) => ErrorCode::UnsupportedCompressionType,
             _ => ErrorCode::CorruptMessage,
         })?;
         for record in records {

@@ -1,9 +1,11 @@
 //! Sending of batches.
 
+use bytes::Bytes;
 use tribunal_common::Fx;
 use tribunal_contract::NodeId;
 use tribunal_protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use tribunal_protocol::{Str, Uuid};
+use tribunal_records::{Batch, Compression};
 
 use crate::producer::identity::Identity;
 use crate::producer::queue::{Gate, Queue};
@@ -86,7 +88,10 @@ impl Producer {
                 queue.sequences.sent(first);
                 queue.topic = sent_to.topic;
             }
-            let partition = PartitionProduceData { index: sent_to.partition, records: Some(batch.seal()) };
+            let partition = PartitionProduceData {
+                index: sent_to.partition,
+                records: Some(compressed(batch.seal(), self.compression)),
+            };
             let name = &self.metadata.topic(self.metadata.slot(slot).topic).name;
             let topic_id = if by_name { Uuid::ZERO } else { sent_to.topic };
             match topic_data.iter_mut().find(|topic| topic.topic_id == topic_id && (!by_name || topic.name == *name)) {
@@ -118,6 +123,14 @@ impl Producer {
         } else {
             self.links.send(io.fx, node, version, request.into(), Call::Produce(flying));
         }
+    }
+}
+
+/// The queue keeps the plain batch, which may have to be split or renumbered.
+fn compressed(batch: Bytes, codec: Compression) -> Bytes {
+    match codec {
+        Compression::None => batch,
+        _ => Batch::validated(batch).expect("the producer has built the batch").compressed(codec).bytes,
     }
 }
 

@@ -3,6 +3,7 @@
 
 mod checks;
 mod ci;
+mod client;
 mod compatibility;
 mod cycles;
 mod dock;

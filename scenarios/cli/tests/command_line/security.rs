@@ -24,14 +24,14 @@ fn prepare(test: &str) -> PathBuf {
     folder
 }
 
-struct Server {
+pub struct Server {
     process: Child,
     ready: String,
 }
 
 impl Server {
     /// Its log is `COMMAND.log`.
-    fn start(folder: &Path, command: &str, flags: &str, environment: &[(&str, &str)]) -> Server {
+    pub fn start(folder: &Path, command: &str, flags: &str, environment: &[(&str, &str)]) -> Server {
         let log = folder.join(format!("{command}.log"));
         let mut process = Command::new(TRIBUNAL);
         process.args([command, "--listen=127.0.0.1:0"]).args(flags.split_whitespace()).envs(environment.to_vec());
@@ -42,7 +42,7 @@ impl Server {
         server
     }
 
-    fn first(&self, setting: &str) -> &str {
+    pub fn first(&self, setting: &str) -> &str {
         self.ready.split_once(&format!("{setting}=")).unwrap().1.split([',', '\n']).next().unwrap()
     }
 }

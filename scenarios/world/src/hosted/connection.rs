@@ -68,7 +68,7 @@ impl Connection {
     }
 
     fn expect_response(&mut self, correlation_id: i32, version: i16, body: &RequestBody) {
-        if !matches!(body, RequestBody::Produce(produce) if produce.acks == 0) {
+        if body.has_response() {
             self.calls.push_back((correlation_id, body.api_key(), version));
         }
     }
