@@ -13,9 +13,9 @@ crate::named! {
     by id {
         Kip101 = "KIP-101", "a follower truncates to its own high watermark when the leader changes";
         Kip279 = "KIP-279", "truncation ignores that the leader never had the follower's epoch";
-        Kip320Truncation = "KIP-320-truncation", "a stale leader answers the follower's truncation lookup";
+        Kip320Truncation = "KIP-320-truncation", "a stale leader responds to the follower's truncation lookup";
         Kip320Isr = "KIP-320-isr", "a follower that fetches in a stale epoch joins the in-sync replicas";
-        Kip360 = "KIP-360", "a leader answers a repeated batch with an error instead of its offsets";
+        Kip360 = "KIP-360", "a leader responds to a repeated batch with an error instead of its offsets";
         Kip447 = "KIP-447", "a coordinator accepts commits from any member in any generation";
         Kip497 = "KIP-497", "the high watermark ignores in-sync replicas whose addition is still pending";
         Kip841 = "KIP-841", "a fenced broker, or one that is shutting down, joins the in-sync replicas";
@@ -25,7 +25,7 @@ crate::named! {
         Kip996 = "KIP-996", "a voter that hears its leader grants a pre-vote to a voter that was cut off";
         Kafka4529 = "KAFKA-4529", "compaction removes a tombstone before delete.retention.ms has passed";
         Kafka5231 = "KAFKA-5231", "a transaction is aborted after its timeout, but its producer is not fenced";
-        Kafka5376 = "KAFKA-5376", "the answer to a fetch that had to wait does not name the aborted transactions";
+        Kafka5376 = "KAFKA-5376", "the response to a fetch that had to wait does not name the aborted transactions";
         Kafka7164 = "KAFKA-7164", "a follower that missed an epoch does not truncate if the leader is the same again";
         Kafka8351 = "KAFKA-8351", "compaction forgets at a segment's end which transactions are open, and removes their markers too soon";
         Kafka8500 = "KAFKA-8500", "a static member that joins during a rebalance gets the member id of the member that it replaces";
@@ -56,21 +56,21 @@ crate::named! {
         NoBackoff = "no-backoff", "a listener takes the milliseconds of its back-off for microseconds";
         OvertakingMessage = "overtaking-message", "after a message has failed, the poller of an outbox sends the next one with its key";
         RacklessSnapshot = "rackless-snapshot", "a broker that loads a snapshot of the metadata forgets the racks of all brokers";
-        Redpanda6018 = "redpanda-6018", "a transaction coordinator answers before its record is committed";
+        Redpanda6018 = "redpanda-6018", "a transaction coordinator responds before its record is committed";
         LostTimeout = "lost-timeout", "a new transaction coordinator sets no timer for the open transactions that it has loaded";
         Redpanda5090 = "redpanda-5090", "a newly elected coordinator serves before it has read what its predecessor had committed";
-        RegistryEarlyAnswer = "registry-early-answer", "a schema registry answers a change before it has read it back";
+        RegistryEarlyAnswer = "registry-early-answer", "a schema registry responds to a change before it has read it back";
         RegistryIdTwice = "registry-id-twice", "a schema registry takes over a record whose id belongs to another schema";
         RegistryLatestOnly = "registry-latest-only", "a schema registry compares a new schema with the latest version only, whatever the level";
         RegistryStaleCache = "registry-stale-cache", "a schema registry keeps a version that was deleted through another one";
         RegistryStaleLeader = "registry-stale-leader", "a schema registry that takes itself for the leader writes as if nobody else could have written";
-        RegistryStaleStart = "registry-stale-start", "a schema registry answers before it has read its topic to the end";
+        RegistryStaleStart = "registry-stale-start", "a schema registry responds before it has read its topic to the end";
         RegistryVersionReused = "registry-version-reused", "a schema registry gives the number of a deleted version again";
         SwallowedDelivery = "swallowed-delivery", "the delivery callback of an outbox's poller ignores the error";
         SwallowedFailure = "swallowed-failure", "a listener goes on when its dead letter could not be written";
         TwoPollers = "two-pollers", "the poller of an outbox takes no lease, so another one sends the same messages";
         UpdateBeforeSend = "update-before-send", "the poller of an outbox marks messages as sent before it sends them";
-        VotePersistence = "vote-persistence", "a vote is answered before it is on disk";
+        VotePersistence = "vote-persistence", "a vote is sent before it is on disk";
     }
 }
 

@@ -14,7 +14,7 @@ crate::named! {
         BrokerUnregistered = "broker-unregistered", "the controller has unregistered a broker";
         ClientOpened = "client-opened", "an application has opened a client";
         CommitAbandoned = "commit-abandoned", "a group's member has lost the connection of a commit, which may still be written";
-        CommitAnswered = "commit-answered", "a group's member was answered that its commit is written";
+        CommitAnswered = "commit-answered", "a group's member was told that its commit is written";
         CommitFetched = "commit-fetched", "a group's member was told the committed offset of a partition that it now owns";
         ConsumerAssigned = "consumer-assigned", "a consumer was assigned its partitions";
         ControlledShutdown = "controlled-shutdown", "the controller has allowed a broker to shut down";
@@ -73,10 +73,10 @@ crate::named! {
         RecordsLost = "records-lost", "a log has lost records: a recovery has cut them off, or a truncation went below the high watermark";
         RecordsUnread = "records-unread", "a coordinator could not load records of its internal topic, or the cleaner those of a compacted log";
         RecoveredFromPoint = "recovered-from-point", "after an unclean shutdown, a log was read only from its recovery point on";
-        SchemaChangePassedOn = "schema-change-passed-on", "a schema registry has passed a change on to its leader, and has the answer";
-        SchemaDeleted = "schema-deleted", "a schema registry has answered that versions of a subject are deleted";
-        SchemaRead = "schema-read", "a schema registry has answered a question for a schema";
-        SchemaRegistered = "schema-registered", "a schema registry has answered that a schema is registered";
+        SchemaChangePassedOn = "schema-change-passed-on", "a schema registry has passed a change on to its leader, and has the response";
+        SchemaDeleted = "schema-deleted", "a schema registry has responded that versions of a subject are deleted";
+        SchemaRead = "schema-read", "a schema registry has responded to a request for a schema";
+        SchemaRegistered = "schema-registered", "a schema registry has responded that a schema is registered";
         SegmentRolled = "segment-rolled", "a log has begun a new segment";
         SnapshotInstalled = "snapshot-installed", "a node has loaded a metadata snapshot from another";
         SnapshotTaken = "snapshot-taken", "a node has written a metadata snapshot";
@@ -84,7 +84,7 @@ crate::named! {
         TopicRemoved = "topic-removed", "a topic was deleted";
         TransactionAborted = "transaction-aborted", "a producer knows that its transaction is aborted";
         TransactionBegun = "transaction-begun", "a producer has begun a transaction";
-        TransactionCommitted = "transaction-committed", "a producer was answered that its transaction is committed";
+        TransactionCommitted = "transaction-committed", "a producer was told that its transaction is committed";
         TransactionCompleted = "transaction-completed", "every partition of a transaction has its marker, and the coordinator has written that";
         TransactionDecided = "transaction-decided", "a coordinator has written that a transaction commits or aborts";
         TransactionMarked = "transaction-marked", "a leader has written the marker that ends a transaction";

@@ -7,10 +7,10 @@ crate::named! {
     pub enum RarePath
     /// The name in a scenario.
     by name {
-        EarlyTimer = "early-timer", "a fetch that finds nothing is answered at once instead of parked for its wait";
+        EarlyTimer = "early-timer", "a fetch that finds nothing gets its response at once instead of parked for its wait";
         ForcedSnapshot = "forced-snapshot", "a metadata snapshot is taken before it is due";
         MinimalBatch = "minimal-batch", "a producer begins a new batch though the record would have fitted into the last one";
-        ShortRead = "short-read", "a fetch is answered with one batch though there are more";
+        ShortRead = "short-read", "a fetch returns one batch though there are more";
         TinySegment = "tiny-segment", "a log begins a new segment before the one it has is full";
     }
 }

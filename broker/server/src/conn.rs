@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tribunal_contract::{ConnId, Event, Lane, NodeId};
 use tribunal_protocol::{
-    DecodeError, DecodeErrorKind, Frames, Message, RequestBody, decode_request_with, decode_response,
+    DecodeError, DecodeErrorKind, Frames, Message, decode_request_with, decode_response,
     encode_unsupported_api_versions,
 };
 use tribunal_security::{UNEXPECTED_TLS, refuse_sasl, warn_refused};

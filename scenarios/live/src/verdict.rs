@@ -65,7 +65,7 @@ impl Verdict {
     /// A line that names what the file forbids and nobody has judged, if there is any.
     pub fn caveat(&self) -> Option<String> {
         let names: Vec<&str> = self.unjudged.iter().map(|property| property.name()).collect();
-        (!names.is_empty()).then(|| format!("not judged for real clients: {}", names.join(", ")))
+        (!names.is_empty()).then(|| format!("not checked for real clients: {}", names.join(", ")))
     }
 
     /// Whether every promise held and everything was seen that had to be.

@@ -4,14 +4,13 @@
 //! node runs, so that a node which the other simulator has paused takes no step.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use tribunal_contract::{ConnId, Event, Lane, Machine, NodeId, Time};
 
 use super::world::KernelEvent;
-use super::{Kernel, Mode, Ran, text_of};
+use super::{Kernel, Mode, Ran};
 use crate::Fault;
-use crate::judge::{Digest, Judge, Stop, Wire};
+use crate::judge::{Digest, Judge, Wire};
 use crate::net::Arrival;
 use crate::queue::{Kind, Target};
 
@@ -128,7 +127,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     /// Performs one due event of `node`. False if there is none.
     pub fn step_due(&mut self, node: NodeId) -> bool {
         let Some(target) = self.external().due.get_mut(&node).and_then(VecDeque::pop_front) else { return false };
-        self.catching(|kernel| match (target.kind(), kernel.mode(node)) {
+        self.guarded(|kernel| match (target.kind(), kernel.mode(node)) {
             (Kind::Timer, Mode::Paused) => kernel.world.nodes[node.index()].backlog.push_back(target),
             (Kind::Timer, _) => kernel.timer(target.index(), node, kernel.world.timers.owner(target.index()).1),
             _ => _ = kernel.dispatch(target),
@@ -138,7 +137,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
 
     /// Hands an event to a running node. Those of the network enter the trace.
     pub fn receive(&mut self, to: NodeId, event: Event<M::Msg, M::Input>) {
-        self.catching(|kernel| match event {
+        self.guarded(|kernel| match event {
             Event::Msg { conn, peer, msg } => kernel.arrived(Arrival::Msg { to, conn, peer, msg }),
             Event::Up { conn, peer, inbound } => kernel.arrived(Arrival::Up { to, conn, peer, inbound }),
             Event::Refused { peer, lane } => kernel.arrived(Arrival::Refused { to, peer, lane }),
@@ -155,11 +154,5 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     /// The directed links that faults have cut.
     pub fn cuts(&mut self) -> &BTreeSet<(NodeId, NodeId)> {
         &self.external().cuts
-    }
-
-    fn catching(&mut self, work: impl FnOnce(&mut Self)) {
-        if let Err(payload) = catch_unwind(AssertUnwindSafe(|| work(self))) {
-            self.stop = Some(Stop::Panic { node: self.world.stepping, message: text_of(payload) });
-        }
     }
 }

@@ -116,7 +116,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     }
 
     /// Runs `act`. A panic in it ends the run, as in `run_until`.
-    fn guarded(&mut self, act: impl FnOnce(&mut Self)) {
+    pub(super) fn guarded(&mut self, act: impl FnOnce(&mut Self)) {
         if self.stop.is_some() {
             return;
         }

@@ -83,7 +83,7 @@ fn disks_outlive_a_crash_but_lose_unsynced_records_with_their_power() {
     };
     assert_eq!(run(false).unwrap(), run(false).unwrap());
     let failure = run(true).unwrap_err();
-    assert!(failure.violations.iter().any(|found| found.property.name() == "no-committed-record-lost"), "{failure}");
+    assert!(failure.violations.iter().any(|found| found.property.name() == "lost-write"), "{failure}");
 }
 
 #[test]

@@ -31,8 +31,10 @@ def jars_of(release):
 def check(folder, releases):
     for release in releases:
         with Kafka(folder / release, jars=jars_of(release)) as kafka:
-            if subprocess.run([DEBUG / "examples/client_suite", kafka.bootstrap_of(1)], check=False).returncode:
-                raise Failed(f"our clients fail against Kafka {release}")
+            suite = subprocess.run([DEBUG / "examples/client_suite", kafka.bootstrap_of(1)], check=False)
+            kafka.kill(1)
+        if suite.returncode:
+            raise Failed(f"our clients fail against Kafka {release}")
         print(f"our clients pass against Kafka {release}", flush=True)
 
 

@@ -418,3 +418,16 @@ fn the_sticky_partitioner_stays_for_a_batch_and_reaches_all_partitions() {
     assert!(runs.iter().all(|run| run.len() % 10 == 0), "{runs:?}");
     assert!((0..3).all(|partition| order.contains(&partition)));
 }
+
+#[test]
+fn a_throttled_producer_waits_and_then_goes_on() {
+    let (mut world, mut client) = set_up(1, 1, config(1));
+    world.brokers.throttle_time_ms = 1_000;
+    for value in ["a", "b"] {
+        send_all(&mut world, &mut client, 0, &[value]);
+        world.run(&mut client, 400);
+    }
+    assert_eq!(values(&world, 0), ["a"]);
+    world.run(&mut client, 400);
+    assert_eq!(values(&world, 0), ["a", "b"]);
+}

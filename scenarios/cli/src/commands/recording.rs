@@ -21,8 +21,8 @@ use super::{Exit, complain, json, print, say_error};
 
 /// The copy of the scenario that the brokers were served with. It says which violations are expected.
 const SCENARIO: &str = "scenario.toml";
-const NOT_JUDGED: &str = "not judged: the cluster had data before the recording, or brokers elsewhere";
-const ROTATED: &str = "not judged: the recording has dropped its beginning";
+const NOT_JUDGED: &str = "not checked: the cluster had data before the recording, or brokers elsewhere";
+const ROTATED: &str = "not checked: the recording has dropped its beginning";
 /// The length of a line of `--log`. Messages may have megabytes of records.
 const LINE: usize = 400;
 
@@ -415,8 +415,8 @@ fn text(replayed: &Replayed, took: f64) -> String {
     text.push_str(match (judged, violations.is_empty()) {
         (_, true) if replayed.is_partial() => "INCOMPLETE this build cannot replay the rest of the recording",
         (false, _) => replayed.unjudged,
-        (true, true) => "PASS every promise of the brokers held",
-        (true, false) => "FAIL a promise of the brokers broke",
+        (true, true) => "PASS every broker property held",
+        (true, false) => "FAIL a broker property is violated",
     });
     text + "\n"
 }

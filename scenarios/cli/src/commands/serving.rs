@@ -269,8 +269,8 @@ fn judge(verdict: &Verdict, exit: Exit, results: &mut Results) -> Exit {
     let (word, held, exit) = match exit {
         _ if !verdict.violations.is_empty() => ("FAIL", "a property was violated", Exit::Violation),
         Exit::AllHeld if !verdict.missing.is_empty() => ("FAIL", "the run did not show what it must", Exit::Violation),
-        Exit::AllHeld => ("PASS", "every promise of the brokers held", exit),
-        _ => ("FAIL", "every promise of the brokers held, but see the error above", exit),
+        Exit::AllHeld => ("PASS", "every broker property held", exit),
+        _ => ("FAIL", "every broker property held, but see the error above", exit),
     };
     say(format!("{word} {faults}, {held}{allowed}"));
     exit

@@ -172,7 +172,7 @@ fn the_command_and_the_promises_decide_the_exit_code() {
         (quiet, "exit 3", 110, "the command has failed: exit status: 3"),
         (&nobody, "sleep 1", 0, "struck nobody: `coordinator:nobody` means no broker"),
         (&typo, "sleep 1", 0, "give a client the client.id `typo`\nPASS 0 faults"),
-        (&unjudged, "true", 0, "not judged for real clients: unseen"),
+        (&unjudged, "true", 0, "not checked for real clients: unseen"),
         (&missing, "true", 100, "MISSING `isr-shrunk` did not happen"),
     ] {
         let output = serve(&folder, scenario, &["--", "sh", "-c", command]).output().unwrap();

@@ -42,7 +42,7 @@ fn a_recording_is_replayed_without_the_cluster() {
     assert!(said.contains("tribunal replay recording runs them again"), "{said}");
     let whole = tribunal(&folder, &["replay", "recording"]);
     assert_eq!(whole.status.code(), Some(0), "{}", err(&whole));
-    assert!(out(&whole).contains("PASS every promise of the brokers held"), "{}", out(&whole));
+    assert!(out(&whole).contains("PASS every broker property held"), "{}", out(&whole));
     assert!(!out(&whole).contains("it ends there"), "{}", out(&whole));
     let again = tribunal(&folder, &["replay", "recording", "--message-format", "json"]);
     let again = &lines(&again, "replayed")[0];
@@ -105,8 +105,7 @@ fn a_recording_that_keeps_its_end_restarts_the_brokers_and_loses_no_record() {
     at_last(&brokers, |broker| produce(broker, "the last one"));
     let ended = served.interrupt();
     assert_eq!(ended.status.code(), Some(0), "{}", err(&ended));
-    for says in ["shutdown broker 3, for the next part", "and dropped the oldest", "every promise of the brokers held"]
-    {
+    for says in ["shutdown broker 3, for the next part", "and dropped the oldest", "every broker property held"] {
         assert!(err(&ended).contains(says), "{}", err(&ended));
     }
     assert!(!has("broker-1-0001.events") && tells(&folder, "the last one"));

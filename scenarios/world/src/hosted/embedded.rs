@@ -10,7 +10,8 @@ use tribunal_app::Application;
 use tribunal_common::{Bug, TopicIdPartition};
 use tribunal_contract::NodeId;
 use tribunal_language::plan::Plan;
-use tribunal_reports::{ReportOptions, RunFolder, chain_line, write_report};
+use tribunal_reports::causal::chain_line;
+use tribunal_reports::{ReportOptions, RunFolder, write_report};
 use tribunal_sim::Fault;
 
 use super::host::Host;
@@ -227,7 +228,10 @@ async fn run(hub: Rc<Hub>, plan: &Plan, bugs: &[Bug], builder: &Builder) -> Resu
     let (Some(first), Some(path)) = (outcome.violations.first(), &report) else {
         return Ok(Checked { trace_hash: outcome.trace_hash, operations: outcome.operations, report });
     };
-    let mut message = format!("{} seed {seed:#x} in {world}\n  {}: {}\n", plan.scenario, first.property, first.detail);
+    let mut message = format!("{} seed {seed:#x} in {world}\n", plan.scenario);
+    for violation in &outcome.violations {
+        message += &format!("  {}: {}\n", violation.property, violation.detail);
+    }
     if !first.chain.is_empty() {
         message += &format!("  {}\n", chain_line(&first.chain));
     }

@@ -66,6 +66,8 @@ pub enum Fault {
 
 pub struct Brokers {
     pub count: i32,
+    /// Of every Produce response.
+    pub throttle_time_ms: i32,
     /// The id of topic `t`.
     pub topic: Uuid,
     pub partitions: Vec<Partition>,
@@ -93,6 +95,7 @@ impl Brokers {
     pub fn new(count: i32, partitions: i32, seed: u64) -> Brokers {
         Brokers {
             count,
+            throttle_time_ms: 0,
             topic: TOPIC,
             partitions: (0..partitions).map(|p| Partition::new(p % count)).collect(),
             script: VecDeque::new(),
@@ -247,7 +250,7 @@ impl Brokers {
                 ..TopicProduceResponse::default()
             });
         }
-        ProduceResponse { responses, ..ProduceResponse::default() }.into()
+        ProduceResponse { responses, throttle_time_ms: self.throttle_time_ms, ..ProduceResponse::default() }.into()
     }
 
     fn append(
