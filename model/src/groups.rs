@@ -1,6 +1,7 @@
 //! Consumer groups: ownership, commits, and what was processed, judged on what coordinators and members report.
 
 mod abandoned;
+mod deliveries;
 mod retention;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,6 +12,7 @@ use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Str;
 
 use self::abandoned::Abandoned;
+pub use self::deliveries::Deliveries;
 use self::retention::Retention;
 use crate::{Names, Property, Truth, Violation};
 
@@ -91,6 +93,12 @@ impl Group {
     fn may_have_begun_again(&self, member: &Str) -> bool {
         let is_known = self.replaced.contains(member) || self.members.values().any(|ids| ids.contains(member));
         !is_known || self.has_expired
+    }
+
+    fn has_processed(&self, partition: TopicIdPartition, offset: i64) -> bool {
+        self.processed
+            .get(&partition)
+            .is_some_and(|done| done.range((offset, i32::MIN)..=(offset, i32::MAX)).next().is_some())
     }
 
     /// How often a group that commits before it processes may get this record.
@@ -273,12 +281,10 @@ impl Groups {
                 // The log has changed under the group: its offsets mean something else.
                 let key = (Str::from(names.of_topic(*partition)?), partition.partition);
                 let deleted = *offset..self.log_starts.get(partition).copied().unwrap_or(0);
-                for group in self.groups.values_mut() {
+                let is_own = |group: &&mut Group| group.holders.get(&key).is_some_and(|all| all.contains_key(&node));
+                for group in self.groups.values_mut().filter(is_own) {
                     group.answered.remove(&key);
-                    if !deleted.is_empty() && group.holders.get(&key).is_some_and(|holders| holders.contains_key(&node))
-                    {
-                        group.undeleted.push((*partition, deleted.clone()));
-                    }
+                    group.undeleted.extend((!deleted.is_empty()).then(|| (*partition, deleted.clone())));
                 }
                 self.before_reset.insert((node, key), (COMMITS_UNDER_WAY, *offset));
             }
@@ -421,16 +427,13 @@ impl Groups {
                         continue;
                     }
                     let there = self.audited.get(partition);
-                    let processed = group.processed.get(partition);
                     // A group that is slower than retention begins where the log does now.
                     let start = truth.map_or(0, |truth| truth.deleted_below(*partition));
                     let end = self.awaited.get(partition).copied().unwrap_or(i64::MAX);
                     let is_missed = |offset: &&i64| {
                         (start..end).contains(*offset)
                             && there.is_some_and(|there| there.contains(offset))
-                            && processed.is_none_or(|done| {
-                                done.range((**offset, i32::MIN)..=(**offset, i32::MAX)).next().is_none()
-                            })
+                            && !group.has_processed(*partition, **offset)
                     };
                     let missed: Vec<&i64> = acknowledged.iter().filter(is_missed).collect();
                     if let Some(first) = missed.first() {

@@ -37,13 +37,14 @@ mod reached;
 mod refinement;
 mod service;
 mod static_members;
+mod subjects;
 mod transactions;
 mod truth;
 mod violation;
 
 pub use acknowledged::Acknowledgements;
 pub use cycle::CycleStep;
-pub use groups::{GroupPromise, Groups};
+pub use groups::{Deliveries, GroupPromise, Groups};
 pub use history::{
     Begin, History, Judgement, Op, OpKind, PartitionRef, Pipeline, Promises, ValueRef, Values, processed,
 };

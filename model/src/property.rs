@@ -77,6 +77,7 @@ tribunal_common::named! {
             AbortedRead = "aborted-read", "A poll returns a value of a send that definitely failed (G1a).";
             AttemptsBounded = "attempts-bounded", "While a listener keeps a partition, and through retry topics, it tries a record at most once more than its `retries`. So does the only poller of an outbox while its process lives.";
             DeadLetterIntact = "dead-letter-intact", "A record that a listener writes to a retry topic or to that of dead letters keeps its key, value and headers, and says where it was first: topic, partition, offset and timestamp.";
+            DeletedKeyReturns = "deleted-key-returns", "A key of a compacted topic ends with a value that an acknowledged tombstone has deleted. Kafka does this if a replica is away for longer than `delete.retention.ms`, and then leads.";
             Duplicate = "duplicate", "One value is at two offsets of a partition, though its producer is idempotent.";
             ExactlyOnce = "exactly-once", "The output of an exactly-once pipeline has exactly one record for each record of its input.";
             FracturedRead = "fractured-read", "A transaction reads one record of another transaction, and misses a record of the same transaction in another partition.";
@@ -90,6 +91,7 @@ tribunal_common::named! {
             GSingle = "g-single", "Transactions depend on each other in a cycle in which one misses a write of the next (G-single).";
             GroupMissed = "group-missed", "A group that commits after processing skips an acknowledged record.";
             GroupRepeated = "group-repeated", "A group that commits before processing processes a record more than once.";
+            GroupSkipped = "group-skipped", "A group never processes an acknowledged record, for any reason: expired offsets, retention, a start from the latest offset. Kafka allows it, so it is only a note unless the scenario names it.";
             InconsistentOffsets = "inconsistent-offsets", "One offset of a partition holds two values, or a record of a compacted topic changes its timestamp.";
             IntNonmonotonicPoll = "int-nonmonotonic-poll", "Within one poll, offsets of a partition go back or repeat.";
             IntNonmonotonicSend = "int-nonmonotonic-send", "Within one transaction, offsets of a partition's sends go back or repeat.";

@@ -17,6 +17,8 @@ use crate::{ReportError, RunFolder, VerdictRecord};
 pub struct Data {
     /// The verdict.
     pub verdict: VerdictRecord,
+    /// The outcome of each property.
+    pub properties: Vec<crate::PropertyRecord>,
     /// The processes and phases of the run.
     pub run: RunRecord,
     /// The faults, in the order of time.
@@ -83,6 +85,7 @@ impl Data {
         let run = if path("run.json").exists() { folder.read_run()? } else { unrecorded(&verdict) };
         let bins = Bins::of(run.end_s);
         Ok(Data {
+            properties: folder.read_properties()?,
             faults: lines(&path("faults.jsonl"))?,
             groups: lines(&path("groups.jsonl"))?,
             plan: text(&path("plan.toml"))?,

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
+use crate::PropertyRecord;
 use crate::ReportError;
 use crate::lines::JsonLines;
 use crate::run::{RUN_FORMAT, RunRecord};
@@ -19,13 +20,14 @@ pub struct RunFolder {
 }
 
 /// Every file that a run's folder may hold. A repeated run removes them first.
-const FILES: [&str; 12] = [
+const FILES: [&str; 13] = [
     "faults.jsonl",
     "groups.jsonl",
     "history.jsonl",
     "observations.jsonl",
     "operations.csv",
     "plan.toml",
+    "properties.json",
     "report.html",
     "run.json",
     "series.csv",
@@ -153,7 +155,31 @@ impl RunFolder {
     /// # Errors
     /// If it cannot be written.
     pub fn write_verdict(&self, verdict: &VerdictRecord) -> Result<(), ReportError> {
-        self.write_json("verdict.json", verdict)
+        #[derive(Serialize)]
+        struct Whole<'v> {
+            #[serde(flatten)]
+            verdict: &'v VerdictRecord,
+            #[serde(skip_serializing_if = "Vec::is_empty")]
+            properties: Vec<PropertyRecord>,
+        }
+        self.write_json("verdict.json", &Whole { verdict, properties: self.read_properties()? })
+    }
+
+    /// Writes `properties.json`. The verdict, which is written later, repeats it.
+    ///
+    /// # Errors
+    /// If it cannot be written.
+    pub fn write_properties(&self, properties: &[PropertyRecord]) -> Result<(), ReportError> {
+        self.write_json("properties.json", &properties)
+    }
+
+    /// The outcome of each property. Empty for a folder without them.
+    ///
+    /// # Errors
+    /// If the file is damaged.
+    pub fn read_properties(&self) -> Result<Vec<PropertyRecord>, ReportError> {
+        let name = "properties.json";
+        if self.path.join(name).exists() { self.read_json(name, "list of properties", FORMAT) } else { Ok(Vec::new()) }
     }
 
     /// Writes `run.json`.

@@ -79,7 +79,7 @@ pub struct Truncation {
 /// The replicas of a run over time.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Replicas {
-    /// The partitions, by topic and number.
+    /// The partitions, by topic and number. Internal topics come last, because charts show only the first few.
     pub partitions: Vec<String>,
     /// Every replica, by partition and broker.
     pub all: Vec<Replica>,
@@ -224,6 +224,7 @@ impl Reading {
         out.all.sort_by_key(|replica| (partition_order(&replica.partition), replica.broker));
         out.partitions = out.all.iter().map(|replica| replica.partition.clone()).collect();
         out.partitions.dedup();
+        out.partitions.sort_by_key(|partition| partition.starts_with("__") || partition.starts_with("_schemas/"));
         out
     }
 }

@@ -298,9 +298,7 @@ impl<'a> Analysis<'a> {
 
     /// The highest log start of any replica by `at`. None without ground truth.
     pub(super) fn log_start_by(&self, partition: PartitionRef, at: Time) -> Option<i64> {
-        let starts = &self.truth_of(partition)?.starts;
-        let later = starts.partition_point(|start| start.at <= at);
-        Some(later.checked_sub(1).map_or(0, |last| starts[last].start))
+        Some(self.truth_of(partition)?.start_by(at))
     }
 
     /// Whether a leader that lacks the record at `offset` was elected by `until`, and the one before it still led at `since`,

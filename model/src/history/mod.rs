@@ -9,6 +9,7 @@ mod analysis;
 mod by_id;
 mod compacted;
 mod deleted_early;
+mod deleted_key;
 mod duplicate;
 mod exactly_once;
 mod inconsistent_offsets;
@@ -263,6 +264,7 @@ impl History {
         lost_write::check(&analysis, promises, violations);
         if promises.final_polls {
             unseen::check(&analysis, promises, violations);
+            deleted_key::check(&analysis, promises, violations);
             judgement.deleted_unread = unseen::deleted_unread(&analysis);
         }
         let steps = polls::steps(&analysis, promises);

@@ -129,6 +129,12 @@ pub(crate) struct Partition {
 }
 
 impl Partition {
+    /// The highest log start of any replica by `at`.
+    pub(crate) fn start_by(&self, at: Time) -> i64 {
+        let later = self.starts.partition_point(|start| start.at <= at);
+        later.checked_sub(1).map_or(0, |last| self.starts[last].start)
+    }
+
     pub(crate) fn new(id: TopicIdPartition) -> Partition {
         Partition {
             id,

@@ -6,6 +6,7 @@ use super::html::{escaped, milliseconds, table, thousands};
 use super::spacetime::SpaceTime;
 use super::timeline::Timeline;
 use super::{PageData, Section, charts, cycle, document};
+use crate::PropertyRecord;
 use crate::ViolationRecord;
 use crate::causal::chain_line;
 use crate::charts::{Panel, Scene};
@@ -117,7 +118,22 @@ fn head(data: &Data) -> String {
             let _ = write!(out, "<details{open}><summary>{title}: {}</summary>{all}</details>", violations.len());
         }
     }
-    out
+    out + &properties(&data.properties)
+}
+
+fn properties(all: &[PropertyRecord]) -> String {
+    if all.is_empty() {
+        return String::new();
+    }
+    let row = |record: &PropertyRecord| {
+        let (name, outcome, detail) = (escaped(&record.property), record.outcome.text(), escaped(&record.detail));
+        format!("<tr><td>{name}</td><td>{outcome}</td><td>{detail}</td></tr>")
+    };
+    let (summary, rows) = (PropertyRecord::summary(all), all.iter().map(row).collect::<String>());
+    format!(
+        "<details id=\"properties\"><summary>Properties: {summary}</summary><table><thead><tr><th>property</th>\
+         <th>outcome</th><th>checked on, or why</th></tr></thead><tbody>{rows}</tbody></table></details>"
+    )
 }
 
 fn violation_text(violation: &ViolationRecord, class: &str) -> String {

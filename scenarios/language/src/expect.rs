@@ -98,7 +98,7 @@ pub enum Milestone {
 /// The default of `never`: every anomaly of the history that Kafka promises to prevent, and what a cluster owes to those who
 /// can reach it while faults are on. Kafka's transactions are not isolated from each other, so cycles of dependencies are
 /// legal.
-pub(crate) const NEVER_BY_DEFAULT: [Property; 27] = [
+pub(crate) const NEVER_BY_DEFAULT: [Property; 28] = [
     Property::LostWrite,
     Property::Unseen,
     Property::InconsistentOffsets,
@@ -113,6 +113,7 @@ pub(crate) const NEVER_BY_DEFAULT: [Property; 27] = [
     Property::IntNonmonotonicSend,
     Property::NonmonotonicSend,
     Property::OffsetLookup,
+    Property::DeletedKeyReturns,
     Property::FollowerRejoins,
     Property::HighWatermarkAdvances,
     Property::IsolatedLeaderEnds,
@@ -161,6 +162,15 @@ impl Keys for Expect {
             "Anomalies of the history, and failures of service, that no run may show. A list replaces the default one. Invariants are always checked and need not be named.",
             &mut self.never,
         );
+        let mut also: Option<Vec<Property>> = None;
+        v.key(
+            "also_never",
+            "Properties that no run may show, in addition to those of `never` or its default.",
+            &mut also,
+        );
+        for property in also.unwrap_or_default() {
+            self.never.extend((!self.never.contains(&property)).then_some(property));
+        }
         v.key(
             "must",
             "Properties that at least one run over the seeds must break: losses that this configuration is known for.",

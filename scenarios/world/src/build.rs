@@ -19,7 +19,7 @@ use crate::apps::{AdminAppConfig, ConsumerAppConfig, MemberAppConfig, ProducerAp
 
 pub(super) use self::clients::clients;
 pub(super) use self::outboxes::outboxes;
-pub(super) use self::probes::{auditor, probe, prober};
+pub(super) use self::probes::{auditor, probe, prober, transfer_time};
 
 /// The node of the admin, which creates the topics.
 pub(super) const ADMIN: NodeId = NodeId(0);

@@ -8,8 +8,8 @@ use tribunal_core::partition_of;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Action, Commit, Expect, Fault, From, Group, Topic, Workload};
 use tribunal_model::{
-    GroupPromise, Groups, History, Invariants, ListenerPromise, Listeners, ModelConfig, Outboxes, Progress, Property,
-    Reached, Refinement, Service, StaticMembers, Transactions, Violation,
+    Deliveries, GroupPromise, Groups, History, Invariants, ListenerPromise, Listeners, ModelConfig, Outboxes, Progress,
+    Property, Reached, Refinement, Service, StaticMembers, Transactions, Violation,
 };
 use tribunal_protocol::{Message, Str, Uuid};
 use tribunal_sim::{Judge, Lifecycle, Machines};
@@ -35,6 +35,7 @@ pub(super) struct Court {
     pub(super) service: Option<Service>,
     /// Consumer groups.
     pub(super) groups: Groups,
+    pub(super) deliveries: Deliveries,
     static_members: StaticMembers,
     /// The generation that each group has reported last.
     generations: BTreeMap<Str, i32>,
@@ -60,6 +61,7 @@ pub(super) struct Court {
     pub(super) schemas: Option<Box<Schemas>>,
     /// Counts from the workload's zero, because the warm-up says nothing about the scenario.
     pub(super) reached: Reached,
+    pub(super) warm_up: Reached,
     pub(super) counts: Counts,
     pub(super) progress: Vec<Progress>,
     pub(super) triggers: Triggers,
@@ -107,6 +109,7 @@ impl Court {
             history: History::new(),
             service: Some(super::service::judge(plan)),
             groups: Groups::new(promises(plan)).with_retention(least_retention(plan)),
+            deliveries: Deliveries::default(),
             static_members: StaticMembers::default(),
             generations: BTreeMap::new(),
             clients: AppClients::default(),
@@ -120,6 +123,7 @@ impl Court {
             unsettled: Vec::new(),
             schemas: plan.workloads.iter().any(|workload| matches!(workload, Workload::Registry(_))).then(Box::default),
             reached: Reached::new(),
+            warm_up: Reached::new(),
             counts: Counts::default(),
             progress: Vec::new(),
             triggers: Triggers::new(plan),
@@ -305,7 +309,7 @@ fn least_retention(plan: &Plan) -> Span {
 }
 
 /// The promises of the plan's listeners. Where records may be lost or replaced, their offsets mean nothing at the end.
-fn listeners(plan: &Plan) -> Vec<ListenerPromise> {
+pub(super) fn listeners(plan: &Plan) -> Vec<ListenerPromise> {
     let is_weak = |topic: &Topic| topic.unclean_election || topic.cleanup.compacts();
     if !plan.cluster.fault_atlas || plan.topics.iter().any(is_weak) {
         return Vec::new();
@@ -351,6 +355,7 @@ impl Judge<Node> for Court {
             self.broken(*violation);
         }
         let names = self.invariants.truth().names();
+        self.deliveries.observe(at, speaker, obs, names);
         if let Err(violation) = self.groups.observe(at, speaker, obs, self.auditor, names) {
             self.broken(*violation);
         }
@@ -432,6 +437,8 @@ impl Judge<Node> for Court {
             }
             let scene = Scene { partitions: &self.partitions, before: before.as_ref() };
             self.triggers.observe(node, obs, scene);
+        } else {
+            self.warm_up.note(obs);
         }
         if let Some(series) = &mut self.series {
             series.observe(at, node, obs, &self.partitions);

@@ -23,7 +23,6 @@ pub(super) struct Observations<'r> {
     /// The event number of each observation, including those without a record.
     events: Vec<u64>,
     record: &'r [(Time, NodeId, Obs)],
-    records: Vec<ObservationRecord>,
     names: &'r Names,
     zero: Time,
 }
@@ -43,7 +42,13 @@ impl<'r> Observations<'r> {
         let observed = trace.iter().flat_map(|trace| &trace.events);
         let observed = observed.filter(|event| matches!(event.kind, TraceKind::Observed { .. }));
         let events: Vec<u64> = observed.map(|event| event.seq).collect();
-        let records = events.iter().zip(record).filter_map(|(&event, (at, node, obs))| {
+        Observations { trace, events, record, names, zero }
+    }
+
+    /// The lines of `observations.jsonl`.
+    pub(super) fn records(&self) -> impl Iterator<Item = ObservationRecord> {
+        let (names, zero) = (self.names, self.zero);
+        self.events.iter().zip(self.record).filter_map(move |(&event, (at, node, obs))| {
             let told = words::told(obs, names)?;
             Some(ObservationRecord {
                 event,
@@ -56,16 +61,14 @@ impl<'r> Observations<'r> {
                 offset: told.offset,
                 text: told.text,
             })
-        });
-        let records = records.collect();
-        Observations { trace, events, record, records, names, zero }
+        })
     }
 
     /// Writes `observations.jsonl`.
     pub(super) fn write(&self, folder: &RunFolder) -> Result<(), ReportError> {
         let mut lines = folder.observations()?;
-        for record in &self.records {
-            lines.push(record)?;
+        for record in self.records() {
+            lines.push(&record)?;
         }
         lines.finish()
     }
@@ -74,7 +77,8 @@ impl<'r> Observations<'r> {
     /// observation that showed each of the first violations.
     pub(super) fn explain(&self, violations: &[tribunal_model::Violation], seen_at: &[u64], told: &mut [Violation]) {
         let Some(trace) = self.trace.filter(|_| !violations.is_empty()) else { return };
-        let story = Story::new(trace, &self.records, self.zero.0);
+        let records: Vec<_> = self.records().collect();
+        let story = Story::new(trace, &records, self.zero.0);
         for (n, (violation, told)) in violations.iter().zip(told).enumerate() {
             let event = seen_at.get(n).and_then(|&nth| self.events.get(nth as usize)).copied();
             let partition = violation.partition.map(|id| self.names.of_partition(id));

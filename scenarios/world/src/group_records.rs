@@ -7,7 +7,7 @@ use tribunal_contract::{NodeId, Time};
 use tribunal_model::Names;
 use tribunal_protocol::Str;
 use tribunal_reports::{GroupEvent, GroupRecord, ReportError, RunFolder};
-use tribunal_sim::trace::{Trace, TraceKind};
+use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
 
 use super::records::seconds;
 
@@ -32,7 +32,7 @@ pub(super) fn write<'o>(
     };
     let members: BTreeSet<(NodeId, Str)> = observed.filter_map(of_member).collect();
     for event in trace.iter().flat_map(|trace| &trace.events) {
-        if matches!(event.kind, TraceKind::Crashed | TraceKind::Halted | TraceKind::PowerLost) {
+        if is_stop(event) {
             let stopped = members.iter().filter(|(node, _)| *node == event.node);
             records.extend(stopped.map(|(node, group)| {
                 let time_s = seconds(event.at, zero);
@@ -46,6 +46,15 @@ pub(super) fn write<'o>(
         lines.push(record)?;
     }
     lines.finish()
+}
+
+/// Whether an observation has a line in the file.
+pub(super) fn needs(obs: &Obs) -> bool {
+    record(0.0, String::new(), obs).is_some()
+}
+
+pub(super) fn is_stop(event: &TraceEvent) -> bool {
+    matches!(event.kind, TraceKind::Crashed | TraceKind::Halted | TraceKind::PowerLost)
 }
 
 fn of(

@@ -24,6 +24,7 @@
 //! | the judge of schema registries | `schemas.rs` |
 //! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/outcome.rs`, `run/tally.rs` |
 //! | runs inside turmoil and madsim | `hosted/mod.rs` |
+//! | the files of a long run | `spool.rs`, `phases/long.rs` |
 //! | replays of the checker's counterexamples | `counterexample.rs`, `script.rs` |
 //!
 //! The world knows one run at a time. It knows neither which seeds are worth running nor what is shown to people.
@@ -61,6 +62,7 @@ pub mod run;
 mod schemas;
 mod script;
 mod service;
+mod spool;
 mod stand_in;
 mod targets;
 mod topic_actions;
@@ -103,10 +105,18 @@ impl KernelWorld {
     pub fn run_with(&self, plan: &Plan, how: &How<'_>, extras: &Extras) -> Result<Trial, ReportError> {
         let mut folder = |_: &[run::Violation]| Ok(how.folder.cloned());
         let phases = pin!(phases::Run::new(plan, how, extras, None).finish(&mut folder));
-        match phases.poll(&mut Context::from_waker(Waker::noop())) {
-            Poll::Ready(trial) => trial,
-            Poll::Pending => unreachable!("the phases wait only for another simulator"),
+        let Poll::Ready(trial) = phases.poll(&mut Context::from_waker(Waker::noop())) else {
+            unreachable!("the phases wait only for another simulator")
+        };
+        let mut trial = trial?;
+        let is_explainable = (spool::LONG_RUN + 1..=spool::MAX_EXPLAINED).contains(&trial.events);
+        if how.folder.is_some() && is_explainable && !trial.violations.is_empty() {
+            let again = self.run_with(plan, &How { folder: None, explain: true, ..*how }, extras)?;
+            if again.trace_hash == trial.trace_hash {
+                trial.violations = again.violations;
+            }
         }
+        Ok(trial)
     }
 }
 

@@ -2,8 +2,10 @@
 
 mod guests;
 mod liveness;
+mod long;
 mod machines;
 mod outboxes;
+mod outcomes;
 mod verdict;
 
 use std::cell::RefCell;
@@ -32,6 +34,7 @@ use super::service::{self, LOOK, World};
 use crate::apps::outbox::OutboxApp;
 use crate::hosted::{Hub, Lent};
 use crate::run::{How, Trial, Violation};
+use crate::spool::Spool;
 use crate::stand_in::TopicIds;
 
 /// A cluster without faults must be up within this time.
@@ -81,6 +84,12 @@ pub(super) struct Run<'p> {
     images: Images,
     /// Whether a group has not caught up.
     is_stuck: bool,
+    has_watches: bool,
+    folder: Option<RunFolder>,
+    /// The files that a long run has begun to write.
+    spool: Option<Result<Spool, ReportError>>,
+    /// Whether a part of the record has left memory.
+    has_spilled: bool,
     extra: Vec<tribunal_model::Violation>,
 }
 
@@ -213,6 +222,10 @@ impl<'p> Run<'p> {
             named_partitions: 0,
             images: Images::default(),
             is_stuck: false,
+            has_watches: !extras.watches.is_empty(),
+            folder: how.folder.cloned(),
+            spool: None,
+            has_spilled: false,
             extra: Vec::new(),
         }
     }
@@ -351,6 +364,7 @@ impl<'p> Run<'p> {
                     if self.next_look.is_some_and(|look| look <= until) {
                         self.next_look = Some(until + LOOK);
                         self.look();
+                        self.spill();
                     }
                     if until >= limit {
                         return;

@@ -9,11 +9,10 @@ use tribunal_language::Action;
 use tribunal_language::plan::Plan;
 use tribunal_model::{History, Names, Op, OpKind};
 use tribunal_protocol::{ErrorCode, Uuid};
-use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder, SeriesRow};
+use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder, SeriesRow, Table};
 use tribunal_sim::trace::Trace;
 
 use super::fault_log::Happened;
-use super::faults::SimKernel;
 
 /// A line of `history.jsonl`: an operation of a client. Lines are in order of time.
 #[derive(Debug, Serialize)]
@@ -63,6 +62,29 @@ struct Point {
 }
 
 impl Series {
+    pub(super) fn write(&self, rows: &mut Table<SeriesRow>, names: &Names, zero: Time) -> Result<(), ReportError> {
+        for (at, id, node, point) in &self.rows {
+            let (topic, _) = topic_and_partition(names, *id);
+            rows.push(&SeriesRow {
+                time_s: seconds(*at, zero),
+                topic,
+                partition: id.partition as u32,
+                broker: node.0,
+                leader: point.leader,
+                leader_epoch: point.epoch,
+                log_end_offset: point.end,
+                high_watermark: point.high_watermark,
+                isr_size: point.isr,
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Drops the rows so far.
+    pub(super) fn clear(&mut self) {
+        self.rows.clear();
+    }
+
     pub(super) fn observe(
         &mut self,
         at: Time,
@@ -98,15 +120,6 @@ impl Series {
     }
 }
 
-/// Writes everything except the plan and the verdict, which the caller writes.
-pub(super) fn write(folder: &RunFolder, kernel: &SimKernel, names: &Names, zero: Time) -> Result<(), ReportError> {
-    let court = kernel.judge();
-    let series = court.series.clone().unwrap_or_default();
-    let observed = court.record.as_deref().unwrap_or_default();
-    super::group_records::write(folder, observed.iter(), kernel.trace(), names, zero)?;
-    write_recorded(folder, (&court.history, &series, kernel.trace()), &court.clients.ends, names, zero)
-}
-
 /// Writes the clients' history, the series and the trace. `ends` has the clients whose process has ended, with the time.
 pub(super) fn write_recorded(
     folder: &RunFolder,
@@ -118,20 +131,7 @@ pub(super) fn write_recorded(
     write_history(folder, history, names, zero)?;
     write_operations(folder, history, ends, names, zero)?;
     let mut rows = folder.series()?;
-    for (at, id, node, point) in &series.rows {
-        let (topic, _) = topic_and_partition(names, *id);
-        rows.push(&SeriesRow {
-            time_s: seconds(*at, zero),
-            topic,
-            partition: id.partition as u32,
-            broker: node.0,
-            leader: point.leader,
-            leader_epoch: point.epoch,
-            log_end_offset: point.end,
-            high_watermark: point.high_watermark,
-            isr_size: point.isr,
-        })?;
-    }
+    series.write(&mut rows, names, zero)?;
     rows.finish()?;
     if let Some(trace) = trace {
         folder.write_bytes("trace.bin", &trace.encode())?;
@@ -178,7 +178,12 @@ fn topic_and_partition(names: &Names, id: TopicIdPartition) -> (String, u32) {
     (topic, id.partition as u32)
 }
 
-fn write_history(folder: &RunFolder, history: &History, names: &Names, zero: Time) -> Result<(), ReportError> {
+pub(super) fn write_history(
+    folder: &RunFolder,
+    history: &History,
+    names: &Names,
+    zero: Time,
+) -> Result<(), ReportError> {
     let mut lines = folder.history()?;
     let mut clients: BTreeMap<NodeId, String> = BTreeMap::new();
     let text = |value| history.values().get(value).map(|bytes| String::from_utf8_lossy(bytes).into_owned());
@@ -272,7 +277,7 @@ fn deleted_before(topics: &mut BTreeMap<String, Vec<Uuid>>, names: &Names, id: T
 }
 
 /// Writes a row for each send, with its outcome, and a row for each run of consecutive records that a poll returned.
-fn write_operations(
+pub(super) fn write_operations(
     folder: &RunFolder,
     history: &History,
     ends: &BTreeMap<NodeId, Time>,

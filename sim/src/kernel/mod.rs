@@ -423,6 +423,11 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         self.world.tracer.trace()
     }
 
+    /// Drops the events of the trace so far. Its labels and its hash go on.
+    pub fn clear_trace(&mut self) {
+        self.world.tracer.clear();
+    }
+
     /// The figures of the run so far.
     pub fn stats(&self) -> Stats {
         Stats { simulated: Span(self.world.now), max_queue: self.world.queue.max_len(), ..self.world.stats }

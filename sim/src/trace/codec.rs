@@ -50,25 +50,44 @@ impl core::fmt::Display for TraceError {
 
 impl core::error::Error for TraceError {}
 
-impl Trace {
-    /// The trace as bytes, for a file.
-    pub fn encode(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(32 + self.events.len() * 16);
-        out.extend_from_slice(MAGIC);
-        out.extend_from_slice(&VERSION.to_le_bytes());
-        out.extend_from_slice(&self.hash().to_le_bytes());
-        put(&mut out, self.labels.len() as u64);
-        for label in &self.labels {
+/// Encodes a trace in parts. The file is the header, followed by the parts.
+#[derive(Debug, Default)]
+pub struct TraceWriter {
+    count: u64,
+    last: u64,
+}
+
+impl TraceWriter {
+    /// The bytes of the next events.
+    pub fn events(&mut self, events: &[TraceEvent]) -> Vec<u8> {
+        let mut out = Vec::with_capacity(events.len() * 16);
+        for event in events {
+            put_event(&mut out, event, self.last);
+            self.last = event.at.0;
+        }
+        self.count += events.len() as u64;
+        out
+    }
+
+    /// The header for all events so far.
+    pub fn header(&self, labels: &[String], hash: u64) -> Vec<u8> {
+        let mut out = [&MAGIC[..], &VERSION.to_le_bytes(), &hash.to_le_bytes()].concat();
+        put(&mut out, labels.len() as u64);
+        for label in labels {
             put(&mut out, label.len() as u64);
             out.extend_from_slice(label.as_bytes());
         }
-        put(&mut out, self.events.len() as u64);
-        let mut last = 0;
-        for event in &self.events {
-            put_event(&mut out, event, last);
-            last = event.at.0;
-        }
+        put(&mut out, self.count);
         out
+    }
+}
+
+impl Trace {
+    /// The trace as bytes, for a file.
+    pub fn encode(&self) -> Vec<u8> {
+        let mut writer = TraceWriter::default();
+        let events = writer.events(&self.events);
+        [writer.header(&self.labels, self.hash()), events].concat()
     }
 
     /// Reads what [`Trace::encode`] wrote.

@@ -9,7 +9,7 @@ mod codec;
 
 use tribunal_contract::{ConnId, Lane, NodeId, SyncOp, Time, TimerId};
 
-pub use codec::{TraceError, TraceReader};
+pub use codec::{TraceError, TraceReader, TraceWriter};
 
 use crate::seed::{P0, P1, P2, fold};
 
@@ -247,6 +247,10 @@ impl Tracer {
             Some(trace) => trace.label(label()),
             None => 0,
         }
+    }
+
+    pub(crate) fn clear(&mut self) {
+        self.record.iter_mut().for_each(|trace| trace.events.clear());
     }
 
     pub(crate) const fn hash(&self) -> u64 {

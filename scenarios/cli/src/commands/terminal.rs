@@ -1,11 +1,13 @@
 //! The text of runs on a terminal.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tribunal_contract::Span;
 use tribunal_reports::causal::chain_line;
 use tribunal_reports::thousands;
+use tribunal_reports::{PropertyRecord, RunFolder};
 use tribunal_world::run::{Fate, Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict, Violation};
 
 use super::print;
@@ -17,6 +19,9 @@ pub struct TerminalReporter {
     bar: ProgressBar,
     /// Whether there are so many runs that runs that hold are shown by scenario.
     many: bool,
+    /// Of the runs that have no line of their own: the first one's properties, and the notes of the one with the most.
+    properties: String,
+    notes: Vec<String>,
 }
 
 /// The number of runs above which runs that hold are shown by scenario.
@@ -25,7 +30,13 @@ const MANY: u64 = 200;
 impl TerminalReporter {
     /// A reporter with or without colours. It shows progress if standard error is a terminal.
     pub fn new(colour: bool) -> TerminalReporter {
-        TerminalReporter { colour, bar: ProgressBar::hidden(), many: false }
+        TerminalReporter {
+            colour,
+            bar: ProgressBar::hidden(),
+            many: false,
+            properties: String::new(),
+            notes: Vec::new(),
+        }
     }
 
     fn say(&self, text: &str) {
@@ -54,17 +65,22 @@ impl Reporter for TerminalReporter {
         self.bar.inc(1);
         if self.many && run.verdict == Verdict::Held {
             self.bar.set_message(run.scenario.clone());
+            self.properties += &properties(run);
+            if run.notes.len() > self.notes.len() {
+                self.notes = run.notes.iter().map(|note| format!("  note: seed {:#x}: {note}\n", run.seed)).collect();
+            }
             return;
         }
         self.say(&run_text(run, &self.paint(word(run.verdict))));
     }
 
     fn scenario(&mut self, scenario: &ScenarioOutcome) {
+        let more = std::mem::take(&mut self.properties) + &std::mem::take(&mut self.notes).concat();
         if self.many && scenario.violated == 0 && scenario.is_whole() {
             let head = head(&self.paint("PASS"), scenario.wall, scenario.simulated, &scenario.scenario);
             let what = counted(scenario.operations, scenario.faults, scenario.trace_hash);
             let expected = shown(scenario);
-            self.say(&format!("{head} {} seeds   {what}{expected}\n", thousands(scenario.runs)));
+            self.say(&format!("{head} {} seeds   {what}{expected}\n{more}", thousands(scenario.runs)));
         }
         if !scenario.is_whole() {
             self.say(&lacking(scenario, &self.paint("FAIL")));
@@ -116,10 +132,8 @@ pub(super) fn run_text(run: &RunOutcome, word: &str) -> String {
     let notes: String = run.notes.iter().map(|note| format!("  note: {note}\n")).collect();
     let mut text = match run.verdict {
         Verdict::Held => {
-            let mut names: Vec<&str> = run.expected.iter().map(|violation| violation.property.name()).collect();
-            names.dedup();
-            let expected = if names.is_empty() { String::new() } else { format!(" · expected {}", names.join(", ")) };
-            return format!("{head}   {counted}{expected}{identical}\n{notes}");
+            let (expected, allowed) = (named("expected", &run.expected), named("allowed", &run.allowed));
+            return format!("{head}   {counted}{expected}{allowed}{identical}\n{}{notes}", properties(run));
         }
         Verdict::Inconclusive => {
             format!("{head}   {counted}{identical}\n  limit: {}\n", run.limit.as_deref().unwrap_or("unknown"))
@@ -144,6 +158,18 @@ pub(super) fn run_text(run: &RunOutcome, word: &str) -> String {
         text += &format!("  report: {}\n", report.display());
     }
     text
+}
+
+fn named(word: &str, violations: &[Violation]) -> String {
+    let names: BTreeSet<&str> = violations.iter().map(|violation| violation.property.name()).collect();
+    if names.is_empty() { String::new() } else { format!(" · {word} {}", Vec::from_iter(names).join(", ")) }
+}
+
+/// The line that counts the outcomes of the properties, for a run with a folder.
+fn properties(run: &RunOutcome) -> String {
+    let all =
+        run.folder.as_ref().and_then(|path| RunFolder::open(path).ok()?.read_properties().ok()).unwrap_or_default();
+    if all.is_empty() { String::new() } else { format!("  properties: {}\n", PropertyRecord::summary(&all)) }
 }
 
 fn violation_text(run: &RunOutcome, violation: &Violation) -> String {

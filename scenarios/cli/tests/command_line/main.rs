@@ -24,4 +24,5 @@ mod serve;
 mod settings;
 mod support;
 mod usage;
+mod verdicts;
 mod worlds;

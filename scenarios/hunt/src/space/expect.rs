@@ -44,6 +44,10 @@ pub(super) fn expect(topics: &[Topic], workloads: &[Workload]) -> Expect {
             let lost = UNCLEAN.into_iter().filter(|name| !properties.contains(name));
             properties.extend(lost.collect::<Vec<_>>());
         }
+        if topic.cleanup.compacts() {
+            // Generated tombstones live for less than an outage may last, and Kafka then brings deleted keys back.
+            properties.push(Property::DeletedKeyReturns);
+        }
         if !properties.is_empty() {
             allow_on.push(AllowOn { topic: topic.name.clone(), properties });
         }

@@ -17,7 +17,15 @@ pub(crate) fn auditor(plan: &Plan) -> ConsumerAppConfig {
     if has_transactions(plan) {
         client.isolation = Isolation::ReadCommitted;
     }
-    client.net = quick(client.net);
+    client.net = quick(plan, client.net);
+    if let Some(bandwidth) = plan.cluster.bandwidth {
+        // A fetch takes a second at most, and leaves room for every partition. Its first batch comes whole, whatever its size.
+        client.max_bytes = client.max_bytes.min(bandwidth.try_into().unwrap_or(i32::MAX));
+        let share = client.max_bytes / all_partitions(plan).len().max(1) as i32;
+        client.max_partition_bytes = client.max_partition_bytes.min(share.max(1));
+        let largest = plan.topics.iter().map(|topic| topic.max_message_bytes.unwrap_or(1 << 20)).max().unwrap_or(0);
+        client.net.request_timeout = client.net.request_timeout.max(transfer_time(plan, largest).times(2));
+    }
     let listens = |workload: &Workload| matches!(workload, Workload::Group(group) if group.listener.is_some());
     ConsumerAppConfig {
         client,
@@ -32,7 +40,7 @@ pub(crate) fn auditor(plan: &Plan) -> ConsumerAppConfig {
 /// The prober, which writes a few records to every partition once the cluster is healed.
 pub(crate) fn prober(plan: &Plan) -> ProducerAppConfig {
     let mut client = ProducerConfig::new(broker_nodes(&plan.cluster));
-    client.net = quick(client.net);
+    client.net = quick(plan, client.net);
     client.delivery_timeout = Span::from_secs(60);
     client.max_block = Span::from_secs(60);
     let records = all_partitions(plan).into_iter().enumerate().map(|(n, partition)| probe(plan, n as u64, partition));
@@ -56,9 +64,14 @@ pub(crate) fn probe(plan: &Plan, n: u64, (topic, partition): (Str, i32)) -> DueR
     DueRecord { due: Span::ZERO, record }
 }
 
+/// The time that so many bytes take on one link.
+pub(crate) fn transfer_time(plan: &Plan, bytes: u64) -> Span {
+    Span::from_millis(plan.cluster.bandwidth.map_or(0, |bandwidth| bytes.saturating_mul(1_000) / bandwidth.max(1)))
+}
+
 /// Shortens waits, because clients of the liveness phase must not wait longer than the cluster.
-fn quick(mut net: NetConfig) -> NetConfig {
-    net.request_timeout = Span::from_secs(2);
+fn quick(plan: &Plan, mut net: NetConfig) -> NetConfig {
+    net.request_timeout = Span::from_secs(2).max((plan.cluster.latency.max + plan.cluster.sync_latency.max).times(8));
     net.retry_backoff = Span::from_millis(50);
     net.retry_backoff_max = Span::from_millis(200);
     net.reconnect_backoff = Span::from_millis(50);

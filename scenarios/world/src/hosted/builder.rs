@@ -80,7 +80,11 @@ impl Builder {
         if let Some(app) = scenario.apps().into_iter().next() {
             return Err(Failure::new(format!("a fault names the application `{app}`: inject it with the simulator")));
         }
-        let bugs = self.bugs.iter().map(|id| parse_bug(id).map_err(|why| Failure::new(format!("{id}: {why}")))).collect::<Result<_, _>>()?;
+        let bugs = self
+            .bugs
+            .iter()
+            .map(|id| parse_bug(id).map_err(|why| Failure::new(format!("{id}: {why}"))))
+            .collect::<Result<_, _>>()?;
         Ok((Plan::generate(&scenario, seed), bugs))
     }
 }

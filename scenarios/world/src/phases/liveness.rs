@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span};
 use tribunal_core::MetadataImage;
-use tribunal_language::{SCHEMAS, Workload};
+use tribunal_language::{Group, SCHEMAS, Workload};
 use tribunal_model::{Progress, Property, Violation};
 use tribunal_patterns::ListenerNode;
 use tribunal_protocol::{ErrorCode, Str};
@@ -57,7 +57,7 @@ impl Reader<'_> {
     }
 }
 
-impl Run<'_> {
+impl<'p> Run<'p> {
     /// Heals the cluster, requires that every partition serves again, and reads everything.
     pub(super) async fn liveness(&mut self) {
         if self.kernel.stop().is_some() || self.is_cut_short() {
@@ -107,7 +107,8 @@ impl Run<'_> {
         let committed_by = healed + expected.produce_within;
         let mut caught_up_by = healed + expected.group_within;
         let bound = bound.max(expected.group_within) + self.outboxes_within();
-        let limit = healed + bound + FINAL_LIMIT;
+        let stored = self.faults.brokers.iter().map(|node| self.kernel.disk(*node).used()).max().unwrap_or(0);
+        let limit = healed + bound + FINAL_LIMIT + build::transfer_time(self.plan, stored).times(2);
         let mut asked: Option<Vec<i64>> = None;
         let mut lagging = None;
         for turn in 1u64.. {
@@ -155,19 +156,14 @@ impl Run<'_> {
                 self.kernel.input(self.auditor, NodeInput::Consumer(ConsumerInput::ReadToEnd { targets }));
             }
             if asked.is_some() && self.has_audited() {
-                if let Some((property, why)) = lagging {
+                if let Some((property, why, group)) = lagging {
                     self.is_stuck = true;
                     let within = expected.group_within;
                     let detail =
                         format!("{why}, {within:?} after the cluster was healed at {} s", self.names.seconds(healed));
-                    self.extra.push(Violation {
-                        property,
-                        partition: None,
-                        at: now,
-                        node: None,
-                        detail,
-                        cause: Vec::new(),
-                    });
+                    let cause = group.map_or(Vec::new(), |group| self.kernel.judge().deliveries.recent(&group.group));
+                    let detail = detail + &group.and_then(slow_polls).unwrap_or_default();
+                    self.extra.push(Violation { property, partition: None, at: now, node: None, detail, cause });
                 }
                 self.find_hanging_offsets();
                 self.audited = true;
@@ -304,7 +300,11 @@ impl Run<'_> {
     }
 
     /// A group that has not read a partition of its to this end, and why.
-    fn lagging(&self, partitions: &[TopicIdPartition], targets: &[i64]) -> Option<(Property, String)> {
+    fn lagging(
+        &self,
+        partitions: &[TopicIdPartition],
+        targets: &[i64],
+    ) -> Option<(Property, String, Option<&'p Group>)> {
         let groups = self.plan.workloads.iter().filter_map(|workload| match workload {
             Workload::Group(group) => Some(group),
             _ => None,
@@ -332,7 +332,7 @@ impl Run<'_> {
             if let Some(error) = failed {
                 let is_fenced = error == ErrorCode::FencedInstanceId;
                 let property = if is_fenced { Property::StaticMemberFenced } else { Property::GroupStuck };
-                return Some((property, format!("a member of {name} cannot go on: {}", error.name())));
+                return Some((property, format!("a member of {name} cannot go on: {}", error.name()), Some(group)));
             }
             for (id, target) in partitions.iter().zip(targets) {
                 let Some(topic) =
@@ -347,7 +347,7 @@ impl Run<'_> {
                         Some(position) => format!("has read {topic}/{} to {position} of {target}", id.partition),
                         None => format!("does not read {topic}/{}", id.partition),
                     };
-                    return Some((Property::GroupStuck, format!("{name} {at}")));
+                    return Some((Property::GroupStuck, format!("{name} {at}"), Some(group)));
                 }
             }
         }
@@ -355,7 +355,11 @@ impl Run<'_> {
     }
 
     /// A registry that has not read its topic to the end or still has something to do, and why.
-    fn lagging_registry(&self, partitions: &[TopicIdPartition], targets: &[i64]) -> Option<(Property, String)> {
+    fn lagging_registry(
+        &self,
+        partitions: &[TopicIdPartition],
+        targets: &[i64],
+    ) -> Option<(Property, String, Option<&'p Group>)> {
         let topic = self.kernel.judge().schemas.as_ref()?.topic?;
         let (_, &end) = partitions.iter().zip(targets).find(|(id, _)| id.topic == topic)?;
         self.registries.iter().find_map(|&node| {
@@ -367,7 +371,7 @@ impl Run<'_> {
                 _ if !app.is_idle() => format!("{name} has not answered every request"),
                 _ => return None,
             };
-            Some((Property::RegistryStuck, why))
+            Some((Property::RegistryStuck, why, None))
         })
     }
 
@@ -388,4 +392,14 @@ impl Run<'_> {
         let end = if overdue { epoch_start } else { partition.log.end_offset() };
         (partition.high_watermark >= end).then_some(partition.high_watermark)
     }
+}
+
+/// The end of a sentence about a group whose members cannot process a full poll in time.
+fn slow_polls(group: &Group) -> Option<String> {
+    let (takes, limit) = (group.processing.max.times(group.max_poll_records.into()), group.max_poll_interval);
+    (takes > limit).then(|| {
+        format!(
+            "; a full poll takes up to {takes:?}, but max.poll.interval.ms is {limit:?}: raise it, or lower max.poll.records"
+        )
+    })
 }

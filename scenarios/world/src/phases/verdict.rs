@@ -21,6 +21,7 @@ use crate::node::Node;
 use crate::records;
 use crate::run::{Trial, Violation};
 use crate::service::{self, ClientNodes};
+use crate::spool::{MAX_EXPLAINED, Spool};
 
 impl Run<'_> {
     /// Judges what needs the whole run, and writes the folder.
@@ -82,6 +83,12 @@ impl Run<'_> {
         violations.extend(judgement.violations.into_iter().filter(|violation| !is_void(violation)));
         let truth = Some(court.invariants.truth());
         violations.extend(court.groups.finish(now, self.audited && !self.is_stuck, &self.names, truth));
+        let caught_up = truth.filter(|_| self.audited && !self.is_stuck);
+        let mut skipped =
+            caught_up.map_or(Vec::new(), |truth| court.deliveries.skipped(now, &court.groups, &self.names, truth));
+        if self.plan.expect.names(Property::GroupSkipped) {
+            violations.append(&mut skipped);
+        }
         violations.extend(court.listeners.finish(&self.names));
         violations.extend(court.outboxes.finish(&self.names));
         if let Some(schemas) = court.schemas.take().filter(|_| self.audited) {
@@ -95,6 +102,8 @@ impl Run<'_> {
             snapshots::compare(violation, &self.kernel, &self.faults.brokers, &self.names);
         }
         let mut notes: Vec<String> = unread_note(&judgement.deleted_unread, &self.names).into_iter().collect();
+        notes.extend(skipped.into_iter().map(|skipped| skipped.detail));
+        notes.extend(super::outcomes::narrowed(&self.plan.expect));
         if self.embedded().is_some() {
             notes
                 .push("service properties are not checked: the simulator does not report the test's faults".to_owned());
@@ -107,20 +116,23 @@ impl Run<'_> {
         }
         violations.extend(self.kernel.judge().counts.exceeded(now));
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
-        let observations = Observations::new(&self.kernel, &self.names, self.zero);
         let mut told: Vec<Violation> =
             violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
         if let Some(folder) = &folder(&told)? {
-            records::write(folder, &self.kernel, &self.names, self.zero)?;
+            self.spool.take().unwrap_or_else(|| Spool::new(folder))?.finish(&self.kernel, &self.names, self.zero)?;
             self.write_scene(folder, &promises.read_committed)?;
-            observations.write(folder)?;
+            folder.write_properties(&self.outcomes(&told, &promises))?;
         }
         // The trace knows processes only.
         for violation in &mut violations {
             violation.node = violation.node.map(|node| clients.process(node));
             violation.cause.iter_mut().for_each(|step| step.node = clients.process(step.node));
         }
-        observations.explain(&violations, &seen_at, &mut told);
+        if !self.has_spilled {
+            Observations::new(&self.kernel, &self.names, self.zero).explain(&violations, &seen_at, &mut told);
+        } else if !told.is_empty() && self.kernel.stats().events > MAX_EXPLAINED {
+            notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));
+        }
         let court = self.kernel.judge_mut();
         let (marks, acks) = court.coverage.take().map(Coverage::finish).unwrap_or_default();
         let court = self.kernel.judge();

@@ -40,6 +40,10 @@ fn reading(property: Property) -> &'static str {
             "find the replica whose log end falls under \"Partitions\": the truncation there, or the election\n\
              just before it, lost the record. The steps under the verdict name both. history.jsonl has the acknowledgement."
         }
+        P::DeletedKeyReturns => {
+            "the steps under the verdict name the deletion and the read. Under \"Partitions\", find the replica that was\n\
+             away in between and leads at the end: the tombstone was compacted away before it returned."
+        }
         P::CompactionBelowHighWatermark | P::CompactionKeepsOffsets => {
             "the steps under the verdict name the broker and the offsets that it compacted. Compare them, under\n\
              \"Partitions\", with the partition's high watermark."
@@ -85,7 +89,7 @@ fn reading(property: Property) -> &'static str {
             "look up the value in history.jsonl: each send of the application's producers, and its outcome. \"Faults\" shows\n\
              when the application or its disk had a fault; observations.jsonl has what it accepted, reported and found at the end."
         }
-        P::GroupMissed | P::GroupRepeated => {
+        P::GroupMissed | P::GroupSkipped | P::GroupRepeated => {
             "look up the offset in observations.jsonl: the commit that passed it, the generation in which it was\n\
              written, and the offset that the next owner was given."
         }

@@ -1,0 +1,165 @@
+//! group-skipped: the acknowledged records that a group never processed, each with the event that made it skip them.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionOutcome};
+use tribunal_contract::{NodeId, Time};
+use tribunal_protocol::Str;
+
+use super::{Groups, TopicPartition};
+use crate::{CauseStep, Names, Property, Truth, Violation};
+
+/// The number of a group's last changes of ownership that explain why it is stuck.
+const RECENT: usize = 6;
+
+/// The reasons for which Kafka lets a group skip records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    CommittedFirst,
+    Deleted,
+    Expired,
+    NoOffset,
+    OutOfRange,
+    Unknown,
+}
+
+impl Cause {
+    fn text(self) -> &'static str {
+        match self {
+            Cause::CommittedFirst => "it commits before it processes; commit afterwards",
+            Cause::Deleted => "they were deleted before it read them; raise retention.ms or retention.bytes",
+            Cause::Expired => "its offsets expired; raise offsets.retention.minutes, or set auto.offset.reset=earliest",
+            Cause::NoOffset => "it had no offset for a partition and began at its end; set auto.offset.reset=earliest",
+            Cause::OutOfRange => "its offset was out of range and it went to the end; set auto.offset.reset=earliest",
+            Cause::Unknown => "no reset of its position explains it",
+        }
+    }
+}
+
+/// A member's move to an offset that it has neither read to nor been given by its group.
+#[derive(Clone, Debug)]
+struct Jump {
+    to: i64,
+    cause: Cause,
+    at: Time,
+    member: NodeId,
+}
+
+/// Follows the positions of groups.
+#[derive(Clone, Debug, Default)]
+pub struct Deliveries {
+    members: BTreeMap<NodeId, Str>,
+    /// The members that were last told that a partition has no committed offset.
+    without_offset: BTreeSet<(NodeId, TopicPartition)>,
+    expired: BTreeSet<(Str, Str)>,
+    jumps: BTreeMap<(Str, TopicIdPartition), Vec<Jump>>,
+    /// The acknowledged records of each producer's open transaction, and those of earlier ones that did not commit.
+    open: BTreeMap<NodeId, Vec<(TopicIdPartition, i64)>>,
+    uncommitted: Vec<(TopicIdPartition, i64)>,
+    recent: BTreeMap<Str, VecDeque<CauseStep>>,
+}
+
+impl Deliveries {
+    /// Takes in an observation.
+    #[inline]
+    pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, names: &Names) {
+        match obs {
+            Obs::OffsetsExpired { group, topic, .. } => _ = self.expired.insert((group.clone(), topic.clone())),
+            Obs::Client(client) => self.of_client(at, node, client, names),
+            _ => {}
+        }
+    }
+
+    fn of_client(&mut self, at: Time, node: NodeId, client: &ClientObs, names: &Names) {
+        match client {
+            ClientObs::Acknowledged { partition, offset, .. } => {
+                self.open.entry(node).and_modify(|open| open.push((*partition, *offset)));
+            }
+            ClientObs::TransactionBegun { .. } => {
+                self.uncommitted.extend(self.open.insert(node, Vec::new()).unwrap_or_default())
+            }
+            ClientObs::TransactionEnded { outcome: TransactionOutcome::Committed, .. } => _ = self.open.remove(&node),
+            ClientObs::OffsetFetched { group, topic, partition, offset, .. } => {
+                self.members.insert(node, group.clone());
+                let key = (node, (topic.clone(), *partition));
+                _ = if *offset < 0 { self.without_offset.insert(key) } else { self.without_offset.remove(&key) };
+            }
+            ClientObs::Assigned { partition, offset } | ClientObs::Reset { partition, offset, truncated: false } => {
+                let (Some(group), Some(topic)) = (self.members.get(&node), names.of_topic(*partition)) else { return };
+                let cause = match self.without_offset.remove(&(node, (topic.into(), partition.partition))) {
+                    true if self.expired.contains(&(group.clone(), topic.into())) => Cause::Expired,
+                    true => Cause::NoOffset,
+                    false if matches!(client, ClientObs::Reset { .. }) => Cause::OutOfRange,
+                    false => return,
+                };
+                let jump = Jump { to: *offset, cause, at, member: node };
+                self.jumps.entry((group.clone(), *partition)).or_default().push(jump);
+            }
+            ClientObs::PartitionsAssigned { group, generation, partitions, .. }
+            | ClientObs::PartitionsRevoked { group, generation, partitions, .. }
+            | ClientObs::PartitionsLost { group, generation, partitions, .. } => {
+                let Some((topic, first)) = partitions.first() else { return };
+                let verb = match client {
+                    ClientObs::PartitionsAssigned { .. } => "takes",
+                    ClientObs::PartitionsRevoked { .. } => "gives up",
+                    _ => "has lost",
+                };
+                let more =
+                    if partitions.len() > 1 { format!(" and {} more", partitions.len() - 1) } else { String::new() };
+                let recent = self.recent.entry(group.clone()).or_default();
+                recent.push_back(CauseStep {
+                    at,
+                    node,
+                    text: format!("{verb} {topic}/{first}{more} in generation {generation}"),
+                });
+                recent.drain(..recent.len().saturating_sub(RECENT));
+            }
+            _ => {}
+        }
+    }
+
+    /// The last changes of ownership in a group.
+    pub fn recent(&self, group: &str) -> Vec<CauseStep> {
+        self.recent.get(group).into_iter().flatten().cloned().collect()
+    }
+
+    /// One entry for each group, topic and cause. The groups must have caught up, and the auditor have read everything.
+    pub fn skipped(&self, at: Time, groups: &Groups, names: &Names, truth: &Truth) -> Vec<Violation> {
+        let uncommitted: BTreeSet<_> = self.uncommitted.iter().chain(self.open.values().flatten()).collect();
+        let mut found = BTreeMap::new();
+        for promise in &groups.promises {
+            for (&id, acknowledged) in &groups.acknowledged {
+                let topic = promise.topics.iter().find(|topic| names.of_topic(id) == Some(topic.as_str()));
+                let (Some(topic), Some(&end)) = (topic, groups.awaited.get(&id)) else { continue };
+                let (start, jumps) = (truth.deleted_below(id), self.jumps.get(&(promise.group.clone(), id)));
+                let group = groups.groups.get(&promise.group);
+                let is_skipped = |&&offset: &&i64| {
+                    !group.is_some_and(|group| group.has_processed(id, offset))
+                        && !uncommitted.contains(&(id, offset))
+                        && (offset < start || groups.audited.get(&id).is_some_and(|read| read.contains(&offset)))
+                };
+                for &offset in acknowledged.range(..end).filter(is_skipped) {
+                    let jump = jumps.into_iter().flatten().find(|jump| offset < jump.to);
+                    let cause = match jump {
+                        Some(jump) if truth.partition(id).is_some_and(|log| offset < log.start_by(jump.at)) => {
+                            Cause::Deleted
+                        }
+                        Some(jump) => jump.cause,
+                        None if promise.at_most_once => Cause::CommittedFirst,
+                        None => Cause::Unknown,
+                    };
+                    found.entry((&promise.group, topic, cause)).or_insert((0_u64, id, jump)).0 += 1;
+                }
+            }
+        }
+        let violations = found.into_iter().map(|((group, topic, cause), (count, id, jump))| {
+            let step =
+                |jump: &Jump| CauseStep { at: jump.at, node: jump.member, text: format!("goes to offset {}", jump.to) };
+            let detail =
+                format!("group {group} never processed {} of {topic}: {}", super::records(count), cause.text());
+            let cause = jump.map(step).into_iter().collect();
+            Violation { property: Property::GroupSkipped, partition: Some(id), at, node: None, detail, cause }
+        });
+        violations.collect()
+    }
+}

@@ -1,0 +1,94 @@
+//! The outcome of each property in a run.
+
+use tribunal_common::ObsKind;
+use tribunal_language::{Commit, Expect, From, Workload};
+use tribunal_model::{Promises, Property, PropertyKind};
+use tribunal_reports::{Outcome, PropertyRecord, thousands};
+
+use super::Run;
+use crate::run::{Violation, counts};
+
+impl Run<'_> {
+    /// A record for each property, the violated ones first.
+    pub(super) fn outcomes(&self, found: &[Violation], promises: &Promises) -> Vec<PropertyRecord> {
+        let (expect, court) = (&self.plan.expect, self.kernel.judge());
+        let mut seen = court.warm_up.clone();
+        seen.add(&court.reached);
+        let record = |&property: &Property| {
+            let (subject, cases) = property.cases(&seen);
+            let cases = if self.applies(property, promises) { cases } else { 0 };
+            let own = || found.iter().filter(|violation| violation.property == property);
+            let failing = own().find(|violation| counts(expect, property, violation.topic.as_deref()));
+            let (outcome, detail) = match (failing, own().next(), self.why_off(property)) {
+                (Some(violation), ..) => (Outcome::Violated, violation.detail.clone()),
+                (_, Some(violation), rule) => {
+                    (Outcome::Excused, format!("{}: {}", rule.unwrap_or("in `allow_on`"), violation.detail))
+                }
+                (.., Some(why)) => (Outcome::Off, why.to_owned()),
+                _ if !self.audited && matches!(property.kind(), PropertyKind::Validation | PropertyKind::Liveness) => {
+                    (Outcome::NotExercised, "the run did not finish its final reads".to_owned())
+                }
+                _ if cases == 0 => (Outcome::NotExercised, String::new()),
+                _ if matches!(property, Property::AtMost | Property::OwnProperty | Property::Panic) => {
+                    (Outcome::Held, "throughout the run".to_owned())
+                }
+                _ => (Outcome::Held, format!("{} × {}", thousands(cases), subject.name())),
+            };
+            PropertyRecord { property: property.name().to_owned(), outcome, cases, detail }
+        };
+        let mut records: Vec<PropertyRecord> = Property::ALL.iter().map(record).collect();
+        records.sort_by_key(|record| record.outcome);
+        records
+    }
+
+    fn why_off(&self, property: Property) -> Option<&'static str> {
+        let (expect, court) = (&self.plan.expect, self.kernel.judge());
+        Some(match property {
+            _ if expect.must.contains(&property) => "in `must`",
+            _ if expect.allow.contains(&property) => "in `allow`",
+            _ if !counts(expect, property, None) => "not in `never` or `also_never`",
+            Property::RefinesKip320 if court.refinement.is_none() => "needs --check-refinement",
+            _ if property.kind() == PropertyKind::Service && court.service.is_none() => "the test's faults are unknown",
+            _ => return None,
+        })
+    }
+
+    /// Whether the run has the clients and settings of which a property speaks.
+    fn applies(&self, property: Property, promises: &Promises) -> bool {
+        let (plan, seen) = (self.plan, |kind| self.kernel.judge().reached.count(kind) > 0);
+        let mut groups = plan.workloads.iter().filter_map(|workload| match workload {
+            Workload::Group(group) => Some(group),
+            _ => None,
+        });
+        let mut listeners = crate::court::listeners(plan).into_iter();
+        match property {
+            Property::AbortedRead => seen(ObsKind::RecordFailed) || seen(ObsKind::TransactionAborted),
+            Property::AtMost => !plan.expect.at_most.is_empty(),
+            Property::AttemptsBounded | Property::DeadLetterIntact | Property::RetryDelayed => listeners.len() > 0,
+            Property::DeletedKeyReturns => !promises.compacted.is_empty(),
+            Property::Duplicate | Property::SequencesContiguous => !promises.idempotent.is_empty(),
+            Property::ExactlyOnce => !promises.pipelines.is_empty(),
+            Property::GroupMissed => {
+                groups.any(|group| matches!(group.commit, Commit::After | Commit::Auto) && group.from == From::Earliest)
+            }
+            Property::GroupRepeated => groups.any(|group| group.commit == Commit::Before),
+            Property::GroupStuck => groups.next().is_some(),
+            Property::KeyOrder => listeners.any(|listener| listener.in_order) || !self.outboxes.is_empty(),
+            Property::NonmonotonicSend => !promises.ordered.is_empty() || seen(ObsKind::TransactionBegun),
+            Property::OwnProperty => self.has_watches,
+            Property::ReplicasSpread => !plan.cluster.racks.is_empty(),
+            Property::RetainedAsSet => promises.kept.values().any(|kept| kept.age.is_some() || kept.bytes.is_some()),
+            Property::SendOrder => !promises.ordered.is_empty(),
+            Property::StaticMemberFenced | Property::StaticMemberKept => groups.any(|group| group.fixed),
+            Property::TransactionIsolation => !promises.read_committed.is_empty(),
+            _ => true,
+        }
+    }
+}
+
+/// The note on the default properties that a scenario's own `never` list turns off, if it does.
+pub(super) fn narrowed(expect: &Expect) -> Option<String> {
+    let off = Expect::default().never.into_iter().filter(|property| !property.always_on() && !expect.names(*property));
+    let off: Vec<&str> = off.map(Property::name).collect();
+    (!off.is_empty()).then(|| format!("`never` turns off {}; `also_never` keeps the defaults", off.join(", ")))
+}
