@@ -17,6 +17,7 @@ use tribunal_protocol::{Message, RequestBody, ResponseBody, Str, Uuid};
 use tribunal_security::Connector;
 
 use self::connection::{Connection, PATIENCE};
+pub use self::versions::Versions;
 use crate::Timers;
 
 /// The node id of the machine.

@@ -18,7 +18,7 @@ mod host;
 mod sync;
 mod timers;
 
-pub use client::{ClientHost, wall_clock};
+pub use client::{ClientHost, Versions, wall_clock};
 pub use disk::Files;
 pub use host::{DiskOperation, Host, lock};
 pub use sync::{Job, Synced, Syncer};

@@ -5,8 +5,10 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::Instant;
+use tribunal_host::Versions;
+use tribunal_protocol::messages::ApiVersionsRequest;
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use tribunal_protocol::{ErrorCode, Frames, RequestBody, ResponseBody, Str, decode_response, encode_request};
 use tribunal_security::Connector;
@@ -191,8 +193,19 @@ pub async fn call_as(
     request: RequestBody,
 ) -> io::Result<ResponseBody> {
     let client = Str::from_static(client);
-    let frame = encode_request(0, Some(&client), version, &request).map_err(|error| invalid(error.to_string()))?;
     let mut stream = Connector::installed().connect(&broker.to_string()).await?.into_io();
+    let versions = Versions::of(&exchange(&mut stream, &client, 0, ApiVersionsRequest::default().into()).await?);
+    let version = versions.map_or(Ok(version), |versions| versions.choose(request.api_key(), version));
+    exchange(&mut stream, &client, version.map_err(invalid)?, request).await
+}
+
+async fn exchange(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    client: &Str,
+    version: i16,
+    request: RequestBody,
+) -> io::Result<ResponseBody> {
+    let frame = encode_request(0, Some(client), version, &request).map_err(|error| invalid(error.to_string()))?;
     stream.write_all(&frame).await?;
     stream.flush().await?;
     let mut frames = Frames::new(MAX_ANSWER);

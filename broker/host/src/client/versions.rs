@@ -6,17 +6,18 @@ use tribunal_protocol::{ApiKey, ResponseBody};
 
 /// The newest version of each API, by its key.
 #[derive(Debug)]
-pub(super) struct Versions(BTreeMap<i16, i16>);
+pub struct Versions(BTreeMap<i16, i16>);
 
 impl Versions {
-    pub(super) fn of(response: &ResponseBody) -> Option<Versions> {
+    /// The versions in an ApiVersions response, unless it is an error.
+    pub fn of(response: &ResponseBody) -> Option<Versions> {
         let ResponseBody::ApiVersions(response) = response else { return None };
         let newest = response.api_keys.iter().map(|api| (api.api_key, api.max_version));
         (response.error_code == 0).then(|| Versions(newest.collect()))
     }
 
     /// The version in which to send a request. The error says what the broker lacks.
-    pub(super) fn choose(&self, api: ApiKey, wanted: i16) -> Result<i16, String> {
+    pub fn choose(&self, api: ApiKey, wanted: i16) -> Result<i16, String> {
         // Older versions lack the fields that our clients read: topic ids, and lists of groups.
         let (oldest, remedy) = match api {
             ApiKey::Metadata => (10, "3.1 or later"),
