@@ -10,7 +10,7 @@ use crate::world::{Madsim, node, register, wait_for};
 use crate::{Builder, Checked, Client, Failure, Kafka};
 
 /// Brokers on the nodes `b1`, `b2` and so on. A clone is the same cluster. [`Kafka`] has more methods.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct Cluster(Kafka);
 
 impl Cluster {
@@ -27,6 +27,7 @@ impl Cluster {
 
     /// Our clients, on the calling node's network. They end with the node. Reports show them by `name`.
     ///
+    /// Call it inside the node's async block: the closure of `init` itself runs on the node that starts it.
     /// The node needs an IP address, which the test's own node lacks until `NetSim::set_ip` gives it one.
     pub fn client(&self, name: &str) -> Client {
         let (client, task) = self.0.attach(name);

@@ -21,7 +21,7 @@ pub fn simulation(seed: u64) -> turmoil::Builder {
 }
 
 /// Brokers on the hosts `b1`, `b2` and so on. A clone is the same cluster. [`Kafka`] has more methods.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct Cluster(Kafka);
 
 impl Cluster {

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use toml::Value;
-use tribunal_common::Bug;
+use tribunal_common::{Bug, Bugs};
 use tribunal_language::plan::Plan;
 use tribunal_language::{Scenario, Source, parse_bug};
 
@@ -54,7 +54,7 @@ impl Builder {
         Builder { tables: format!("{}{tables}\n", self.tables), ..self }
     }
 
-    /// Plants a bug from `tribunal list bugs` in every broker.
+    /// Plants a bug from `tribunal list bugs` in every broker. It needs the feature `planted-bugs`.
     pub fn bug(mut self, id: &str) -> Builder {
         self.bugs.push(id.to_owned());
         self
@@ -80,11 +80,12 @@ impl Builder {
         if let Some(app) = scenario.apps().into_iter().next() {
             return Err(Failure::new(format!("a fault names the application `{app}`: inject it with the simulator")));
         }
-        let bugs = self
-            .bugs
-            .iter()
-            .map(|id| parse_bug(id).map_err(|why| Failure::new(format!("{id}: {why}"))))
-            .collect::<Result<_, _>>()?;
+        let bug = |id: &String| match parse_bug(id) {
+            Ok(bug) if Bugs::NONE.with(bug).has(bug) => Ok(bug),
+            Ok(_) => Err(Failure::new(format!("{id}: enable the cargo feature `planted-bugs`"))),
+            Err(why) => Err(Failure::new(format!("{id}: {why}"))),
+        };
+        let bugs = self.bugs.iter().map(bug).collect::<Result<_, _>>()?;
         Ok((Plan::generate(&scenario, seed), bugs))
     }
 }

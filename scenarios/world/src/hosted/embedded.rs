@@ -68,6 +68,12 @@ impl std::error::Error for Failure {}
 #[derive(Clone)]
 pub struct Kafka(SendWrapper<Rc<State>>);
 
+impl fmt::Debug for Kafka {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} seed {:#x}", self.0.plan.scenario, self.0.plan.seed)
+    }
+}
+
 struct State {
     hosts: Hosts,
     plan: Plan,

@@ -90,5 +90,7 @@ impl Run<'_> {
 pub(super) fn narrowed(expect: &Expect) -> Option<String> {
     let off = Expect::default().never.into_iter().filter(|property| !property.always_on() && !expect.names(*property));
     let off: Vec<&str> = off.map(Property::name).collect();
-    (!off.is_empty()).then(|| format!("`never` turns off {}; `also_never` keeps the defaults", off.join(", ")))
+    let (named, rest) = off.split_at(off.len().min(3));
+    let more = if rest.is_empty() { String::new() } else { format!(" and {} more (see the report)", rest.len()) };
+    (!off.is_empty()).then(|| format!("`never` turns off {}{more}; `also_never` keeps the defaults", named.join(", ")))
 }

@@ -106,7 +106,7 @@ impl Run<'_> {
         notes.extend(super::outcomes::narrowed(&self.plan.expect));
         if self.embedded().is_some() {
             notes
-                .push("service properties are not checked: the simulator does not report the test's faults".to_owned());
+                .push("the simulator does not report the test's faults, so they are not listed and service properties are off".to_owned());
         }
         violations.append(&mut self.extra);
         if self.is_cut_short() {
