@@ -207,6 +207,9 @@ fn an_answered_commit_is_where_the_next_owner_begins() {
     assert_eq!(told.fetched(1, 3), None, "a member of an older generation is told what was then");
     assert_eq!(told.fetched(2, 9), Some(Property::CommittedOffsetsKept));
     assert_eq!(told.fetched(2, -1), Some(Property::CommittedOffsetsKept));
+    told.takes(A, "a", 2, 0);
+    told.client(AUDITOR, ClientObs::Reset { partition: P, offset: 4, truncated: true });
+    assert_eq!(told.fetched(2, 9), Some(Property::CommittedOffsetsKept), "another client's reset excuses nothing");
     // The group goes back where its log does.
     told.client(A, ClientObs::Reset { partition: P, offset: 4, truncated: true });
     assert_eq!(told.fetched(3, 4), None);
