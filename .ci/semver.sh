@@ -16,7 +16,30 @@ semver() {
     fi
     cargo semver-checks --version 2>/dev/null | grep -q " $CARGO_SEMVER_CHECKS$" ||
         cargo install --quiet --locked --debug "cargo-semver-checks@$CARGO_SEMVER_CHECKS" || return 1
-    # Additions pass and breaking changes fail, whatever the version numbers say.
-    cargo semver-checks --baseline-rev "$LATEST_RELEASE" --release-type minor --default-features \
-        "${PUBLIC_CRATES[@]/#/--package=}"
+    local scratch crate status=0
+    scratch=$(mktemp -d)
+    git archive --prefix=release/ "$LATEST_RELEASE" | tar -x -C "$scratch"
+    api_of . "$scratch/new" && touch_sources "$scratch/release" && api_of "$scratch/release" "$scratch/old" || return 1
+    for crate in "${PUBLIC_CRATES[@]//-/_}"; do
+        echo "$crate"
+        # Additions pass and breaking changes fail, whatever the version numbers say.
+        cargo semver-checks --release-type minor --baseline-rustdoc "$scratch/old/$crate.json" \
+            --current-rustdoc "$scratch/new/$crate.json" || status=1
+    done
+    rm -rf "$scratch"
+    return "$status"
+}
+
+# Writes the rustdoc JSON of a checkout's public crates into a folder. The tool would build the dependencies anew for each crate.
+api_of() {
+    local build=${2%/*}/target
+    RUSTC_BOOTSTRAP=1 CARGO_PROFILE_DEV_OPT_LEVEL=0 \
+        RUSTDOCFLAGS="-Z unstable-options --output-format json --document-private-items --document-hidden-items --cap-lints allow" \
+        cargo doc --quiet --locked --no-deps --lib --manifest-path "$1/Cargo.toml" --target-dir "$build" \
+        "${PUBLIC_CRATES[@]/#/--package=}" && mv "$build/doc" "$2"
+}
+
+# The two checkouts share a build folder, in which Cargo would take older files for built ones.
+touch_sources() {
+    find "$1" -type f -exec touch {} +
 }
