@@ -86,6 +86,15 @@ fn difference<T: PartialEq + std::fmt::Debug>(ours: &T, theirs: &T) -> Option<[S
     }))
 }
 
+/// The metadata of the broker that knows most.
+pub(super) fn newest(kernel: &SimKernel) -> Option<&MetadataImage> {
+    let images = kernel.machines().iter().filter_map(|(_, machine)| match machine {
+        Node::Broker(broker) => broker.image(),
+        _ => None,
+    });
+    images.max_by_key(|image| image.offset())
+}
+
 #[cfg(test)]
 mod tests {
     use tribunal_protocol::messages::PartitionRecord;
@@ -98,13 +107,4 @@ mod tests {
         assert_eq!(difference(&with(vec![1, 2]), &with(vec![1, 2])), None);
         assert_eq!(difference(&with(vec![1, 2]), &with(vec![])).unwrap(), ["isr: [1, 2]", "isr: []"]);
     }
-}
-
-/// The metadata of the broker that knows most.
-pub(super) fn newest(kernel: &SimKernel) -> Option<&MetadataImage> {
-    let images = kernel.machines().iter().filter_map(|(_, machine)| match machine {
-        Node::Broker(broker) => broker.image(),
-        _ => None,
-    });
-    images.max_by_key(|image| image.offset())
 }
