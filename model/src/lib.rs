@@ -59,5 +59,6 @@ pub use refinement::Refinement;
 pub use service::{Kept, Limits, Scene, Service, TopicFacts};
 pub use static_members::StaticMembers;
 pub use transactions::Transactions;
+pub use tribunal_common::ObsKind as NameId;
 pub use truth::Truth;
 pub use violation::{CauseStep, Violation};

@@ -97,6 +97,11 @@ crate::named! {
 }
 
 impl ObsKind {
+    /// The kind of an observation.
+    pub fn of(obs: &crate::Obs) -> ObsKind {
+        obs.kind()
+    }
+
     /// Another name for [`ObsKind::from_name`].
     pub fn new(name: &str) -> Option<ObsKind> {
         ObsKind::from_name(name)
@@ -116,6 +121,18 @@ impl ObsKind {
     pub fn index(self) -> usize {
         self as usize
     }
+}
+
+impl crate::Obs {
+    /// The name of every kind of observation.
+    pub const NAMES: &'static [&'static str] = &{
+        let (mut names, mut index) = ([""; ObsKind::ALL.len()], 0);
+        while index < names.len() {
+            names[index] = ObsKind::ALL[index].name();
+            index += 1;
+        }
+        names
+    };
 }
 
 #[cfg(test)]

@@ -125,7 +125,7 @@ impl Trials {
     ///
     /// It also takes the constructor of a state machine, as [`Trials::machine`] does. A closure must then state its parameter's
     /// type: `|starts: u32|`.
-    pub fn app<A, T>(self, name: &str, main: impl entry::Entry<A, T>) -> Trials {
+    pub fn app<T: entry::Form>(self, name: &str, main: impl entry::Entry<T::Argument, T::Result, Form = T>) -> Trials {
         main.add_to(self, name)
     }
 

@@ -144,3 +144,8 @@ mod paths {
     use tribunal::sweep::{SweepOutcome, SweepRequest};
     use tribunal::world::{App, Extras, KernelWorld};
 }
+
+#[test]
+fn observations_are_listed_by_name() {
+    assert!(Obs::NAMES.contains(&"appended") && Obs::NAMES.contains(&"leader-elected"));
+}

@@ -49,3 +49,17 @@ fn a_closure_needs_no_annotation_and_its_panic_fails_the_run() {
     assert_eq!(failed.seed, Some(0));
     assert!(failed.violation.unwrap().detail.contains("the payment went through"));
 }
+
+#[test]
+fn the_type_of_the_future_can_be_named() {
+    type Boxed = std::pin::Pin<Box<dyn Future<Output = Result<(), Error>>>>;
+    let trials = Trials::of_text(SCENARIO).seeds(0..1).app::<Boxed>("payments", |ctx| Box::pin(payments(ctx)));
+    trials.app::<_>("idle", async |ctx| ctx.sleep(Span::from_millis(1)).await).run();
+}
+
+#[test]
+fn a_webhook_crosses_catch_unwind() {
+    let webhook = tribunal_webhook::Webhook::new("http://127.0.0.1:1/failed").unwrap();
+    assert_eq!(std::panic::catch_unwind(|| webhook.clone()).unwrap(), webhook);
+    assert!(std::panic::catch_unwind(move || drop(webhook)).is_ok());
+}

@@ -5,6 +5,8 @@
 //! then, it prefers the trait object's own bound to the blanket impl, and infers `Context`. The programs in
 //! `tests/compatibility` stop compiling if a new compiler infers otherwise.
 
+use std::marker::PhantomData;
+
 use tribunal_app::{Context, Outcome};
 use tribunal_common::Obs;
 use tribunal_contract::Machine;
@@ -17,6 +19,8 @@ use super::Trials;
     note = "an application is an `async fn(Context)`, or a `fn(u32)` that returns a `Machine`"
 )]
 pub trait Entry<A, T>: Fn(<() as ContextByDefault<A>>::Is) -> T {
+    type Form;
+
     fn add_to(self, trials: Trials, name: &str) -> Trials;
 }
 
@@ -25,6 +29,8 @@ where
     F: Fn(Context) -> T + Send + Sync + 'static,
     T: Future<Output: Outcome> + 'static,
 {
+    type Form = T;
+
     fn add_to(self, trials: Trials, name: &str) -> Trials {
         trials.function(name, self)
     }
@@ -35,9 +41,29 @@ where
     F: Fn(u32) -> M + Send + Sync + 'static,
     M: Machine<Msg = Message, Input = (), Obs = Obs> + 'static,
 {
+    type Form = StateMachine<M>;
+
     fn add_to(self, trials: Trials, name: &str) -> Trials {
         trials.machine(name, self)
     }
+}
+
+/// The parameter and result of an application as one type, because callers may write `app::<T>` with their future's type.
+pub trait Form {
+    type Argument;
+    type Result;
+}
+
+impl<T: Future> Form for T {
+    type Argument = Context;
+    type Result = T;
+}
+
+pub struct StateMachine<M>(PhantomData<M>);
+
+impl<M> Form for StateMachine<M> {
+    type Argument = u32;
+    type Result = M;
 }
 
 pub trait ContextByDefault<A> {
