@@ -428,7 +428,8 @@ impl Groups {
                     }
                     let there = self.audited.get(partition);
                     // A group that is slower than retention begins where the log does now.
-                    let start = truth.map_or(0, |truth| truth.deleted_below(*partition));
+                    let reported = self.log_starts.get(partition).copied().unwrap_or(0);
+                    let start = truth.map_or(reported, |truth| truth.deleted_below(*partition));
                     let end = self.awaited.get(partition).copied().unwrap_or(i64::MAX);
                     let is_missed = |offset: &&i64| {
                         (start..end).contains(*offset)

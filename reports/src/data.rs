@@ -97,9 +97,9 @@ impl Data {
         })
     }
 
-    /// Whether the simulator made the run. Otherwise it is a recording of real brokers.
+    /// Whether the simulator made the run. Otherwise its brokers were real.
     pub fn is_simulated(&self) -> bool {
-        !self.verdict.seed.is_empty()
+        !self.verdict.seed.is_empty() && !self.verdict.notes.iter().any(|note| note.starts_with(crate::REAL_BROKERS))
     }
 
     /// The role of the client called `name`.

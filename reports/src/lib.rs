@@ -60,3 +60,6 @@ pub use report::{Reading, ReportOptions, write_report};
 pub use run::{FaultRecord, NodeRecord, RUN_FORMAT, Role, RunRecord, TopicRecord};
 pub use tables::{OperationRow, SeriesRow, Table};
 pub use verdict::{CycleRecord, FORMAT, VerdictRecord, ViolationRecord};
+
+/// Begins the note of a verdict that names the real brokers on which its plan ran.
+pub const REAL_BROKERS: &str = "real brokers: ";

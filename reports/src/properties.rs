@@ -14,6 +14,8 @@ pub enum Outcome {
     Held,
     /// The run gave it nothing to check.
     NotExercised,
+    /// It needs what this world cannot observe.
+    NotChecked,
     /// It cannot fail this run.
     Off,
 }
@@ -26,6 +28,7 @@ impl Outcome {
             Outcome::Excused => "excused",
             Outcome::Held => "held",
             Outcome::NotExercised => "not exercised",
+            Outcome::NotChecked => "not checked",
             Outcome::Off => "off",
         }
     }

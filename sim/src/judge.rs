@@ -2,7 +2,7 @@
 
 use core::convert::Infallible;
 
-use tribunal_contract::{Machine, NodeId, Time};
+use tribunal_contract::{ConnId, Machine, NodeId, Time};
 
 /// The properties of a message that the network and the trace use.
 pub trait Wire {
@@ -36,6 +36,14 @@ pub trait Judge<M: Machine> {
     #[inline]
     fn delivered(&mut self, at: Time, message: &M::Msg) {
         let _ = (at, message);
+    }
+
+    /// Sees a message before its receiver. Keeping it interrupts the run, and [`Kernel::inject`](crate::Kernel::inject) can
+    /// deliver it later.
+    #[inline]
+    fn intercept(&mut self, conn: ConnId, message: M::Msg) -> Option<M::Msg> {
+        let _ = conn;
+        Some(message)
     }
 
     /// Called after each event of `node` that made an observation. `machines` are in the state after that event.

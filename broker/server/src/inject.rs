@@ -7,10 +7,10 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, spawn_local};
 use tribunal_contract::{ConnId, Event};
-use tribunal_protocol::{Message, RequestBody};
+use tribunal_protocol::Message;
 
 use crate::core::Core;
-use crate::faults::{Held, Hit, Hold, Instead, Network, Verdict};
+use crate::faults::{Held, Hit, Hold, Instead, Network, Strike, Verdict};
 use crate::link::Link;
 
 /// The time that the broker has for a late request, before it learns that the connection has ended.
@@ -27,11 +27,12 @@ pub(crate) struct Connection {
 impl Connection {
     /// `answered` is whether the client expects a response. Returns the task that delivers a late request: the broker must
     /// keep the connection until that task ends.
-    pub(crate) fn inject(self, hit: Hit, answered: bool, msg: Message) -> Option<JoinHandle<()>> {
+    pub(crate) fn inject(self, hit: Hit, answered: bool, mut msg: Message) -> Option<JoinHandle<()>> {
         let Hit { mut verdict, fault, request } = hit;
-        let version = msg.version();
-        let msg = verdict.rest.take().map_or(msg, |body| Message::Request { version, body });
-        self.core.note_strike(&verdict.strike(self.conn, &msg));
+        if let Message::Request { body, .. } = &mut msg {
+            verdict.forward(body);
+        }
+        self.core.note_strike(&Strike::of(&verdict, self.conn, &msg));
         let Some(delay) = verdict.delay else {
             self.at_once(verdict, answered, msg);
             return None;
@@ -70,13 +71,7 @@ impl Connection {
         is_late.then_some(task)
     }
 
-    fn at_once(&self, Verdict { dropped, instead, .. }: Verdict, answered: bool, mut msg: Message) {
-        // A broker does not wait for records once a partition has an error.
-        if let Some(Instead::Answer(_) | Instead::Merge(_)) = instead
-            && let Message::Request { body: RequestBody::Fetch(fetch), .. } = &mut msg
-        {
-            fetch.max_wait_ms = 0;
-        }
+    fn at_once(&self, Verdict { dropped, instead, .. }: Verdict, answered: bool, msg: Message) {
         match instead {
             Some(Instead::Answer(body)) if dropped && answered => {
                 self.link.send(Message::Response { version: msg.version(), body: *body });

@@ -177,7 +177,8 @@ impl<'a> Analysis<'a> {
         read_values.sort();
         read_values.dedup();
         let bounds = bounds(history.partitions.len(), &places, &read_values);
-        let log_start = |id| truth.map_or(0, |truth| truth.deleted_below(id));
+        let log_start =
+            |id| truth.map_or(history.log_starts.get(&id).copied().unwrap_or(0), |truth| truth.deleted_below(id));
         let log_starts = history.partitions.iter().map(|id| log_start(*id)).collect();
         let compacted = Compacted::new(history, names, compacted, &uncommitted);
         let end = history.ops().last().map_or(Time(0), |op| op.at);

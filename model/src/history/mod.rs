@@ -137,12 +137,20 @@ pub struct History {
     values: Values,
     /// By partition: the offset of its first poll, and the keys and values that were polled from there on, up to the first gap.
     polled: Vec<(i64, Vec<(ValueRef, ValueRef)>)>,
+    /// The log starts that brokers have reported, for a run without ground truth.
+    log_starts: BTreeMap<TopicIdPartition, i64>,
 }
 
 impl History {
     /// An empty history.
     pub fn new() -> History {
         History::default()
+    }
+
+    /// Notes that the records below `start` were deleted on purpose. Only a run without ground truth needs this.
+    pub fn note_log_start(&mut self, partition: TopicIdPartition, start: i64) {
+        let known = self.log_starts.entry(partition).or_default();
+        *known = start.max(*known);
     }
 
     /// Adds an observation that client `node` reported at `at`.

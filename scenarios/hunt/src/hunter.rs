@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use tribunal_common::ObsKind;
-use tribunal_language::Scenario;
 use tribunal_language::plan::Plan;
+use tribunal_language::{Scenario, Source};
 use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
 use tribunal_sim::stable_hash;
@@ -57,7 +57,7 @@ pub fn hunt(
         if spent || found || stop.load(Ordering::Relaxed) {
             break;
         }
-        let round: Vec<u64> = seeds.by_ref().take(ROUND).collect();
+        let round: Vec<u64> = seeds.by_ref().take(if world.is_real() { options.jobs.get() } else { ROUND }).collect();
         if round.is_empty() {
             break;
         }
@@ -110,7 +110,7 @@ struct Ran {
 
 impl<'h> Hunter<'h> {
     fn new(files: &'h [Arc<Scenario>], options: &'h HuntOptions, world: &'h dyn World) -> Result<Hunter<'h>, RunError> {
-        let catalog = if files.is_empty() { Catalog::built_in() } else { Ok(Catalog::default()) };
+        let catalog = if files.is_empty() && !world.is_real() { Catalog::built_in() } else { Ok(Catalog::default()) };
         let catalog = catalog.map_err(|wrong| RunError::new(wrong.to_string()))?;
         let mut record = HuntRecord::new(ObsKind::ALL.iter().map(|kind| kind.name().to_owned()));
         record.tribunal = tribunal_language::build::id().to_owned();
@@ -183,13 +183,16 @@ impl<'h> Hunter<'h> {
         if !self.files.is_empty() {
             return Ok(self.pool.next_of(self.files, turn, seed));
         }
-        if let Some(scenario) = self.catalog.of(seed) {
+        if let Some(scenario) = (!self.world.is_real()).then(|| self.catalog.of(seed)).flatten() {
             return Ok(scenario.clone());
         }
         let name = format!("hunt-{seed:x}");
         let path = RunFolder::path_of(&self.options.out, &name, seed).join("scenario.toml");
-        let drawn = self.pool.next(seed, &name);
-        let written = space::written(&drawn, &path.display().to_string());
+        let drawn = match self.world.is_real() {
+            true => Scenario::parse(Source::new(&*name, space::real::scenario(seed, &name))),
+            false => Ok(self.pool.next(seed, &name)),
+        };
+        let written = drawn.and_then(|drawn| space::written(&drawn, &path.display().to_string()));
         written.map(Arc::new).map_err(|wrong| RunError::new(format!("seed {seed:#x} drew no valid scenario:\n{wrong}")))
     }
 

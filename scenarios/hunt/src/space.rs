@@ -20,6 +20,7 @@ mod listeners;
 mod lookups;
 mod outboxes;
 mod pipelines;
+pub(crate) mod real;
 mod recovery_points;
 mod registries;
 mod settings;

@@ -7,7 +7,7 @@ use std::sync::OnceLock;
 use tribunal_common::Bug;
 
 /// The program and the flags that select this process's world, if it is not the default one.
-static WORLD: OnceLock<(&str, &str)> = OnceLock::new();
+static WORLD: OnceLock<(&str, Vec<String>)> = OnceLock::new();
 
 /// A command line that starts with `tribunal` and a subcommand.
 pub struct CommandLine(String);
@@ -15,13 +15,14 @@ pub struct CommandLine(String);
 impl CommandLine {
     /// A command line with a subcommand only.
     pub fn new(subcommand: &str) -> CommandLine {
-        let (program, flags) = WORLD.get().unwrap_or(&("tribunal", ""));
-        CommandLine(format!("{program} {subcommand}{flags}"))
+        let (program, flags) = WORLD.get().map_or(("tribunal", &[][..]), |(program, flags)| (program, flags));
+        let flags = flags.iter().filter(|_| ["hunt", "replay", "run", "shrink", "sweep"].contains(&subcommand));
+        flags.fold(CommandLine(format!("{program} {subcommand}")), |line, flag| line.word(flag))
     }
 
     /// Makes every later command line run in another world. Only the first call counts.
     #[doc(hidden)]
-    pub fn set_world(program: &'static str, flags: &'static str) {
+    pub fn set_world(program: &'static str, flags: Vec<String>) {
         WORLD.get_or_init(|| (program, flags));
     }
 

@@ -9,7 +9,7 @@ use super::member_action::{Decommission, Join, Reassign, Unregister};
 use super::nearest::suggestion;
 use super::network_action::{Cut, Direction, Reset, SlowLink};
 use super::random::RandomFaults;
-use super::request_options::{RequestKeys, RequestOptions};
+use super::request_options::RequestKeys;
 use super::topic_action::{AlterTopic, DeleteRecords, RecreateTopic};
 use super::trigger::{Condition, Trigger};
 use super::units::After;
@@ -99,7 +99,7 @@ impl Keys for FaultKeys {
         v.key("partition", "Nodes cannot reach each other.", &mut self.partition);
         v.key("reset", "Open connections are reset; everything else stays alive.", &mut self.reset);
         v.key("slow_link", "Messages take longer.", &mut self.slow_link);
-        v.key("request", "Requests of clients fail, with `tribunal serve --scenario` only.", &mut self.request);
+        v.key("request", "Single requests fail, or arrive late.", &mut self.request);
         v.key("disk", "Operations of a disk fail.", &mut self.disk);
         v.key("slow_disk", "Syncs of a disk take longer.", &mut self.slow_disk);
         v.key("stall_disk", "Syncs of a disk do not complete.", &mut self.stall_disk);
@@ -335,7 +335,7 @@ impl FaultKeys {
             Action::Partition { what, heal } => (keys.partition, keys.heal_after) = (Some(what), Some(heal)),
             Action::Pause { what, lasts } => (keys.pause, keys.lasts) = (Some(what), Some(lasts)),
             Action::Reassign(what) => keys.reassign = Some(what),
-            Action::Request(what) => keys.request = Some(RequestKeys(what, RequestOptions::default())),
+            Action::Request(what) => keys.request = Some(RequestKeys::of(&what)),
             Action::Reset(what) => keys.reset = Some(what),
             Action::RestartLoop(what) => keys.restart_loop = Some(what),
             Action::RollingRestart(what) => keys.rolling_restart = Some(what),

@@ -1,4 +1,4 @@
-//! `request = { … }`: a fault of single requests, for clusters that real clients connect to.
+//! `request = { … }`: a fault of single requests.
 
 use toml::Spanned;
 use toml::de::DeValue;
@@ -23,7 +23,7 @@ pub struct RequestFault {
     pub partition: Option<u32>,
     /// The group or transactional id of the request; none for any.
     pub group: Option<String>,
-    /// The client id; none for any.
+    /// The client id; none for any. Read it from [`RequestFault::split`].
     pub client_id: Option<String>,
     /// The first matching request that is struck, from 1.
     pub nth: u32,
@@ -66,7 +66,7 @@ tables! {
         v.key("topic", "Topic that the request names; any if left out.", &mut this.topic);
         v.key("partition", "Partition that the request names; any if left out.", &mut this.partition);
         v.key("group", "Group or transactional id that the request is about; any if left out.", &mut this.group);
-        v.key("client_id", "client.id of the client; any if left out.", &mut this.client_id);
+        v.key("client_id", "client.id of the client, or the name of a workload's client, such as \"producer 0\"; any if left out.", &mut this.client_id);
         v.key("nth", "First matching request that is affected, counted from 1 over all brokers, without those that an earlier fault affects.", &mut this.nth);
         v.key("times", "Number of requests affected from there on; 0 is all of them.", &mut this.times);
         v.key("error", "Error in the response, by Kafka's name: for every partition of the request.", &mut this.error);

@@ -133,7 +133,7 @@ impl Dock {
                 self.run_errand(name, Errand::Recreate(topic));
                 Ok(format!("{name} {}", again.topic))
             }
-            Action::Request(request) => Ok(self.arm(request, &Default::default()).1),
+            Action::Request(request) => Ok(self.arm(request).1),
             Action::Reset(reset) => {
                 let [a, b] = self.pair(&reset.between, subject, chance)?;
                 for (from, to) in between(&a, &b).into_iter().filter(|(from, to)| from < to) {

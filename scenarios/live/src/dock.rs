@@ -13,9 +13,10 @@ use tribunal_language::live::Live;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Action, Stop, Trigger};
 use tribunal_model::Property;
-use tribunal_server::faults::{End, RequestFault};
+use tribunal_server::faults::{Effect, End, RequestFault};
 use tribunal_server::{Cluster, Death};
 use tribunal_sim::stable_hash;
+use tribunal_world::requests::UNTIL_RELEASE;
 
 use crate::atlas::Atlas;
 use crate::console::{Ask, Asks, Console};
@@ -337,7 +338,11 @@ impl Dock {
 
     /// Whether no fault is due to begin or to end, and no request is delayed.
     pub(crate) fn is_healed(&self) -> bool {
-        let delays = |fault: &Arc<RequestFault>| lock(&fault.period).is_some_and(|(_, end)| end > wall_clock());
+        let delays = |fault: &Arc<RequestFault>| {
+            // A request that waits for a `release` may wait until the end.
+            fault.effect != Effect::Delay(UNTIL_RELEASE)
+                && lock(&fault.period).is_some_and(|(_, end)| end > wall_clock())
+        };
         self.tasks.values().all(|task| matches!(task, Task::Rotate | Task::Flap { .. }))
             && !self.armed.values().any(delays)
     }

@@ -19,6 +19,7 @@
 //! | request faults, and events at a held request | `requests.rs`, `request_events.rs` |
 //! | the user's processes, their input and their output | `service/mod.rs`, `process.rs` |
 //! | the search for faults that break a user's program | `hunt/mod.rs` |
+//! | Apache Kafka and other brokers in child processes | `real/mod.rs` |
 //! | requests of an administrator | `errands.rs` |
 //! | restarts for a recording that keeps its end | `rotation.rs` |
 //! | properties, triggers and roles, from the brokers' reports | `judge.rs`, `roles.rs` |
@@ -41,6 +42,7 @@ mod judge;
 mod ledger;
 mod links;
 mod process;
+pub mod real;
 mod request_events;
 mod requests;
 mod roles;

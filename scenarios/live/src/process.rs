@@ -1,11 +1,13 @@
 //! Child processes that leave nothing behind.
 
+use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, ExitStatus};
+use std::process::{Child, Command, ExitStatus, Stdio};
 
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, waitpid};
+use tempfile::TempDir;
 
 /// A child in a process group of its own. Dropping it kills the group.
 #[derive(Debug)]
@@ -47,6 +49,34 @@ impl Drop for Process {
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
+}
+
+/// A shell that cleans up if this process dies, even by SIGKILL: its input then ends. Dropping it dismisses it.
+#[derive(Debug)]
+pub(crate) struct Watchdog {
+    _shell: Process,
+}
+
+impl Watchdog {
+    /// Kills a child's process group.
+    pub(crate) fn of_process(process: &Process) -> io::Result<Watchdog> {
+        Watchdog::spawn("read _; kill -s KILL -- -\"$0\"", process.0.id().to_string().as_ref())
+    }
+
+    fn spawn(script: &str, argument: &OsStr) -> io::Result<Watchdog> {
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", script]).arg(argument).stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
+        Ok(Watchdog { _shell: Process::spawn(&mut shell)? })
+    }
+}
+
+/// A temporary folder that is also removed if this process dies, once its children have been killed.
+pub(crate) fn scratch() -> Result<(TempDir, Watchdog), String> {
+    let made = tempfile::Builder::new().prefix("tribunal-").tempdir().and_then(|folder| {
+        let watchdog = Watchdog::spawn("read _; sleep 1; rm -rf -- \"$0\"", folder.path().as_os_str())?;
+        Ok((folder, watchdog))
+    });
+    made.map_err(|error| format!("cannot make a temporary folder: {error}; set TMPDIR"))
 }
 
 /// Kills every descendant of this process when it is dropped, even a daemon that has left its process group. This needs

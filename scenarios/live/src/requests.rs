@@ -1,14 +1,17 @@
 //! Arms request faults.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::sync::mpsc::unbounded_channel;
+use tribunal_faults::Rule;
+use tribunal_host::{lock, wall_clock};
 use tribunal_language::RequestFault;
 use tribunal_language::live::RequestOptions;
+use tribunal_protocol::ApiKey;
 use tribunal_server::faults::{self, Effect, Hold};
+use tribunal_world::requests::rule_of;
 
-use crate::dock::{Dock, real};
+use crate::dock::Dock;
 use crate::ledger::ARMED;
 use crate::request_events::Event;
 use crate::undo::Undo;
@@ -30,51 +33,61 @@ impl Dock {
     /// Arms the request fault at this line of the scenario.
     pub(crate) fn arm_planned(&mut self, line: u32, request: &RequestFault) -> String {
         let mut unarmed = self.live.requests.iter().enumerate().filter(|(index, _)| !self.armed.contains_key(index));
-        let (index, (.., options)) = unarmed
-            .find(|(_, (at, other, _))| *at == line && other == request)
-            .map_or((usize::MAX, Default::default()), |(index, found)| (index, found.clone()));
-        let (fault, what) = self.arm(request, &options);
-        self.armed.insert(index, fault);
+        let index =
+            unarmed.find(|(_, (at, other, _))| *at == line && other == request).map_or(usize::MAX, |(index, _)| index);
+        let (fault, what) = self.arm(request);
+        self.armed.extend(fault.map(|fault| (index, fault)));
         what
     }
 
-    /// Returns the fault, and a description.
-    pub(crate) fn arm(
-        &mut self,
-        request: &RequestFault,
-        options: &RequestOptions,
-    ) -> (Arc<faults::RequestFault>, String) {
-        let applied = request.applied;
-        let (name, effect, hold) = if let Some(kind) = options.event {
-            let (hold, held) = unbounded_channel();
-            tokio::spawn(Event { kind, applied, down: options.down }.serve(self.handle.clone(), held));
-            (kind.name(), Effect::Delay(Duration::ZERO), Hold::Until(hold))
-        } else if let Some(late) = options.late {
-            ("late".into(), Effect::Delay(real(late)), Hold::Disconnected)
-        } else if let Some(delay) = request.delay {
-            ("delay".into(), Effect::Delay(real(delay)), if applied { Hold::Response } else { Hold::Request })
-        } else if let Some(error) = request.error {
-            (error.name().into(), Effect::Error { error, applied }, Hold::Request)
-        } else if let Some(throttle) = request.throttle {
-            ("throttle".into(), Effect::Throttle(real(throttle)), Hold::Request)
-        } else {
-            ("close".into(), Effect::Close { applied }, Hold::Request)
+    /// Ends the faults of an API, which delivers their held requests.
+    fn release(&mut self, api: ApiKey) {
+        for (id, active) in self.active.clone() {
+            if let [Undo::Accept(fault)] = &active.undo[..]
+                && fault.api == api
+            {
+                lock(&fault.period).iter_mut().for_each(|(_, end)| *end = wall_clock().min(*end));
+                self.end(id);
+            }
+        }
+    }
+
+    /// Returns the fault, unless it is a release, and a description.
+    pub(crate) fn arm(&mut self, request: &RequestFault) -> (Option<Arc<faults::RequestFault>>, String) {
+        let (options, applied) = (&request.split().1, request.applied);
+        let Rule { api, version, topic, partition, group, client_id, nth, times, effect, partial, percent } =
+            rule_of(request);
+        let (name, hold) = match effect {
+            _ if options.release == Some(true) => {
+                self.release(api);
+                return (None, format!("request {} (release)", api.name()));
+            }
+            _ if let Some(kind) = options.event => {
+                let (hold, held) = unbounded_channel();
+                tokio::spawn(Event { kind, applied, down: options.down }.serve(self.handle.clone(), held));
+                (kind.name(), Hold::Until(hold))
+            }
+            _ if options.late.is_some() => ("late".into(), Hold::Disconnected),
+            _ if options.hold == Some(true) => ("hold".into(), Hold::Disconnected),
+            Effect::Delay(_) => ("delay".into(), if applied { Hold::Response } else { Hold::Request }),
+            Effect::Error { error, .. } => (error.name().into(), Hold::Request),
+            Effect::Throttle(_) => ("throttle".into(), Hold::Request),
+            Effect::Close { .. } => ("close".into(), Hold::Request),
         };
         if needs_log(request, options) {
             self.cluster.network().log();
         }
         let fault = Arc::new(faults::RequestFault {
-            // The script has checked that brokers serve this version.
-            version: request.version.map(|version| version as i16),
-            topic: request.topic.clone(),
-            partition: request.partition.map(|index| index as i32),
-            group: request.group.clone(),
-            client_id: request.client_id.clone(),
-            nth: u64::from(request.nth),
-            times: if request.times == 0 { u64::MAX } else { u64::from(request.times) },
+            version,
+            topic,
+            partition,
+            group,
+            client_id,
+            nth,
+            times,
             hold,
-            partial: options.partial == Some(true),
-            percent: options.percent.map_or(100, u64::from),
+            partial,
+            percent,
             ..faults::RequestFault::new(request.api, effect)
         });
         self.cluster.network().refuse(fault.clone());
@@ -87,12 +100,13 @@ impl Dock {
             // The cluster may have stopped meanwhile.
             let _ = news.send(line);
         });
-        (fault, format!("{what}{ARMED}"))
+        (Some(fault), format!("{what}{ARMED}"))
     }
 }
 
 /// Whether a fault depends on earlier requests: for group members, or for names by their order.
 pub(crate) fn needs_log(request: &RequestFault, options: &RequestOptions) -> bool {
+    let (request, _) = request.split();
     let mut names = [&request.client_id, &request.topic, &request.group].into_iter().flatten();
     options.event.is_some() || names.any(|name| name.starts_with('#'))
 }

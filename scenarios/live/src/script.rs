@@ -13,11 +13,8 @@ use tribunal_language::{
     Trigger, Workload,
 };
 use tribunal_model::{Property, PropertyKind};
-use tribunal_protocol::{ApiKey, Str};
+use tribunal_protocol::Str;
 use tribunal_server::admin::NewTopic;
-use tribunal_server::faults::{
-    can_refuse, can_refuse_part, can_throttle, names_groups, names_partitions, names_whole_topics,
-};
 use tribunal_server::{ClusterConfig, Member};
 use tribunal_world::broker_config;
 
@@ -229,7 +226,7 @@ fn condition_mistake(places: &Places, path: &str, condition: &Condition) -> Opti
 }
 
 /// A single client as the target of a fault.
-fn stranger(places: &Places, path: &str) -> Diagnostic {
+pub(crate) fn stranger(places: &Places, path: &str) -> Diagnostic {
     let label = "faults of links take \"clients\" for all of them, and \"app:NAME\" for those with that client.id";
     places.mistake(path, "the clients of a live cluster are programs of their own", label)
 }
@@ -260,30 +257,9 @@ fn action_mistake(places: &Places, path: &str, action: &Action) -> Option<Diagno
         Action::Crash { what, .. } if what.disk == DiskLoss::Old => {
             Some(simulator_only(places, &at("disk"), "an old disk"))
         }
-        Action::Request(request) => {
-            let api: ApiKey = request.api;
-            let version = request.version.and_then(|version| i16::try_from(version).ok());
-            let range = api.versions();
-            if request.version.is_some() && !version.is_some_and(|version| range.contains(version)) {
-                let label = format!("brokers serve versions {} to {}", range.min, range.max);
-                return Some(places.mistake(&at("version"), format!("no client can send this {}", api.name()), label));
-            }
-            let unnamed = [
-                ("group", request.group.is_some() && !names_groups(api)),
-                ("topic", request.topic.is_some() && !names_partitions(api) && !names_whole_topics(api)),
-                ("partition", request.partition.is_some() && !names_partitions(api)),
-            ];
-            if let Some((key, _)) = unnamed.into_iter().find(|(_, is_unnamed)| *is_unnamed) {
-                let message = format!("{} cannot be chosen by `{key}`", api.name());
-                return Some(places.mistake(&at(key), message, "leave it out, or choose by `client_id`"));
-            }
-            let impossible = (request.error.is_some() && !can_refuse(api)).then_some("error");
-            let impossible = impossible.or((request.throttle.is_some() && !can_throttle(api)).then_some("throttle"));
-            let impossible = impossible.or((places.has(&at("partial")) && !can_refuse_part(api)).then_some("partial"));
-            impossible.map(|key| {
-                let message = format!("`{key}` is not possible for {}", api.name());
-                places.mistake(&at(key), message, "`delay` and `close` are possible for every API")
-            })
+        Action::Request(_) if places.has(&at("from")) => {
+            let label = "choose by `client_id`, or add --world processes";
+            Some(places.mistake(&at("from"), "brokers in one process have no proxy between them", label))
         }
         Action::Reset(reset) if reset.half_open => Some(simulator_only(places, &at("half_open"), "`half_open`")),
         Action::RollingRestart(rolling) if rolling.truncation.is_some() => {

@@ -1,10 +1,11 @@
 //! Tells a hung program from one whose client is waiting out a timeout of its own.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tribunal_protocol::{ApiKey, ErrorCode};
-use tribunal_server::faults::Logged;
+use tribunal_server::faults::{Logged, RequestLog};
 
 /// The longest client timeout that is waited for.
 const LONGEST: Duration = Duration::from_secs(120);
@@ -49,14 +50,16 @@ impl crate::Dock {
     /// Completes after `timeout`, or later if a client is then waiting out a session or transaction timeout.
     pub fn hang(&self, timeout: Duration) -> impl Future<Output = ()> + use<> {
         let (log, news) = (self.cluster.network().log().clone(), self.news.0.clone());
-        async move {
-            tokio::time::sleep(timeout).await;
-            let (Some(why), since) = (log.read(waiting), Instant::now()) else { return };
-            drop(news.send(format!("not hung yet: {why}")));
-            while log.read(waiting).is_some() && !is_overdue(since) {
-                tokio::time::sleep(Duration::from_millis(250)).await;
-            }
-            tokio::time::sleep(timeout).await;
-        }
+        hang(log, timeout, move |line| drop(news.send(line)))
     }
+}
+
+pub(crate) async fn hang(log: Arc<RequestLog>, timeout: Duration, say: impl FnOnce(String)) {
+    tokio::time::sleep(timeout).await;
+    let (Some(why), since) = (log.read(waiting), Instant::now()) else { return };
+    say(format!("not hung yet: {why}"));
+    while log.read(waiting).is_some() && !is_overdue(since) {
+        tokio::time::sleep(Duration::from_millis(250)).await;
+    }
+    tokio::time::sleep(timeout).await;
 }

@@ -1,7 +1,6 @@
 //! The effect of each fault on the kernel.
 
 use tribunal_contract::{NodeId, Time};
-use tribunal_core::BrokerInput;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Action, After, Crash, DiskLoss, Election, Power, Target};
 use tribunal_protocol::Str;
@@ -9,7 +8,7 @@ use tribunal_sim::{Fault as KernelFault, stable_hash};
 
 use super::atlas::Damage;
 use super::build::{ADMIN, latency};
-use super::faults::{Faults, SimKernel, Task};
+use super::faults::{Faults, SimKernel, Task, shut_down};
 use super::node::NodeInput;
 use super::topic_actions::alter_topic;
 use crate::apps::{AdminInput, MemberInput};
@@ -23,6 +22,9 @@ impl Faults {
         self.renew_topics(kernel);
         let now = kernel.now();
         let chance = stable_hash(&(self.seed, index as u64, "target"));
+        if let Action::Request(request) = &plan.faults[index].action {
+            return self.arm(kernel, index, request, (subject, chance));
+        }
         self.count += 1;
         let targets = plan.faults[index].action.targets().into_iter();
         let struck = targets.map(|target| self.resolve(kernel, target, subject, chance)).collect::<Vec<_>>();
@@ -159,7 +161,7 @@ impl Faults {
                     self.schedule(kernel, now + *lasts, Task::Undo(vec![KernelFault::Resume { node }]));
                 }
             }
-            // The language refuses it in a simulated run.
+            // It begins at its first request.
             Action::Request(_) => {}
             Action::Reset(reset) => {
                 let [from, to] = [scene(self, &reset.between[0]), scene(self, &reset.between[1])];
@@ -177,16 +179,21 @@ impl Faults {
                     for turn in 0..u64::from(restart.times) {
                         let at = now + (restart.up + restart.down).times(turn);
                         let (stop, down) = (restart.stop, restart.down);
-                        self.schedule(kernel, at, Task::Stop { node, stop, down, truncation: None });
+                        self.schedule(
+                            kernel,
+                            at,
+                            Task::Turn(Box::new(Task::Stop { node, stop, down, truncation: None })),
+                        );
                     }
                 }
             }
             Action::RollingRestart(rolling) => {
+                kernel.judge().real.iter().for_each(|real| real.perform(crate::real::Order::Upgrade));
                 let brokers = meant(self, &Target::All);
                 for (turn, node) in brokers.into_iter().enumerate() {
                     let at = now + rolling.every.times(turn as u64);
                     let (stop, down, truncation) = (rolling.stop, rolling.down, rolling.truncation);
-                    self.schedule(kernel, at, Task::Stop { node, stop, down, truncation });
+                    self.schedule(kernel, at, Task::Turn(Box::new(Task::Stop { node, stop, down, truncation })));
                 }
             }
             Action::Shutdown { what, restart } => {
@@ -195,7 +202,7 @@ impl Faults {
                         self.log.done_to(&[node]);
                         kernel.input(node, NodeInput::Member(MemberInput::Close));
                     } else if self.may_shut_down(kernel, node) {
-                        kernel.input(node, NodeInput::Broker(BrokerInput::Shutdown));
+                        shut_down(kernel, node);
                     } else {
                         continue;
                     }

@@ -219,7 +219,7 @@ pub(super) fn all_partitions(plan: &Plan) -> Vec<(Str, i32)> {
 
 /// The session timeout and the heartbeat interval of the consumer protocol, in milliseconds. Brokers have one for all
 /// groups: the longest session and the shortest interval that a group of the plan asks for.
-pub(super) fn consumer_sessions(plan: &Plan) -> (i32, i32) {
+pub fn consumer_sessions(plan: &Plan) -> (i32, i32) {
     let groups = plan.workloads.iter().filter_map(|workload| match workload {
         Workload::Group(group) if group.protocol != Protocol::Classic => Some(group),
         _ => None,

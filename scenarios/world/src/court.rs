@@ -1,9 +1,11 @@
 //! The judge of a run. It passes every observation to the invariants, the history and the triggers.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use tribunal_common::{ClientKind, ClientObs, Obs, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{ConnId, NodeId, Span, Time};
 use tribunal_core::partition_of;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Action, Commit, Expect, Fault, From, Group, Topic, Workload};
@@ -23,6 +25,8 @@ use super::node::{Node, Packet, Report};
 use super::records::Series;
 use super::schemas::Schemas;
 use super::triggers::{Scene, Triggers};
+use crate::real::Cluster;
+use crate::requests::{Armed, Gate};
 use crate::run::{EndsAt, How, counts};
 
 /// The judge of one run.
@@ -89,6 +93,11 @@ pub(super) struct Court {
     ended: bool,
     /// Whether the workload's clock runs.
     pub(super) open: bool,
+    /// The brokers, if they are child processes. There is no ground truth then.
+    pub(super) real: Option<Rc<dyn Cluster>>,
+    pub(super) requests: Rc<RefCell<Armed>>,
+    /// `None` unless the kernel has request faults to apply.
+    pub(super) gate: Option<Box<Gate>>,
 }
 
 /// A violation of a property of the user's test.
@@ -142,6 +151,9 @@ impl Court {
             watches: Vec::new(),
             ended: false,
             open: false,
+            real: None,
+            requests: Rc::default(),
+            gate: plan.faults.iter().any(|fault| matches!(fault.action, Action::Request(_))).then(Box::default),
         }
     }
 
@@ -151,6 +163,11 @@ impl Court {
             return Some(*node);
         }
         let partition = partition_of(&Str::from(group), partitions as i32);
+        if let Some(facts) = self.real.as_ref().map(|real| real.facts().borrow()) {
+            let topic = if facts.transactional.contains(group) { "__transaction_state" } else { "__consumer_offsets" };
+            let state = self.partitions.get(&TopicIdPartition { topic: *facts.topics.get(topic)?, partition })?;
+            return state.leader.try_into().ok().map(NodeId);
+        }
         self.coordinators.get(&partition).map(|(_, node)| *node)
     }
 
@@ -340,7 +357,11 @@ impl Judge<Node> for Court {
             None => node,
             Some(client) => self.speaker(node, client, obs),
         };
-        if let Err(violation) = self.invariants.observe(at, node, obs) {
+        if self.real.is_some() {
+            if let Obs::LogStart { log, start, .. } = obs {
+                self.history.note_log_start(*log, *start);
+            }
+        } else if let Err(violation) = self.invariants.observe(at, node, obs) {
             self.broken(*violation);
         }
         if let Some(service) = &mut self.service {
@@ -361,7 +382,9 @@ impl Judge<Node> for Court {
         }
         self.listeners.observe(at, node, obs, self.auditor);
         let truth = self.invariants.truth();
-        if let Err(violation) = self.transactions.observe(at, speaker, obs, truth.names(), truth) {
+        if self.real.is_none()
+            && let Err(violation) = self.transactions.observe(at, speaker, obs, truth.names(), truth)
+        {
             self.broken(*violation);
         }
         if let (Some(schemas), Obs::Client(client)) = (&mut self.schemas, obs)
@@ -392,7 +415,9 @@ impl Judge<Node> for Court {
         if let Some(record) = &mut self.record {
             record.push((at, node, obs.clone()));
         }
-        if let Obs::Client(client) = obs {
+        if let Obs::Client(client) = obs
+            && self.real.as_ref().is_none_or(|real| real.facts().borrow().program_ended.is_none())
+        {
             self.history.record(at, speaker, client);
             self.outboxes.observe(at, node, speaker, client);
             for progress in &mut self.progress {
@@ -449,6 +474,16 @@ impl Judge<Node> for Court {
     fn delivered(&mut self, at: Time, Packet(message): &Packet) {
         self.counts
             .note(at, |bound| matches!(**message, Message::Request { .. }) && bound.request == Some(message.api_key()));
+    }
+
+    #[inline]
+    fn intercept(&mut self, conn: ConnId, packet: Packet) -> Option<Packet> {
+        match &mut self.gate {
+            Some(gate) => {
+                gate.intercept(&mut self.requests.borrow_mut(), self.invariants.truth().names(), conn, packet)
+            }
+            None => Some(packet),
+        }
     }
 
     fn after_event(&mut self, at: Time, node: NodeId, machines: Machines<'_, Node>) -> Result<(), Ended> {

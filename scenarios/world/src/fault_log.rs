@@ -79,6 +79,11 @@ impl FaultLog {
         }
     }
 
+    /// Continues a fault of the plan that has begun.
+    pub(super) fn reopen(&mut self, fault: usize) {
+        self.current = self.happened.iter().rposition(|happened| happened.fault == fault);
+    }
+
     /// Notes that a task of the current fault is scheduled. Returns the fault.
     pub(super) fn goes_on(&mut self) -> Option<usize> {
         let current = self.current?;
@@ -163,7 +168,7 @@ fn is_momentary(action: &Action) -> bool {
         | Action::Join(_)
         | Action::Reassign(_)
         | Action::RecreateTopic(_) => true,
-        Action::Reset(_) | Action::Unregister(_) => true,
+        Action::Request(_) | Action::Reset(_) | Action::Unregister(_) => true,
         _ => false,
     }
 }

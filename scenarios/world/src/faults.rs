@@ -16,6 +16,7 @@ use super::atlas::{Atlas, Damage};
 use super::court::Court;
 use super::fault_log::FaultLog;
 use super::node::{Node, NodeInput};
+use super::real::Order;
 
 /// The interval at which a broker that is about to restart is checked for having stopped.
 const RESTART_POLL: Span = Span::from_millis(100);
@@ -39,10 +40,14 @@ pub(super) enum Task {
     Forget(NodeId),
     /// Toggles a flapping cut: whether it is made next, the interval, and the end.
     Flap { links: Vec<(NodeId, NodeId)>, cut: bool, every: Span, until: Option<Time> },
+    /// Lets a request go on that a fault has held.
+    Release(u64),
     /// Restarts a broker once it has stopped.
     Restart(NodeId),
     /// Stops a broker whose turn in a rolling restart has come, or that stops repeatedly.
     Stop { node: NodeId, stop: Stop, down: Span, truncation: Option<TruncationMode> },
+    /// A stop in a series. It waits until real brokers are back, which takes seconds.
+    Turn(Box<Task>),
     /// Wakes a zombie once its successor has registered.
     Wake(NodeId),
 }
@@ -191,6 +196,11 @@ impl Faults {
             Task::Flap { links, cut, every, until } => self.flap(kernel, links, !cut, every, until),
             Task::Wake(zombie) => self.wake(kernel, zombie),
             Task::Restart(node) => self.restart(kernel, node),
+            Task::Release(ticket) => self.release(kernel, Some(ticket)),
+            Task::Turn(turn) if self.is_any_restarting(kernel) => {
+                self.schedule(kernel, kernel.now() + RESTART_POLL, Task::Turn(turn))
+            }
+            Task::Turn(turn) => self.perform(plan, kernel, *turn),
             Task::Stop { node, stop, down, truncation } => {
                 if let Some(truncation) = truncation {
                     self.upgrades.borrow_mut().entry(node).or_default().truncation = Some(truncation);
@@ -208,7 +218,7 @@ impl Faults {
                     return;
                 }
                 match fault {
-                    None => kernel.input(node, NodeInput::Broker(BrokerInput::Shutdown)),
+                    None => shut_down(kernel, node),
                     Some(fault) => {
                         kernel.apply(fault);
                     }
@@ -217,6 +227,12 @@ impl Faults {
                 self.schedule(kernel, at, Task::Restart(node));
             }
         }
+    }
+
+    fn is_any_restarting(&self, kernel: &SimKernel) -> bool {
+        let Some(facts) = kernel.judge().real.as_ref().map(|real| real.facts().borrow()) else { return false };
+        let is_due = |node: &&NodeId| !self.buried.contains(node) && !self.absent.contains(node);
+        self.brokers.iter().filter(is_due).any(|node| !facts.serving.contains(node))
     }
 
     /// Restarts a broker, or waits until it has stopped. A broker that stays down for good is left alone.
@@ -258,5 +274,13 @@ impl Faults {
             self.log.spare(node);
         }
         done
+    }
+}
+
+/// Begins the controlled shutdown of a broker.
+pub(super) fn shut_down(kernel: &mut SimKernel, node: NodeId) {
+    match &kernel.judge().real {
+        Some(real) => real.perform(Order::ShutDown(node)),
+        None => kernel.input(node, NodeInput::Broker(BrokerInput::Shutdown)),
     }
 }

@@ -12,6 +12,7 @@ impl Faults {
     pub(super) fn heal(&mut self, plan: &Plan, kernel: &mut SimKernel) {
         self.log.heal(plan, kernel.now());
         self.tasks.iter_mut().for_each(|task| *task = None);
+        self.release(kernel, None);
         self.cuts.clear();
         kernel.apply(KernelFault::HealAll);
         let apps: Vec<NodeId> = self.apps.iter().map(|(_, node)| *node).collect();

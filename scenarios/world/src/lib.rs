@@ -24,6 +24,8 @@
 //! | the judge of schema registries | `schemas.rs` |
 //! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/outcome.rs`, `run/tally.rs` |
 //! | runs inside turmoil and madsim | `hosted/mod.rs` |
+//! | runs on child processes, such as Apache Kafka's | `real/mod.rs`, `phases/real.rs` |
+//! | request faults | `requests/mod.rs` |
 //! | the files of a long run | `spool.rs`, `phases/long.rs` |
 //! | replays of the checker's counterexamples | `counterexample.rs`, `script.rs` |
 //!
@@ -57,7 +59,11 @@ mod membership;
 mod moves;
 mod node;
 mod phases;
+#[doc(hidden)]
+pub mod real;
 mod records;
+#[doc(hidden)]
+pub mod requests;
 pub mod run;
 mod schemas;
 mod script;
@@ -72,6 +78,8 @@ mod zombie;
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
+#[doc(hidden)]
+pub use build::consumer_sessions;
 pub use build::{broker_config, creatable_topic, producers};
 pub use cuts::shaped;
 use tribunal_language::plan::Plan;
@@ -104,11 +112,7 @@ impl KernelWorld {
     /// If writing into the folder fails.
     pub fn run_with(&self, plan: &Plan, how: &How<'_>, extras: &Extras) -> Result<Trial, ReportError> {
         let mut folder = |_: &[run::Violation]| Ok(how.folder.cloned());
-        let phases = pin!(phases::Run::new(plan, how, extras, None).finish(&mut folder));
-        let Poll::Ready(trial) = phases.poll(&mut Context::from_waker(Waker::noop())) else {
-            unreachable!("the phases wait only for another simulator")
-        };
-        let mut trial = trial?;
+        let mut trial = complete(phases::Run::new(plan, how, extras, None).finish(&mut folder))?;
         let is_explainable = (spool::LONG_RUN + 1..=spool::MAX_EXPLAINED).contains(&trial.events);
         if how.folder.is_some() && is_explainable && !trial.violations.is_empty() {
             let again = self.run_with(plan, &How { folder: None, explain: true, ..*how }, extras)?;
@@ -117,6 +121,14 @@ impl KernelWorld {
             }
         }
         Ok(trial)
+    }
+}
+
+/// Runs phases on the kernel alone, where they never wait.
+fn complete<T>(phases: impl Future<Output = T>) -> T {
+    match pin!(phases).poll(&mut Context::from_waker(Waker::noop())) {
+        Poll::Ready(result) => result,
+        Poll::Pending => unreachable!("the phases wait only for an external network"),
     }
 }
 

@@ -6,6 +6,7 @@ mod long;
 mod machines;
 mod outboxes;
 mod outcomes;
+mod real;
 mod verdict;
 
 use std::cell::RefCell;
@@ -163,6 +164,10 @@ impl<'p> Run<'p> {
             // Service bounds start when faults end, and the faults of the user's simulator are unknown here.
             (court.service, court.series) = (None, Some(Default::default()));
         }
+        let real = hub.as_ref().and_then(|hub| hub.real.clone());
+        if let Some(real) = &real {
+            (court.service, court.gate, court.requests, court.real) = (None, None, real.requests(), Some(real.clone()));
+        }
         court.auditor = Some(auditor);
         court.watches = extras.watches.iter().map(|watch| (watch.name.clone(), (watch.make)())).collect();
         court.transactions = Transactions::new(read_committed(plan, &clients, first_client, auditor));
@@ -178,13 +183,16 @@ impl<'p> Run<'p> {
             clients,
             extras: extras.clone(),
             is_embedded,
+            real,
             outboxes: outboxes.clone(),
             upgrades: faults.upgrades.clone(),
             made: made.clone(),
             topics: topics.clone(),
         };
         let factory = move |node, incarnation| machines.make(node, incarnation);
-        let mut kernel = Kernel::new(build::kernel_config(plan, record), court, factory);
+        let mut config = build::kernel_config(plan, record);
+        config.epoch = hub.as_ref().and_then(|hub| hub.epoch()).unwrap_or(config.epoch);
+        let mut kernel = Kernel::new(config, court, factory);
         if hub.is_some() {
             kernel.use_external_network();
         }
@@ -233,10 +241,15 @@ impl<'p> Run<'p> {
     /// Runs all phases and judges the run.
     pub(super) async fn finish(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
         if self.warm_up().await {
-            self.safety().await;
-            self.liveness().await;
+            self.begin_workload();
+            if !self.serve_program().await {
+                self.safety().await;
+                self.liveness().await;
+            }
         }
-        if self.audited {
+        if let Some(real) = self.real() {
+            self.examine_real(&*real).await;
+        } else if self.audited {
             self.extra.extend(examine(&mut self.kernel, self.plan, &self.faults.brokers, &self.names));
         }
         self.judge(folder)
@@ -247,6 +260,7 @@ impl<'p> Run<'p> {
         for id in 1..=self.plan.cluster.first_brokers() {
             self.kernel.start(NodeId(id));
         }
+        self.await_brokers().await;
         self.kernel.start(ADMIN);
         let limit = self.kernel.now() + WARM_UP_LIMIT;
         loop {
@@ -255,7 +269,8 @@ impl<'p> Run<'p> {
                 return false;
             }
             if let Some(Node::Admin(admin)) = self.kernel.machine(ADMIN)
-                && admin.is_ready()
+                && (admin.is_ready() || self.real().is_some() && self.plan.topics.is_empty())
+                && self.knows_partitions(admin.topic_ids())
             {
                 self.faults.ids = admin.topic_ids().clone();
                 self.topics.replace(self.faults.ids.clone());
@@ -303,7 +318,10 @@ impl<'p> Run<'p> {
         names
     }
 
-    async fn safety(&mut self) {
+    /// Schedules the faults and starts the clients.
+    fn begin_workload(&mut self) {
+        self.open_cluster();
+        self.faults.name_clients(&self.kernel);
         let court = self.kernel.judge_mut();
         court.invariants.set_names(self.names.clone());
         court.open = true;
@@ -336,6 +354,9 @@ impl<'p> Run<'p> {
         for (node, _) in &self.outboxes {
             self.kernel.start(*node);
         }
+    }
+
+    async fn safety(&mut self) {
         if let Some(hub) = self.embedded() {
             return self.serve_guests(&hub).await;
         }
@@ -359,6 +380,8 @@ impl<'p> Run<'p> {
     async fn run_to(&mut self, limit: Time) {
         loop {
             let until = self.next_look.map_or(limit, |look| look.min(limit));
+            self.faults.serve_requests(self.plan, &mut self.kernel);
+            self.schedule_fired();
             match self.run_until(until).await {
                 Ran::Limit => {
                     if self.next_look.is_some_and(|look| look <= until) {
@@ -372,19 +395,23 @@ impl<'p> Run<'p> {
                 }
                 Ran::Stopped => return,
                 Ran::Token(token) => self.faults.on_token(self.plan, &mut self.kernel, token),
-                Ran::Interrupted => {
-                    for fired in self.kernel.judge_mut().triggers.take_fired() {
-                        let at = self.kernel.now() + self.plan.faults[fired.fault].after;
-                        self.faults.plan_fault(&mut self.kernel, at, fired.fault, Some(fired.subject));
-                    }
-                }
+                Ran::Interrupted => {}
             }
+        }
+    }
+
+    /// Schedules the faults whose conditions have come true.
+    fn schedule_fired(&mut self) {
+        for fired in self.kernel.judge_mut().triggers.take_fired() {
+            let at = self.kernel.now() + self.plan.faults[fired.fault].after;
+            self.faults.plan_fault(&mut self.kernel, at, fired.fault, Some(fired.subject));
         }
     }
 
     /// Judges the service of the cluster.
     fn look(&mut self) {
         self.name_internal_topics();
+        self.take_findings();
         let Some(mut service) = self.kernel.judge_mut().service.take() else { return };
         service::follow_settings(&mut service, self.plan, &self.faults.ids, &self.kernel);
         let truth = self.kernel.judge().invariants.truth();
@@ -402,7 +429,8 @@ impl<'p> Run<'p> {
             return;
         }
         for name in ["__consumer_offsets", "__transaction_state"] {
-            if let Some(id) = self.newest_image().and_then(|image| image.topic_id(&name.into())) {
+            let reported = || self.real()?.facts().borrow().topics.get(name).copied();
+            if let Some(id) = self.newest_image().and_then(|image| image.topic_id(&name.into())).or_else(reported) {
                 self.names.topic(id, name);
                 self.kernel.judge_mut().invariants.name_topic(id, name);
             }

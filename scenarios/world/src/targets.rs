@@ -46,6 +46,9 @@ impl Faults {
             }
             Target::Member(group, n) => members(group).get(*n as usize).copied().into_iter().collect(),
             Target::Members(group) => members(group).to_vec(),
+            Target::Controller if let Some(real) = &kernel.judge().real => {
+                real.facts().borrow().controller.map(|(_, node)| node).into_iter().collect()
+            }
             Target::Controller => {
                 let active = |node: &NodeId| matches!(kernel.machine(*node), Some(Node::Broker(broker)) if broker.is_active_controller());
                 // Two brokers may both believe to be the active controller; the one with the newer epoch is.

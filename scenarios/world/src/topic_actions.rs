@@ -21,8 +21,14 @@ impl Faults {
             Before::HighWatermark => HIGH_WATERMARK,
             Before::Offset(offset) => offset as i64,
             Before::Share(percent) => {
-                let start = truth.log_start(partition);
-                let records = (truth.committed_end(partition) - start).max(0);
+                let reported = kernel
+                    .judge()
+                    .real
+                    .as_ref()
+                    .and_then(|real| real.facts().borrow().offsets.get(&partition).copied());
+                let start = reported.map_or(truth.log_start(partition), |offsets| offsets.start);
+                let end = reported.map_or(truth.committed_end(partition), |offsets| offsets.high_watermark);
+                let records = (end - start).max(0);
                 start + (i128::from(records) * i128::from(percent) / 100) as i64
             }
         };

@@ -38,6 +38,7 @@ pub(super) struct External<M> {
     due: BTreeMap<NodeId, VecDeque<Target>>,
     tokens: VecDeque<u64>,
     cuts: BTreeSet<(NodeId, NodeId)>,
+    faults: Vec<Fault>,
 }
 
 impl<M> External<M> {
@@ -47,6 +48,7 @@ impl<M> External<M> {
     }
 
     pub(super) fn note(&mut self, fault: &Fault) {
+        self.faults.push(*fault);
         match *fault {
             Fault::Partition { from, to, both } => {
                 self.cuts.insert((from, to));
@@ -71,8 +73,8 @@ impl<M> External<M> {
 impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     /// Leaves the network and the clock to the caller. No process may have started.
     pub fn use_external_network(&mut self) {
-        let (commands, due, tokens, cuts) = Default::default();
-        self.world.external = Some(Box::new(External { commands, due, tokens, cuts }));
+        let (commands, due, tokens, cuts, faults) = Default::default();
+        self.world.external = Some(Box::new(External { commands, due, tokens, cuts, faults }));
     }
 
     fn external(&mut self) -> &mut External<M::Msg> {
@@ -149,6 +151,11 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     /// The oldest command of `node` that the caller has not taken.
     pub fn next_command(&mut self, node: NodeId) -> Option<Command<M::Msg>> {
         self.external().commands.get_mut(&node)?.pop_front()
+    }
+
+    /// The faults since the last call.
+    pub fn take_faults(&mut self) -> Vec<Fault> {
+        std::mem::take(&mut self.external().faults)
     }
 
     /// The directed links that faults have cut.

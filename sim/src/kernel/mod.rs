@@ -138,6 +138,11 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
             .schedule(self.world.now, KernelEvent::Event { node, event: Event::Input(input), trace: TraceKind::Input });
     }
 
+    /// Hands an event to `node` at once, as if the network had brought it. The trace has it as an input.
+    pub fn inject(&mut self, node: NodeId, event: Event<M::Msg, M::Input>) {
+        self.guarded(|kernel| kernel.deliver(node, event, TraceKind::Input));
+    }
+
     /// Hands an event to the acceptor of `conn`, a connection that the network does not have. Returns the last message that the
     /// machine sends on it in that step. Neither is in the trace or in the figures, and no time passes.
     pub fn ask(&mut self, conn: ConnId, event: Event<M::Msg, M::Input>) -> Option<M::Msg> {
@@ -247,7 +252,10 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         world.tracer.emit(world.now, to, TraceKind::Delivered { conn, label, digest: msg.digest() });
         world.stats.delivered += 1;
         self.judge.delivered(Time(world.now), &msg);
-        self.step(to, Event::Msg { conn, peer, msg });
+        match self.judge.intercept(conn, msg) {
+            Some(msg) => self.step(to, Event::Msg { conn, peer, msg }),
+            None => self.interrupted = true,
+        }
     }
 
     fn timer(&mut self, index: u32, node: NodeId, id: TimerId) {

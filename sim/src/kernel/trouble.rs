@@ -154,6 +154,11 @@ impl Troubles {
 }
 
 impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
+    /// Notes that the caller disturbs `node` now, in a way that is no [`Fault`].
+    pub fn disturb(&mut self, node: NodeId) {
+        self.troubles.nodes[node.index()].since = self.world.now;
+    }
+
     /// The time since which nothing has disturbed these nodes and the links between them: every process runs, and no
     /// fault is in effect or delays a sync or a message. `None` if something disturbs them now. Clocks do not count, because no decision is by clocks.
     pub fn calm_since(&self, nodes: &[NodeId]) -> Option<Time> {

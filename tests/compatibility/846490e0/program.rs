@@ -56,10 +56,3 @@ fn the_type_of_the_future_can_be_named() {
     let trials = Trials::of_text(SCENARIO).seeds(0..1).app::<Boxed>("payments", |ctx| Box::pin(payments(ctx)));
     trials.app::<_>("idle", async |ctx| ctx.sleep(Span::from_millis(1)).await).run();
 }
-
-#[test]
-fn a_webhook_crosses_catch_unwind() {
-    let webhook = tribunal_webhook::Webhook::new("http://127.0.0.1:1/failed").unwrap();
-    assert_eq!(std::panic::catch_unwind(|| webhook.clone()).unwrap(), webhook);
-    assert!(std::panic::catch_unwind(move || drop(webhook)).is_ok());
-}

@@ -3,11 +3,10 @@
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Instant;
 
+use tribunal_faults::{Names, subjects};
 use tribunal_host::lock;
 use tribunal_protocol::{ApiKey, ErrorCode, RequestBody, ResponseBody, Str, Uuid};
 use tribunal_records::BatchHeader;
-
-use super::selectors::{groups, partitions, whole_topics};
 
 /// The `client.id` of Tribunal's own input and checks. Request faults never apply to it.
 pub const INTERNAL_CLIENT: &str = "tribunal-internal";
@@ -15,27 +14,12 @@ pub const INTERNAL_CLIENT: &str = "tribunal-internal";
 const OURS: [&str; 3] = [INTERNAL_CLIENT, "tribunal", "tribunal-registry"];
 /// The number of requests that are kept. Later ones are served and not logged.
 const MAX_REQUESTS: usize = 100_000;
-/// The number of topics, and of groups, that are kept for one request.
-const MAX_SUBJECTS: usize = 32;
-/// The number of names of each kind that get a number.
-const MAX_NAMES: usize = 1_024;
 
 /// The requests of clients at all brokers, in order of arrival.
 #[derive(Debug, Default)]
 pub struct RequestLog {
     requests: Mutex<Vec<Logged>>,
     pub(super) names: Mutex<Names>,
-}
-
-/// Names in order of first appearance. A fault calls the first one `#1`.
-#[derive(Clone, Debug, Default)]
-pub struct Names {
-    /// Client ids.
-    pub clients: Vec<String>,
-    /// Topics.
-    pub topics: Vec<String>,
-    /// Groups and transactional ids.
-    pub groups: Vec<String>,
 }
 
 /// One request.
@@ -73,7 +57,7 @@ pub struct Logged {
 
 /// The place of a request in a log.
 #[derive(Clone, Debug)]
-pub(crate) struct Entry(Arc<RequestLog>, usize);
+pub struct Entry(Arc<RequestLog>, usize);
 
 impl RequestLog {
     /// Reads the log. Brokers wait meanwhile.
@@ -86,31 +70,26 @@ impl RequestLog {
         lock(&self.names).clone()
     }
 
-    pub(super) fn add(self: &Arc<Self>, request: Logged) -> Option<Entry> {
+    /// Adds a request, unless it is our own or the log is full.
+    pub fn add(self: &Arc<Self>, request: Logged) -> Option<Entry> {
         let mut requests = lock(&self.requests);
         if requests.len() >= MAX_REQUESTS || OURS.contains(&request.client.as_str()) {
             return None;
         }
-        let Names { clients, topics, groups } = &mut *lock(&self.names);
-        let client = std::slice::from_ref(&request.client);
-        for (known, named) in [(clients, client), (topics, &request.topics), (groups, &request.groups)] {
-            for name in named {
-                if known.len() < MAX_NAMES && !known.contains(name) {
-                    known.push(name.clone());
-                }
-            }
-        }
+        lock(&self.names).note(&request.client, &request.topics, &request.groups);
         requests.push(request);
         Some(Entry(self.clone(), requests.len() - 1))
     }
 }
 
 impl Entry {
-    pub(super) fn injected(&self) {
+    /// Notes that a fault was applied.
+    pub fn injected(&self) {
         lock(&self.0.requests)[self.1].injected = true;
     }
 
-    pub(crate) fn responded(&self, response: &ResponseBody) {
+    /// Notes the response.
+    pub fn responded(&self, response: &ResponseBody) {
         let mut first = None;
         response.for_each_error(&mut |code| first = first.or(Some(code)));
         lock(&self.0.requests)[self.1].response = Some((Instant::now(), ErrorCode::from_code(first.unwrap_or(0))));
@@ -119,10 +98,8 @@ impl Entry {
 
 impl Logged {
     /// `name` gives the names of topics.
-    pub(super) fn of(port: &Arc<u16>, client: &str, body: &RequestBody, name: &dyn Fn(Uuid) -> Option<Str>) -> Logged {
-        let topics = partitions(body).into_iter().chain(whole_topics(body));
-        let topics = topics.filter_map(|(topic, id, _)| if topic.is_empty() { name(id) } else { Some(topic) });
-        let groups = groups(body).into_iter().filter(|group| !group.is_empty());
+    pub fn of(port: &Arc<u16>, client: &str, body: &RequestBody, name: &dyn Fn(Uuid) -> Option<Str>) -> Logged {
+        let (topics, groups) = subjects(body, name);
         let (member, timeout_ms) = match body {
             RequestBody::ConsumerGroupHeartbeat(request) => (Some(&request.member_id), None),
             RequestBody::Heartbeat(request) => (Some(&request.member_id), None),
@@ -141,8 +118,8 @@ impl Logged {
             port: Arc::downgrade(port),
             client: client.to_owned(),
             api: body.api_key(),
-            topics: topics.take(MAX_SUBJECTS).map(String::from).collect(),
-            groups: groups.take(MAX_SUBJECTS).map(Str::to_string).collect(),
+            topics,
+            groups,
             member: member.filter(|member| !member.is_empty()).map(Str::to_string),
             timeout_ms,
             acks: produce.map(|produce| produce.acks),
@@ -153,10 +130,4 @@ impl Logged {
             response: None,
         }
     }
-}
-
-/// Whether a fault's selector means this name: literally, or as `#N`, the Nth of `known`.
-pub(super) fn selects(selector: &str, name: &str, known: &[String]) -> bool {
-    let numbered = || known.get(selector.strip_prefix('#')?.parse::<usize>().ok()?.checked_sub(1)?);
-    selector == name || numbered().is_some_and(|known| known == name)
 }

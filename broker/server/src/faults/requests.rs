@@ -2,38 +2,14 @@
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use tokio::sync::{Notify, mpsc, oneshot};
 use tribunal_contract::{ConnId, Span, Time};
+use tribunal_faults::{Request, Rule};
 use tribunal_host::{lock, wall_clock};
-use tribunal_protocol::{ApiKey, ErrorCode, Message, RequestBody, ResponseBody, Str, Uuid};
+use tribunal_protocol::{ApiKey, Message, RequestBody, Str, Uuid};
 
-use super::log::{Logged, Names, selects};
-use super::partial::part;
-use super::refusal::{is_session_error, refuse};
-use super::selectors::{groups, partitions, whole_topics};
-
-/// What happens to a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Effect {
-    /// The connection is closed without an answer.
-    Close {
-        /// Whether the request takes effect first.
-        applied: bool,
-    },
-    /// The broker receives the request later.
-    Delay(Duration),
-    /// The answer is this error, for every partition of the request.
-    Error {
-        /// The error.
-        error: ErrorCode,
-        /// Whether the request takes effect first.
-        applied: bool,
-    },
-    /// The answer tells the client to be quiet for this time, as a quota does (KIP-219).
-    Throttle(Duration),
-}
+use super::{Effect, Instead, Logged, Names, Verdict};
 
 /// What an [`Effect::Delay`] holds back.
 #[derive(Debug)]
@@ -115,44 +91,18 @@ pub struct Strike {
     pub request: Message,
 }
 
-/// What a connection does with a request.
-#[derive(Debug, Default)]
-pub(crate) struct Verdict {
-    /// How long the request is held back.
-    pub(crate) delay: Option<Duration>,
-    /// What the broker gets of a request that has failed in part.
-    pub(crate) rest: Option<RequestBody>,
-    /// Whether the broker does not get the request.
-    pub(crate) dropped: bool,
-    /// What takes the place of the answer.
-    pub(crate) instead: Option<Instead>,
-}
-
-impl Verdict {
-    /// The same for a recording.
-    pub(crate) fn strike(&self, conn: ConnId, request: &Message) -> Strike {
-        let answer = match &self.instead {
+impl Strike {
+    /// A verdict as a recording has it.
+    pub(crate) fn of(verdict: &Verdict, conn: ConnId, request: &Message) -> Strike {
+        let answer = match &verdict.instead {
             Some(Instead::Answer(body)) => {
                 Some(Message::Response { version: request.version(), body: (**body).clone() })
             }
             _ => None,
         };
-        let unanswered = matches!(self.instead, Some(Instead::Answer(_) | Instead::Close));
-        Strike { conn, arrives: !self.dropped, unanswered, answer, request: request.clone() }
+        let unanswered = matches!(verdict.instead, Some(Instead::Answer(_) | Instead::Close));
+        Strike { conn, arrives: !verdict.dropped, unanswered, answer, request: request.clone() }
     }
-}
-
-/// What takes the place of an answer.
-#[derive(Debug)]
-pub(crate) enum Instead {
-    /// The connection is closed.
-    Close,
-    /// Another answer.
-    Answer(Box<ResponseBody>),
-    /// The broker's response, with these errors in it.
-    Merge(Box<ResponseBody>),
-    /// The broker's answer, with this throttle time in milliseconds.
-    Throttle(i32),
 }
 
 impl RequestFault {
@@ -179,7 +129,7 @@ impl RequestFault {
 
     /// The number of requests that it has struck.
     pub fn struck(&self) -> u64 {
-        self.counted(self.matched.load(Ordering::Relaxed)).saturating_sub(self.nth - 1).min(self.times)
+        self.rule().affected(self.matched.load(Ordering::Relaxed))
     }
 
     /// Whether it will strike no further request, and holds none back.
@@ -187,19 +137,10 @@ impl RequestFault {
         self.struck() >= self.times && lock(&self.period).is_some_and(|(_, end)| end <= wall_clock())
     }
 
-    /// How many of so many matching requests count.
-    fn counted(&self, matched: u64) -> u64 {
-        (matched * self.percent).div_ceil(100)
-    }
-
-    /// Counts a matching request. Returns whether the fault applies to it.
-    fn occurs(&self) -> bool {
-        let before = self.matched.fetch_add(1, Ordering::Relaxed);
-        let number = self.counted(before + 1);
-        if number == self.nth {
-            self.begun.notify_one();
-        }
-        number > self.counted(before) && number >= self.nth && number - self.nth < self.times
+    fn rule(&self) -> Rule {
+        let RequestFault { api, version, partition, nth, times, effect, partial, percent, .. } = *self;
+        let [topic, group, client_id] = [&self.topic, &self.group, &self.client_id].map(Clone::clone);
+        Rule { api, version, topic, partition, group, client_id, nth, times, effect, partial, percent }
     }
 
     /// What happens to a request. `name` gives the names of topics.
@@ -211,64 +152,29 @@ impl RequestFault {
         name: &dyn Fn(Uuid) -> Option<Str>,
         known: &Names,
     ) -> Option<Verdict> {
-        let is_selected = |topic: &Str, id: Uuid, partitions: &[i32]| {
-            let topic = if topic.is_empty() { name(id).unwrap_or_default() } else { topic.clone() };
-            self.topic.as_deref().is_none_or(|wanted| selects(wanted, &topic, &known.topics))
-                && self.partition.is_none_or(|wanted| partitions.contains(&wanted))
-        };
-        let names_group = |wanted| groups(body).iter().any(|group| selects(wanted, group, &known.groups));
-        let mut topics = partitions(body).into_iter().chain(whole_topics(body));
-        let matches = self.api == body.api_key()
-            && self.version.is_none_or(|wanted| wanted == version)
-            && self.client_id.as_deref().is_none_or(|wanted| selects(wanted, client_id, &known.clients))
-            && self.group.as_deref().is_none_or(names_group)
-            && ((self.topic.is_none() && self.partition.is_none())
-                || topics.any(|(topic, id, partitions)| is_selected(&topic, id, &partitions)));
-        if !matches || !self.occurs() {
+        let request = Request { client_id, api: body.api_key(), version, body: Some(body), topic_name: name };
+        let rule = self.rule();
+        if !rule.matches(request, known) || !rule.affects_next(self.matched.fetch_add(1, Ordering::Relaxed)) {
             return None;
         }
-        let side = |selected| part(body, &|topic, id, index| is_selected(topic, id, &[index]) == selected);
         let (now, mut period) = (wall_clock(), lock(&self.period));
+        if period.is_none() {
+            self.begun.notify_one();
+        }
         let held = if let Effect::Delay(delay) = self.effect { delay.as_nanos() as u64 } else { 0 };
         period.get_or_insert((now, now)).1 = now + Span::from_nanos(held);
-        Some(match self.effect {
-            Effect::Close { applied } => {
-                Verdict { dropped: !applied, instead: Some(Instead::Close), ..Verdict::default() }
-            }
-            Effect::Delay(delay) => {
-                let instead = matches!(self.hold, Hold::Disconnected).then_some(Instead::Close);
-                Verdict { delay: Some(delay), instead, ..Verdict::default() }
-            }
-            Effect::Error { error, applied } if self.partial && !is_session_error(error) && side(false).is_some() => {
-                let errors = refuse(&side(true)?, version, error)?;
-                // A fetch changes nothing, and its session must see all of it.
-                let rest = side(false).filter(|_| !applied && self.api != ApiKey::Fetch);
-                Verdict { rest, instead: Some(Instead::Merge(errors.into())), ..Verdict::default() }
-            }
-            Effect::Error { error, applied } if let RequestBody::Metadata(request) = body => {
-                // Without its topics the request creates none.
-                let mut rest = request.clone();
-                rest.topics.iter_mut().filter(|_| !applied).for_each(Vec::clear);
-                let instead = Some(Instead::Merge(refuse(body, version, error)?.into()));
-                Verdict { rest: Some(rest.into()), instead, ..Verdict::default() }
-            }
-            Effect::Error { error, applied } => {
-                // The client advances its session's epoch, so the broker must do so too.
-                let applied = applied || matches!(body, RequestBody::Fetch(fetch) if fetch.session_epoch > 0);
-                // An API whose errors cannot be told loses its connection, as Kafka does after a wrong request.
-                let answer = refuse(body, version, error).map_or(Instead::Close, |body| Instead::Answer(body.into()));
-                Verdict { dropped: !applied, instead: Some(answer), ..Verdict::default() }
-            }
-            Effect::Throttle(time) => {
-                let millis = time.as_millis().min(i32::MAX as u128) as i32;
-                Verdict { instead: Some(Instead::Throttle(millis)), ..Verdict::default() }
-            }
-        })
+        let mut verdict = rule.verdict(request, known)?;
+        if verdict.delay.is_some() && matches!(self.hold, Hold::Disconnected) {
+            verdict.instead = Some(Instead::Close);
+        }
+        Some(verdict)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use tribunal_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
     use tribunal_protocol::messages::{HeartbeatRequest, ProduceRequest};
 

@@ -9,11 +9,11 @@ use rand::RngExt;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tribunal_faults::Session;
 use tribunal_host::lock;
 use tribunal_protocol::{DecodeError, Frames, RequestBody, Str, Uuid};
 
 use super::network::{End, Links, Network, Slowness};
-use super::selectors::Session;
 use super::{Entry, INTERNAL_CLIENT, Logged, Names, RequestFault, Verdict};
 
 /// A fault that applies to a request.

@@ -98,13 +98,15 @@ pub(crate) struct RunArgs {
     /// A set of options: `ci` checks determinism and continues after a violation
     #[arg(long, value_enum, default_value_t = Profile::Default, help_heading = "Running")]
     pub(crate) profile: Profile,
-    /// Number of runs at a time [default: one for each core]
+    /// Number of runs at a time [default: one for each core; 1 on real brokers]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
     #[command(flatten)]
     pub(crate) machines: MachineArgs,
     #[command(flatten)]
     pub(crate) world: WorldArgs,
+    #[command(flatten)]
+    pub(crate) repeats: super::worlds::RepeatArgs,
 }
 
 #[derive(Debug, Args)]
@@ -141,6 +143,8 @@ pub(crate) struct ReplayArgs {
     pub(crate) how: HowArgs,
     #[command(flatten)]
     pub(crate) world: WorldArgs,
+    #[command(flatten)]
+    pub(crate) repeats: super::worlds::RepeatArgs,
 }
 
 /// The end of a replay.
@@ -314,7 +318,7 @@ pub(crate) struct SweepArgs {
     /// These seeds for each value, the end not included [default: the scenario's own]
     #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
     pub(crate) seeds: Option<Seeds>,
-    /// Number of runs at a time [default: one for each core]
+    /// Number of runs at a time [default: one for each core; 1 on real brokers]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
     /// Also write plots as PNG, beside the SVG
@@ -353,7 +357,7 @@ pub(crate) struct DemoArgs {
     /// The first seed of the hunt
     #[arg(long, value_name = "S", value_parser = parse_seed, default_value = "0", help_heading = "Selection")]
     pub(crate) seed: u64,
-    /// Number of runs at a time [default: one for each core]
+    /// Number of runs at a time [default: one for each core; 1 on real brokers]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
 }
@@ -390,6 +394,8 @@ pub(crate) enum Benched {
     Scenario,
     /// The standard scenario in each simulator; with `cargo madsim`, in all three; not in `all`
     Worlds,
+    /// The time that the proxy of real worlds adds to a request; not in `all`
+    Proxy,
     /// A hundred brokers with nothing to do
     Idle,
     /// Brokers behind real sockets, compared with Apache Kafka 4.1.1, once; needs tests/interop/install.sh
@@ -427,7 +433,7 @@ impl RunArgs {
             jobs: self.jobs.unwrap_or(cores),
             bugs: distinct(&self.how.bugs),
             out: self.how.out.clone().unwrap_or_else(|| DEFAULT_OUT.into()),
-            check_determinism: self.how.check_determinism || ci,
+            check_determinism: self.how.check_determinism || ci && !super::worlds::is_real(),
             check_refinement: self.how.check_refinement,
             fail_fast: !(self.no_fail_fast || ci),
             report: !self.how.no_report,

@@ -77,6 +77,7 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
         Benched::Worlds => {
             return compare_worlds(args.rounds.get(), &worlds.all(), tell).map_or_else(failed, |()| Exit::AllHeld);
         }
+        Benched::Proxy => return proxy(args.rounds.get(), tell).map_or_else(failed, |()| Exit::AllHeld),
         Benched::Zoo => return zoo_of(args, &bugs, world),
         Benched::All => &[Bench::Scenario, Bench::Groups, Bench::Idle, Bench::Kernel, Bench::History, Bench::Check],
     };
@@ -90,6 +91,14 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
         }
     }
     Exit::AllHeld
+}
+
+fn proxy(rounds: usize, tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
+    let medians = tribunal_live::real::proxy_overhead(rounds).map_err(BenchError::Failed)?;
+    let (direct, added) = medians.iter().map(|[direct, proxied]| (direct * 1e3, (proxied - direct) * 1e3)).unzip();
+    tell(&Figure::new("Produce of 1 KiB, p50", "µs", direct, None));
+    tell(&Figure::new("added by the proxy", "µs", added, Some(Goal::AtMost(300.0))));
+    Ok(())
 }
 
 fn record(figure: &Figure) -> FigureRecord<'_> {

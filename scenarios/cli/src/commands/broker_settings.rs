@@ -53,6 +53,16 @@ pub(super) fn for_hunt(
     Ok(file.finish(given).into_iter().chain(given.iter().filter(|setting| !is_secret(setting)).cloned()).collect())
 }
 
+/// Checks a setting of brokers in child processes. Their release decides which names it has.
+pub(super) fn check_for_child(setting: &str) -> Result<(), String> {
+    let (name, _) = setting.split_once('=').ok_or("--config: write NAME=VALUE")?;
+    let (name, reserved) = (name.trim(), ["metadata.log.dir", "controller.quorum.bootstrap.servers"]);
+    match flag_of(name).is_some() || reserved.contains(&name) {
+        true => Err(format!("`{name}`: with --world, Tribunal sets the brokers' addresses and folders; leave it out")),
+        false => Ok(()),
+    }
+}
+
 /// The error for a name that `--config` does not accept.
 pub(super) fn unknown(name: &str) -> String {
     match (flag_of(name), nearest(name, settings::names())) {

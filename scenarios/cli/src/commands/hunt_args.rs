@@ -8,13 +8,13 @@ use clap::{ArgGroup, Args};
 
 use super::args::{HowArgs, OutputArgs, parse_count};
 use super::hunt_program::ProgramArgs;
-use super::worlds::WorldArgs;
+use super::worlds::{RepeatArgs, WorldArgs};
 use tribunal_language::{Seeds, parse_seed, parse_seeds, parse_span};
 use tribunal_model::Property;
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("live").args(["scenario", "command"]).multiple(true)
-    .conflicts_with_all(["paths", "never", "check_determinism", "check_refinement"]))]
+    .conflicts_with_all(["paths", "never", "check_determinism", "check_refinement", "repeats"]))]
 #[command(group = ArgGroup::new("divisible").args(["seeds", "scenario", "command"]).multiple(true))]
 pub(crate) struct HuntArgs {
     /// Scenario files, folders of them, or built-in names [default: scenarios generated from the seed]
@@ -25,10 +25,10 @@ pub(crate) struct HuntArgs {
     /// One shard of the seeds or of a program's faults, such as hash:1/4. Give every shard the same seeds, and `merge` them afterwards
     #[arg(long, value_name = "hash:M/N", value_parser = parse_part, requires = "divisible", help_heading = "Selection")]
     pub(crate) partition: Option<Part>,
-    /// Time limit, such as 5m [default: 60s without --seeds]
+    /// Time limit, such as 5m [default: without --seeds, 60s; 10m on real brokers]
     #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Running")]
     pub(crate) budget: Option<Duration>,
-    /// Number of runs at a time [default: one for each core; 1 for your own program]
+    /// Number of runs at a time [default: one for each core; 1 for your own program and on real brokers]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
     /// Fail runs that violate this property, even if their scenario does not name it; `list properties` has the names
@@ -47,6 +47,10 @@ pub(crate) struct HuntArgs {
     pub(crate) how: HowArgs,
     #[command(flatten)]
     pub(crate) machines: MachineArgs,
+    #[command(flatten)]
+    pub(crate) world: WorldArgs,
+    #[command(flatten)]
+    pub(crate) repeats: RepeatArgs,
     #[command(flatten)]
     pub(crate) program: ProgramArgs,
 }

@@ -8,9 +8,11 @@ use std::time::Duration;
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use tribunal_language::Source;
 use tribunal_language::files::{self, LoadError};
 use tribunal_live::Reaper;
 use tribunal_live::hunt::{ClusterFlags, Options, Problem, Template};
+use tribunal_live::real::Brokers;
 use tribunal_reports::program_hunt::{Outcome, ProgramHunt};
 use tribunal_server::admin::NewTopic;
 
@@ -93,12 +95,16 @@ fn parse_topic(text: &str) -> Result<String, String> {
     text.parse::<NewTopic>().map(|_| text.to_owned())
 }
 
-pub(super) fn hunt(args: &HuntArgs) -> Exit {
+pub(super) fn hunt(args: &HuntArgs, brokers: Option<&Brokers>) -> Exit {
     let output = args.how.output;
     let options = match options(args) {
         Ok(options) => options,
         Err(wrong) => return args.machines.refuse("hunt", &wrong, output),
     };
+    if let Some(Err(why)) = brokers.map(Brokers::install) {
+        say_error(why, output);
+        return Exit::Failed;
+    }
     let (_, file) = places(args.how.out.as_deref());
     if let Err(error) = std::fs::create_dir_all(file.parent().unwrap_or(Path::new(""))) {
         say_error(format!("cannot write {}: {error}; choose another --out", file.display()), output);
@@ -152,6 +158,9 @@ fn options(args: &HuntArgs) -> Result<Options, Wrong> {
         registry: program.registry.is_some(),
     };
     let scenario = program.scenario.as_deref().map(files::load).transpose().map_err(LoadError::from)?;
+    // The default timeouts of a trial are too short for a JVM.
+    let scenario =
+        scenario.or_else(|| super::worlds::is_real().then(|| Source::new("the cluster flags", "name = \"hunt\"\n")));
     let template = Template::new(scenario, &flags).map_err(LoadError::from)?;
     let live = template.script.live();
     let mistakes = [
@@ -176,7 +185,7 @@ fn options(args: &HuntArgs) -> Result<Options, Wrong> {
     ];
     let passed_on = passed_on.into_iter().chain(args.how.bugs.iter().map(|bug| ("--bug", Some(bug.id().to_owned()))));
     let passed_on = passed_on.filter_map(|(flag, value)| Some([flag.to_owned(), value?])).flatten();
-    let passed_on = passed_on.chain(program.security.flags());
+    let passed_on = passed_on.chain(program.security.flags()).chain(args.world.flags());
     let (seeds, Part(part, parts)) = (args.seeds.unwrap_or_else(fresh_seeds), args.partition.unwrap_or(Part(1, 1)));
     Ok(Options {
         tribunal: std::env::current_exe().unwrap_or_else(|_| "tribunal".into()),

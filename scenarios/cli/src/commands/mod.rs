@@ -32,6 +32,7 @@ mod security;
 mod select;
 mod serve;
 mod serve_args;
+mod serve_real;
 mod serving;
 mod shrink;
 mod sweep;
@@ -60,7 +61,7 @@ use tribunal_language::nearest::nearest;
 use tribunal_language::template;
 use tribunal_reports::cases::Case;
 use tribunal_world::run::{Reporter, RunOptions, RunRequest, World, execute};
-use worlds::{WorldName, Worlds};
+use worlds::{Chosen, Worlds};
 
 pub use exit::{EXIT_CODES, Exit};
 pub use json::JsonReporter;
@@ -80,18 +81,18 @@ pub fn main_with_madsim(madsim: &dyn World) -> ExitCode {
 fn dispatch(worlds: Worlds<'_>) -> ExitCode {
     tribunal_language::build::set_id(crate::BUILD);
     tribunal_server::build::set_id(crate::BUILD);
-    let Some(command) = Cli::try_parse().unwrap_or_else(|error| suggested(error).exit()).command else {
+    let Some(mut command) = Cli::try_parse().unwrap_or_else(|error| suggested(error).exit()).command else {
         print(welcome::PAGE);
         return Exit::Usage.into();
     };
-    let name = match worlds.choose(&command) {
-        Ok(name) => name,
+    let chosen = match worlds.choose(&mut command) {
+        Ok(chosen) => chosen,
         Err(why) => {
             eprintln!("error: {why}");
             return Exit::Usage.into();
         }
     };
-    let world = worlds.get(name);
+    let world = chosen.world();
     let exit = match command {
         Command::Bench(args) => bench::bench(&args, worlds),
         Command::Check(args) => check::check(&args),
@@ -99,7 +100,7 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
         Command::Demo(args) => demo::demo(&args, world),
         Command::Diff(args) => diff::diff(&args, world),
         Command::Explain(args) => explain::explain(&args),
-        Command::Hunt(args) if args.program.is_given() => hunt_program::hunt(&args),
+        Command::Hunt(args) if args.program.is_given() => hunt_program::hunt(&args, chosen.brokers()),
         Command::Hunt(args) => hunt::hunt(&args, world),
         Command::Init(args) => init::init(&args),
         Command::List(args) => list::list(args),
@@ -110,10 +111,11 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
         #[cfg(feature = "registry")]
         Command::Registry(args) => registry::registry(&args),
         Command::Report(args) => report::report(&args),
-        Command::Replay(args) => replay::replay(&args, world),
-        Command::Run(args) => run(&args, name, world),
+        Command::Replay(args) => replay::replay(&args, &chosen),
+        Command::Run(args) => run(&args, &chosen),
+        Command::Serve(args) if let Some(brokers) = chosen.brokers() => serve_real::serve(&args, brokers),
         Command::Serve(args) => serve::serve(&args),
-        Command::Shrink(args) => shrink::shrink(&args, world),
+        Command::Shrink(args) => shrink::shrink(&args, &chosen),
         Command::Sweep(args) => sweep::sweep(&args, world),
         Command::Validate(args) => validate(&args),
     };
@@ -132,9 +134,18 @@ fn suggested(mut error: clap::Error) -> clap::Error {
     error
 }
 
-fn run(args: &RunArgs, name: WorldName, world: Option<&dyn World>) -> Exit {
-    let output = args.how.output;
-    match select::runs(&args.paths, &args.seeds).and_then(|runs| worlds::supported(name, runs, args.paths.is_empty())) {
+fn run(args: &RunArgs, chosen: &Chosen<'_>) -> Exit {
+    let (output, world) = (args.how.output, chosen.world());
+    let supported = |mut runs: Vec<RunRequest>| {
+        if chosen.brokers().is_some() {
+            // A scenario's own seeds are meant for the simulator's speed, and so is what they must reach together.
+            let mut seen = std::collections::BTreeSet::new();
+            runs.retain(|run| args.seeds.seeds.is_some() || seen.insert(run.subject.path().to_owned()));
+            runs.iter_mut().for_each(|run| run.required = false);
+        }
+        chosen.supported(runs, args.paths.is_empty())
+    };
+    match select::runs(&args.paths, &args.seeds).and_then(supported) {
         Ok(requests) => {
             if args.paths.is_empty() && output.message_format == MessageFormat::Human {
                 let runs = requests.len();

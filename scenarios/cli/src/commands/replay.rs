@@ -8,10 +8,17 @@ use tribunal_sim::trace::{Trace, TraceEvent};
 use tribunal_world::run::{How, RunError, RunOptions, RunRequest, World, run_caught};
 
 use super::args::{DEFAULT_OUT, ReplayArgs, Until};
+use super::worlds::Chosen;
 use super::{Exit, all, check, complain, diff, other_build, print, recording, say_error, select};
 
-pub(super) fn replay(args: &ReplayArgs, world: Option<&dyn World>) -> Exit {
-    let output = args.how.output;
+pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
+    let (output, world) = (args.how.output, chosen.world());
+    if chosen.brokers().is_some()
+        && (recording::behind(&args.what).is_some() || matches!(select::script(&args.what), Ok(Some(_))))
+    {
+        let why = "only a plan runs on real brokers, not a recording or a counterexample of `check`: leave out --world";
+        return complain(&select::Wrong::Usage(why.into()), output);
+    }
     if let Some((folder, hash)) = recording::behind(&args.what) {
         return recording::replay(&folder, hash.as_deref(), args);
     }
@@ -31,10 +38,9 @@ pub(super) fn replay(args: &ReplayArgs, world: Option<&dyn World>) -> Exit {
         Ok(None) => {}
         Err(wrong) => return complain(&wrong, output),
     }
-    let chosen = select::replay(&args.what, args.seed);
-    let (mut request, bugs) = match chosen
+    let (mut request, bugs) = match select::replay(&args.what, args.seed)
         .and_then(|(request, bugs)| Ok((select::without(request, &args.drop_faults)?, bugs)))
-        .and_then(|(request, bugs)| check_logs(args, request).map(|request| (request, bugs)))
+        .and_then(|(request, bugs)| chosen.admit(check_logs(args, request)?, bugs, &args.what))
     {
         Ok(chosen) => chosen,
         Err(wrong) => return complain(&wrong, output),

@@ -23,7 +23,7 @@ use super::{Exit, broker_settings, ci, recording};
 /// A second signal within this time counts as the same press, because terminals, npm and `timeout` send signals twice.
 const ONE_PRESS: Duration = Duration::from_secs(1);
 
-const HUMAN: OutputArgs = OutputArgs { message_format: MessageFormat::Human };
+pub(super) const HUMAN: OutputArgs = OutputArgs { message_format: MessageFormat::Human };
 
 /// Starts brokers, and serves until Ctrl-C or SIGTERM.
 pub(super) fn serve(args: &ServeArgs) -> Exit {
@@ -108,15 +108,20 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
     let name = script.as_ref().map_or("serve".to_owned(), |script| script.plan.scenario.clone());
     let mut results = Results::default();
     let exit = runtime.block_on(run(args, &security, config, script, started, &mut results));
+    if let (Some(recording), Some(folder)) = (recording, &args.record) {
+        eprintln!("{}", recording::told(&recording, folder));
+    }
+    conclude(args, &name, exit, &results, started)
+}
+
+/// Writes the results for a hunt and for CI.
+pub(super) fn conclude(args: &ServeArgs, name: &str, exit: Exit, results: &Results, started: Instant) -> Exit {
     if let Some(path) = &args.observed
         && let Err(error) = std::fs::write(path, super::line(&results.observed))
     {
         return fail(Exit::Failed, format!("{}: {error}", path.display()));
     }
-    if let (Some(recording), Some(folder)) = (recording, &args.record) {
-        eprintln!("{}", recording::told(&recording, folder));
-    }
-    let mut case = ci::case(&name, exit, &results.text);
+    let mut case = ci::case(name, exit, &results.text);
     case.time = Some(started.elapsed());
     if let Some(failure) = &mut case.failure {
         failure.file = args.scenario.as_ref().map(|path| path.display().to_string());
@@ -186,6 +191,7 @@ fn config(
     if let Some(script) = script {
         script.configure(&mut config, &distinct(&args.bugs));
     }
+    args.child.iter().for_each(|child| child.apply(&mut config));
     config.give_memory_back = crate::allocator::give_memory_back;
     settings::set_all(&mut config, &[from_file, &args.settings].concat()).map_err(|wrong| match wrong {
         WrongSetting::Value(why) => why,

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use clap::Args;
 use tribunal_common::Bug;
 use tribunal_language::{parse_bug, parse_size};
+use tribunal_live::real::ChildConfig;
 use tribunal_server::admin::NewTopic;
 
 use super::hunt_args::MachineArgs;
@@ -98,6 +99,11 @@ pub(crate) struct ServeArgs {
     pub(crate) security: super::security::SecurityArgs,
     #[command(flatten)]
     pub(crate) machines: MachineArgs,
+    #[command(flatten)]
+    pub(crate) world: super::worlds::WorldArgs,
+    /// For `--world processes`: what the run tells one of its brokers
+    #[arg(long, hide = true, requires = "node_id", value_parser = |text: &str| serde_json::from_str::<ChildConfig>(text))]
+    pub(crate) child: Option<ChildConfig>,
     /// For `hunt`: the file for what this trial has observed
     #[arg(long, hide = true, requires = "scenario")]
     pub(crate) observed: Option<PathBuf>,

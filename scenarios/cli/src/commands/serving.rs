@@ -120,12 +120,7 @@ pub(super) async fn run(
         },
     };
     let exit = match &ending {
-        Ok(Ending::Passed | Ending::Aborted) => Exit::AllHeld,
-        Ok(Ending::Failed(why) | Ending::Hung(why)) => {
-            results.text = format!("{why}\n");
-            fail(Exit::CommandFailed, why)
-        }
-        Ok(Ending::NotStarted(why)) => fail(Exit::Usage, why),
+        Ok(ending) => exit_of(ending, results),
         Err(why) => fail(Exit::Failed, why),
     };
     if let Some(dock) = served.dock() {
@@ -136,6 +131,18 @@ pub(super) async fn run(
         }
     }
     stop(served, args, &mut signals, exit, results).await
+}
+
+/// Says how the program has ended.
+pub(super) fn exit_of(ending: &Ending, results: &mut Results) -> Exit {
+    match ending {
+        Ending::Passed | Ending::Aborted => Exit::AllHeld,
+        Ending::Failed(why) | Ending::Hung(why) => {
+            results.text = format!("{why}\n");
+            fail(Exit::CommandFailed, why)
+        }
+        Ending::NotStarted(why) => fail(Exit::Usage, why),
+    }
 }
 
 /// The variables that tell the program where the cluster is.
@@ -153,6 +160,10 @@ async fn prepare(
     cluster: &Cluster,
     script: Option<&Script>,
 ) -> Result<Option<Registry>, String> {
+    // Its run decides how long it may take, and may have cut it off.
+    if args.child.is_some() {
+        return Ok(None);
+    }
     cluster.ready(READY_WITHIN).await.map_err(|error| error.to_string())?;
     let (_, first) = cluster.addresses().next().ok_or("there is no broker")?;
     if let Some(script) = script {
@@ -249,7 +260,7 @@ async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exi
 }
 
 /// Says what a scenario has shown. `exit` is the result of everything else.
-fn judge(verdict: &Verdict, exit: Exit, results: &mut Results) -> Exit {
+pub(super) fn judge(verdict: &Verdict, exit: Exit, results: &mut Results) -> Exit {
     let unmet =
         verdict.missing.iter().filter(|_| exit == Exit::AllHeld).map(|what| ("expect".to_owned(), what.clone()));
     results.observed.violations = verdict.violations.iter().cloned().chain(unmet).collect();
@@ -272,6 +283,7 @@ fn judge(verdict: &Verdict, exit: Exit, results: &mut Results) -> Exit {
         Exit::AllHeld => ("PASS", "every broker property held", exit),
         _ => ("FAIL", "every broker property held, but see the error above", exit),
     };
+    let held = if super::worlds::is_real() { held.replace("broker", "checked") } else { held.to_owned() };
     say(format!("{word} {faults}, {held}{allowed}"));
     exit
 }

@@ -2,19 +2,21 @@
 
 use super::args::{MessageFormat, distinct};
 use super::hunt_args::ShrinkArgs;
+use super::worlds::Chosen;
 use super::{Exit, complain, hunt_text, json, print, say_error, select};
 use tribunal_hunt::shrink;
 use tribunal_language::command::CommandLine;
-use tribunal_world::run::World;
 
 /// Shrinks a failing run, and saves it as a regression.
-pub(super) fn shrink(args: &ShrinkArgs, world: Option<&dyn World>) -> Exit {
+pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
     let output = args.output;
-    let Some(world) = world else {
+    let Some(world) = chosen.world() else {
         say_error("this build has no world to run plans in", output);
         return Exit::Failed;
     };
-    let (request, recorded) = match select::replay(&args.what, args.seed) {
+    let (request, recorded) = match select::replay(&args.what, args.seed)
+        .and_then(|(request, bugs)| chosen.admit(request, bugs, &args.what))
+    {
         Ok(chosen) => chosen,
         Err(wrong) => return complain(&wrong, output),
     };

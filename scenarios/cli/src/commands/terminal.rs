@@ -111,6 +111,9 @@ fn word(verdict: Verdict) -> &'static str {
 }
 
 fn head(word: &str, wall: Duration, simulated: Span, scenario: &str) -> String {
+    if super::worlds::is_real() {
+        return format!("{word} [{:.2}s] {scenario}", wall.as_secs_f64());
+    }
     format!("{word} [{:.2}s | {} simulated] {scenario}", wall.as_secs_f64(), seconds(simulated))
 }
 

@@ -1,9 +1,16 @@
-//! `--world`: the simulator in which plans run.
+//! `--world`: the simulator or the real brokers on which plans run.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
+use tribunal_common::Bug;
 use tribunal_language::command::CommandLine;
+use tribunal_live::real::{Brokers, RealWorld};
+use tribunal_reports::ReportError;
 use tribunal_world::hosted::{WORLD_FILE, unsupported};
 use tribunal_world::run::{RunRequest, World};
 
@@ -12,105 +19,232 @@ use super::select::Wrong;
 
 /// The seeds of a scenario whose plans are inspected before the first run. A later one is refused when its turn comes.
 const INSPECTED: usize = 1_000;
+const SIM: &str = "sim";
+const SIMULATORS: [&str; 3] = [SIM, "turmoil", "madsim"];
+/// The budget of a hunt on real brokers, if none is given.
+const REAL_BUDGET: Duration = Duration::from_secs(600);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum WorldName {
-    /// Tribunal's own simulator
-    Sim,
-    /// turmoil's clock and TCP
-    Turmoil,
-    /// madsim's clock and TCP; needs `cargo madsim`
-    Madsim,
-}
+/// Whether this process's runs take wall-clock time.
+static IS_REAL: AtomicBool = AtomicBool::new(false);
 
-impl WorldName {
-    pub(super) fn text(self) -> &'static str {
-        match self {
-            WorldName::Sim => "sim",
-            WorldName::Turmoil => "turmoil",
-            WorldName::Madsim => "madsim",
-        }
-    }
+#[derive(Clone, Debug, Default, Args)]
+pub(crate) struct WorldArgs {
+    /// Where the brokers run: sim, turmoil, madsim, processes, kafka:VERSION, kafka:OLD..NEW or adapter:FILE [default: that of a
+    /// run's folder, or else sim]
+    #[arg(long, help_heading = "World")]
+    world: Option<String>,
+    /// An unpacked release of Apache Kafka, in place of a download; may be given twice for an upgrade
+    #[arg(long, value_name = "DIR", help_heading = "World")]
+    kafka_home: Vec<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, Args)]
-pub(crate) struct WorldArgs {
-    /// The simulator to run in [default: that of a run's folder, or else sim]
-    #[arg(long, value_enum, help_heading = "Running")]
-    world: Option<WorldName>,
+pub(crate) struct RepeatArgs {
+    /// On real brokers, run a failing scenario this many more times to count how often it fails [default: 2]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(..=100), help_heading = "World")]
+    repeats: Option<u32>,
 }
 
-/// The worlds of this build.
+impl WorldArgs {
+    /// The flags that select this world in another process.
+    pub(super) fn flags(&self) -> Vec<String> {
+        let homes = self.kafka_home.iter().map(|home| ["--kafka-home".to_owned(), home.display().to_string()]);
+        self.world.iter().map(|name| ["--world".to_owned(), name.clone()]).chain(homes).flatten().collect()
+    }
+}
+
+/// The simulators of this build.
 #[derive(Clone, Copy)]
 pub(super) struct Worlds<'w> {
     pub(super) sim: Option<&'w dyn World>,
     pub(super) madsim: Option<&'w dyn World>,
 }
 
+/// The world of a command.
+pub(super) enum Chosen<'w> {
+    Simulator(&'static str, Option<&'w dyn World>),
+    Real(Box<RealWorld>),
+}
+
 impl<'w> Worlds<'w> {
-    pub(super) fn get(self, name: WorldName) -> Option<&'w dyn World> {
+    fn get(self, name: &str) -> Option<&'w dyn World> {
         match name {
-            WorldName::Sim => self.sim,
+            SIM => self.sim,
             #[cfg(feature = "turmoil")]
-            WorldName::Turmoil => Some(&tribunal_turmoil::Turmoil),
-            #[cfg(not(feature = "turmoil"))]
-            WorldName::Turmoil => None,
-            WorldName::Madsim => self.madsim,
+            "turmoil" => Some(&tribunal_turmoil::Turmoil),
+            "madsim" => self.madsim,
+            _ => None,
         }
     }
 
     pub(super) fn all(self) -> Vec<(&'static str, &'w dyn World)> {
-        WorldName::value_variants().iter().filter_map(|&name| Some((name.text(), self.get(name)?))).collect()
+        SIMULATORS.into_iter().filter_map(|name| Some((name, self.get(name)?))).collect()
     }
 
     /// The world of a command. Printed commands name it from here on.
-    pub(super) fn choose(self, command: &Command) -> Result<WorldName, String> {
-        let (args, folder) = match command {
-            Command::Run(args) => (args.world, None),
-            Command::Sweep(args) => (args.world, None),
-            Command::Replay(args) => (args.world, Some(&args.what)),
-            Command::Shrink(args) => (args.world, Some(&args.what)),
-            Command::Hunt(_) | Command::Demo(_) if self.madsim.is_some() => {
-                return Err("hunts run only in Tribunal's own simulator: use `tribunal`".to_owned());
-            }
-            _ => return Ok(WorldName::Sim),
+    pub(super) fn choose(self, command: &mut Command) -> Result<Chosen<'w>, String> {
+        let (mut args, folder, repeats) = match &*command {
+            Command::Run(args) => (args.world.clone(), None, args.repeats.repeats),
+            Command::Sweep(args) => (args.world.clone(), None, None),
+            Command::Replay(args) => (args.world.clone(), Some(&args.what), args.repeats.repeats),
+            Command::Shrink(args) => (args.world.clone(), Some(&args.what), None),
+            Command::Hunt(args) => (args.world.clone(), None, args.repeats.repeats),
+            Command::Serve(args) => (args.world.clone(), None, None),
+            Command::Demo(_) => Default::default(),
+            _ => return Ok(Chosen::Simulator(SIM, self.sim)),
         };
-        let stored = folder.filter(|folder| folder.is_dir()).map(|folder| {
-            let Ok(text) = std::fs::read_to_string(folder.join(WORLD_FILE)) else { return Ok(WorldName::Sim) };
-            WorldName::from_str(text.trim(), true)
-                .map_err(|_| format!("{} is a run of {:.40}: run that again with its seed", folder.display(), text))
-        });
-        let default = if self.madsim.is_some() { WorldName::Madsim } else { WorldName::Sim };
-        let name = args.world.or(stored.transpose()?).unwrap_or(default);
+        let stored = folder.and_then(|folder| stored(folder));
+        let default = if self.madsim.is_some() && !matches!(command, Command::Serve(_)) { "madsim" } else { SIM };
+        let name = match (args.world.clone(), stored) {
+            (_, Some(stored)) if stored.ends_with(" test") => {
+                return Err(format!("this is a run of {stored:.40}: run that again with its seed"));
+            }
+            // An adapter names a command, which a folder from elsewhere must not choose.
+            (None, Some(stored)) if stored.starts_with("adapter:") => {
+                return Err(format!("this is a run of {stored:?}: give that as --world"));
+            }
+            (given, stored) => given.or(stored).unwrap_or(default.to_owned()),
+        };
+        if let Some(brokers) = Brokers::named(&name, &args.kafka_home)? {
+            fit(command, &brokers)?;
+            args.world = Some(name);
+            CommandLine::set_world("tribunal", args.flags());
+            IS_REAL.store(true, Ordering::Relaxed);
+            return Ok(Chosen::Real(Box::new(RealWorld::new(brokers, repeats.unwrap_or(2)))));
+        }
+        let unknown = || {
+            format!(
+                "{name:.80?} is no world: there are sim, turmoil, madsim, processes, kafka:VERSION and adapter:FILE"
+            )
+        };
+        let name = SIMULATORS.into_iter().find(|known| *known == name).ok_or_else(unknown)?;
         match (name, self.get(name)) {
-            (WorldName::Sim, _) => {}
-            (WorldName::Turmoil, Some(_)) => CommandLine::set_world("tribunal", " --world turmoil"),
-            (WorldName::Madsim, Some(_)) => CommandLine::set_world("cargo madsim", ""),
-            (WorldName::Turmoil, None) => return Err("this build lacks the feature `turmoil`".to_owned()),
-            (WorldName::Madsim, None) => {
+            _ if repeats.is_some() => {
+                return Err("a simulated run always repeats: --repeats needs real brokers".to_owned());
+            }
+            (SIM, _) => {}
+            _ if matches!(command, Command::Hunt(_) | Command::Demo(_) | Command::Serve(_)) => {
+                return Err(format!("this command does not run in {name}: use `tribunal` without that world"));
+            }
+            ("turmoil", Some(_)) => CommandLine::set_world("tribunal", vec!["--world".into(), name.into()]),
+            (_, Some(_)) => CommandLine::set_world("cargo madsim", Vec::new()),
+            ("turmoil", None) => return Err("this build lacks the feature `turmoil`".to_owned()),
+            (_, None) => {
                 return Err("madsim needs its own build: in a checkout, type `cargo madsim` for `tribunal`".to_owned());
             }
         }
-        Ok(name)
+        Ok(Chosen::Simulator(name, self.get(name)))
     }
 }
 
-/// Refuses a scenario that the world cannot run. With `skip`, leaves such scenarios out and says how many.
-pub(super) fn supported(world: WorldName, mut requests: Vec<RunRequest>, skip: bool) -> Result<Vec<RunRequest>, Wrong> {
-    if world == WorldName::Sim {
-        return Ok(requests);
-    }
-    let refusal = |runs: &[RunRequest]| {
-        let error = runs.iter().take(INSPECTED).find_map(|run| unsupported(world.text(), &run.subject.plan()))?;
-        Some((runs[0].subject.path().to_owned(), error))
+/// The world of a run's folder.
+fn stored(folder: &Path) -> Option<String> {
+    folder
+        .is_dir()
+        .then(|| std::fs::read_to_string(folder.join(WORLD_FILE)).map_or(SIM.to_owned(), |text| text.trim().to_owned()))
+}
+
+pub(super) fn is_real() -> bool {
+    IS_REAL.load(Ordering::Relaxed)
+}
+
+/// Refuses the flags that need a simulator, and runs one cluster at a time by default.
+fn fit(command: &mut Command, brokers: &Brokers) -> Result<(), String> {
+    let (jobs, how, bugs, in_part) = match command {
+        Command::Run(args) => (Some(&mut args.jobs), Some(&args.how), &args.how.bugs[..], false),
+        Command::Replay(args) => {
+            (None, Some(&args.how), &args.how.bugs[..], args.until.is_some() || !args.logs.is_empty())
+        }
+        Command::Hunt(args) => {
+            args.budget = args.budget.or(args.seeds.is_none().then_some(REAL_BUDGET));
+            (Some(&mut args.jobs), Some(&args.how), &args.how.bugs[..], false)
+        }
+        Command::Sweep(args) => (Some(&mut args.jobs), None, &[][..], false),
+        Command::Shrink(args) => (None, None, &args.bugs[..], false),
+        Command::Serve(args) => (None, None, &args.bugs[..], false),
+        _ => return Ok(()),
     };
-    let files = requests.chunk_by(|a, b| a.subject.path() == b.subject.path());
-    let mut refused: BTreeMap<_, _> = files.filter_map(refusal).collect();
-    if skip {
-        requests.retain(|run| !refused.contains_key(run.subject.path()));
-        eprintln!("note: {} built-in files need faults that {} lacks, and are left out", refused.len(), world.text());
-    } else if let Some((_, error)) = refused.pop_first() {
-        return Err(Wrong::Record(error));
+    jobs.into_iter().for_each(|jobs| _ = jobs.get_or_insert(NonZeroUsize::MIN));
+    let flags = [
+        ("--check-determinism", how.is_some_and(|how| how.check_determinism)),
+        ("--check-refinement", how.is_some_and(|how| how.check_refinement)),
+        ("--bug", !bugs.is_empty() && !brokers.are_ours()),
+        ("--until or --log", in_part),
+    ];
+    refuse(&flags, brokers)
+}
+
+/// Refuses the first of these flags that is given.
+pub(super) fn refuse(flags: &[(&str, bool)], brokers: &Brokers) -> Result<(), String> {
+    let given = flags.iter().find(|(_, is_given)| *is_given);
+    given
+        .map_or(Ok(()), |(flag, _)| Err(format!("{flag} does not work with --world {}: leave one out", brokers.name())))
+}
+
+impl Chosen<'_> {
+    pub(super) fn world(&self) -> Option<&dyn World> {
+        match self {
+            Chosen::Simulator(_, world) => *world,
+            Chosen::Real(world) => Some(&**world),
+        }
     }
-    Ok(requests)
+
+    pub(super) fn brokers(&self) -> Option<&Brokers> {
+        if let Chosen::Real(world) = self { Some(world.brokers()) } else { None }
+    }
+
+    pub(super) fn name(&self) -> &str {
+        match self {
+            Chosen::Simulator(name, _) => name,
+            Chosen::Real(world) => world.brokers().name(),
+        }
+    }
+
+    /// A stored run with its planted bugs, as far as they carry over to this world.
+    pub(super) fn admit(
+        &self,
+        request: RunRequest,
+        mut bugs: Vec<Bug>,
+        from: &Path,
+    ) -> Result<(RunRequest, Vec<Bug>), Wrong> {
+        let mut request = self.supported(vec![request], false)?.remove(0);
+        request
+            .recorded
+            .take_if(|_| self.brokers().is_some() || stored(from).is_some_and(|world| world != self.name()));
+        if self.brokers().is_some_and(|brokers| !brokers.are_ours()) && !std::mem::take(&mut bugs).is_empty() {
+            eprintln!(
+                "note: the plan's planted bugs are left out, so this shows whether {} has the bug itself",
+                self.name()
+            );
+        }
+        Ok((request, bugs))
+    }
+
+    /// Refuses a scenario that the world cannot run. With `skip`, leaves such scenarios out and says how many.
+    pub(super) fn supported(&self, mut requests: Vec<RunRequest>, skip: bool) -> Result<Vec<RunRequest>, Wrong> {
+        if self.name() == SIM {
+            return Ok(requests);
+        }
+        let why = |run: &RunRequest| match self.brokers() {
+            Some(brokers) => brokers
+                .refusal(&run.subject.plan())
+                .map(|(place, why)| ReportError::Corrupt { path: place.into(), why }),
+            None => unsupported(self.name(), &run.subject.plan()),
+        };
+        let refusal =
+            |runs: &[RunRequest]| Some((runs[0].subject.path().to_owned(), runs.iter().take(INSPECTED).find_map(why)?));
+        let files = requests.chunk_by(|a, b| a.subject.path() == b.subject.path());
+        let mut refused: BTreeMap<_, _> = files.filter_map(refusal).collect();
+        if skip {
+            requests.retain(|run| !refused.contains_key(run.subject.path()));
+            eprintln!(
+                "note: {} built-in files need faults that {} lacks, and are left out",
+                refused.len(),
+                self.name()
+            );
+        } else if let Some((_, error)) = refused.pop_first() {
+            return Err(Wrong::Record(error));
+        }
+        Ok(requests)
+    }
 }

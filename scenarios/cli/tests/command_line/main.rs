@@ -18,6 +18,7 @@ mod newcomer;
 mod pipelines;
 mod processes;
 mod program_hunts;
+mod real_brokers;
 mod recordings;
 mod security;
 mod serve;

@@ -21,6 +21,7 @@ mod merge;
 mod named;
 mod passes;
 mod plain;
+mod real;
 mod seeds;
 
 use std::collections::BTreeSet;
@@ -104,13 +105,15 @@ pub fn shrink(plan: &Plan, bugs: &[Bug], max_runs: u64, world: &dyn World) -> Re
         refused: BTreeSet::new(),
         max_runs,
     };
-    passes::all(&mut search)?;
+    if world.is_real() { real::all(&mut search) } else { passes::all(&mut search) }?;
     let Search { mut best, violation, runs, .. } = search;
     // The faults refer to the lines of the plan now, not to those of the scenario.
     for fault in &mut best.faults {
         fault.line = 0;
     }
-    let (_, trace_hash) = explained(&best, bugs, EndsAt::None, world)?;
+    let (again, trace_hash) = explained(&best, bugs, EndsAt::None, world)?;
+    // On real brokers that run says how often the plan fails.
+    let violation = again.filter(|_| world.is_real()).unwrap_or(violation);
     best.tribunal = tribunal_language::build::id().to_owned();
     best.found = Some(Found { signature: violation.signature.to_string(), bugs: bugs.to_vec(), trace_hash });
     let (before, after) = (Size::of(plan), Size::of(&best));
@@ -146,7 +149,7 @@ impl Search<'_> {
     /// they are the cause, so the same property is enough, whatever the signature.
     fn is_same(&self, violation: &Violation) -> bool {
         match self.bugs {
-            [] => violation.signature == self.signature,
+            [] if !self.world.is_real() => violation.signature == self.signature,
             _ => violation.property == self.signature.property,
         }
     }

@@ -97,9 +97,6 @@ impl Dock {
         match &script.plan.faults[..] {
             [fault] if fault.after.0 > 0 => Err("a fault of the console strikes at once: leave out `after`".to_owned()),
             [fault] if matches!(fault.trigger, Trigger::At(at) if at.0 == 0) => {
-                if let [(_, request, options)] = &script.live().requests[..] {
-                    return Ok(self.arm(request, options).1);
-                }
                 let chance = rand::random();
                 self.act(&fault.action, None, chance)
             }

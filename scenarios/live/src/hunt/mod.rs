@@ -36,6 +36,7 @@ use self::queue::{Queue, Schedule};
 use self::targets::{Injection, described};
 pub use self::template::{ClusterFlags, Template};
 use self::trial::Trial;
+pub(crate) use self::trial::{quoted, tail};
 
 /// What to hunt, and how.
 #[derive(Clone, Debug)]

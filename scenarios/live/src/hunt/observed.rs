@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
-use tribunal_server::faults::Logged;
+use tribunal_server::faults::{Logged, RequestLog};
 
 use crate::Dock;
 
@@ -65,7 +65,20 @@ pub(super) struct Request {
 impl Dock {
     /// What the program that started at `started` has done.
     pub fn observed(&self, started: Instant, ending: Ending) -> Observed {
-        let (log, now) = (self.cluster.network().log(), Instant::now());
+        let met = |index| self.armed.get(&index).is_some_and(|fault| fault.struck() > 0);
+        let observed = Observed::of(
+            self.cluster.network().log(),
+            started,
+            ending,
+            (0..self.live.requests.len()).map(met).collect(),
+        );
+        Observed { registry_requests: self.registry_requests, ..observed }
+    }
+}
+
+impl Observed {
+    pub(crate) fn of(log: &RequestLog, started: Instant, ending: Ending, injected: Vec<bool>) -> Observed {
+        let now = Instant::now();
         let request = |logged: &Logged| Request {
             at: (logged.at - started).as_secs_f64(),
             took: (logged.response.map_or(now, |(at, _)| at) - logged.at).as_secs_f64(),
@@ -83,20 +96,18 @@ impl Dock {
             response: logged.response.map(|(_, error)| if error.is_error() { error.name() } else { "ok" }.to_owned()),
         };
         let requests = log.read(|all| all.iter().map(request).collect());
-        let (names, met) = (log.names(), |index| self.armed.get(&index).is_some_and(|fault| fault.struck() > 0));
+        let names = log.names();
         Observed {
             ending,
             violations: Vec::new(),
             seconds: (now - started).as_secs_f64(),
             requests,
-            registry_requests: self.registry_requests,
+            registry_requests: 0,
             names: [names.clients, names.topics, names.groups],
-            injected: (0..self.live.requests.len()).map(met).collect(),
+            injected,
         }
     }
-}
 
-impl Observed {
     /// The longest time for which a coordinator has kept a JoinGroup waiting, in seconds. One without a response counts
     /// until its client joins again.
     pub(super) fn longest_join(&self) -> f64 {

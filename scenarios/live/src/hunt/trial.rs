@@ -110,12 +110,12 @@ impl Trial {
 }
 
 /// The last lines of an output, to follow a message.
-pub(super) fn quoted(output: &str) -> String {
+pub(crate) fn quoted(output: &str) -> String {
     output.lines().skip(output.lines().count().saturating_sub(20)).map(|line| format!("\n  | {line}")).collect()
 }
 
 /// The end of a file, without colours and other control characters.
-fn tail(path: &Path) -> io::Result<String> {
+pub(crate) fn tail(path: &Path) -> io::Result<String> {
     let (mut file, mut bytes) = (File::open(path)?, Vec::new());
     file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL)))?;
     file.take(TAIL).read_to_end(&mut bytes)?;

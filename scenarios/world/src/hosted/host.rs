@@ -4,13 +4,14 @@ use std::rc::Rc;
 use std::task::Context;
 
 use tribunal_app::Detached;
-use tribunal_contract::NodeId;
+use tribunal_contract::{Event, NodeId};
 use tribunal_sim::{Fault, Mode};
 
 use super::hub::{Alarm, Hub};
 use super::sockets::Sockets;
+use crate::real::NEWS;
 
-pub(super) struct Host {
+pub(crate) struct Host {
     hub: Rc<Hub>,
     node: NodeId,
     generation: u32,
@@ -21,7 +22,7 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn new(hub: Rc<Hub>, node: NodeId, calls: Option<Detached>) -> Host {
+    pub(crate) fn new(hub: Rc<Hub>, node: NodeId, calls: Option<Detached>) -> Host {
         let generation = *hub.generations.borrow_mut().entry(node).and_modify(|count| *count += 1).or_default();
         // The phases make the first start. madsim may drop the former host only after it has made this one.
         if let Some(kernel) = hub.kernel.borrow_mut().as_mut().filter(|_| generation > 0 && calls.is_none()) {
@@ -34,7 +35,7 @@ impl Host {
     }
 
     /// Steps the machine until it has nothing to do.
-    pub(super) fn poll(&mut self, cx: &mut Context<'_>) {
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) {
         let (hub, node) = (&self.hub, self.node);
         hub.wakers.borrow_mut().insert(node, cx.waker().clone());
         let mut kernel = hub.kernel.borrow_mut();
@@ -57,6 +58,10 @@ impl Host {
             }
             if kernel.mode(node) != Mode::Running {
                 break next;
+            }
+            if hub.real.as_ref().is_some_and(|real| real.facts().borrow().news.contains_key(&node)) {
+                kernel.receive(node, Event::Timer(NEWS));
+                continue;
             }
             match self.sockets.next_event().or_else(|| self.calls.as_ref()?.poll_event(cx.waker())) {
                 Some(event) => kernel.receive(node, event),

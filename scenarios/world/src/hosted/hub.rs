@@ -15,6 +15,7 @@ use tribunal_sim::{Fault, Ran};
 use super::{CONTROL_HOST, Local, Simulator};
 use crate::build::{self, ADMIN};
 use crate::faults::SimKernel;
+use crate::real::{Cluster, Order};
 
 /// The kernel of a run. While the phases of a hosted run wait, the hosts have it.
 pub(crate) struct Lent(Option<Box<SimKernel>>);
@@ -40,7 +41,9 @@ impl DerefMut for Lent {
 }
 
 pub(crate) struct Hub {
-    pub(super) simulator: &'static dyn Simulator,
+    pub(super) simulator: Box<dyn Deref<Target = dyn Simulator>>,
+    /// The brokers, if they are child processes.
+    pub(crate) real: Option<Rc<dyn Cluster>>,
     /// The host of each of the plan's nodes.
     pub(super) hosts: Vec<String>,
     pub(super) kernel: RefCell<Option<Box<SimKernel>>>,
@@ -60,6 +63,14 @@ pub(crate) struct Hub {
 
 impl Hub {
     pub(super) fn new(simulator: &'static dyn Simulator, plan: &Plan, is_embedded: bool) -> Rc<Hub> {
+        Rc::new(Hub { is_embedded, ..Hub::on(Box::new(simulator), plan) })
+    }
+
+    pub(crate) fn of_cluster(cluster: Rc<dyn Cluster>, plan: &Plan) -> Rc<Hub> {
+        Rc::new(Hub { real: Some(cluster.clone()), ..Hub::on(Box::new(cluster as Rc<dyn Simulator>), plan) })
+    }
+
+    fn on(simulator: Box<dyn Deref<Target = dyn Simulator>>, plan: &Plan) -> Hub {
         // In the order in which `Machines` numbers the nodes.
         let mut hosts = vec![CONTROL_HOST.to_owned()];
         hosts.extend(plan.cluster.broker_ids().map(|id| format!("b{id}")));
@@ -67,11 +78,12 @@ impl Hub {
         hosts.extend([CONTROL_HOST; 2].map(str::to_owned));
         let outboxes = plan.workloads.iter().filter_map(Workload::outbox);
         hosts.extend((0..outboxes.count()).map(|n| format!("tribunal-outbox-{n}")));
-        Rc::new(Hub {
+        Hub {
             simulator,
+            real: None,
             hosts,
             kernel: RefCell::default(),
-            is_embedded,
+            is_embedded: false,
             guests: RefCell::default(),
             is_ending: Cell::new(false),
             generations: RefCell::default(),
@@ -79,7 +91,18 @@ impl Hub {
             origin: Cell::new(None),
             attempts: Cell::new(0),
             cuts: RefCell::default(),
-        })
+        }
+    }
+
+    pub(crate) fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        (0..self.hosts.len() as u32).map(NodeId)
+    }
+
+    /// The wall clock's time at the start of a run on real brokers.
+    pub(crate) fn epoch(&self) -> Option<Time> {
+        let now = self.real.as_ref()?.now();
+        self.origin.set(Some(now));
+        Some(Time(now.as_nanos() as u64))
     }
 
     pub(super) fn nodes_of(&self, host: &str) -> impl Iterator<Item = NodeId> {
@@ -113,7 +136,13 @@ impl Hub {
 
     /// Like `Kernel::run_until`, but the hosts take the steps.
     pub(crate) async fn run_until(&self, lent: &mut Lent, limit: Time) -> Ran {
-        self.apply_cuts(lent);
+        let faults = lent.take_faults();
+        match &self.real {
+            Some(real) => {
+                faults.into_iter().map(Order::Fault).chain([Order::Recheck]).for_each(|order| real.perform(order))
+            }
+            None => self.apply_cuts(lent),
+        }
         self.kernel.replace(lent.0.take());
         self.wakers.borrow().values().for_each(Waker::wake_by_ref);
         let mut alarm = Alarm::default();
@@ -121,7 +150,8 @@ impl Hub {
             let mut kernel = self.kernel.borrow_mut();
             let kernel = kernel.as_mut().expect("only the phases take the kernel");
             kernel.advance(self.now());
-            let ran = kernel.take_interruption().or((kernel.now() >= limit).then_some(Ran::Limit));
+            let affected = kernel.judge().requests.borrow().has_fresh().then_some(Ran::Interrupted);
+            let ran = kernel.take_interruption().or(affected).or((kernel.now() >= limit).then_some(Ran::Limit));
             if ran.is_none() {
                 alarm.wake_at(self, limit, cx);
             }

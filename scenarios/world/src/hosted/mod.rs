@@ -26,7 +26,7 @@ use tribunal_reports::{ReportError, RunFolder};
 pub use self::builder::Builder;
 pub use self::clients::{Admin, Client, Consumer, Producer, Reader};
 pub use self::embedded::{Checked, Failure, Kafka};
-use self::host::Host;
+pub(crate) use self::host::Host;
 pub(crate) use self::hub::{Hub, Lent};
 use crate::Extras;
 use crate::phases::Run;

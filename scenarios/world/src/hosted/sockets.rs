@@ -7,6 +7,7 @@ use std::task::{Context, Poll};
 
 use tribunal_common::lanes;
 use tribunal_contract::{ConnId, Event, Lane, NodeId, Span, Time};
+use tribunal_protocol::Message;
 use tribunal_sim::Command;
 
 use super::connection::Connection;
@@ -50,7 +51,10 @@ impl Sockets {
     pub(super) fn perform(&mut self, command: Command<Packet>, cx: &mut Context<'_>) -> bool {
         let (hub, node) = (self.hub.clone(), self.node);
         match command {
-            Command::Send(conn, Packet(message)) => {
+            Command::Send(conn, Packet(mut message)) => {
+                if let (Some(real), Message::Request { version, body }) = (&hub.real, &mut *message) {
+                    real.adapt(conn.acceptor, version, body);
+                }
                 self.open.get_mut(&conn).into_iter().for_each(|connection| connection.send(&message, cx));
                 return false;
             }

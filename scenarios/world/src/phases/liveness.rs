@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, Span};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_core::MetadataImage;
 use tribunal_language::{Group, SCHEMAS, Workload};
 use tribunal_model::{Progress, Property, Violation};
@@ -72,6 +72,7 @@ impl<'p> Run<'p> {
         if self.settle > Span::ZERO {
             self.settle_apps().await;
         }
+        self.await_brokers().await;
         self.find_made_topics();
         self.await_topics().await;
         let healed = self.kernel.now();
@@ -111,6 +112,8 @@ impl<'p> Run<'p> {
         let limit = healed + bound + FINAL_LIMIT + build::transfer_time(self.plan, stored).times(2);
         let mut asked: Option<Vec<i64>> = None;
         let mut lagging = None;
+        // Offsets that a real broker gave before the producers were done may be too low.
+        let mut undrained_at = healed;
         for turn in 1u64.. {
             let now = self.kernel.now();
             let step = now + STEP;
@@ -140,10 +143,15 @@ impl<'p> Run<'p> {
             let is_news = |targets: &Vec<i64>| {
                 asked.as_ref().is_none_or(|asked| targets.iter().zip(asked).any(|(now, then)| now < then))
             };
+            if !self.is_drained() {
+                undrained_at = now;
+            }
             if served
                 && self.is_drained()
-                && let Some(targets) =
-                    audited.iter().map(|&id| self.end_of(id, now >= committed_by)).collect::<Option<Vec<_>>>()
+                && let Some(targets) = audited
+                    .iter()
+                    .map(|&id| self.end_of(id, now >= committed_by, undrained_at))
+                    .collect::<Option<Vec<_>>>()
                 && is_news(&targets)
                 && {
                     lagging =
@@ -167,6 +175,9 @@ impl<'p> Run<'p> {
                 }
                 self.find_hanging_offsets();
                 self.audited = true;
+                break;
+            }
+            if self.find_stuck_stable_offset() {
                 break;
             }
             if now >= limit {
@@ -286,7 +297,10 @@ impl<'p> Run<'p> {
         let unclean =
             |name: &Str| self.plan.topics.iter().any(|topic| topic.name == name.as_ref() && topic.unclean_election);
         // Retention may have deleted the probe before the consumer found the leader.
-        let deleted = |id: TopicIdPartition| self.kernel.judge().invariants.truth().log_start(id) > 0;
+        let deleted = |id: TopicIdPartition| {
+            let reported = self.real().and_then(|real| Some(real.facts().borrow().offsets.get(&id)?.start));
+            reported.unwrap_or(self.kernel.judge().invariants.truth().log_start(id)) > 0
+        };
         // A broker that lags behind may have taken the probe for the deleted topic of the same name.
         let renewed = |id: TopicIdPartition| self.faults.renewed.contains(&id.topic);
         let again = build::all_partitions(self.plan).into_iter().filter(|(name, partition)| {
@@ -384,9 +398,11 @@ impl<'p> Run<'p> {
     ///
     /// A partition that is `overdue` commits nothing more. Its high watermark must only cover what earlier leaders may
     /// have committed, which a newly elected leader does not know at first (KIP-207).
-    fn end_of(&self, id: TopicIdPartition, overdue: bool) -> Option<i64> {
+    fn end_of(&self, id: TopicIdPartition, overdue: bool, since: Time) -> Option<i64> {
         let state = self.kernel.judge().partitions.get(&id).filter(|state| state.leader >= 0)?;
-        let Some(Node::Broker(broker)) = self.kernel.machine(NodeId(state.leader as u32)) else { return None };
+        let Some(Node::Broker(broker)) = self.kernel.machine(NodeId(state.leader as u32)) else {
+            return self.real_end(id, overdue, since);
+        };
         let partition = broker.replicas()?.get(id)?;
         let epoch_start = partition.leading()?.epoch_start;
         let end = if overdue { epoch_start } else { partition.log.end_offset() };

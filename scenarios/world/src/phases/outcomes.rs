@@ -6,6 +6,7 @@ use tribunal_model::{Promises, Property, PropertyKind};
 use tribunal_reports::{Outcome, PropertyRecord, thousands};
 
 use super::Run;
+use crate::real;
 use crate::run::{Violation, counts};
 
 impl Run<'_> {
@@ -15,8 +16,17 @@ impl Run<'_> {
         let mut seen = court.warm_up.clone();
         seen.add(&court.reached);
         let record = |&property: &Property| {
-            let (subject, cases) = property.cases(&seen);
-            let cases = if self.applies(property, promises) { cases } else { 0 };
+            let (mut subject, mut cases) = property.cases(&seen);
+            let by_cluster = self.real().and_then(|real| real.facts().borrow().checked.get(&property).copied());
+            if court.real.is_some() && !real::is_observed(subject) {
+                subject = match property {
+                    Property::HangingTransaction => ObsKind::TransactionBegun,
+                    Property::GroupStuck | Property::StaticMemberFenced => ObsKind::PartitionsAssigned,
+                    _ => ObsKind::RecordPolled,
+                };
+                cases = seen.count(subject);
+            }
+            let cases = by_cluster.map_or(if self.applies(property, promises) { cases } else { 0 }, |(cases, _)| cases);
             let own = || found.iter().filter(|violation| violation.property == property);
             let failing = own().find(|violation| counts(expect, property, violation.topic.as_deref()));
             let (outcome, detail) = match (failing, own().next(), self.why_off(property)) {
@@ -24,7 +34,13 @@ impl Run<'_> {
                 (_, Some(violation), rule) => {
                     (Outcome::Excused, format!("{}: {}", rule.unwrap_or("in `allow_on`"), violation.detail))
                 }
+                _ if court.real.is_some() && by_cluster.is_none() && !real::is_checked(property) => {
+                    (Outcome::NotChecked, "needs the brokers' internals".to_owned())
+                }
                 (.., Some(why)) => (Outcome::Off, why.to_owned()),
+                _ if let Some((_, what)) = by_cluster.filter(|_| cases > 0) => {
+                    (Outcome::Held, format!("{} × {what}", thousands(cases)))
+                }
                 _ if !self.audited && matches!(property.kind(), PropertyKind::Validation | PropertyKind::Liveness) => {
                     (Outcome::NotExercised, "the run did not finish its final reads".to_owned())
                 }
@@ -48,7 +64,9 @@ impl Run<'_> {
             _ if expect.allow.contains(&property) => "in `allow`",
             _ if !counts(expect, property, None) => "not in `never` or `also_never`",
             Property::RefinesKip320 if court.refinement.is_none() => "needs --check-refinement",
-            _ if property.kind() == PropertyKind::Service && court.service.is_none() => "the test's faults are unknown",
+            _ if property.kind() == PropertyKind::Service && self.embedded().is_some() => {
+                "the test's faults are unknown"
+            }
             _ => return None,
         })
     }
@@ -63,7 +81,11 @@ impl Run<'_> {
         let mut listeners = crate::court::listeners(plan).into_iter();
         match property {
             Property::AbortedRead => seen(ObsKind::RecordFailed) || seen(ObsKind::TransactionAborted),
-            Property::AtMost => !plan.expect.at_most.is_empty(),
+            Property::AtMost => plan
+                .expect
+                .at_most
+                .iter()
+                .any(|bound| self.real().is_none() || bound.event.is_some_and(real::is_observed)),
             Property::AttemptsBounded | Property::DeadLetterIntact | Property::RetryDelayed => listeners.len() > 0,
             Property::DeletedKeyReturns => !promises.compacted.is_empty(),
             Property::Duplicate | Property::SequencesContiguous => !promises.idempotent.is_empty(),

@@ -70,7 +70,8 @@ impl Run<'_> {
         court.finish_watches(now);
         violations.append(&mut court.violations);
         violations.extend(court.invariants.finish());
-        let judgement = court.history.judge(&promises, &self.names, Some(court.invariants.truth()));
+        let truth = court.real.is_none().then_some(court.invariants.truth());
+        let judgement = court.history.judge(&promises, &self.names, truth);
         // What a client wrote to a topic, and read from it, ends with the topic. So does a leader's memory of the sequence
         // numbers: what was in flight then may reach the new topic in any order.
         let renewed = &self.faults.renewed;
@@ -81,9 +82,8 @@ impl Run<'_> {
             })
         };
         violations.extend(judgement.violations.into_iter().filter(|violation| !is_void(violation)));
-        let truth = Some(court.invariants.truth());
         violations.extend(court.groups.finish(now, self.audited && !self.is_stuck, &self.names, truth));
-        let caught_up = truth.filter(|_| self.audited && !self.is_stuck);
+        let caught_up = (self.audited && !self.is_stuck).then_some(court.invariants.truth());
         let mut skipped =
             caught_up.map_or(Vec::new(), |truth| court.deliveries.skipped(now, &court.groups, &self.names, truth));
         if self.plan.expect.names(Property::GroupSkipped) {
@@ -115,6 +115,7 @@ impl Run<'_> {
             violations.retain(|violation| on_the_way.contains(&violation.property.kind()));
         }
         violations.extend(self.kernel.judge().counts.exceeded(now));
+        notes.extend(self.real_notes(&violations));
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
         let mut told: Vec<Violation> =
             violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
@@ -128,7 +129,9 @@ impl Run<'_> {
             violation.node = violation.node.map(|node| clients.process(node));
             violation.cause.iter_mut().for_each(|step| step.node = clients.process(step.node));
         }
-        if !self.has_spilled {
+        if self.real().is_some() {
+            // A causal chain needs the brokers' own events.
+        } else if !self.has_spilled {
             Observations::new(&self.kernel, &self.names, self.zero).explain(&violations, &seen_at, &mut told);
         } else if !told.is_empty() && self.kernel.stats().events > MAX_EXPLAINED {
             notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));

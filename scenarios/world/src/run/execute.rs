@@ -25,6 +25,11 @@ pub trait World: Sync {
     /// # Errors
     /// If writing into the folder fails.
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError>;
+
+    /// Whether its brokers are real processes. A run then takes wall-clock time, and another process may get another result.
+    fn is_real(&self) -> bool {
+        false
+    }
 }
 
 /// A world that checks every step of the replicas against the abstract model of replication.

@@ -6,3 +6,4 @@ mod expectations;
 mod names;
 mod notes;
 mod rare_paths;
+mod requests;

@@ -321,7 +321,7 @@ macro_rules! throttled {
         }
 
         /// Asks the client to be quiet for a time in milliseconds.
-        pub(crate) fn throttle(body: &mut ResponseBody, millis: i32) {
+        pub fn throttle(body: &mut ResponseBody, millis: i32) {
             match body {
                 $(ResponseBody::$api(response) => response.throttle_time_ms = millis,)*
                 _ => {}

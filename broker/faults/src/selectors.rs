@@ -93,16 +93,26 @@ selector! {
     }
 }
 
+/// The first 32 topics of a request, and its first 32 groups and transactional ids. `name` gives the names of topics.
+pub fn subjects(body: &RequestBody, name: &dyn Fn(Uuid) -> Option<Str>) -> (Vec<String>, Vec<String>) {
+    const MOST: usize = 32;
+    let topics = partitions(body).into_iter().chain(whole_topics(body));
+    let topics = topics.filter_map(|(topic, id, _)| if topic.is_empty() { name(id) } else { Some(topic) });
+    let groups = groups(body).into_iter().filter(|group| !group.is_empty());
+    (topics.take(MOST).map(String::from).collect(), groups.take(MOST).map(Str::to_string).collect())
+}
+
 /// The partitions of the fetch session on a connection. Its requests name only those that have changed (KIP-227).
 #[derive(Debug, Default)]
-pub(super) struct Session(BTreeSet<(Str, Uuid, i32)>);
+pub struct Session(BTreeSet<(Str, Uuid, i32)>);
 
 impl Session {
     /// These bound the memory of a connection: the number of partitions, and Kafka's longest name of a topic.
     const PARTITIONS: usize = 4_096;
     const NAME: usize = 249;
 
-    pub(super) fn note(&mut self, fetch: &FetchRequest) {
+    /// Follows a fetch of the connection.
+    pub fn note(&mut self, fetch: &FetchRequest) {
         if fetch.session_epoch <= 0 {
             self.0.clear();
         }
@@ -118,7 +128,7 @@ impl Session {
     }
 
     /// A request that names all partitions of the session, if `body` is one that need not.
-    pub(super) fn in_full(&self, body: &RequestBody) -> Option<RequestBody> {
+    pub fn in_full(&self, body: &RequestBody) -> Option<RequestBody> {
         let RequestBody::Fetch(fetch) = body else { return None };
         if fetch.session_epoch <= 0 {
             return None;

@@ -31,7 +31,7 @@ macro_rules! partial {
         }
 
         /// Puts the results of `errors` in the place of the broker's own.
-        pub(crate) fn merge(response: &mut ResponseBody, errors: ResponseBody) {
+        pub fn merge(response: &mut ResponseBody, errors: ResponseBody) {
             match (response, errors) {
                 $((ResponseBody::$Api(response), ResponseBody::$Api(errors)) => {
                     for failed in errors.$results {

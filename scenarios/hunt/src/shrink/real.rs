@@ -1,0 +1,39 @@
+//! Shrinking on real brokers. A run takes many seconds, so only large parts are tried, each once.
+
+use tribunal_contract::Span;
+use tribunal_language::Workload;
+use tribunal_world::run::RunError;
+
+use super::Search;
+
+/// The limit on the number of runs.
+const MAX_RUNS: u64 = 30;
+
+pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
+    search.max_runs = search.max_runs.min(MAX_RUNS);
+    let mut chunk = search.best.faults.len().div_ceil(2);
+    while chunk > 0 {
+        for start in (0..search.best.faults.len()).step_by(chunk).rev() {
+            search.change(|plan| drop(plan.faults.drain(start..plan.faults.len().min(start + chunk))))?;
+        }
+        chunk /= 2;
+    }
+    for index in (0..search.best.workloads.len()).rev() {
+        let is_producer = |workload: &&Workload| matches!(workload, Workload::Producer(_));
+        let producers = search.best.workloads.iter().filter(is_producer).count();
+        if search.best.workloads.get(index).is_some_and(|workload| producers > 1 || !is_producer(&workload)) {
+            search.change(|plan| drop(plan.workloads.remove(index)))?;
+        }
+    }
+    let halve = |plan: &mut tribunal_language::plan::Plan| {
+        plan.duration = Span::from_millis(plan.duration.as_millis() / 2);
+        for workload in &mut plan.workloads {
+            if let Workload::Producer(producer) = workload {
+                producer.lasts =
+                    producer.lasts.map(|lasts| lasts.min(plan.duration - producer.start.min(plan.duration)));
+            }
+        }
+    };
+    while search.best.duration > Span::from_secs(4) && search.change(halve)? {}
+    Ok(())
+}

@@ -1,0 +1,179 @@
+//! The kinds of real brokers, and the commands that start them.
+
+use std::path::Path;
+use std::process::Command;
+
+use serde::{Deserialize, Serialize};
+use tribunal_common::{Bug, FlushPolicy};
+use tribunal_language::plan::Plan;
+use tribunal_language::{Action, DiskLoss, Power, Protocol, Stop, Workload};
+use tribunal_server::ClusterConfig;
+
+use super::adapter::Adapter;
+use super::cluster::Cluster;
+use super::kafka::{CLUSTER_ID, Release};
+use super::node::{Listener, Node};
+use super::settings;
+
+/// The number of broker processes that one run may have.
+const MAX_BROKERS: u32 = 9;
+
+/// The brokers that `--world` names.
+#[derive(Clone, Debug)]
+pub struct Brokers {
+    name: String,
+    pub(super) kind: Kind,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum Kind {
+    Processes,
+    /// A release, and the one that a rolling restart upgrades to.
+    Kafka(Release, Option<Release>),
+    Adapter(Adapter),
+}
+
+/// What one of our brokers in a child process cannot be told by Kafka's settings. Parent and child are the same build.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ChildConfig {
+    controllers: usize,
+    transaction_version: i16,
+    flushes: bool,
+    bugs: Vec<String>,
+}
+
+impl ChildConfig {
+    /// Adds it to the child's configuration.
+    pub fn apply(&self, config: &mut ClusterConfig) {
+        config.controllers = Some(self.controllers);
+        let settings = &mut config.settings;
+        settings.transactions.version = self.transaction_version;
+        settings.log.flush = if self.flushes { FlushPolicy::EveryWrite } else { settings.log.flush };
+        settings.bugs =
+            self.bugs.iter().filter_map(|id| Bug::from_id(id)).fold(settings.bugs, |bugs, bug| bugs.with(bug));
+    }
+}
+
+impl Brokers {
+    /// Reads a value of `--world`. `homes` are installations of Kafka. `None` if the name is not one of real brokers.
+    ///
+    /// # Errors
+    /// If the version, an installation or the adapter file is wrong.
+    pub fn named(name: &str, homes: &[impl AsRef<Path>]) -> Result<Option<Brokers>, String> {
+        let installed = homes.iter().map(|home| Release::at(home.as_ref())).collect::<Result<Vec<_>, _>>()?;
+        let release = |version: &str| match installed.iter().find(|release| release.version == version) {
+            Some(release) => Ok(release.clone()),
+            None => Release::of(version),
+        };
+        let (kind, versions) = match (name, name.split_once(':'), &installed[..]) {
+            ("processes", ..) => (Some(Kind::Processes), ""),
+            ("kafka", _, [only]) => return Brokers::named(&format!("kafka:{}", only.version), homes),
+            ("kafka", ..) => return Err("name a release, such as --world kafka:4.1.1, or give --kafka-home".to_owned()),
+            (_, Some(("kafka", versions)), _) => match versions.split_once("..") {
+                Some((old, new)) => (Some(Kind::Kafka(release(old)?, Some(release(new)?))), versions),
+                None => (Some(Kind::Kafka(release(versions)?, None)), versions),
+            },
+            (_, Some(("adapter", file)), _) => (Some(Kind::Adapter(Adapter::load(Path::new(file))?)), ""),
+            _ => (None, ""),
+        };
+        match installed.iter().find(|release| versions.split("..").all(|version| version != release.version)) {
+            Some(Release { version, .. }) => {
+                Err(format!("--kafka-home has Kafka {version}: give --world kafka:{version}"))
+            }
+            None => Ok(kind.map(|kind| Brokers { name: name.to_owned(), kind })),
+        }
+    }
+
+    /// The value of `--world`.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Whether they are our own, in which bugs can be planted.
+    pub fn are_ours(&self) -> bool {
+        matches!(self.kind, Kind::Processes)
+    }
+
+    /// Checks for Java and downloads Kafka, if they are needed.
+    ///
+    /// # Errors
+    /// What is missing, and what to do.
+    pub fn install(&self) -> Result<(), String> {
+        let Kind::Kafka(first, second) = &self.kind else { return Ok(()) };
+        [first].into_iter().chain(second).try_for_each(Release::install)
+    }
+
+    /// The place and the reason, if these brokers cannot run a plan.
+    pub fn refusal(&self, plan: &Plan) -> Option<(String, String)> {
+        let most =
+            if let Kind::Adapter(adapter) = &self.kind { adapter.max_brokers.min(MAX_BROKERS) } else { MAX_BROKERS };
+        let size = (plan.cluster.brokers > most).then(|| (format!("`brokers` above {most}"), 0));
+        let is_new =
+            |workload: &Workload| matches!(workload, Workload::Group(group) if group.protocol != Protocol::Classic);
+        let needs_files = |action: &Action| match action {
+            Action::Crash { what, .. } => {
+                !what.broker.is_client() && (what.power == Power::Lost || what.disk != DiskLoss::Kept)
+            }
+            Action::RestartLoop(restart) => restart.stop == Stop::PowerLoss,
+            Action::RollingRestart(restart) => restart.stop == Stop::PowerLoss,
+            _ => false,
+        };
+        let own = match &self.kind {
+            Kind::Kafka(release, _) if release.number < (4, 0) && plan.workloads.iter().any(is_new) => {
+                Some(("the consumer group protocol".to_owned(), 0))
+            }
+            Kind::Adapter(adapter) if !adapter.kafka_log_format => plan
+                .faults
+                .iter()
+                .find(|fault| needs_files(&fault.action))
+                .map(|fault| ("a loss of data on disk".to_owned(), fault.line)),
+            _ => None,
+        };
+        let (what, line) = tribunal_world::real::unsupported(plan).or(size).or(own)?;
+        let place = if line > 0 { format!("{}:{line}", plan.path) } else { plan.path.clone() };
+        Some((place, format!("{what} is not supported in {}: remove it, or use --world sim", self.name)))
+    }
+}
+
+impl Cluster {
+    /// The release that a broker has if it starts now.
+    pub(super) fn release(&self) -> Option<&Release> {
+        let Kind::Kafka(first, second) = &self.brokers.kind else { return None };
+        Some(second.as_ref().filter(|_| self.is_upgrading.get()).unwrap_or(first))
+    }
+
+    /// Writes a broker's configuration, and returns the command that starts it.
+    pub(super) fn command(&self, node: &Node) -> Result<Command, String> {
+        if let Some(release) = self.release() {
+            return release.command(self, node);
+        }
+        if let Kind::Adapter(adapter) = &self.brokers.kind {
+            return adapter.command(self, node);
+        }
+        let cluster = &self.plan.cluster;
+        let child = ChildConfig {
+            controllers: cluster.controllers as usize,
+            transaction_version: cluster.transaction_version as i16,
+            flushes: cluster.flush == FlushPolicy::EveryWrite,
+            bugs: self.bugs.iter().map(|bug| bug.id().to_owned()).collect(),
+        };
+        let peers = self.nodes.iter().map(|peer| {
+            let address = if peer.id == node.id { peer.own(Listener::Client) } else { peer.proxy(Listener::Peer) };
+            format!("{}@{address}", peer.id.0)
+        });
+        let mut command =
+            Command::new(std::env::current_exe().map_err(|error| format!("this program's path: {error}"))?);
+        command.args(["serve", "--log", "info", "--cluster-id", CLUSTER_ID, "--node-id", &node.id.0.to_string()]);
+        command.args([
+            "--peers",
+            &peers.collect::<Vec<_>>().join(","),
+            "--advertised",
+            &node.proxy(Listener::Client).to_string(),
+        ]);
+        command
+            .args(["--child", &serde_json::to_string(&child).expect("it has plain values"), "--data"])
+            .arg(node.data());
+        command.arg("--config-file").arg(node.write_config(&settings::properties(self, node, Vec::new()))?);
+        Ok(command)
+    }
+}

@@ -1,0 +1,379 @@
+//! The processes of one run, and the orders that it gives them.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::process::Stdio;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use std::{fs, io};
+
+use rustix::process::Signal;
+use tempfile::TempDir;
+use tokio::net::TcpStream;
+use tokio::sync::Notify;
+use tokio::task::{LocalSet, spawn_local};
+use tribunal_common::{Bug, Obs};
+use tribunal_contract::NodeId;
+use tribunal_language::plan::Plan;
+use tribunal_model::Property;
+use tribunal_protocol::messages::create_topics_request::CreatableReplicaAssignment;
+use tribunal_protocol::{RequestBody, Str, Uuid};
+use tribunal_reports::REAL_BROKERS;
+use tribunal_server::faults::RequestLog;
+use tribunal_sim::Fault;
+use tribunal_world::hosted::{self, Local, Simulator, Socket};
+use tribunal_world::real::{self, Facts, News, Order};
+use tribunal_world::requests::Armed;
+use tribunal_world::run::{How, Trial};
+
+use super::brokers::{Brokers, Kind};
+use super::links::Links;
+use super::monitor::View;
+use super::node::{Listener, Node, Running};
+use super::{at, settings};
+use crate::process::{Process, Watchdog, scratch};
+
+/// The time for a broker's first start.
+pub(super) const READY_WITHIN: Duration = Duration::from_secs(120);
+/// A controlled shutdown that takes longer ends with SIGKILL. Without a quorum Kafka would wait for five minutes.
+const STOPS_WITHIN: Duration = Duration::from_secs(30);
+pub(super) const TICK: Duration = Duration::from_millis(25);
+
+/// What a cluster has for a user's program.
+#[derive(Default)]
+pub(super) struct Program {
+    /// `NAME=VALUE`.
+    pub(super) settings: Vec<String>,
+    /// The first broker's port, or 0.
+    pub(super) port: u16,
+    pub(super) log: Arc<RequestLog>,
+}
+
+pub(super) struct Cluster {
+    pub(super) brokers: Brokers,
+    pub(super) plan: Plan,
+    pub(super) bugs: Vec<Bug>,
+    pub(super) program: Option<Program>,
+    pub(super) nodes: Vec<Node>,
+    pub(super) facts: RefCell<Facts>,
+    pub(super) view: RefCell<View>,
+    pub(super) links: RefCell<Links>,
+    pub(super) armed: Rc<RefCell<Armed>>,
+    /// Wakes the connections that wait for a link or a release.
+    pub(super) changed: Notify,
+    pub(super) is_upgrading: Cell<bool>,
+    /// The reason that the run cannot go on. It says nothing about the brokers' guarantees.
+    failure: RefCell<Option<String>>,
+    placement: BTreeMap<(Str, i32), Vec<i32>>,
+    /// One moment by the monotonic clock, and as the time since the Unix epoch.
+    origin: (Instant, Duration),
+    /// It is removed after the processes have ended.
+    _folder: (TempDir, Watchdog),
+}
+
+/// Runs a cluster's tasks on this thread until `main` ends.
+pub(super) fn block_on<T>(main: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    LocalSet::new().block_on(&runtime.map_err(|error| format!("cannot start: {error}"))?, main)
+}
+
+impl Cluster {
+    /// Opens the ports. The run starts the processes.
+    pub(super) fn new(
+        brokers: &Brokers,
+        plan: &Plan,
+        bugs: &[Bug],
+        program: Option<Program>,
+    ) -> Result<Rc<Cluster>, String> {
+        let (folder, watchdog) = scratch()?;
+        let first = program.as_ref().map_or(0, |program| program.port);
+        let port = |id: u32| if first == 0 { 0 } else { first.saturating_add(id as u16 - 1) };
+        let nodes = plan.cluster.broker_ids().map(|id| Node::new(id, folder.path(), port(id), brokers.are_ours()));
+        let notes = vec![format!("{REAL_BROKERS}{}", brokers.name())];
+        let places = !matches!(brokers.kind, Kind::Adapter(_)) && !plan.topics.is_empty();
+        let cluster = Rc::new(Cluster {
+            brokers: brokers.clone(),
+            plan: plan.clone(),
+            bugs: bugs.to_vec(),
+            nodes: nodes.collect::<Result<_, _>>()?,
+            facts: RefCell::new(Facts { notes, program_ended: program.as_ref().map(|_| false), ..Facts::default() }),
+            program,
+            view: RefCell::default(),
+            links: RefCell::new(Links::new(&plan.cluster)),
+            armed: Rc::default(),
+            changed: Notify::new(),
+            is_upgrading: Cell::new(false),
+            failure: RefCell::default(),
+            placement: if places { real::placement(plan) } else { BTreeMap::new() },
+            origin: (Instant::now(), Duration::from_nanos(tribunal_host::wall_clock().0)),
+            _folder: (folder, watchdog),
+        });
+        for node in &cluster.nodes {
+            cluster.monitor(node.id);
+            for listener in Listener::ALL {
+                spawn_local(cluster.clone().accept(node.id, listener));
+            }
+        }
+        Ok(cluster)
+    }
+
+    /// Runs the plan.
+    pub(super) async fn run(self: &Rc<Self>, how: &How<'_>) -> Result<Trial, String> {
+        let trial = tokio::select! {
+            // The run polls every client's sockets, and tokio's budget would starve the last ones.
+            trial = tokio::task::unconstrained(real::run(self.clone(), &self.plan, how)) => trial.map_err(|error| error.to_string())?,
+            why = self.supervise() => return Err(why),
+        };
+        if self.facts.borrow().names.is_none() {
+            let why = trial.violations.first().map_or("the cluster is not up", |violation| &violation.detail);
+            return Err(format!("{why}; see broker 1{}", self.nodes[0].last_words()));
+        }
+        for (folder, node) in how.folder.iter().flat_map(|folder| self.nodes.iter().map(move |node| (folder, node))) {
+            let log = fs::read(node.log()).unwrap_or_default();
+            folder.write_bytes(&format!("broker-{}.log", node.id.0), &log).map_err(|error| error.to_string())?;
+        }
+        Ok(trial)
+    }
+
+    /// Notices processes that end or never get ready. Returns the reason if the run cannot go on.
+    async fn supervise(&self) -> String {
+        let within = if let Kind::Adapter(adapter) = &self.brokers.kind { adapter.ready_within } else { READY_WITHIN };
+        loop {
+            tokio::time::sleep(TICK).await;
+            let is_open = self.facts.borrow().names.is_some();
+            for node in &self.nodes {
+                let (id, mut slot) = (node.id.0, node.running.borrow_mut());
+                let Some(running) = slot.as_mut() else { continue };
+                match running.process.ended() {
+                    Some(status) if !is_open => {
+                        return format!("broker {id} ended before it was ready ({status}){}", node.last_words());
+                    }
+                    Some(status) if running.stopping.is_none() => {
+                        let detail = format!("b{id} has ended by itself ({status}){}", node.last_words());
+                        self.facts.borrow_mut().findings.push((Property::NoNeedlessStop, None, detail));
+                    }
+                    Some(_) => {}
+                    None if running.stopping.is_some_and(|since| since.elapsed() > STOPS_WITHIN) => {
+                        self.facts
+                            .borrow_mut()
+                            .notes
+                            .push(format!("b{id} did not shut down within {STOPS_WITHIN:?} and was killed"));
+                    }
+                    None if !is_open
+                        && running.started.elapsed() > within
+                        && !self.facts.borrow().serving.contains(&node.id) =>
+                    {
+                        return format!("broker {id} is not ready after {within:?}{}", node.last_words());
+                    }
+                    None => continue,
+                }
+                drop(slot);
+                self.kill(node);
+                self.tell(node.id, News::Exited);
+            }
+            if let Some(why) = self.failure.take() {
+                return why;
+            }
+        }
+    }
+
+    pub(super) fn fail(&self, why: String) {
+        self.failure.borrow_mut().get_or_insert(why);
+    }
+
+    /// The broker with this id. `None` for a client.
+    pub(super) fn node(&self, id: NodeId) -> Option<&Node> {
+        self.nodes.get(id.index().checked_sub(1)?)
+    }
+
+    /// `controller.quorum.voters`, through the proxy.
+    pub(super) fn voters(&self) -> String {
+        let voters = self.nodes.iter().take(self.plan.cluster.controllers as usize);
+        voters.map(|node| format!("{}@{}", node.id.0, node.proxy(Listener::Controller))).collect::<Vec<_>>().join(",")
+    }
+
+    pub(super) fn topic_name(&self, id: Uuid) -> Option<Str> {
+        self.facts.borrow().topics.iter().find(|(_, known)| **known == id).map(|(name, _)| name.clone())
+    }
+
+    pub(super) fn observe(&self, node: NodeId, obs: Obs) {
+        self.tell(node, News::Observed(Box::new(obs)));
+    }
+
+    fn tell(&self, node: NodeId, news: News) {
+        self.facts.borrow_mut().news.entry(node).or_default().push(news);
+        self.wake();
+    }
+
+    pub(super) fn wake(&self) {
+        self.facts.borrow().waker.iter().for_each(std::task::Waker::wake_by_ref);
+    }
+
+    /// Counts cases of a property that the cluster checks itself.
+    pub(super) fn count(&self, property: Property, cases: u64, what: &'static str) {
+        self.facts.borrow_mut().checked.entry(property).or_insert((0, what)).0 += cases;
+    }
+
+    fn start(&self, node: &Node) -> Result<(), String> {
+        self.kill(node);
+        let (mut command, path) = (self.command(node)?, node.log());
+        let log = fs::File::options().create(true).append(true).open(&path).map_err(at(&path))?;
+        let log_start = log.metadata().map_err(at(&path))?.len();
+        command.stdin(Stdio::null()).stdout(log.try_clone().map_err(at(&path))?).stderr(log);
+        node.note_synced();
+        let spawned = Process::spawn(&mut command).and_then(|process| Ok((Watchdog::of_process(&process)?, process)));
+        let (_watchdog, process) =
+            spawned.map_err(|error| format!("cannot run {}: {error}", command.get_program().display()))?;
+        let min_segment = match self.release().map(|release| release.number) {
+            Some(number) if number >= (4, 1) => None,
+            Some((3, _)) => Some(14),
+            _ => (!self.brokers.are_ours()).then_some(settings::MIN_SEGMENT),
+        };
+        node.running.replace(Some(Running {
+            _watchdog,
+            process,
+            started: Instant::now(),
+            log_start,
+            stopping: None,
+            min_segment,
+        }));
+        if let Kind::Kafka(_, Some(new)) = &self.brokers.kind
+            && self.is_upgrading.get()
+        {
+            self.facts.borrow_mut().notes.push(format!("b{} restarted on Kafka {}", node.id.0, new.version));
+        }
+        self.count(Property::NoNeedlessStop, 1, "process");
+        Ok(())
+    }
+
+    fn kill(&self, node: &Node) {
+        node.running.take();
+        self.facts.borrow_mut().serving.remove(&node.id);
+    }
+
+    fn signal(&self, node: &Node, signal: Signal) {
+        let Some(running) = &mut *node.running.borrow_mut() else { return };
+        running.process.signal(signal);
+        if signal == Signal::TERM {
+            running.stopping.get_or_insert_with(Instant::now);
+            self.facts.borrow_mut().serving.remove(&node.id);
+        }
+    }
+
+    fn obey(&self, order: Order) -> Result<(), String> {
+        match order {
+            Order::Start(id) if let Some(node) = self.node(id) => self.start(node)?,
+            Order::ShutDown(id) if let Some(node) = self.node(id) => self.signal(node, Signal::TERM),
+            Order::Send(id, version, body) if let Some(node) = self.node(id) => {
+                spawn_local(crate::handle::request(node.own(Listener::Client), version, *body));
+            }
+            Order::Start(_) | Order::ShutDown(_) | Order::Send(..) => {}
+            Order::Upgrade => self.is_upgrading.set(true),
+            Order::Recheck => self.changed.notify_waiters(),
+            Order::Examine => {
+                let running: Vec<&Node> = self.nodes.iter().filter(|node| node.started().is_some()).collect();
+                running.iter().for_each(|node| self.kill(node));
+                self.compare_logs(&running)?;
+            }
+            Order::Fault(fault) => match fault {
+                Fault::Crash { node } if let Some(node) = self.node(node) => self.kill(node),
+                Fault::Pause { node } if let Some(node) = self.node(node) => self.signal(node, Signal::STOP),
+                Fault::Resume { node } if let Some(node) = self.node(node) => self.signal(node, Signal::CONT),
+                Fault::PowerLoss { node } if let Some(node) = self.node(node) => {
+                    self.kill(node);
+                    node.lose_tails(&self.plan).map_err(at(&node.data()))?;
+                }
+                Fault::DiskWipe { node, .. } if let Some(node) = self.node(node) => {
+                    node.wipe().map_err(at(&node.data()))?
+                }
+                fault => self.links.borrow_mut().apply(fault),
+            },
+        }
+        Ok(())
+    }
+}
+
+impl real::Cluster for Cluster {
+    fn perform(&self, order: Order) {
+        self.obey(order).unwrap_or_else(|why| self.fail(why));
+    }
+
+    fn facts(&self) -> &RefCell<Facts> {
+        &self.facts
+    }
+
+    fn requests(&self) -> Rc<RefCell<Armed>> {
+        self.armed.clone()
+    }
+
+    fn adapt(&self, broker: NodeId, version: &mut i16, body: &mut RequestBody) {
+        let Some(node) = self.node(broker) else { return };
+        match node.versions.borrow().as_ref().map_or(Ok(*version), |versions| versions.choose(body.api_key(), *version))
+        {
+            Ok(chosen) => *version = chosen,
+            Err(why) => self.fail(why),
+        }
+        let RequestBody::CreateTopics(request) = body else { return };
+        let least = node.running.borrow().as_ref().and_then(|running| running.min_segment);
+        for topic in &mut request.topics {
+            for (config, least) in
+                topic.configs.iter_mut().filter(|config| config.name == *"internal.segment.bytes").zip(least)
+            {
+                let bytes = config.value.as_ref().and_then(|value| value.parse().ok()).unwrap_or(least).max(least);
+                (config.name, config.value) = ("segment.bytes".into(), Some(bytes.to_string().into()));
+            }
+            let placed = (0..topic.num_partitions).map(|partition_index| {
+                let broker_ids = self.placement.get(&(topic.name.clone(), partition_index))?.clone();
+                Some(CreatableReplicaAssignment { partition_index, broker_ids })
+            });
+            if let Some(placed) = placed.collect::<Option<_>>().filter(|_| self.facts.borrow().names.is_none()) {
+                (topic.assignments, topic.num_partitions, topic.replication_factor) = (placed, -1, -1);
+            }
+        }
+    }
+}
+
+impl Simulator for Cluster {
+    fn name(&self) -> &'static str {
+        "a real cluster"
+    }
+
+    fn now(&self) -> Duration {
+        self.origin.1 + self.origin.0.elapsed()
+    }
+
+    fn sleep(&self, duration: Duration) -> Local<()> {
+        Box::pin(tokio::time::sleep(duration))
+    }
+
+    /// Nobody calls the kernel's nodes.
+    fn listen(&self) -> Local<io::Result<hosted::Listener>> {
+        Box::pin(std::future::pending())
+    }
+
+    fn connect(&self, host: String) -> Local<io::Result<Box<dyn Socket>>> {
+        let node = host.strip_prefix('b').and_then(|id| self.node(NodeId(id.parse().ok()?)));
+        let address = node
+            .filter(|node| node.started().is_some() && node.versions.borrow().is_some())
+            .map(|node| node.proxy(Listener::Client));
+        Box::pin(async move {
+            let Some(address) = address else {
+                // The admin connects again at once.
+                tokio::time::sleep(TICK).await;
+                return Err(io::ErrorKind::ConnectionRefused.into());
+            };
+            let stream = TcpStream::connect(address).await?;
+            stream.set_nodelay(true)?;
+            Ok(Box::new(stream) as Box<dyn Socket>)
+        })
+    }
+
+    fn set_cut(&self, _: &str, _: &str, _: bool) {
+        unreachable!("cuts arrive as orders")
+    }
+
+    fn loses_bytes(&self) -> bool {
+        false
+    }
+}

@@ -1,0 +1,140 @@
+//! The observations that requests and responses show.
+
+use tribunal_common::{BatchMark, ClientObs, METADATA_LOG, Obs, TopicIdPartition};
+use tribunal_contract::NodeId;
+use tribunal_protocol::messages::{ProduceRequest, ProduceResponse};
+use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody, Str, Uuid};
+use tribunal_records::BatchHeader;
+
+use super::cluster::Cluster;
+
+/// The number of a program's acknowledged batches that are looked for in the logs.
+const MAX_ACKNOWLEDGED: usize = 1_000_000;
+
+impl Cluster {
+    fn partition(&self, name: &Str, id: Uuid, partition: i32) -> Option<TopicIdPartition> {
+        let topic = if name.is_empty() { id } else { *self.facts.borrow().topics.get(name)? };
+        Some(TopicIdPartition { topic, partition })
+    }
+
+    pub(super) fn see_request(&self, sender: NodeId, body: &RequestBody) {
+        match body {
+            RequestBody::InitProducerId(request) => {
+                self.facts.borrow_mut().transactional.extend(request.transactional_id.clone())
+            }
+            // A follower fetches from its log end.
+            RequestBody::Fetch(fetch) if self.node(sender).is_some() => {
+                for (topic, one) in
+                    fetch.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+                {
+                    if let Some(id) =
+                        self.partition(&topic.topic, topic.topic_id, one.partition).filter(|id| *id != METADATA_LOG)
+                    {
+                        self.see_end(sender, id, one.fetch_offset, true);
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Notes that a replica's log ends at `end` if that `is_exact`, and otherwise not before it.
+    pub(super) fn see_end(&self, node: NodeId, log: TopicIdPartition, end: i64, is_exact: bool) {
+        let view = &mut *self.view.borrow_mut();
+        let (epoch, known) = (
+            view.partitions.get(&log).map_or(-1, |state| state.leader_epoch),
+            view.ends.entry((log, node)).or_default(),
+        );
+        if end > *known {
+            let batch = BatchMark { base: std::mem::replace(known, end), last: end - 1, epoch, crc: 0 };
+            self.observe(node, Obs::Appended { log, batch, sequence: None });
+        } else if end < *known && is_exact {
+            *known = end;
+            self.observe(node, Obs::Truncated { log, end });
+        }
+    }
+
+    /// `is_foreign` says whether the request is from a user's program.
+    pub(super) fn see_response(
+        &self,
+        broker: NodeId,
+        is_foreign: bool,
+        request: &RequestBody,
+        response: &ResponseBody,
+    ) {
+        let mut is_ok = true;
+        response.for_each_error(&mut |_| is_ok = false);
+        match (request, response) {
+            (RequestBody::Produce(request), ResponseBody::Produce(response)) => {
+                self.see_produce(broker, is_foreign, request, response)
+            }
+            (RequestBody::OffsetCommit(commit), _) if is_ok => {
+                for (topic, one) in
+                    commit.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+                {
+                    let committed = Obs::OffsetCommitted {
+                        group: commit.group_id.clone(),
+                        topic: self.topic_name(topic.topic_id).unwrap_or_else(|| topic.name.clone()),
+                        partition: one.partition_index,
+                        offset: one.committed_offset,
+                        generation: commit.generation_id_or_member_epoch,
+                        member: commit.member_id.clone(),
+                        end: -1,
+                    };
+                    self.observe(broker, committed);
+                }
+            }
+            (RequestBody::TxnOffsetCommit(commit), _) if is_ok => {
+                for (topic, one) in
+                    commit.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+                {
+                    let (group, topic, producer_id) = (commit.group_id.clone(), topic.name.clone(), commit.producer_id);
+                    let (partition, offset) = (one.partition_index, one.committed_offset);
+                    self.observe(broker, Obs::TransactionalOffset { group, topic, partition, offset, producer_id });
+                }
+            }
+            (_, ResponseBody::CreateTopics(response)) if !is_foreign => {
+                for topic in response.topics.iter().filter(|topic| topic.error_code == ErrorCode::InvalidConfig.code())
+                {
+                    let why = topic.error_message.as_deref().unwrap_or("INVALID_CONFIG");
+                    self.fail(format!("the brokers refuse the settings of topic {}: {why}", topic.name));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn see_produce(&self, broker: NodeId, is_foreign: bool, request: &ProduceRequest, response: &ProduceResponse) {
+        for (topic, result) in
+            response.responses.iter().flat_map(|topic| topic.partition_responses.iter().map(move |one| (topic, one)))
+        {
+            let sent =
+                request.topic_data.iter().filter(|sent| (&sent.name, sent.topic_id) == (&topic.name, topic.topic_id));
+            let sent = sent.flat_map(|sent| &sent.partition_data).find(|sent| sent.index == result.index);
+            let Some(header) = sent.and_then(|sent| BatchHeader::parse(sent.records.as_ref()?).ok()) else { continue };
+            let (error, batch) =
+                (ErrorCode::from_code(result.error_code), BatchHeader { base_offset: result.base_offset, ..header });
+            let Some(partition) = self.partition(&topic.name, topic.topic_id, result.index) else { continue };
+            if matches!(error, ErrorCode::NotEnoughReplicas | ErrorCode::NotEnoughReplicasAfterAppend) {
+                self.observe(broker, Obs::NotEnoughReplicas { partition });
+            }
+            if error.is_error() || batch.base_offset < 0 {
+                continue;
+            }
+            self.see_end(broker, partition, batch.next_offset(), false);
+            if request.transactional_id.is_some() {
+                let (producer, offsets) =
+                    ((batch.producer_id, batch.producer_epoch), (batch.base_offset, batch.next_offset() - 1));
+                self.observe(broker, Obs::TransactionWritten { partition, producer, offsets, leader_epoch: -1 });
+            }
+            if is_foreign {
+                // For triggers. A program reports no sends, so these are no part of the history.
+                for offset in batch.base_offset..batch.next_offset() {
+                    self.observe(broker, Obs::Client(ClientObs::Acknowledged { id: 0, partition, offset }));
+                }
+                let acknowledged = &mut self.view.borrow_mut().acknowledged;
+                acknowledged.extend((acknowledged.len() < MAX_ACKNOWLEDGED).then_some((partition, batch)));
+            }
+        }
+    }
+}

@@ -1,0 +1,215 @@
+//! Releases of Apache Kafka: their download, their storage format and their command.
+
+use std::fs;
+use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use tribunal_common::FlushPolicy;
+use tribunal_protocol::Uuid;
+
+use super::cluster::Cluster;
+use super::logs::copy_tree;
+use super::node::{Listener, Node};
+use super::{at, settings};
+use crate::hunt::quoted;
+
+/// Every cluster has this id, so that one formatted folder serves them all.
+pub(super) const CLUSTER_ID: &str = "dHJpYnVuYWwtY2x1c3Rlcg";
+
+/// For a short life on few cores. `TRIBUNAL_JAVA_OPTS` follows them.
+const JVM: [&str; 11] = [
+    "-Xms96m",
+    "-Xmx384m",
+    "-XX:+IgnoreUnrecognizedVMOptions",
+    "-XX:+UseSerialGC",
+    "-XX:TieredStopAtLevel=1",
+    "-XX:-UsePerfData",
+    "-XX:+UnlockDiagnosticVMOptions",
+    "-XX:-BytecodeVerificationRemote",
+    "-Djava.net.preferIPv4Stack=true",
+    "-Dorg.apache.logging.log4j.level=INFO",
+    "-Dorg.slf4j.simpleLogger.showDateTime=true",
+];
+
+/// For installations of Kafka 3, which log nothing without it.
+const LOG4J: &str = "log4j.rootLogger=INFO,out\nlog4j.appender.out=org.apache.log4j.ConsoleAppender\n\
+                     log4j.appender.out.layout=org.apache.log4j.TTCCLayout\n";
+
+/// The broker's artifact lacks a logger.
+const POM: &str = "<project><modelVersion>4.0.0</modelVersion><groupId>tribunal</groupId><artifactId>kafka</artifactId>
+<version>1</version><dependencies>
+<dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>VERSION</version></dependency>
+<dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>
+</dependencies></project>";
+
+#[derive(Clone, Debug)]
+pub(super) struct Release {
+    pub(super) version: String,
+    pub(super) number: (u32, u32),
+    cache: PathBuf,
+    libs: PathBuf,
+}
+
+impl Release {
+    pub(super) fn of(version: &str) -> Result<Release, String> {
+        let numbers: Result<Vec<u32>, _> =
+            version.split('-').next().unwrap_or_default().split('.').map(str::parse).collect();
+        let is_plain = version.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
+        let (Ok(&[major, minor, _]), true) = (numbers.as_deref(), is_plain) else {
+            return Err(format!("{version:?} is no version of Kafka: write three numbers, such as kafka:4.1.1"));
+        };
+        if (major, minor) < (3, 3) {
+            return Err(format!("Kafka {version} needs ZooKeeper: choose 3.3.0 or later"));
+        }
+        let places = [("TRIBUNAL_CACHE", ""), ("XDG_CACHE_HOME", "tribunal"), ("HOME", ".cache/tribunal")];
+        let cache = places
+            .iter()
+            .find_map(|(name, below)| Some(std::path::absolute(std::env::var_os(name)?).ok()?.join(below)));
+        let cache =
+            cache.ok_or("there is no folder for Kafka's files: set TRIBUNAL_CACHE")?.join(format!("kafka-{version}"));
+        Ok(Release { version: version.to_owned(), number: (major, minor), libs: cache.join("libs"), cache })
+    }
+
+    /// The release of an installation.
+    pub(super) fn at(home: &Path) -> Result<Release, String> {
+        let libs = std::path::absolute(home).map_err(at(home))?.join("libs");
+        let jars =
+            fs::read_dir(&libs).into_iter().flatten().flatten().flat_map(|entry| entry.file_name().into_string());
+        let version = jars
+            .filter_map(|jar| Some(jar.strip_prefix("kafka_2.")?.strip_suffix(".jar")?.split_once('-')?.1.to_owned()))
+            .min();
+        let missing = || {
+            format!("--kafka-home {}: there is no libs/kafka_2.*.jar; give an unpacked binary release", home.display())
+        };
+        Ok(Release { libs, ..Release::of(&version.ok_or_else(missing)?)? })
+    }
+
+    pub(super) fn install(&self) -> Result<(), String> {
+        let Release { version, cache, libs, .. } = self;
+        if let Err(error) = java().arg("-version").output() {
+            return Err(format!(
+                "Kafka needs Java, which cannot be run ({error}): install Java 17 or later, or set JAVA_HOME"
+            ));
+        }
+        fs::create_dir_all(cache).map_err(at(cache))?;
+        if libs.exists() {
+            return Ok(());
+        }
+        eprintln!("downloading Kafka {version} with Maven into {}", libs.display());
+        let downloaded = publish(libs, |scratch, part| {
+            fs::write(scratch.join("pom.xml"), POM.replace("VERSION", version)).map_err(at(scratch))?;
+            let mut maven = Command::new("mvn");
+            maven
+                .args(["--batch-mode", "dependency:copy-dependencies"])
+                .arg(format!("-DoutputDirectory={}", part.display()));
+            let mut maven =
+                maven.current_dir(scratch).stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(|error| {
+                    format!(
+                        "Maven cannot be run ({error}): install it, or unpack Kafka {version} and give --kafka-home"
+                    )
+                })?;
+            let mut first_error = None;
+            for line in
+                maven.stdout.take().into_iter().flat_map(|out| BufReader::new(out).lines()).map_while(Result::ok)
+            {
+                if line.contains("Downloaded from")
+                    && let Some((jar, _)) = line.split_once(".jar ")
+                {
+                    eprintln!("  {}.jar", jar.rsplit('/').next().unwrap_or_default());
+                } else if line.contains("[ERROR]") {
+                    first_error.get_or_insert(line);
+                }
+            }
+            let why = quoted(&first_error.unwrap_or_default());
+            let failed = format!(
+                "Maven cannot get Kafka {version}: check the version and the network, or give --kafka-home{why}"
+            );
+            maven.wait().is_ok_and(|status| status.success()).then_some(()).ok_or(failed)
+        });
+        downloaded.inspect_err(|_| drop(fs::remove_dir(cache)))
+    }
+
+    fn main(&self, node: &Node, class: &str) -> Result<Command, String> {
+        fs::write(node.folder.join("log4j.properties"), LOG4J).map_err(at(&node.folder))?;
+        let mut command = java();
+        command.args(JVM).args(std::env::var("TRIBUNAL_JAVA_OPTS").unwrap_or_default().split_whitespace());
+        // A killed JVM leaves its unpacked native libraries behind.
+        command.args(
+            ["-Dlog4j.configuration=file:log4j.properties", "-Djava.io.tmpdir=."]
+                .iter()
+                .skip(usize::from(self.number.0 >= 4)),
+        );
+        command.current_dir(&node.folder).arg("-cp").arg(self.libs.join("*")).arg(class);
+        Ok(command)
+    }
+
+    pub(super) fn command(&self, cluster: &Cluster, node: &Node) -> Result<Command, String> {
+        let votes = node.id.0 <= cluster.plan.cluster.controllers;
+        let names = [("CLIENT", Listener::Client), ("PEER", Listener::Peer), ("CONTROLLER", Listener::Controller)];
+        let own = names.map(|(name, listener)| format!("{name}://{}", node.own(listener)));
+        let advertised = names.map(|(name, listener)| format!("{name}://{}", node.proxy(listener)));
+        let mut settings = vec![
+            ("node.id", node.id.0.to_string()),
+            ("process.roles", if votes { "broker,controller" } else { "broker" }.into()),
+            ("listeners", own[..2 + usize::from(votes)].join(",")),
+            // From 3.9 on, followers call the quorum's leader at its advertised address.
+            ("advertised.listeners", advertised[..2 + usize::from(votes && self.number >= (3, 9))].join(",")),
+            ("listener.security.protocol.map", names.map(|(name, _)| format!("{name}:PLAINTEXT")).join(",")),
+            ("inter.broker.listener.name", "PEER".into()),
+            ("controller.listener.names", "CONTROLLER".into()),
+            ("controller.quorum.voters", cluster.voters()),
+            ("log.dirs", node.data().display().to_string()),
+            ("initial.broker.registration.timeout.ms", "3600000".into()),
+            ("log.cleaner.dedupe.buffer.size", "4194304".into()),
+            ("log.initial.task.delay.ms", "1000".into()),
+            ("num.network.threads", "1".into()),
+        ];
+        if cluster.plan.cluster.flush == FlushPolicy::EveryWrite {
+            settings.push(("log.flush.interval.messages", "1".into()));
+        }
+        let config = node.write_config(&settings::properties(cluster, node, settings))?;
+        if !node.data().exists() {
+            self.format(node, &config, cluster.plan.cluster.transaction_version)?;
+        }
+        let mut command = self.main(node, "kafka.Kafka")?;
+        command.arg(config);
+        Ok(command)
+    }
+
+    /// Formats a broker's folder. Kafka's tool takes seconds, so its result is cached and given the broker's identity.
+    fn format(&self, node: &Node, config: &Path, transaction_version: u32) -> Result<(), String> {
+        let (formatted, data) = (self.cache.join(format!("formatted-{transaction_version}")), node.data());
+        if !formatted.exists() {
+            let mut tool = self.main(node, "kafka.tools.StorageTool")?;
+            tool.args(["format", "--cluster-id", CLUSTER_ID, "--config"]).arg(config);
+            tool.args((self.number.0 >= 4).then(|| format!("--feature=transaction.version={transaction_version}")));
+            let output = tool.output().map_err(|error| format!("cannot run Java: {error}"))?;
+            if !output.status.success() {
+                let said = quoted(&String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+                return Err(format!("Kafka {} cannot format its storage:{said}", self.version));
+            }
+            return publish(&formatted, |_, part| copy_tree(&data, part).map_err(at(part)));
+        }
+        copy_tree(&formatted, &data).map_err(at(&formatted))?;
+        let directory = Uuid(rand::random::<u128>() >> 1);
+        let identity = format!("version=1\ncluster.id={CLUSTER_ID}\nnode.id={}\ndirectory.id={directory}\n", node.id.0);
+        fs::write(data.join("meta.properties"), identity).map_err(at(&data))
+    }
+}
+
+fn java() -> Command {
+    Command::new(
+        std::env::var_os("JAVA_HOME")
+            .filter(|home| !home.is_empty())
+            .map_or("java".into(), |home| Path::new(&home).join("bin/java")),
+    )
+}
+
+/// Adds a folder to the cache whole or not at all. `make` gets a scratch folder and the path to fill. Another process may be first.
+fn publish(folder: &Path, make: impl FnOnce(&Path, &Path) -> Result<(), String>) -> Result<(), String> {
+    let scratch = tempfile::tempdir_in(folder.parent().unwrap_or(folder)).map_err(at(folder))?;
+    let part = scratch.path().join("part");
+    make(scratch.path(), &part)?;
+    fs::rename(part, folder).or_else(|error| if folder.exists() { Ok(()) } else { Err(at(folder)(error)) })
+}

@@ -1,0 +1,83 @@
+//! The faults of the links between nodes.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tribunal_contract::{NodeId, Span};
+use tribunal_language::Cluster;
+use tribunal_sim::Fault;
+
+use crate::dock::real;
+
+/// One direction between two nodes.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Link {
+    pub(super) is_cut: bool,
+    /// The number of times that its connections were reset.
+    pub(super) resets: u64,
+    latency: Option<(Span, Span)>,
+    bandwidth: Option<u64>,
+}
+
+pub(super) struct Links {
+    usual: Link,
+    faulty: BTreeMap<(NodeId, NodeId), Link>,
+}
+
+impl Links {
+    /// Loopback stands for the default latency. Any other one is added.
+    pub(super) fn new(cluster: &Cluster) -> Links {
+        let latency =
+            (cluster.latency != Cluster::default().latency).then_some((cluster.latency.min, cluster.latency.max));
+        Links { usual: Link { latency, bandwidth: cluster.bandwidth, ..Link::default() }, faulty: BTreeMap::new() }
+    }
+
+    pub(super) fn get(&self, from: NodeId, to: NodeId) -> Link {
+        if from == to {
+            return Link::default();
+        }
+        let link = self.faulty.get(&(from, to)).copied().unwrap_or_default();
+        Link {
+            latency: link.latency.or(self.usual.latency),
+            bandwidth: link.bandwidth.or(self.usual.bandwidth),
+            ..link
+        }
+    }
+
+    /// Ignores the faults of clients' machines, which the kernel performs.
+    pub(super) fn apply(&mut self, fault: Fault) {
+        let mut change = |from, to, both: bool, change: &dyn Fn(&mut Link)| {
+            for direction in [(from, to)].into_iter().chain(both.then_some((to, from))) {
+                change(self.faulty.entry(direction).or_default());
+            }
+        };
+        match fault {
+            Fault::Partition { from, to, both } => change(from, to, both, &|link| link.is_cut = true),
+            Fault::Heal { from, to, both } => change(from, to, both, &|link| link.is_cut = false),
+            Fault::Reset { a, b, .. } => change(a, b, true, &|link| link.resets += 1),
+            Fault::LinkLatency { from, to, both, latency } => {
+                change(from, to, both, &|link| link.latency = latency.map(|latency| (latency.min, latency.max)));
+            }
+            Fault::LinkBandwidth { from, to, both, bytes_per_second } => {
+                change(from, to, both, &|link| link.bandwidth = bytes_per_second)
+            }
+            Fault::HealAll => self.faulty.values_mut().for_each(|link| link.is_cut = false),
+            _ => {}
+        }
+    }
+}
+
+impl Link {
+    /// The latency of one frame, with the simulator's distribution.
+    pub(super) fn latency(self) -> Duration {
+        let draw = |(min, max): (Span, Span)| {
+            real(min) + real(max - min).mul_f64((-rand::random::<f64>().ln() / 4.0).min(1.0))
+        };
+        self.latency.map_or(Duration::ZERO, draw)
+    }
+
+    /// The time for which so many bytes occupy it.
+    pub(super) fn transfer(self, bytes: usize) -> Duration {
+        Duration::from_secs_f64(self.bandwidth.map_or(0.0, |bandwidth| bytes as f64 / bandwidth.max(1) as f64))
+    }
+}

@@ -1,0 +1,212 @@
+//! The log files of brokers whose processes have ended.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+use tribunal_common::FlushPolicy;
+use tribunal_language::plan::Plan;
+use tribunal_model::Property;
+use tribunal_records::BatchHeader;
+
+use super::at;
+use super::brokers::Kind;
+use super::cluster::Cluster;
+use super::node::Node;
+
+/// What a lost data disk leaves: the broker's identity, and the metadata log with its votes.
+const KEPT: [&str; 3] = ["__cluster_metadata-0", "bootstrap.checkpoint", "meta.properties"];
+
+/// A replica's batches by base offset.
+type Log = BTreeMap<i64, BatchHeader>;
+
+/// The entries of a folder in order. A missing folder has none.
+fn entries(folder: &Path) -> Vec<PathBuf> {
+    let mut entries: Vec<_> = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect();
+    entries.sort();
+    entries
+}
+
+fn segments(partition: &Path) -> impl DoubleEndedIterator<Item = PathBuf> + use<> {
+    entries(partition).into_iter().filter(|path| path.extension().is_some_and(|end| end == "log"))
+}
+
+pub(super) fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
+    if from.is_file() {
+        return fs::copy(from, to).map(drop);
+    }
+    fs::create_dir_all(to)?;
+    fs::read_dir(from)?
+        .try_for_each(|entry| entry.and_then(|entry| copy_tree(&entry.path(), &to.join(entry.file_name()))))
+}
+
+impl Node {
+    fn on_data_disk(&self) -> impl Iterator<Item = PathBuf> {
+        entries(&self.data()).into_iter().filter(|path| !KEPT.iter().any(|kept| path.ends_with(kept)))
+    }
+
+    pub(super) fn note_synced(&self) {
+        let all = self.on_data_disk().flat_map(|partition| segments(&partition));
+        self.synced.replace(all.filter_map(|path| Some((path.clone(), path.metadata().ok()?.len()))).collect());
+    }
+
+    /// Cuts what was appended to active segments since the process started. A broker syncs a segment when it rolls it.
+    pub(super) fn lose_tails(&self, plan: &Plan) -> io::Result<()> {
+        if self.data().join(".kafka_cleanshutdown").exists() {
+            return Ok(());
+        }
+        for partition in self.on_data_disk() {
+            let name = partition.file_name().and_then(|name| Some(name.to_str()?.rsplit_once('-')?.0));
+            let flush = plan.topics.iter().find(|topic| Some(&*topic.name) == name).and_then(|topic| topic.flush);
+            if flush.unwrap_or(plan.cluster.flush) != FlushPolicy::EveryWrite
+                && let Some(active) = segments(&partition).next_back()
+            {
+                let kept = self.synced.borrow().get(&active).copied().unwrap_or(0).min(active.metadata()?.len());
+                File::options().write(true).open(active)?.set_len(kept)?;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn wipe(&self) -> io::Result<()> {
+        self.on_data_disk()
+            .try_for_each(|path| if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) })
+    }
+}
+
+fn read_log(partition: &Path) -> io::Result<Log> {
+    let (mut log, mut bytes) = (Log::new(), [0; 61]);
+    for segment in segments(partition) {
+        let (file, mut position) = (File::open(segment)?, 0);
+        while file.read_exact_at(&mut bytes, position).is_ok()
+            && let Ok(header) = BatchHeader::parse(&bytes)
+        {
+            position += header.batch_length as u64 + 12;
+            log.insert(header.base_offset, header);
+        }
+    }
+    Ok(log)
+}
+
+/// What compaction leaves unchanged of a batch that it keeps.
+fn identity(batch: &BatchHeader) -> (i64, i32, i32) {
+    (batch.producer_id, batch.base_sequence, batch.last_offset_delta)
+}
+
+/// The first committed offset at which two replicas differ. Each deletes and compacts in its own time.
+fn difference(a: &Log, b: &Log, committed: Range<i64>, (deletes, compacts): (bool, bool)) -> Option<i64> {
+    let first = |log: &Log| log.keys().next().copied().unwrap_or(committed.end);
+    let start = if deletes { committed.start.max(first(a)).max(first(b)) } else { committed.start };
+    let differs = |offset: &i64| match (a.get(offset), b.get(offset)) {
+        (Some(a), Some(b)) => {
+            (a.partition_leader_epoch, identity(a)) != (b.partition_leader_epoch, identity(b))
+                || (a.crc != b.crc && !compacts)
+        }
+        _ => !compacts,
+    };
+    a.keys().chain(b.keys()).copied().filter(|offset| (start..committed.end).contains(offset)).filter(differs).min()
+}
+
+/// Whether a log lacks an acknowledged batch. A gap before its end may come from compaction.
+fn lacks(log: &Log, batch: &BatchHeader) -> bool {
+    match log.range(..=batch.base_offset).next_back().filter(|(_, found)| found.next_offset() > batch.base_offset) {
+        Some((base, found)) => *base != batch.base_offset || identity(found) != identity(batch),
+        None => log.range(batch.base_offset..).next().is_none(),
+    }
+}
+
+impl Cluster {
+    /// Compares the in-sync replicas on these brokers with their leaders, and with what was acknowledged to a program.
+    pub(super) fn compare_logs(&self, running: &[&Node]) -> Result<(), String> {
+        if matches!(&self.brokers.kind, Kind::Adapter(adapter) if !adapter.kafka_log_format) {
+            return Ok(());
+        }
+        let view = self.view.borrow();
+        for (&id, state) in &view.partitions {
+            let offsets = self.facts.borrow().offsets.get(&id).copied();
+            let leader = running.iter().find(|node| node.id.0 as i32 == state.leader);
+            let (Some(offsets), Some(leader), Some(topic)) = (offsets, leader, self.topic_name(id.topic)) else {
+                continue;
+            };
+            let read = |node: &Node| {
+                read_log(&node.data().join(format!("{topic}-{}", id.partition))).map_err(at(&node.data()))
+            };
+            let found = |property, what| {
+                self.facts.borrow_mut().findings.push((property, Some(id), format!("{topic}/{} {what}", id.partition)))
+            };
+            let compacts =
+                self.plan.topics.iter().find(|one| one.name == *topic).is_none_or(|one| one.cleanup.compacts());
+            let log = read(leader)?;
+            for follower in
+                running.iter().filter(|node| node.id != leader.id && state.isr.contains(&(node.id.0 as i32)))
+            {
+                self.count(
+                    Property::LogMatching,
+                    log.range(..offsets.high_watermark).count() as u64,
+                    "batch in two replicas' files",
+                );
+                let committed = offsets.start..offsets.high_watermark;
+                if let Some(offset) = difference(&log, &read(follower)?, committed, (self.may_delete(&topic), compacts))
+                {
+                    found(
+                        Property::LogMatching,
+                        format!("offset {offset} differs in the files of b{} and b{}", leader.id.0, follower.id.0),
+                    );
+                }
+            }
+            for (_, batch) in
+                view.acknowledged.iter().filter(|(of, batch)| *of == id && batch.base_offset >= offsets.start)
+            {
+                self.count(Property::LostWrite, 1, "acknowledged batch");
+                if lacks(&log, batch) {
+                    found(
+                        Property::LostWrite,
+                        format!("offset {} was acknowledged, and is not in the log at the end", batch.base_offset),
+                    );
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Batches of two records, each as base offset, leader epoch and checksum.
+    fn log(batches: &[(i64, i32, u32)]) -> Log {
+        let mut bytes = [0; 61];
+        (bytes[11], bytes[16]) = (49, 2);
+        let blank = BatchHeader { last_offset_delta: 1, ..BatchHeader::parse(&bytes).unwrap() };
+        let batch = |&(base_offset, partition_leader_epoch, crc)| {
+            (base_offset, BatchHeader { base_offset, partition_leader_epoch, crc, ..blank })
+        };
+        batches.iter().map(batch).collect()
+    }
+
+    #[test]
+    fn replicas_may_differ_only_by_what_their_topic_allows() {
+        let leader = log(&[(0, 1, 7), (2, 1, 8), (4, 1, 9)]);
+        let found = |other: &[_]| {
+            [(false, false), (true, false), (false, true)].map(|may| difference(&leader, &log(other), 0..4, may))
+        };
+        assert_eq!(found(&[(0, 1, 7), (2, 1, 8)]), [None; 3]);
+        assert_eq!(found(&[(0, 1, 7), (2, 2, 8)]), [Some(2); 3]);
+        assert_eq!(found(&[(0, 1, 7), (2, 1, 5)]), [Some(2), Some(2), None]);
+        assert_eq!(found(&[(0, 1, 7)]), [Some(2), Some(2), None]);
+        assert_eq!(found(&[(2, 1, 8)]), [Some(0), None, None]);
+    }
+
+    #[test]
+    fn an_acknowledged_batch_is_lost_if_it_is_replaced_or_past_the_end() {
+        let log = log(&[(0, 1, 7), (4, 1, 9)]);
+        let lost = [0, 1, 2, 4, 6].map(|base_offset| lacks(&log, &BatchHeader { base_offset, ..log[&0] }));
+        assert_eq!(lost, [false, true, false, false, true]);
+        assert!(lacks(&log, &BatchHeader { base_sequence: 9, ..log[&4] }));
+    }
+}

@@ -1,0 +1,313 @@
+//! Polls each broker past the proxy, for leaders, ISRs, offsets and the quorum.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::time::{Duration, Instant};
+
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
+use tokio::task::spawn_local;
+use tokio::time::sleep;
+use tribunal_common::{Obs, PartitionState, TopicIdPartition};
+use tribunal_contract::{NodeId, Time};
+use tribunal_host::Versions;
+use tribunal_language::Action;
+use tribunal_model::Property;
+use tribunal_protocol::frame::MAX_FRAME;
+use tribunal_protocol::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
+use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use tribunal_protocol::messages::metadata_response::{MetadataResponse, MetadataResponsePartition};
+use tribunal_protocol::messages::{ApiVersionsRequest, MetadataRequest};
+use tribunal_protocol::{Frames, RequestBody, ResponseBody, Str, Uuid, decode_response, encode_request};
+use tribunal_records::BatchHeader;
+use tribunal_server::faults::INTERNAL_CLIENT;
+use tribunal_world::hosted::Simulator;
+use tribunal_world::real::Offsets;
+
+use super::brokers::Kind;
+use super::cluster::Cluster;
+use super::node::{Listener, Node};
+use super::proxy::read;
+
+const POLL: Duration = Duration::from_millis(100);
+/// The timestamps by which ListOffsets names the ends of a log.
+const LATEST: i64 = -1;
+const EARLIEST: i64 = -2;
+
+/// What brokers have said so far.
+#[derive(Default)]
+pub(super) struct View {
+    pub(super) partitions: BTreeMap<TopicIdPartition, PartitionState>,
+    /// The log end of each replica.
+    pub(super) ends: BTreeMap<(TopicIdPartition, NodeId), i64>,
+    /// The batches that were acknowledged to a user's program.
+    pub(super) acknowledged: Vec<(TopicIdPartition, BatchHeader)>,
+    removed: BTreeSet<Uuid>,
+    unfenced: BTreeSet<i32>,
+}
+
+/// A connection with one request at a time.
+pub(super) struct Caller(TcpStream, Frames);
+
+impl Caller {
+    pub(super) async fn connect(address: SocketAddr) -> Option<Caller> {
+        let stream = TcpStream::connect(address).await.ok()?;
+        stream.set_nodelay(true).ok()?;
+        Some(Caller(stream, Frames::new(MAX_FRAME)))
+    }
+
+    pub(super) async fn call(&mut self, version: i16, body: RequestBody) -> Option<ResponseBody> {
+        self.0.write_all(&encode_request(0, Some(&INTERNAL_CLIENT.into()), version, &body).ok()?).await.ok()?;
+        Some(decode_response(read(&mut self.0, &mut self.1).await?, body.api_key(), version).ok()?.1)
+    }
+
+    /// The offsets that the broker gives, of those that are asked for.
+    async fn offsets(
+        &mut self,
+        of: &[(Str, i32)],
+        timestamp: i64,
+        isolation_level: i8,
+    ) -> Option<BTreeMap<(Str, i32), i64>> {
+        let topics = of.chunk_by(|a, b| a.0 == b.0).map(|same| {
+            let partitions =
+                same.iter().map(|one| ListOffsetsPartition { partition_index: one.1, timestamp, ..Default::default() });
+            ListOffsetsTopic { name: same[0].0.clone(), partitions: partitions.collect() }
+        });
+        let request =
+            ListOffsetsRequest { replica_id: -1, isolation_level, topics: topics.collect(), ..Default::default() };
+        let ResponseBody::ListOffsets(response) = self.call(5, request.into()).await? else { return None };
+        let found = response.topics.iter().flat_map(|topic| {
+            topic
+                .partitions
+                .iter()
+                .filter(|one| one.error_code == 0)
+                .map(|one| ((topic.name.clone(), one.partition_index), one.offset))
+        });
+        Some(found.collect())
+    }
+}
+
+impl Cluster {
+    pub(super) fn monitor(self: &Rc<Self>, id: NodeId) {
+        let votes = id.0 <= self.plan.cluster.controllers;
+        for of_quorum in [false].into_iter().chain(votes.then_some(true)) {
+            let cluster = self.clone();
+            spawn_local(async move {
+                while let Some(node) = cluster.node(id) {
+                    _ = if of_quorum { cluster.poll_quorum(node).await } else { cluster.poll_broker(node).await };
+                    sleep(POLL).await;
+                }
+            });
+        }
+    }
+
+    /// Polls one process of a broker, until it ends.
+    async fn poll_broker(&self, node: &Node) -> Option<()> {
+        let (started, mut caller) = (node.started()?, Caller::connect(node.own(Listener::Client)).await?);
+        let versions = Versions::of(&caller.call(0, ApiVersionsRequest::default().into()).await?)?;
+        let version = versions.choose(tribunal_protocol::ApiKey::Metadata, 12).map_err(|why| self.fail(why)).ok()?;
+        node.versions.replace(Some(versions));
+        // The leader epoch in which it has taken up each of its partitions, and its topics at the last poll.
+        let (mut roles, mut listed) = (BTreeMap::new(), BTreeSet::new());
+        loop {
+            let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
+            let ResponseBody::Metadata(metadata) = caller.call(version, request.into()).await? else { return None };
+            node.started().filter(|now| *now == started)?;
+            self.see_brokers(node, &metadata);
+            let before = std::mem::replace(&mut listed, metadata.topics.iter().map(|topic| topic.topic_id).collect());
+            before.difference(&listed).for_each(|topic| self.remove_topic(node.id, *topic));
+            let mut led = Vec::new();
+            for topic in metadata.topics.iter().filter(|topic| topic.error_code == 0) {
+                let Some(name) = topic.name.as_ref().filter(|_| !self.view.borrow().removed.contains(&topic.topic_id))
+                else {
+                    continue;
+                };
+                self.facts.borrow_mut().topics.insert(name.clone(), topic.topic_id);
+                for one in &topic.partitions {
+                    let id = TopicIdPartition { topic: topic.topic_id, partition: one.partition_index };
+                    self.see_partition(node.id, id, one, roles.insert(id, one.leader_epoch) != Some(one.leader_epoch));
+                    led.extend((one.leader_id == node.id.0 as i32).then(|| (name.clone(), id.partition)));
+                }
+            }
+            if !led.is_empty() {
+                self.poll_offsets(node.id, &mut caller, &led).await?;
+            }
+            sleep(POLL).await;
+        }
+    }
+
+    /// A broker serves once its own metadata lists it.
+    fn see_brokers(&self, node: &Node, metadata: &MetadataResponse) {
+        let (broker, unfenced) =
+            (node.id.0 as i32, metadata.brokers.iter().map(|one| one.node_id).collect::<BTreeSet<_>>());
+        let port = i32::from(node.proxy(Listener::Client).port());
+        if let Some(wrong) = metadata.brokers.iter().find(|one| (one.node_id == broker) != (one.port == port)) {
+            let (id, at) = (wrong.node_id, wrong.port);
+            return self.fail(format!(
+                "broker {broker} must advertise its id with the proxy's port {port}, and has id {id} with port {at}"
+            ));
+        }
+        let is_ready = || {
+            node.running.borrow().as_ref().is_some_and(|running| match &self.brokers.kind {
+                _ if running.stopping.is_some() => false,
+                Kind::Adapter(adapter) if let Some(text) = &adapter.ready_log => {
+                    std::fs::read(node.log()).is_ok_and(|log| {
+                        String::from_utf8_lossy(log.get(running.log_start as usize..).unwrap_or_default())
+                            .contains(text)
+                    })
+                }
+                _ => true,
+            })
+        };
+        if unfenced.contains(&broker) && !self.facts.borrow().serving.contains(&node.id) && is_ready() {
+            self.facts.borrow_mut().serving.insert(node.id);
+            let epoch = *self.facts.borrow_mut().epochs.entry(node.id).and_modify(|epoch| *epoch += 1).or_default();
+            self.observe(node.id, Obs::BrokerRegistered { offset: -1, broker, epoch });
+        }
+        if self.facts.borrow().controller.is_some_and(|(_, controller)| controller == node.id) {
+            let before = std::mem::replace(&mut self.view.borrow_mut().unfenced, unfenced.clone());
+            before
+                .difference(&unfenced)
+                .for_each(|&broker| self.observe(node.id, Obs::BrokerFenced { offset: -1, broker }));
+        }
+    }
+
+    fn remove_topic(&self, node: NodeId, topic: Uuid) {
+        if self.view.borrow_mut().removed.insert(topic) {
+            self.view.borrow_mut().partitions.retain(|id, _| id.topic != topic);
+            self.facts.borrow_mut().topics.retain(|_, id| *id != topic);
+            self.facts.borrow_mut().offsets.retain(|id, _| id.topic != topic);
+            self.observe(node, Obs::TopicRemoved { offset: -1, topic });
+        }
+    }
+
+    /// Metadata has no partition epoch, and brokers lag. So within a leader epoch only the leader's word counts.
+    fn see_partition(
+        &self,
+        node: NodeId,
+        partition: TopicIdPartition,
+        said: &MetadataResponsePartition,
+        is_new_to_it: bool,
+    ) {
+        let (view, me, epoch, leader) =
+            (&mut *self.view.borrow_mut(), node.0 as i32, said.leader_epoch, said.leader_id);
+        let known = view.partitions.get(&partition);
+        let mut state = PartitionState {
+            partition,
+            replicas: said.replica_nodes.clone(),
+            isr: said.isr_nodes.clone(),
+            elr: Vec::new(),
+            leader,
+            leader_epoch: epoch,
+            partition_epoch: known.map_or(0, |known| known.partition_epoch),
+            unclean: false,
+        };
+        if known.is_none_or(|known| {
+            known.leader_epoch < epoch || (known.leader_epoch == epoch && leader == me && *known != state)
+        }) {
+            if known.is_some_and(|known| state.isr.iter().any(|id| !known.isr.contains(id))) {
+                self.observe(node, Obs::IsrProposed { partition, size: state.isr.len() as u32, shrink: false });
+            }
+            state.partition_epoch += 1;
+            view.partitions.insert(partition, state.clone());
+            self.observe(node, Obs::PartitionCommitted { offset: -1, state });
+        }
+        if is_new_to_it && leader == me {
+            // It may have lost records since its log end was last seen.
+            let end = view.ends.remove(&(partition, node)).unwrap_or(0);
+            self.observe(node, Obs::LeaderStarted { partition, epoch, end });
+        } else if is_new_to_it && said.replica_nodes.contains(&me) {
+            self.observe(node, Obs::FollowerStarted { partition, epoch, leader });
+        }
+    }
+
+    async fn poll_offsets(&self, node: NodeId, caller: &mut Caller, led: &[(Str, i32)]) -> Option<()> {
+        let asked = Time(self.now().as_nanos() as u64);
+        let highs = caller.offsets(led, LATEST, 0).await?;
+        let has_transactions = !self.facts.borrow().transactional.is_empty();
+        let stable = if has_transactions { caller.offsets(led, LATEST, 1).await? } else { BTreeMap::new() };
+        let deleting: Vec<_> = led.iter().filter(|(topic, _)| self.may_delete(topic)).cloned().collect();
+        let starts = if deleting.is_empty() { BTreeMap::new() } else { caller.offsets(&deleting, EARLIEST, 0).await? };
+        for (key, high_watermark) in highs {
+            let Some(topic) = self.facts.borrow().topics.get(&key.0).copied() else { continue };
+            let id = TopicIdPartition { topic, partition: key.1 };
+            if self.view.borrow().partitions.get(&id).is_none_or(|state| state.leader != node.0 as i32) {
+                continue;
+            }
+            self.see_end(node, id, high_watermark, false);
+            let before = self.facts.borrow().offsets.get(&id).copied().unwrap_or_default();
+            let (start, stable) =
+                (*starts.get(&key).unwrap_or(&before.start), *stable.get(&key).unwrap_or(&high_watermark));
+            let end = self.view.borrow().ends[&(id, node)];
+            self.facts.borrow_mut().offsets.insert(id, Offsets { start, stable, high_watermark, end, asked });
+            if high_watermark != before.high_watermark {
+                self.observe(node, Obs::HighWatermark { partition: id, value: high_watermark, leader: true });
+            }
+            if start > before.start {
+                self.observe(node, Obs::LogStart { log: id, start, emptied: false });
+            }
+        }
+        Some(())
+    }
+
+    /// Whether a topic's log start may move. Elsewhere a moved one excuses no lost record.
+    pub(super) fn may_delete(&self, name: &str) -> bool {
+        let deletes = |action: &Action| match action {
+            Action::AlterTopic(alter) => alter.topic == name && alter.retention_ms.or(alter.retention_bytes).is_some(),
+            Action::DeleteRecords(delete) => delete.partition.topic == name,
+            _ => false,
+        };
+        self.program.is_some()
+            || self.plan.faults.iter().any(|fault| deletes(&fault.action))
+            || self
+                .plan
+                .topics
+                .iter()
+                .any(|topic| topic.name == name && topic.retention_ms.or(topic.retention_bytes).is_some())
+    }
+
+    /// Follows the active controller, and checks that a replaced one resigns.
+    async fn poll_quorum(&self, node: &Node) -> Option<()> {
+        let mut caller = Caller::connect(node.own(Listener::Controller)).await?;
+        // Kafka gives a leader without a majority 1.5 fetch timeouts, and its successor needs one to be elected.
+        let bound = crate::dock::real(self.plan.cluster.fetch_timeout) * 2;
+        let mut stale: Option<(Instant, u32)> = None;
+        loop {
+            sleep(POLL * 2).await;
+            let topics =
+                vec![TopicData { topic_name: "__cluster_metadata".into(), partitions: vec![PartitionData::default()] }];
+            let ResponseBody::DescribeQuorum(response) =
+                caller.call(0, DescribeQuorumRequest { topics }.into()).await?
+            else {
+                return None;
+            };
+            let claim = response
+                .topics
+                .iter()
+                .flat_map(|topic| &topic.partitions)
+                .find(|one| one.error_code == 0 && one.leader_id == node.id.0 as i32);
+            let newest = self.facts.borrow().controller;
+            match (claim.map(|claim| claim.leader_epoch), newest) {
+                (Some(epoch), Some((newer, other))) if epoch < newer => {
+                    // Polls are counted, so that a pause does not use up the bound.
+                    let (since, polls) = stale.get_or_insert((Instant::now(), 0));
+                    *polls += 1;
+                    if *polls == bound.div_duration_f64(POLL * 2) as u32 + 2 {
+                        let (id, other, seconds) = (node.id.0, other.0, since.elapsed().as_secs_f64());
+                        let detail = format!(
+                            "b{id} still leads the quorum in epoch {epoch}, {seconds:.1} s after b{other} leads it in epoch {newer}"
+                        );
+                        self.facts.borrow_mut().findings.push((Property::IsolatedLeaderEnds, None, detail));
+                    }
+                }
+                (Some(epoch), _) if newest != Some((epoch, node.id)) => {
+                    self.facts.borrow_mut().controller = Some((epoch, node.id));
+                    self.count(Property::IsolatedLeaderEnds, newest.is_some().into(), "replaced quorum leader");
+                    self.observe(node.id, Obs::ControllerActive { epoch });
+                }
+                _ => stale = None,
+            }
+        }
+    }
+}

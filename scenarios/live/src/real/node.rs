@@ -1,0 +1,131 @@
+//! One broker: its ports, its folder and its process.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+use std::{fs, io};
+
+use tokio::net::{TcpListener, TcpSocket};
+use tribunal_contract::NodeId;
+use tribunal_host::Versions;
+
+use super::at;
+use crate::process::{Process, Watchdog};
+
+/// Who calls at a port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Listener {
+    Client,
+    Peer,
+    Controller,
+}
+
+impl Listener {
+    pub(super) const ALL: [Listener; 3] = [Listener::Client, Listener::Peer, Listener::Controller];
+}
+
+pub(super) struct Node {
+    pub(super) id: NodeId,
+    pub(super) folder: PathBuf,
+    ports: Vec<Port>,
+    pub(super) running: RefCell<Option<Running>>,
+    /// The API versions of the last process that has served.
+    pub(super) versions: RefCell<Option<Versions>>,
+    /// The length of each active segment at the last start. Recovery may have synced that much.
+    pub(super) synced: RefCell<BTreeMap<PathBuf, u64>>,
+}
+
+struct Port {
+    own: SocketAddr,
+    proxy: SocketAddr,
+    listener: TcpListener,
+    /// Linux lets the broker listen at a port that is only bound, and gives that port to nobody else.
+    _reservation: Option<TcpSocket>,
+}
+
+pub(super) struct Running {
+    /// It is dropped first, because the system may reuse the id of a process that has ended.
+    pub(super) _watchdog: Watchdog,
+    pub(super) process: Process,
+    pub(super) started: Instant,
+    /// The length of the log before this process.
+    pub(super) log_start: u64,
+    pub(super) stopping: Option<Instant>,
+    /// Whether it knows `internal.segment.bytes`, and otherwise its least `segment.bytes`.
+    pub(super) min_segment: Option<u64>,
+}
+
+impl Node {
+    /// Clients reach it at `port`, or at any free one if that is 0. With `one_port` it serves all callers at one port.
+    pub(super) fn new(id: u32, root: &Path, port: u16, one_port: bool) -> Result<Node, String> {
+        let (folder, mut ports) = (root.join(format!("broker-{id}")), Vec::<Port>::new());
+        fs::create_dir(&folder).map_err(at(&folder))?;
+        for port in [port, 0, 0] {
+            let open = || -> io::Result<Port> {
+                let (listener, reservation) = (bound(port)?.listen(1024)?, bound(0)?);
+                let own = ports.first().filter(|_| one_port).map_or(reservation.local_addr()?, |first| first.own);
+                Ok(Port {
+                    own,
+                    proxy: listener.local_addr()?,
+                    listener,
+                    _reservation: cfg!(target_os = "linux").then_some(reservation),
+                })
+            };
+            ports.push(open().map_err(|error| {
+                format!("cannot listen on 127.0.0.1:{port}: {error}; choose another port, or 0 for any")
+            })?);
+        }
+        let (running, versions, synced) = Default::default();
+        Ok(Node { id: NodeId(id), folder, ports, running, versions, synced })
+    }
+
+    /// Where the broker listens.
+    pub(super) fn own(&self, listener: Listener) -> SocketAddr {
+        self.ports[listener as usize].own
+    }
+
+    /// Where the proxy listens for it.
+    pub(super) fn proxy(&self, listener: Listener) -> SocketAddr {
+        self.ports[listener as usize].proxy
+    }
+
+    pub(super) fn socket(&self, listener: Listener) -> &TcpListener {
+        &self.ports[listener as usize].listener
+    }
+
+    /// The start of its process, which tells one from the next.
+    pub(super) fn started(&self) -> Option<Instant> {
+        self.running.borrow().as_ref().map(|running| running.started)
+    }
+
+    pub(super) fn data(&self) -> PathBuf {
+        self.folder.join("data")
+    }
+
+    pub(super) fn log(&self) -> PathBuf {
+        self.folder.with_extension("log")
+    }
+
+    /// The end of its log, to follow a message.
+    pub(super) fn last_words(&self) -> String {
+        match crate::hunt::tail(&self.log()).unwrap_or_default() {
+            text if text.is_empty() => "; it has printed nothing".to_owned(),
+            text => format!("; its log ends:{}", crate::hunt::quoted(&text)),
+        }
+    }
+
+    pub(super) fn write_config(&self, text: &str) -> Result<PathBuf, String> {
+        let path = self.folder.join("config");
+        fs::write(&path, text).map_err(at(&path))?;
+        Ok(path)
+    }
+}
+
+fn bound(port: u16) -> io::Result<TcpSocket> {
+    let socket = TcpSocket::new_v4()?;
+    socket.set_reuseaddr(true)?;
+    socket.bind((Ipv4Addr::LOCALHOST, port).into())?;
+    Ok(socket)
+}

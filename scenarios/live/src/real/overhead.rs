@@ -1,0 +1,57 @@
+//! The time that the proxy adds to a request.
+
+use std::net::SocketAddr;
+use std::time::Instant;
+
+use tribunal_language::Source;
+use tribunal_protocol::RequestBody;
+use tribunal_protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use tribunal_records::BatchBuilder;
+
+use super::cluster::block_on;
+use super::monitor::Caller;
+use super::node::Listener;
+use super::{Brokers, Session};
+use crate::hunt::Ending;
+
+const SCENARIO: &str =
+    "name = \"proxy\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\nreplication = 1\nmin_insync = 1\n";
+const REQUESTS: usize = 5_000;
+
+/// For each round, the median time in ms of a Produce with one record of 1 KiB: straight to our broker, and through the proxy.
+///
+/// # Errors
+/// If the broker does not start, or refuses a request.
+pub fn proxy_overhead(rounds: usize) -> Result<Vec<[f64; 2]>, String> {
+    let session = Session::read(Source::new("proxy", SCENARIO)).map_err(|wrong| wrong.to_string())?;
+    let (brokers, mut medians) = (Brokers::named("processes", &[""; 0])?.expect("it is a real world"), Vec::new());
+    session.serve(&brokers, async |ready| {
+        let addresses = [ready.0.nodes[0].own(Listener::Client), ready.0.nodes[0].proxy(Listener::Client)];
+        for _ in 0..rounds {
+            // On a thread of its own, as a user's client would be.
+            let measure = move || block_on(async { round(addresses).await.ok_or("a request has failed".to_owned()) });
+            medians.push(tokio::task::spawn_blocking(measure).await.map_err(|error| error.to_string())??);
+        }
+        Ok(Ending::Passed)
+    })?;
+    Ok(medians)
+}
+
+async fn round(addresses: [SocketAddr; 2]) -> Option<[f64; 2]> {
+    let mut batch = BatchBuilder::new(Default::default());
+    batch.append(0, None, Some(&[0; 1024]), &[]);
+    let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.build()) }];
+    let topic_data = vec![TopicProduceData { name: "t".into(), partition_data, ..Default::default() }];
+    let request = RequestBody::from(ProduceRequest { acks: 1, timeout_ms: 10_000, topic_data, ..Default::default() });
+    let mut sides =
+        [(Caller::connect(addresses[0]).await?, Vec::new()), (Caller::connect(addresses[1]).await?, Vec::new())];
+    let mut is_ok = true;
+    for _ in 0..REQUESTS {
+        for (caller, times) in &mut sides {
+            let started = Instant::now();
+            caller.call(9, request.clone()).await?.for_each_error(&mut |_| is_ok = false);
+            times.push(started.elapsed());
+        }
+    }
+    is_ok.then(|| sides.map(|(_, mut times)| times.select_nth_unstable(REQUESTS / 2).1.as_secs_f64() * 1e3))
+}

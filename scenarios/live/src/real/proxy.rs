@@ -1,0 +1,278 @@
+//! The proxy in front of every port of every broker.
+//!
+//! Brokers advertise its addresses, so no response needs rewriting. Like a broker, it takes up one request of a connection at a
+//! time. A cut link keeps its frames until it heals, as TCP would.
+
+use std::rc::Rc;
+use std::sync::Arc;
+
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::sync::mpsc;
+use tokio::task::spawn_local;
+use tokio::time::{Instant, sleep, sleep_until};
+use tribunal_contract::NodeId;
+use tribunal_faults::{Instead, Request, Session};
+use tribunal_protocol::frame::MAX_FRAME;
+use tribunal_protocol::messages::RequestHeader;
+use tribunal_protocol::{
+    ApiKey, Bytes, Frames, RequestBody, decode_request, decode_response, encode_request, encode_response,
+};
+use tribunal_server::faults::{Entry, Logged};
+use tribunal_world::real::FOREIGN;
+use tribunal_world::requests::{Hit, Wait};
+
+use super::cluster::{Cluster, TICK};
+use super::node::Listener;
+
+/// The number of frames on their way in one direction. Beyond it the sender waits.
+const WINDOW: usize = 16;
+/// Stands for a caller that is no node of the run.
+const UNKNOWN: NodeId = NodeId(u32::MAX);
+
+/// A frame without its length, and the time at which it arrives.
+type Travelling = (Bytes, Instant);
+
+/// A connection through the proxy.
+struct Relay<'c> {
+    cluster: &'c Cluster,
+    sender: NodeId,
+    broker: NodeId,
+    client_id: String,
+    /// The port of a user's client.
+    port: Option<Arc<u16>>,
+}
+
+/// The broker's end of a connection.
+struct Upstream(TcpStream, Frames);
+
+/// A request, decoded if our codec has its version.
+struct Call {
+    frame: Bytes,
+    decoded: Option<(RequestHeader, RequestBody)>,
+    hit: Option<Hit>,
+    entry: Option<Entry>,
+}
+
+impl Cluster {
+    pub(super) async fn accept(self: Rc<Self>, broker: NodeId, listener: Listener) {
+        while let Some(node) = self.node(broker) {
+            match node.socket(listener).accept().await {
+                Ok((stream, _)) => drop(spawn_local(self.clone().relay(stream, broker, listener))),
+                Err(_) => sleep(TICK).await,
+            }
+        }
+    }
+
+    async fn relay(self: Rc<Self>, mut stream: TcpStream, broker: NodeId, listener: Listener) -> Option<()> {
+        let Ok(upstream) = TcpStream::connect(self.node(broker)?.own(listener)).await else {
+            // A caller that gets a connection does not back off.
+            sleep(TICK).await;
+            return None;
+        };
+        stream.set_nodelay(true).and(upstream.set_nodelay(true)).ok()?;
+        let (mut upstream, mut frames) = (Upstream(upstream, Frames::new(i32::MAX as usize)), Frames::new(MAX_FRAME));
+        let first = tokio::select! {
+            first = read(&mut stream, &mut frames) => first?,
+            _ = upstream.read() => return None,
+        };
+        let relay = self.identify(&first, listener, broker, stream.peer_addr().ok()?.port());
+        let (resets, link) = (relay.link(true).resets, || relay.link(true));
+        let late = tokio::select! {
+            biased;
+            () = relay.until(|| link().resets != resets) => None,
+            late = relay.carry(stream, frames, first, &mut upstream) => late,
+        }?;
+        relay.released(&late, Wait::Late).await;
+        relay.exchange(late, &mut upstream).await.map(drop)
+    }
+
+    /// Tells the caller by the client id of its first request. Brokers put their id there, as in `raft-client-2`.
+    fn identify(&self, frame: &[u8], listener: Listener, broker: NodeId, port: u16) -> Relay<'_> {
+        let id = frame
+            .get(8..)
+            .and_then(<[u8]>::split_first_chunk)
+            .and_then(|(len, rest)| rest.get(..usize::from(u16::from_be_bytes(*len))));
+        let (id, facts) = (String::from_utf8_lossy(id.unwrap_or_default()).into_owned(), self.facts.borrow());
+        if listener == Listener::Client && !id.starts_with("tribunal-node-") {
+            let sender = facts.guests.get(&id).or(facts.guests.get(FOREIGN)).copied().unwrap_or(UNKNOWN);
+            return Relay { cluster: self, sender, broker, client_id: id, port: Some(Arc::new(port)) };
+        }
+        let sender =
+            id.split(|c: char| !c.is_ascii_digit()).find_map(|digits| digits.parse().ok()).map_or(UNKNOWN, NodeId);
+        let client_id = facts.names.as_ref().map_or(format!("b{}", sender.0), |names| names.of_node(sender));
+        Relay { cluster: self, sender, broker, client_id, port: None }
+    }
+}
+
+impl Relay<'_> {
+    fn link(&self, towards_broker: bool) -> super::links::Link {
+        let (from, to) = if towards_broker { (self.sender, self.broker) } else { (self.broker, self.sender) };
+        self.cluster.links.borrow().get(from, to)
+    }
+
+    async fn until(&self, holds: impl Fn() -> bool) {
+        while !holds() {
+            self.cluster.changed.notified().await;
+        }
+    }
+
+    async fn released(&self, call: &Call, wait: Wait) {
+        if let Some(hit) = call.hit.as_ref().filter(|hit| hit.wait == wait) {
+            self.until(|| self.cluster.armed.borrow().is_released(hit.ticket)).await;
+        }
+    }
+
+    async fn arrive(&self, (frame, due): Travelling, towards_broker: bool) -> Bytes {
+        let due = due.max(Instant::now()) + self.link(towards_broker).transfer(frame.len());
+        // The timer would round up to a millisecond.
+        if due > Instant::now() {
+            sleep_until(due).await;
+        }
+        self.until(|| !self.link(towards_broker).is_cut).await;
+        frame
+    }
+
+    /// Carries frames until the sender's connection ends. Returns a request that must still be delivered.
+    async fn carry(
+        &self,
+        mut stream: TcpStream,
+        mut frames: Frames,
+        first: Bytes,
+        upstream: &mut Upstream,
+    ) -> Option<Call> {
+        let (mut reads, mut writes) = stream.split();
+        let ((sent, requests), (respond, mut responses)) = (mpsc::channel(WINDOW), mpsc::channel(WINDOW));
+        let reading = async {
+            let mut next = Some(first);
+            while let Some(frame) = next
+                && sent.send((frame, Instant::now() + self.link(true).latency())).await.is_ok()
+            {
+                next = read(&mut reads, &mut frames).await;
+            }
+            drop(sent);
+            std::future::pending().await
+        };
+        let writing = async {
+            while let Some(response) = responses.recv().await {
+                // The requests of a sender that has gone are still served.
+                write(&mut writes, &self.arrive(response, false).await).await;
+            }
+        };
+        tokio::select! {
+            biased;
+            never = reading => never,
+            (late, ()) = async { tokio::join!(self.serve(requests, respond, upstream), writing) } => late,
+        }
+    }
+
+    async fn serve(
+        &self,
+        mut requests: mpsc::Receiver<Travelling>,
+        respond: mpsc::Sender<Travelling>,
+        upstream: &mut Upstream,
+    ) -> Option<Call> {
+        let mut session = Session::default();
+        loop {
+            let call = tokio::select! {
+                call = self.next_call(&mut requests, &mut session) => call?,
+                _ = upstream.read() => return None,
+            };
+            if call.hit.as_ref().is_some_and(|hit| hit.wait == Wait::Late) {
+                return Some(call);
+            }
+            if let Some(response) = self.exchange(call, upstream).await? {
+                respond.send((response, Instant::now() + self.link(false).latency())).await.ok()?;
+            }
+        }
+    }
+
+    async fn next_call(&self, requests: &mut mpsc::Receiver<Travelling>, session: &mut Session) -> Option<Call> {
+        let frame = self.arrive(requests.recv().await?, true).await;
+        let &[k0, k1, v0, v1] = frame.first_chunk()?;
+        let (cluster, client_id, decoded) = (self.cluster, &*self.client_id, decode_request(frame.clone()).ok());
+        let (body, topic_name) = (decoded.as_ref().map(|(_, body)| body), &|id| cluster.topic_name(id));
+        let hit = ApiKey::try_from(i16::from_be_bytes([k0, k1])).ok().and_then(|api| {
+            let request = Request { client_id, api, version: i16::from_be_bytes([v0, v1]), body, topic_name };
+            cluster.armed.borrow_mut().judge((self.sender, self.broker), session, request)
+        });
+        let entry = cluster.program.as_ref().zip(self.port.as_ref()).zip(body).and_then(|((program, port), body)| {
+            program.log.add(Logged::of(port, client_id, session.in_full(body).as_ref().unwrap_or(body), topic_name))
+        });
+        if hit.is_some() {
+            entry.iter().for_each(Entry::injected);
+            cluster.wake();
+        }
+        let is_delayed = hit.as_ref().is_some_and(|hit| hit.wait == Wait::Request);
+        let call = Call { frame, decoded, hit, entry };
+        self.released(&call, Wait::Request).await;
+        (!is_delayed || !requests.is_closed()).then_some(call)
+    }
+
+    /// Has a request served. Returns its response if it has one, or `None` if the connection ends.
+    async fn exchange(&self, mut call: Call, upstream: &mut Upstream) -> Option<Option<Bytes>> {
+        let mut verdict = call.hit.as_mut().map(|hit| std::mem::take(&mut hit.verdict)).unwrap_or_default();
+        if let Some((header, body)) = &mut call.decoded
+            && verdict.forward(body)
+        {
+            let frame =
+                encode_request(header.correlation_id, header.client_id.as_ref(), header.request_api_version, body);
+            call.frame = frame.ok()?.slice(4..);
+        }
+        if !verdict.dropped {
+            write(&mut upstream.0, &call.frame).await?;
+            call.decoded.iter().for_each(|(_, body)| self.cluster.see_request(self.sender, body));
+        }
+        if call.decoded.as_ref().is_some_and(|(_, body)| !body.has_response()) {
+            return matches!(verdict.instead, None | Some(Instead::Throttle(_))).then_some(None);
+        }
+        let frame = if verdict.dropped { None } else { Some(upstream.read().await?) };
+        let is_of_interest = |(_, body): &&(_, RequestBody)| {
+            body.api_key() != ApiKey::Fetch || call.hit.is_some() || call.entry.is_some()
+        };
+        let request = call.decoded.as_ref().filter(is_of_interest);
+        let mut response = request.zip(frame.clone()).and_then(|((header, body), frame)| {
+            let (_, response) = decode_response(frame, body.api_key(), header.request_api_version).ok()?;
+            self.cluster.see_response(self.broker, self.port.is_some(), body, &response);
+            Some(response)
+        });
+        self.released(&call, Wait::Response).await;
+        let is_changed = verdict.instead.is_some();
+        match verdict.instead {
+            Some(Instead::Answer(other)) => response = Some(*other),
+            Some(instead) => instead.apply(response.as_mut()?).then_some(())?,
+            None => {}
+        }
+        if let Some((entry, response)) = call.entry.as_ref().zip(response.as_ref())
+            && call.hit.as_ref().is_none_or(|hit| hit.wait != Wait::Late)
+        {
+            entry.responded(response);
+        }
+        if !is_changed {
+            return Some(frame);
+        }
+        let (header, _) = request?;
+        Some(Some(encode_response(header.correlation_id, header.request_api_version, &response?).ok()?.slice(4..)))
+    }
+}
+
+impl Upstream {
+    async fn read(&mut self) -> Option<Bytes> {
+        read(&mut self.0, &mut self.1).await
+    }
+}
+
+/// The next frame without its length, or `None` once the connection is over.
+pub(super) async fn read(from: &mut (impl AsyncRead + Unpin), frames: &mut Frames) -> Option<Bytes> {
+    loop {
+        if let Some(frame) = frames.next_frame().ok()? {
+            return Some(frame);
+        }
+        frames.received().reserve(16 << 10);
+        from.read_buf(frames.received()).await.ok().filter(|read| *read > 0)?;
+    }
+}
+
+async fn write(to: &mut (impl AsyncWrite + Unpin), frame: &[u8]) -> Option<()> {
+    to.write_all(&[&(frame.len() as u32).to_be_bytes(), frame].concat()).await.ok()
+}

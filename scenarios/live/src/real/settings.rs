@@ -1,0 +1,81 @@
+//! A plan's cluster as Kafka's settings.
+
+use tribunal_contract::Span;
+use tribunal_language::After;
+
+use super::cluster::Cluster;
+use super::node::Node;
+
+/// The least size of a segment from Kafka 4.0 on.
+pub(super) const MIN_SEGMENT: u64 = 1 << 20;
+
+/// The text of a broker's `server.properties`: the plan's settings, then the user's, then `own`.
+pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -> String {
+    let (cluster, ms) = (&all.plan.cluster, |span: Span| span.as_millis().clamp(1, i32::MAX as u64));
+    let copies = u64::from(cluster.first_brokers().clamp(1, 3));
+    let rebalance = if let After::Span(every) = cluster.leader_rebalance { Some(every) } else { None };
+    let mut numbers = vec![
+        ("broker.heartbeat.interval.ms", ms(cluster.heartbeat_interval)),
+        ("broker.session.timeout.ms", ms(cluster.session_timeout)),
+        ("controller.quorum.election.timeout.ms", ms(cluster.election_timeout)),
+        ("controller.quorum.fetch.timeout.ms", ms(cluster.fetch_timeout)),
+        ("controller.quorum.request.timeout.ms", ms(cluster.request_timeout)),
+        ("default.replication.factor", copies),
+        ("group.initial.rebalance.delay.ms", cluster.rebalance_delay.as_millis()),
+        ("leader.imbalance.check.interval.seconds", rebalance.map_or(300, |every| ms(every).div_ceil(1_000))),
+        ("log.cleaner.backoff.ms", ms(cluster.cleaner_backoff)),
+        ("log.retention.check.interval.ms", ms(cluster.retention_check)),
+        ("min.insync.replicas", cluster.offsets_min_insync.into()),
+        ("offsets.topic.num.partitions", cluster.offsets_partitions.into()),
+        ("offsets.topic.replication.factor", copies),
+        ("offsets.topic.segment.bytes", cluster.offsets_segment_bytes.max(MIN_SEGMENT)),
+        ("replica.fetch.wait.max.ms", ms(cluster.replica_fetch_wait.min(cluster.replica_lag))),
+        ("replica.lag.time.max.ms", ms(cluster.replica_lag)),
+        ("transaction.abort.timed.out.transaction.cleanup.interval.ms", 1_000),
+        ("transaction.state.log.min.isr", copies.min(2)),
+        ("transaction.state.log.num.partitions", cluster.offsets_partitions.into()),
+        ("transaction.state.log.replication.factor", copies),
+    ];
+    let mut texts = vec![
+        ("auto.leader.rebalance.enable", rebalance.is_some().to_string()),
+        ("transaction.partition.verification.enable", cluster.verify_transactions.to_string()),
+    ];
+    texts.extend(cluster.racks.get(node.id.index() - 1).map(|rack| ("broker.rack", rack.clone())));
+    // As in the simulator, a workload is never refused for its timeouts or timestamps. A user's program gets Kafka's defaults.
+    if all.program.is_none() {
+        let (session, heartbeat) = tribunal_world::consumer_sessions(&all.plan);
+        numbers.extend([
+            ("group.consumer.heartbeat.interval.ms", heartbeat as u64),
+            ("group.consumer.min.heartbeat.interval.ms", 1),
+            ("group.consumer.min.session.timeout.ms", 1),
+            ("group.consumer.session.timeout.ms", session as u64),
+            ("group.min.session.timeout.ms", 1),
+            ("log.message.timestamp.after.max.ms", i64::MAX as u64),
+        ]);
+        texts.extend([("auto.create.topics.enable", "false".into()), ("log.retention.ms", "-1".into())]);
+    }
+    let given = all.program.iter().flat_map(|program| &program.settings).filter_map(|setting| setting.split_once('='));
+    let given = given.map(|(name, value)| (name.trim(), value.to_owned()));
+    let settings =
+        numbers.into_iter().map(|(name, number)| (name, number.to_string())).chain(texts).chain(given).chain(own);
+    settings.map(|(name, value)| format!("{}={}\n", escaped(name), escaped(&value))).collect()
+}
+
+fn escaped(text: &str) -> String {
+    let unit = |unit: u16| match u8::try_from(unit) {
+        Ok(byte) if byte.is_ascii_graphic() && byte != b'\\' => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    };
+    text.encode_utf16().map(unit).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_value_cannot_add_a_setting() {
+        let value = "zürich \\\nlisteners=PLAINTEXT://:1";
+        let read =
+            tribunal_server::settings::properties::parse(format!("broker.rack={}", super::escaped(value)).as_bytes());
+        assert_eq!(read.unwrap().into_iter().map(|entry| entry.value).collect::<Vec<_>>(), [value]);
+    }
+}

@@ -1,0 +1,132 @@
+//! Runs plans on real brokers.
+//!
+//! Hunts and `run` run a failing plan again to record it, and real brokers may not fail again. So every run is recorded, and a
+//! failure is remembered: the same plan gets the same result for the rest of the process.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, OnceLock};
+
+use tempfile::TempDir;
+use tribunal_host::lock;
+use tribunal_language::Action;
+use tribunal_language::plan::Plan;
+use tribunal_model::Property;
+use tribunal_reports::{ReportError, RunFolder};
+use tribunal_world::hosted::WORLD_FILE;
+use tribunal_world::run::{EndsAt, How, Signature, Trial, World, counts};
+
+use super::cluster::{Cluster, block_on};
+use super::logs::copy_tree;
+use super::{Brokers, at};
+use crate::process::{Watchdog, scratch};
+
+/// A world of real brokers.
+pub struct RealWorld {
+    brokers: Brokers,
+    repeats: u32,
+    installed: OnceLock<Result<(), String>>,
+    /// By the text of their plans.
+    failures: Mutex<BTreeMap<String, Failure>>,
+    /// The failures that a hunt has repeated.
+    repeated: Mutex<BTreeSet<Signature>>,
+}
+
+struct Failure {
+    trial: Trial,
+    folder: (TempDir, Watchdog),
+}
+
+impl RealWorld {
+    /// A failing plan is run `repeats` more times, to say how often it fails.
+    pub fn new(brokers: Brokers, repeats: u32) -> RealWorld {
+        RealWorld {
+            brokers,
+            repeats,
+            installed: OnceLock::new(),
+            failures: Mutex::default(),
+            repeated: Mutex::default(),
+        }
+    }
+
+    /// Its brokers.
+    pub fn brokers(&self) -> &Brokers {
+        &self.brokers
+    }
+
+    fn once(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, String> {
+        self.installed.get_or_init(|| self.brokers.install()).clone()?;
+        block_on(async { Cluster::new(&self.brokers, plan, how.bugs, None)?.run(how).await })
+    }
+
+    fn recorded(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, String> {
+        let key = format!("{:?}{}", how.bugs, plan.to_toml());
+        let hand_out = |trial: &Trial, from: &TempDir| {
+            how.folder
+                .map_or(Ok(()), |to| copy_tree(from.path(), to.path()).map_err(at(to.path())))
+                .map(|()| trial.clone())
+        };
+        if let Some(Failure { trial, folder }) = lock(&self.failures).get(&key) {
+            return hand_out(trial, &folder.0);
+        }
+        let folder = scratch()?;
+        let own = RunFolder::create(folder.0.path())
+            .and_then(|own| own.write_text(WORLD_FILE, self.brokers.name()).map(|()| own));
+        let mut trial = self.once(
+            plan,
+            &How { folder: Some(&own.map_err(|error| error.to_string())?), ends_at: EndsAt::None, ..*how },
+        )?;
+        let injected = injected(plan, &trial);
+        trial.violations.iter_mut().for_each(|violation| violation.signature.tuple = injected.clone());
+        let fails = |property: Property, topic: &Option<String>| counts(&plan.expect, property, topic.as_deref());
+        let failed: Vec<Property> =
+            trial.violations.iter().filter(|one| fails(one.property, &one.topic)).map(|one| one.property).collect();
+        let Some(first) = trial.violations.iter_mut().find(|one| fails(one.property, &one.topic)) else {
+            return hand_out(&trial, &folder.0);
+        };
+        // A shrinking asks for a property, and only a hunt asks for coverage.
+        if self.repeats > 0
+            && how.ends_at == EndsAt::None
+            && (!how.coverage || lock(&self.repeated).insert(first.signature.clone()))
+        {
+            let mut again = 0;
+            for _ in 0..self.repeats {
+                let repeat = self.once(plan, &How { bugs: how.bugs, ..How::default() })?;
+                again += u32::from(
+                    repeat
+                        .violations
+                        .iter()
+                        .any(|one| failed.contains(&one.property) && fails(one.property, &one.topic)),
+                );
+            }
+            first.detail += &format!("; failed in {} of {} runs", again + 1, self.repeats + 1);
+        }
+        let result = hand_out(&trial, &folder.0);
+        lock(&self.failures).insert(key, Failure { trial, folder });
+        result
+    }
+}
+
+/// The kinds of faults in a run. Without a causal chain, they tell one failure from another.
+fn injected(plan: &Plan, trial: &Trial) -> Vec<String> {
+    let names = trial.struck.iter().filter(|struck| !struck.is_left_out).map(|struck| {
+        match &plan.faults[struck.fault].action {
+            Action::Request(request) => request.api.name(),
+            action => action.name(),
+        }
+    });
+    names.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect()
+}
+
+impl World for RealWorld {
+    fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+        let result = self
+            .brokers
+            .refusal(plan)
+            .map_or_else(|| self.recorded(plan, how).map_err(|why| (self.brokers.name().to_owned(), why)), Err);
+        result.map_err(|(place, why)| ReportError::Corrupt { path: place.into(), why })
+    }
+
+    fn is_real(&self) -> bool {
+        true
+    }
+}

@@ -1,0 +1,187 @@
+//! The request faults of a run.
+//!
+//! [`Armed`] decides which requests they affect. `gate.rs` applies that to the kernel's messages, and the proxy of a real
+//! cluster to its frames. `schedule.rs` says when a held request goes on.
+
+mod gate;
+mod schedule;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use tribunal_contract::{NodeId, Span};
+use tribunal_faults::{Effect, Instead, Names, Request, Rule, Session, Verdict, subjects};
+use tribunal_language::RequestFault;
+use tribunal_language::live::RequestOptions;
+use tribunal_protocol::{ApiKey, RequestBody, Str};
+
+pub(crate) use self::gate::Gate;
+
+/// The delay of `hold`. It outlasts every run.
+pub const UNTIL_RELEASE: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
+
+/// The rule of a fault.
+pub fn rule_of(request: &RequestFault) -> Rule {
+    let (RequestFault { api, topic, group, client_id, applied, .. }, options) = request.split();
+    let time = |span: Span| Duration::from_nanos(span.as_nanos());
+    let effect = match (request.error, request.throttle, request.delay.or(options.late)) {
+        (Some(error), ..) => Effect::Error { error, applied },
+        (_, Some(throttle), _) => Effect::Throttle(time(throttle)),
+        (.., Some(delay)) => Effect::Delay(time(delay)),
+        _ if options.hold == Some(true) => Effect::Delay(UNTIL_RELEASE),
+        _ if options.event.is_some() => Effect::Delay(Duration::ZERO),
+        _ => Effect::Close { applied },
+    };
+    Rule {
+        api,
+        version: request.version.map(|version| version as i16),
+        topic,
+        partition: request.partition.map(|index| index as i32),
+        group,
+        client_id,
+        nth: request.nth.into(),
+        times: if request.times == 0 { u64::MAX } else { request.times.into() },
+        effect,
+        partial: options.partial == Some(true),
+        percent: options.percent.map_or(100, u64::from),
+    }
+}
+
+/// What waits for [`Armed::is_released`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// Nothing.
+    No,
+    /// The request. It is lost if its sender disconnects meanwhile.
+    Request,
+    /// The response.
+    Response,
+    /// The request, whose sender is disconnected at once.
+    Late,
+}
+
+/// What happens to an affected request.
+#[derive(Debug)]
+pub struct Hit {
+    /// Its number in the run.
+    pub ticket: u64,
+    /// What waits.
+    pub wait: Wait,
+    /// What the broker and the sender get.
+    pub verdict: Verdict,
+}
+
+#[derive(Debug)]
+struct Fault {
+    /// Its index in the plan.
+    index: usize,
+    rule: Rule,
+    options: RequestOptions,
+    applied: bool,
+    /// `None` for every client.
+    senders: Option<Vec<NodeId>>,
+    matched: u64,
+}
+
+/// An affected request.
+#[derive(Clone, Debug)]
+struct Affected {
+    fault: usize,
+    api: ApiKey,
+    sender: NodeId,
+    client_id: String,
+    broker: NodeId,
+}
+
+/// The request faults whose triggers have fired.
+#[derive(Debug, Default)]
+pub struct Armed {
+    faults: Vec<Fault>,
+    /// The nodes of workloads and of users' programs.
+    clients: BTreeSet<NodeId>,
+    names: Names,
+    /// The coordinator and member id, by client id and group.
+    members: BTreeMap<(String, Str), (NodeId, Str)>,
+    tickets: u64,
+    /// The affected requests that the run has not seen yet.
+    fresh: Vec<(u64, Affected)>,
+    /// Those that wait, or whose throttle lasts.
+    waiting: BTreeMap<u64, Affected>,
+    /// The faults that have affected a request.
+    begun: BTreeSet<usize>,
+}
+
+impl Armed {
+    /// Sees a request, and returns what happens to it. `session` belongs to its connection.
+    pub fn judge(
+        &mut self,
+        (sender, broker): (NodeId, NodeId),
+        session: &mut Session,
+        request: Request<'_>,
+    ) -> Option<Hit> {
+        if let Some(RequestBody::Fetch(fetch)) = request.body {
+            session.note(fetch);
+        }
+        let in_full = request.body.and_then(|body| session.in_full(body));
+        let request = Request { body: in_full.as_ref().or(request.body), ..request };
+        if let Some(body) = request.body.filter(|_| self.clients.contains(&sender)) {
+            let (topics, groups) = subjects(body, request.topic_name);
+            self.names.note(request.client_id, &topics, &groups);
+            if let Some((group, member)) = member_of(body) {
+                self.members.insert((request.client_id.to_owned(), group.clone()), (broker, member.clone()));
+            }
+        }
+        let matching = |fault: &&mut Fault| {
+            fault.senders.as_ref().map_or(self.clients.contains(&sender), |senders| senders.contains(&sender))
+                && fault.rule.matches(request, &self.names)
+        };
+        let fault = self.faults.iter_mut().filter(matching).find_map(|fault| {
+            fault.matched += 1;
+            fault.rule.affects_next(fault.matched - 1).then_some(fault)
+        })?;
+        let verdict = fault.rule.verdict(request, &self.names)?;
+        let wait = match verdict.delay {
+            None => Wait::No,
+            _ if fault.options.late.is_some() || fault.options.hold == Some(true) => Wait::Late,
+            _ if fault.applied && fault.options.event.is_none() => Wait::Response,
+            _ => Wait::Request,
+        };
+        let (api, client_id) = (request.api, request.client_id.to_owned());
+        let affected = Affected { fault: fault.index, api, sender, client_id, broker };
+        self.tickets += 1;
+        if wait != Wait::No || matches!(verdict.instead, Some(Instead::Throttle(_))) {
+            self.waiting.insert(self.tickets, affected.clone());
+        }
+        self.fresh.push((self.tickets, affected));
+        Some(Hit { ticket: self.tickets, wait, verdict })
+    }
+
+    /// Whether an affected request, or its response, may go on.
+    pub fn is_released(&self, ticket: u64) -> bool {
+        !self.waiting.contains_key(&ticket)
+    }
+
+    /// Whether the plan's fault with this index has affected a request.
+    pub fn has_begun(&self, fault: usize) -> bool {
+        self.begun.contains(&fault)
+    }
+
+    pub(crate) fn add_clients(&mut self, clients: impl IntoIterator<Item = NodeId>) {
+        self.clients.extend(clients);
+    }
+
+    pub(crate) fn has_fresh(&self) -> bool {
+        !self.fresh.is_empty()
+    }
+}
+
+fn member_of(body: &RequestBody) -> Option<(&Str, &Str)> {
+    match body {
+        RequestBody::ConsumerGroupHeartbeat(request) => Some((&request.group_id, &request.member_id)),
+        RequestBody::Heartbeat(request) => Some((&request.group_id, &request.member_id)),
+        RequestBody::OffsetCommit(request) => Some((&request.group_id, &request.member_id)),
+        RequestBody::SyncGroup(request) => Some((&request.group_id, &request.member_id)),
+        RequestBody::TxnOffsetCommit(request) => Some((&request.group_id, &request.member_id)),
+        _ => None,
+    }
+}

@@ -1,0 +1,150 @@
+//! Arms request faults, and schedules what follows when one affects a request.
+
+use tribunal_contract::{NodeId, Span};
+use tribunal_language::live::RequestEvent;
+use tribunal_language::plan::Plan;
+use tribunal_language::{Action, RequestFault, Stop, Target};
+use tribunal_protocol::messages::{ConsumerGroupHeartbeatRequest, LeaveGroupRequest};
+use tribunal_protocol::{ApiKey, Message};
+
+use super::{Affected, Fault, gate, rule_of};
+use crate::build::ADMIN;
+use crate::faults::{Faults, SimKernel, Task};
+use crate::real::Order;
+
+/// The time in which a request takes effect.
+const TAKES_EFFECT: Span = Span::from_millis(150);
+
+const BETWEEN_BROKERS: [ApiKey; 9] = [
+    ApiKey::AllocateProducerIds,
+    ApiKey::AlterPartition,
+    ApiKey::BeginQuorumEpoch,
+    ApiKey::BrokerHeartbeat,
+    ApiKey::BrokerRegistration,
+    ApiKey::EndQuorumEpoch,
+    ApiKey::FetchSnapshot,
+    ApiKey::Vote,
+    ApiKey::WriteTxnMarkers,
+];
+
+impl Faults {
+    /// Says which nodes are clients. The admin, the prober and the auditor are none.
+    pub(crate) fn name_clients(&self, kernel: &SimKernel) {
+        let mut clients = self.resolve(kernel, &Target::Clients, None, 0);
+        clients.extend(self.apps.iter().map(|(_, node)| node));
+        kernel.judge().requests.borrow_mut().add_clients(clients);
+    }
+
+    /// Arms the plan's fault `index`, or performs its `release`.
+    pub(crate) fn arm(
+        &mut self,
+        kernel: &SimKernel,
+        index: usize,
+        request: &RequestFault,
+        resolve: (Option<NodeId>, u64),
+    ) {
+        let (options, armed) = (request.split().1, &mut *kernel.judge().requests.borrow_mut());
+        if options.release == Some(true) {
+            armed.faults.retain(|fault| fault.rule.api != request.api);
+            armed.waiting.retain(|_, held| held.api != request.api);
+            armed.begun.insert(index);
+            return self.log.begin(kernel.now(), index, Vec::new());
+        }
+        let senders = match &options.from {
+            Some(from) => Some(self.resolve(kernel, from, resolve.0, resolve.1)),
+            None => BETWEEN_BROKERS.contains(&request.api).then(|| self.brokers.clone()),
+        };
+        armed.faults.push(Fault {
+            index,
+            rule: rule_of(request),
+            options,
+            applied: request.applied,
+            senders,
+            matched: 0,
+        });
+    }
+
+    /// Lets one affected request go on. With `None`, ends every request fault.
+    pub(crate) fn release(&self, kernel: &SimKernel, ticket: Option<u64>) {
+        let armed = &mut *kernel.judge().requests.borrow_mut();
+        match ticket {
+            Some(ticket) => _ = armed.waiting.remove(&ticket),
+            None => (armed.faults, armed.waiting, armed.fresh) = Default::default(),
+        }
+    }
+
+    /// Takes up the newly affected requests, and moves those that may go on.
+    pub(crate) fn serve_requests(&mut self, plan: &Plan, kernel: &mut SimKernel) {
+        let armed = kernel.judge().requests.clone();
+        let fresh = std::mem::take(&mut armed.borrow_mut().fresh);
+        // Service bounds do not run for a node whose requests are affected.
+        for affected in armed.borrow().waiting.values().chain(fresh.iter().map(|(_, affected)| affected)) {
+            kernel.disturb(affected.sender);
+            if self.brokers.contains(&affected.sender) {
+                kernel.disturb(affected.broker);
+            }
+        }
+        for (ticket, affected) in fresh {
+            if armed.borrow_mut().begun.insert(affected.fault) {
+                self.count += 1;
+                self.log.begin(kernel.now(), affected.fault, Vec::new());
+            } else {
+                self.log.reopen(affected.fault);
+            }
+            self.log.done_to(&[affected.sender, affected.broker]);
+            if let Some(after) = self.follow(plan, kernel, &affected) {
+                self.schedule(kernel, kernel.now() + after, Task::Release(ticket));
+            }
+            self.log.pause(kernel.now());
+        }
+        gate::pump(kernel);
+    }
+
+    /// Begins the event of a request's fault. Returns the time for which the request waits, if that is known.
+    fn follow(&mut self, plan: &Plan, kernel: &mut SimKernel, affected: &Affected) -> Option<Span> {
+        let Action::Request(request) = &plan.faults[affected.fault].action else { return None };
+        let (options, node) = (request.split().1, affected.broker);
+        match options.event {
+            // With `applied` the broker serves the request, and dies before a follower has fetched from it.
+            Some(RequestEvent::Failover) => {
+                let links: Vec<_> =
+                    self.brokers.iter().filter(|peer| **peer != node).map(|peer| (*peer, node)).collect();
+                let links = [links.iter().map(|(peer, _)| (node, *peer)).collect(), links].concat();
+                let at = kernel.now() + if request.applied { TAKES_EFFECT } else { Span::ZERO };
+                let down = options.down.unwrap_or(plan.cluster.session_timeout + plan.cluster.fetch_timeout);
+                self.cut(kernel, &links);
+                self.schedule(kernel, at, Task::Stop { node, stop: Stop::Kill, down, truncation: None });
+                let resets = self.brokers.iter().map(|&b| tribunal_sim::Fault::Reset { a: node, b, lane: None });
+                self.schedule(kernel, at, Task::Undo(resets.collect()));
+                self.schedule(kernel, at + TAKES_EFFECT, Task::Uncut(links));
+                Some(if request.applied { Span::ZERO } else { TAKES_EFFECT })
+            }
+            // The other events need an `[[app]]`, which a plan does not have.
+            Some(_) => {
+                expire_sessions(kernel, &affected.client_id);
+                Some(TAKES_EFFECT)
+            }
+            None => request.delay.or(options.late).or(request.throttle),
+        }
+    }
+}
+
+/// Removes a client from its groups, as its session timeout would. Only the request of the group's protocol takes effect.
+fn expire_sessions(kernel: &mut SimKernel, client_id: &str) {
+    let members = kernel.judge().requests.borrow().members.clone();
+    for ((_, group_id), (broker, member_id)) in members.into_iter().filter(|((id, _), _)| id == client_id) {
+        let classic =
+            LeaveGroupRequest { group_id: group_id.clone(), member_id: member_id.clone(), ..Default::default() };
+        let consumer = ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch: -1, ..Default::default() };
+        for (version, body) in [(2, classic.into()), (1, consumer.into())] {
+            match &kernel.judge().real {
+                Some(real) => real.perform(Order::Send(broker, version, Box::new(body))),
+                None => gate::deliver_alone(
+                    kernel,
+                    (ADMIN, broker, tribunal_common::lanes::CLIENT),
+                    Message::Request { version, body },
+                ),
+            }
+        }
+    }
+}

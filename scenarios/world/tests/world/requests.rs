@@ -1,0 +1,67 @@
+//! Request faults in the simulator.
+
+use tribunal_common::ObsKind::{self, *};
+use tribunal_language::plan::Plan;
+use tribunal_language::{Scenario, Source};
+use tribunal_model::Property;
+use tribunal_world::KernelWorld;
+use tribunal_world::run::{How, Trial, World};
+
+const BASE: &str = "name='s'\nduration='8s'\n[[topic]]\nname='t'\npartitions=6\nreplication=3\nmin_insync=2\n\
+                    [[workload]]\nkind='group'\ngroup='g'\ntopics=['t']\n\
+                    [[workload]]\nkind='producer'\ntopic='t'\nrate='50/s'\npartitioner='round-robin'\n";
+
+fn run(text: &str) -> Trial {
+    let plan =
+        Plan::generate(&Scenario::parse(Source::new("s.toml", text)).unwrap_or_else(|wrong| panic!("{wrong}")), 0);
+    assert_eq!(Plan::parse(Source::new("plan.toml", plan.to_toml())).unwrap(), plan);
+    KernelWorld.run(&plan, &How { explain: true, ..How::default() }).unwrap()
+}
+
+fn with(keys: &str) -> Trial {
+    run(&format!("{BASE}[[fault]]\nat='1s'\nrequest={{{keys}}}"))
+}
+
+#[test]
+fn each_effect_has_its_consequence_and_no_other() {
+    let watched = [DuplicateBatch, IsrShrunk, PartitionsLost, ProduceRetried, RecordFailed];
+    let cases: [(&str, &[ObsKind]); 11] = [
+        ("api='Produce',close=true", &[ProduceRetried]),
+        ("api='Produce',close=true,applied=true", &[DuplicateBatch, ProduceRetried]),
+        ("api='Produce',error='NOT_ENOUGH_REPLICAS',percent=10", &[ProduceRetried]),
+        (
+            "api='Produce',error='REQUEST_TIMED_OUT',applied=true,partition=1,partial=true",
+            &[DuplicateBatch, ProduceRetried],
+        ),
+        ("api='Produce',error='INVALID_RECORD',client_id='producer 0'", &[RecordFailed]),
+        ("api='Produce',late='300ms'", &[DuplicateBatch, ProduceRetried]),
+        ("api='Produce',delay='500ms'", &[]),
+        ("api='Produce',throttle='500ms'", &[]),
+        ("api='Produce',event='failover',applied=true", &[IsrShrunk, ProduceRetried]),
+        ("api='Heartbeat',event='rebalance'", &[PartitionsLost]),
+        ("api='Fetch',from='broker 2',topic='t',delay='1m',times=0", &[IsrShrunk]),
+    ];
+    for (keys, expected) in cases {
+        let trial = with(keys);
+        assert_eq!((&trial.violations[..], trial.faults), (&[][..], 1), "{keys}");
+        assert_eq!(
+            watched.into_iter().filter(|kind| trial.reached.contains(kind)).collect::<Vec<_>>(),
+            expected,
+            "{keys}"
+        );
+    }
+    assert_eq!(with("api='Produce',close=true,client_id='other'").faults, 0);
+}
+
+#[test]
+fn the_bugs_of_kafka_show_only_without_their_fixes() {
+    let (end, hanging) = (
+        include_str!("../../../kafka-bugs/late-end-txn.toml"),
+        include_str!("../../../kafka-bugs/hanging-transaction.toml"),
+    );
+    for (text, property) in [(end, Property::TransactionAtomicity), (hanging, Property::HangingTransaction)] {
+        assert_eq!(run(text).violations, []);
+        let old = run(&text.replace("[cluster]", "[cluster]\ntransaction_version = 0\nverify_transactions = false"));
+        assert!(old.violations.iter().any(|violation| violation.property == property), "{:?}", old.violations);
+    }
+}
