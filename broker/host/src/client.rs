@@ -13,7 +13,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tribunal_contract::{ConnId, Effects, Event, Lane, NodeId, Span, Time, TimerId};
-use tribunal_protocol::{Message, RequestBody, ResponseBody, Str, Uuid};
+use tribunal_protocol::{Message, RequestBody, ResponseBody, Str};
 use tribunal_security::Connector;
 
 use self::connection::{Connection, PATIENCE};
@@ -36,8 +36,6 @@ pub struct ClientHost<I> {
     connections: HashMap<ConnId, mpsc::UnboundedSender<(i16, RequestBody)>>,
     /// The connections that have carried a request without a response, until their tasks have ended.
     unconfirmed: HashSet<ConnId>,
-    /// The names of topics, which Produce needs before version 13.
-    topics: HashMap<Uuid, Str>,
     attempts: u32,
     timers: Timers,
     heard: mpsc::UnboundedSender<Event<Message, I>>,
@@ -59,7 +57,6 @@ impl<I: Send + 'static> ClientHost<I> {
             addresses: nodes.iter().copied().zip(bootstrap).collect(),
             connections: HashMap::new(),
             unconfirmed: HashSet::new(),
-            topics: HashMap::new(),
             attempts: 0,
             timers: Timers::default(),
             heard,
@@ -124,8 +121,6 @@ impl<I: Send + 'static> ClientHost<I> {
         };
         match body {
             ResponseBody::Metadata(metadata) => {
-                let known = metadata.topics.iter().filter(|topic| !topic.topic_id.is_zero());
-                self.topics.extend(known.filter_map(|topic| Some((topic.topic_id, topic.name.clone()?))));
                 metadata.brokers.iter().for_each(|one| note(one.node_id, &one.host, one.port))
             }
             ResponseBody::FindCoordinator(answer) => {
@@ -165,11 +160,8 @@ async fn until(at: Option<Instant>) {
 impl<I: Send + 'static, O> Effects<Message, O> for ClientHost<I> {
     fn send(&mut self, conn: ConnId, msg: Message) {
         let Some(connection) = self.connections.get(&conn) else { return };
-        let Message::Request { version, mut body } = msg else { return };
-        if let RequestBody::Produce(produce) = &mut body {
-            for topic in &mut produce.topic_data {
-                self.topics.get(&topic.topic_id).into_iter().for_each(|name| topic.name = name.clone());
-            }
+        let Message::Request { version, body } = msg else { return };
+        if let RequestBody::Produce(produce) = &body {
             self.unconfirmed.extend((produce.acks == 0).then_some(conn));
         }
         // The machine learns of a lost connection by an event.

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use tribunal_common::Fx;
 use tribunal_contract::NodeId;
+use tribunal_protocol::Uuid;
 use tribunal_protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
-use tribunal_protocol::{Str, Uuid};
 use tribunal_records::{Batch, Compression};
 
 use crate::producer::identity::Identity;
@@ -97,7 +97,8 @@ impl Producer {
             match topic_data.iter_mut().find(|topic| topic.topic_id == topic_id && (!by_name || topic.name == *name)) {
                 Some(topic) => topic.partition_data.push(partition),
                 None => topic_data.push(TopicProduceData {
-                    name: if by_name { name.clone() } else { Str::new() },
+                    // The connection may choose a version without topic ids.
+                    name: name.clone(),
                     topic_id,
                     partition_data: vec![partition],
                 }),

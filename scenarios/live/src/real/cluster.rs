@@ -133,6 +133,7 @@ impl Cluster {
             let log = fs::read(node.log()).unwrap_or_default();
             folder.write_bytes(&format!("broker-{}.log", node.id.0), &log).map_err(|error| error.to_string())?;
         }
+        self.release().iter().for_each(|release| release.archive_classes(&self.nodes[0]));
         Ok(trial)
     }
 

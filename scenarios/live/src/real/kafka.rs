@@ -17,6 +17,9 @@ use crate::hunt::quoted;
 /// Every cluster has this id, so that one formatted folder serves them all.
 pub(super) const CLUSTER_ID: &str = "dHJpYnVuYWwtY2x1c3Rlcg";
 
+/// The class data archive in a release's cache.
+const ARCHIVE: &str = "classes.jsa";
+
 /// For a short life on few cores. `TRIBUNAL_JAVA_OPTS` follows them.
 const JVM: [&str; 11] = [
     "-Xms96m",
@@ -103,8 +106,13 @@ impl Release {
             maven
                 .args(["--batch-mode", "dependency:copy-dependencies"])
                 .arg(format!("-DoutputDirectory={}", part.display()));
-            let mut maven =
-                maven.current_dir(scratch).stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(|error| {
+            let mut maven = maven
+                .current_dir(scratch)
+                .stdin(Stdio::null())
+                .stdout(Stdio::piped())
+                .stderr(Stdio::null())
+                .spawn()
+                .map_err(|error| {
                     format!(
                         "Maven cannot be run ({error}): install it, or unpack Kafka {version} and give --kafka-home"
                     )
@@ -130,7 +138,7 @@ impl Release {
         downloaded.inspect_err(|_| drop(fs::remove_dir(cache)))
     }
 
-    fn main(&self, node: &Node, class: &str) -> Result<Command, String> {
+    fn main(&self, node: &Node) -> Result<Command, String> {
         fs::write(node.folder.join("log4j.properties"), LOG4J).map_err(at(&node.folder))?;
         let mut command = java();
         command.args(JVM).args(std::env::var("TRIBUNAL_JAVA_OPTS").unwrap_or_default().split_whitespace());
@@ -140,7 +148,7 @@ impl Release {
                 .iter()
                 .skip(usize::from(self.number.0 >= 4)),
         );
-        command.current_dir(&node.folder).arg("-cp").arg(self.libs.join("*")).arg(class);
+        command.current_dir(&node.folder).arg("-cp").arg(self.libs.join("*"));
         Ok(command)
     }
 
@@ -172,17 +180,34 @@ impl Release {
         if !node.data().exists() {
             self.format(node, &config, cluster.plan.cluster.transaction_version)?;
         }
-        let mut command = self.main(node, "kafka.Kafka")?;
-        command.arg(config);
+        let mut command = self.main(node)?;
+        let archive = self.cache.join(ARCHIVE);
+        command.arg(match archive.exists() {
+            true => format!("-XX:SharedArchiveFile={}", archive.display()),
+            false => "-XX:DumpLoadedClassList=classes.txt".to_owned(),
+        });
+        command.arg("kafka.Kafka").arg(config);
         Ok(command)
+    }
+
+    /// Caches the classes that a broker has loaded, which shortens later starts. A JVM that cannot make or use them does without.
+    pub(super) fn archive_classes(&self, node: &Node) {
+        let archive = self.cache.join(ARCHIVE);
+        if !archive.exists() {
+            drop(publish(&archive, |_, part| {
+                let mut dump = self.main(node)?;
+                dump.args(["-Xshare:dump", "-XX:SharedClassListFile=classes.txt"]);
+                dump.arg(format!("-XX:SharedArchiveFile={}", part.display())).output().map(drop).map_err(at(part))
+            }));
+        }
     }
 
     /// Formats a broker's folder. Kafka's tool takes seconds, so its result is cached and given the broker's identity.
     fn format(&self, node: &Node, config: &Path, transaction_version: u32) -> Result<(), String> {
         let (formatted, data) = (self.cache.join(format!("formatted-{transaction_version}")), node.data());
         if !formatted.exists() {
-            let mut tool = self.main(node, "kafka.tools.StorageTool")?;
-            tool.args(["format", "--cluster-id", CLUSTER_ID, "--config"]).arg(config);
+            let mut tool = self.main(node)?;
+            tool.args(["kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID, "--config"]).arg(config);
             tool.args((self.number.0 >= 4).then(|| format!("--feature=transaction.version={transaction_version}")));
             let output = tool.output().map_err(|error| format!("cannot run Java: {error}"))?;
             if !output.status.success() {
@@ -206,7 +231,7 @@ fn java() -> Command {
     )
 }
 
-/// Adds a folder to the cache whole or not at all. `make` gets a scratch folder and the path to fill. Another process may be first.
+/// Adds a file or folder to the cache whole or not at all. `make` gets a scratch folder and the path to fill. Another process may be first.
 fn publish(folder: &Path, make: impl FnOnce(&Path, &Path) -> Result<(), String>) -> Result<(), String> {
     let scratch = tempfile::tempdir_in(folder.parent().unwrap_or(folder)).map_err(at(folder))?;
     let part = scratch.path().join("part");
