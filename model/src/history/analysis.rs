@@ -337,9 +337,10 @@ impl<'a> Analysis<'a> {
         Some(self.truth_of(partition)?.committed.end_by(at))
     }
 
-    /// Whether acknowledged records of a partition may have been taken back. Without ground truth, none were.
+    /// Whether acknowledged records of a partition may have been taken back.
     pub(super) fn has_lost(&self, partition: PartitionRef) -> bool {
         self.truth_of(partition).is_some_and(crate::truth::Partition::may_have_lost)
+            || self.history.lossy.contains(&self.history.partition(partition))
     }
 
     /// Whether acknowledged records of any partition may have been taken back, those of internal topics included. Without

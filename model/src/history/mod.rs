@@ -139,6 +139,8 @@ pub struct History {
     polled: Vec<(i64, Vec<(ValueRef, ValueRef)>)>,
     /// The log starts that brokers have reported, for a run without ground truth.
     log_starts: BTreeMap<TopicIdPartition, i64>,
+    /// The partitions that are known to have lost records, in such a run.
+    lossy: BTreeSet<TopicIdPartition>,
 }
 
 impl History {
@@ -254,6 +256,15 @@ impl History {
     /// Keys and values.
     pub fn values(&self) -> &Values {
         &self.values
+    }
+
+    /// Judges a history without ground truth. A `lost-write` then shows that a partition has lost records, after which its
+    /// offsets and sequence numbers may begin again.
+    pub fn judge_alone(&mut self, promises: &Promises, names: &Names) -> Judgement {
+        let first = self.judge(promises, names, None);
+        let lost = first.violations.iter().filter(|violation| violation.property == Property::LostWrite);
+        self.lossy = lost.filter_map(|violation| violation.partition).collect();
+        if self.lossy.is_empty() { first } else { self.judge(promises, names, None) }
     }
 
     /// Judges the whole history. With `truth`, records that retention deleted do not count as lost, and violations

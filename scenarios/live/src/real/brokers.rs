@@ -112,7 +112,9 @@ impl Brokers {
             |workload: &Workload| matches!(workload, Workload::Group(group) if group.protocol != Protocol::Classic);
         let needs_files = |action: &Action| match action {
             Action::Crash { what, .. } => {
-                !what.broker.is_client() && (what.power == Power::Lost || what.disk != DiskLoss::Kept)
+                !what.broker.is_client()
+                    && what.broker.app().is_none()
+                    && (what.power == Power::Lost || what.disk != DiskLoss::Kept)
             }
             Action::RestartLoop(restart) => restart.stop == Stop::PowerLoss,
             Action::RollingRestart(restart) => restart.stop == Stop::PowerLoss,

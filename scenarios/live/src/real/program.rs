@@ -65,7 +65,8 @@ impl Session {
             let is_of_links =
                 matches!(fault.action, Action::Partition { .. } | Action::Reset(_) | Action::SlowLink { .. });
             let is_out_of_reach = |target: &&Target| {
-                target.is_client() && !(is_of_links && matches!(target, Target::App(_) | Target::Clients))
+                (target.is_client() || target.app().is_some())
+                    && !(is_of_links && matches!(target, Target::App(_) | Target::Clients))
             };
             if fault.action.targets().iter().any(is_out_of_reach) {
                 wrong.push(crate::script::stranger(&places, &format!("fault[{index}].{}", fault.action.name())));

@@ -57,6 +57,8 @@ pub(crate) struct Hub {
     pub(super) generations: RefCell<BTreeMap<NodeId, u32>>,
     pub(super) wakers: RefCell<BTreeMap<NodeId, Waker>>,
     origin: Cell<Option<Duration>>,
+    /// The time of a run on real brokers.
+    caught_up: Cell<Option<Time>>,
     attempts: Cell<u32>,
     cuts: RefCell<BTreeSet<(NodeId, NodeId)>>,
 }
@@ -89,6 +91,7 @@ impl Hub {
             generations: RefCell::default(),
             wakers: RefCell::default(),
             origin: Cell::new(None),
+            caught_up: Cell::new(None),
             attempts: Cell::new(0),
             cuts: RefCell::default(),
         }
@@ -111,6 +114,25 @@ impl Hub {
 
     /// The current host's time since the run began.
     pub(super) fn now(&self) -> Time {
+        self.caught_up.get().unwrap_or_else(|| self.elapsed())
+    }
+
+    /// Calls `poll` at the time of each event that has come due, and then at the present. A real timer fires late, and a machine
+    /// that counted its next one from then would miss its rate.
+    pub(crate) fn catch_up<T>(&self, mut poll: impl FnMut() -> Poll<T>) -> Poll<T> {
+        let present = self.elapsed();
+        loop {
+            let next = self.kernel.borrow_mut().as_mut().and_then(|kernel| kernel.advance(Time(0)));
+            let now = next.map_or(present, |next| next.min(present));
+            self.caught_up.set(Some(now));
+            let polled = poll();
+            if polled.is_ready() || now == present {
+                return polled;
+            }
+        }
+    }
+
+    fn elapsed(&self) -> Time {
         let now = self.simulator.now();
         let origin = self.origin.get().unwrap_or(now);
         self.origin.set(Some(origin));
@@ -185,7 +207,7 @@ impl Alarm {
         if self.0.as_mut().is_some_and(|(set, sleep)| *set <= at && sleep.as_mut().poll(cx).is_pending()) {
             return;
         }
-        let mut sleep = hub.simulator.sleep(Duration::from_nanos(at.0.saturating_sub(hub.now().0).max(1)));
+        let mut sleep = hub.simulator.sleep(Duration::from_nanos(at.0.saturating_sub(hub.elapsed().0).max(1)));
         self.0 = sleep.as_mut().poll(cx).is_pending().then_some((at, sleep));
         if self.0.is_none() {
             cx.waker().wake_by_ref();

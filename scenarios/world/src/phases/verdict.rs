@@ -71,7 +71,10 @@ impl Run<'_> {
         violations.append(&mut court.violations);
         violations.extend(court.invariants.finish());
         let truth = court.real.is_none().then_some(court.invariants.truth());
-        let judgement = court.history.judge(&promises, &self.names, truth);
+        let judgement = match truth {
+            Some(_) => court.history.judge(&promises, &self.names, truth),
+            None => court.history.judge_alone(&promises, &self.names),
+        };
         // What a client wrote to a topic, and read from it, ends with the topic. So does a leader's memory of the sequence
         // numbers: what was in flight then may reach the new topic in any order.
         let renewed = &self.faults.renewed;

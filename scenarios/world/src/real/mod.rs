@@ -127,12 +127,14 @@ pub async fn run(cluster: Rc<dyn Cluster>, plan: &Plan, how: &How<'_>) -> Result
     let hub = Hub::of_cluster(cluster.clone(), plan);
     let mut hosts: Vec<Host> = hub.nodes().map(|node| Host::new(hub.clone(), node, None)).collect();
     let mut folder = |_: &[_]| Ok(how.folder.cloned());
-    let mut phases = Box::pin(Run::new(plan, how, &Extras::default(), Some(hub)).finish(&mut folder));
+    let mut phases = Box::pin(Run::new(plan, how, &Extras::default(), Some(hub.clone())).finish(&mut folder));
     let polls = std::future::poll_fn(|cx| {
         cluster.facts().borrow_mut().waker = Some(cx.waker().clone());
-        let polled = phases.as_mut().poll(cx);
-        hosts.iter_mut().for_each(|host| host.poll(cx));
-        polled
+        hub.catch_up(|| {
+            let polled = phases.as_mut().poll(cx);
+            hosts.iter_mut().for_each(|host| host.poll(cx));
+            polled
+        })
     });
     polls.await
 }

@@ -14,7 +14,7 @@ pub fn unsupported(plan: &Plan) -> Option<(String, u32)> {
 
 fn unsupported_key(Fault { trigger, action, .. }: &Fault) -> Option<&'static str> {
     // Clients run on the kernel, so every fault of their machines works.
-    let of_broker = action.targets().iter().any(|target| !target.is_client());
+    let of_broker = action.targets().iter().any(|target| !target.is_client() && target.app().is_none());
     Some(match (trigger, action) {
         (Trigger::When(Condition::Observed { event, .. }), _) if !is_observed(*event) => event.name(),
         (_, Action::Reset(reset)) if reset.half_open => "half_open",
