@@ -13,6 +13,7 @@ use tribunal_sim::{Mode, Ran};
 use super::{Run, STEP};
 use crate::bounds::is_in_sync;
 use crate::real::{self, Cluster, FOREIGN, Order};
+use crate::run::{Fate, fates};
 
 /// The time for a healed cluster's processes to start. The bounds of progress count from then.
 const STARTS_WITHIN: Span = Span::from_secs(90);
@@ -167,12 +168,14 @@ impl Run<'_> {
             real::notes(self.plan)
                 .chain(missing.map(|name| format!("the scenario expects `{name}`, which this run did not show"))),
         );
-        for fault in &self.plan.faults {
-            let is_injected =
-                struck.iter().any(|one| !one.is_left_out && self.plan.faults[one.fault].line == fault.line);
-            notes.extend((!is_injected).then(|| format!("the fault of line {} was not injected", fault.line)));
-        }
-        notes.dedup();
+        notes.extend(fates(self.plan, &struck).into_iter().filter_map(|(line, fate)| {
+            let why = match fate {
+                Fate::Struck => return None,
+                Fate::NotDue => "its trigger or its request never came",
+                Fate::LeftOut => "it could have destroyed the last copy of a record; see `fault_atlas`",
+            };
+            Some(format!("the fault of line {line} was not injected: {why}"))
+        }));
         notes
     }
 }

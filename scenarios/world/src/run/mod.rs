@@ -28,6 +28,7 @@ pub use outcome::{
     AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Trial, Verdict, Violation,
 };
 pub use seeds::seeds;
+pub(crate) use tally::fates;
 pub use tally::{Tally, counts, judge};
 
 /// A request to run a plan.

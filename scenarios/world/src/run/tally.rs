@@ -36,7 +36,7 @@ pub fn counts(expect: &Expect, property: Property, topic: Option<&str>) -> bool 
 }
 
 /// What became of a plan's faults, by their line in the scenario.
-pub(super) fn fates(plan: &Plan, struck: &[Struck]) -> BTreeMap<u32, Fate> {
+pub(crate) fn fates(plan: &Plan, struck: &[Struck]) -> BTreeMap<u32, Fate> {
     let mut fates: BTreeMap<u32, Fate> = plan.faults.iter().map(|fault| (fault.line, Fate::NotDue)).collect();
     for struck in struck {
         let fate = if struck.is_left_out { Fate::LeftOut } else { Fate::Struck };

@@ -1,0 +1,34 @@
+# shellcheck shell=bash
+# Scenarios on real brokers. They need Java and Maven; those on our own brokers are part of `cargo test`.
+
+# Requires a verdict, `pass` or `fail`, of a scenario in a world. A failure must show in 4 of 5 runs.
+real_verdict() {
+    local name=$1 world=$2 wanted=$3 said status=0
+    [[ ! -f scenarios/kafka-bugs/$name.toml ]] || name=scenarios/kafka-bugs/$name.toml
+    said=$("${release:?}" run "$name" --world "$world" --repeats 4 --out "${work:?}/real/${world//[:\/]/-}") || status=$?
+    echo "$said"
+    case $wanted in
+    pass) [[ $status -eq 0 ]] ;;
+    *) [[ $status -eq 100 && $said == *"failed in "[45]" of 5"* ]] ;;
+    esac
+}
+
+two_on_kafka() {
+    real_verdict late-marker kafka:4.1.1 fail && real_verdict leader-crash-keeps-acknowledged-records kafka:4.1.1 pass
+}
+
+# Checks each cell of the tables in the manual, and then the example adapter and an upgrade.
+real_table() {
+    local name world wanted wrong=()
+    while read -r name world wanted; do
+        real_verdict "$name" "$world" "$wanted" </dev/null || wrong+=("$name should $wanted on $world")
+    done < <(
+        tr -d '`*' <docs/kafka-results.md | awk -F ' *[|] *' '
+            $2 == "Scenario" { for (i = 3; i < NF; i++) world[i] = $i }
+            { for (i = 3; i < NF; i++) if ($i == "pass" || $i == "fail") print $2, world[i], $i }'
+        echo records-that-wait-for-metadata-keep-their-order adapter:scenarios/examples/kfake/adapter.toml pass
+        echo rolling-restart-loses-nothing kafka:3.8.0..4.1.1 pass
+    )
+    printf '%s\n' "${wrong[@]}"
+    [[ ${#wrong[@]} -eq 0 ]]
+}
