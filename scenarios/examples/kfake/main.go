@@ -27,17 +27,14 @@ func check(err error) {
 func main() {
 	proxy, err := net.ResolveTCPAddr("tcp", "127.0.0.1:"+os.Args[2])
 	check(err)
-	address := "127.0.0.1:0"
+	// kfake numbers its brokers from 0, and Tribunal from 1. So it starts two, and loses the first.
+	ports := []string{"0", os.Args[1]}
 	listen := func(network, _ string) (net.Listener, error) {
-		listener, err := net.Listen(network, address)
+		listener, err := net.Listen(network, "127.0.0.1:"+ports[0])
+		ports = ports[1:]
 		return behindProxy{listener, proxy}, err
 	}
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(listen))
-	check(err)
-
-	// kfake numbers its brokers from 0, and Tribunal from 1.
-	address = "127.0.0.1:" + os.Args[1]
-	_, _, err = cluster.AddNode(1, 0)
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.ListenFn(listen))
 	check(err)
 	check(cluster.RemoveNode(0))
 	fmt.Println("kfake is ready")

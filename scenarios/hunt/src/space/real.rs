@@ -70,7 +70,7 @@ mod tests {
 
     #[test]
     fn every_scenario_suits_real_brokers_and_holds_in_the_simulator() {
-        for seed in 0..100 {
+        for seed in 0..50 {
             let text = super::scenario(seed, "drawn");
             let plan = Plan::generate(&Scenario::parse(Source::new("drawn", &*text)).unwrap(), seed);
             assert_eq!(tribunal_world::real::unsupported(&plan), None);

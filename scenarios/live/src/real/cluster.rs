@@ -127,6 +127,7 @@ impl Cluster {
         };
         if self.facts.borrow().names.is_none() {
             let why = trial.violations.first().map_or("the cluster is not up", |violation| &violation.detail);
+            let why = self.view.borrow().refusal.clone().unwrap_or(why.to_owned());
             return Err(format!("{why}; see broker 1{}", self.nodes[0].last_words()));
         }
         for (folder, node) in how.folder.iter().flat_map(|folder| self.nodes.iter().map(move |node| (folder, node))) {

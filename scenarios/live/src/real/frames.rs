@@ -94,11 +94,19 @@ impl Cluster {
                 }
             }
             (_, ResponseBody::CreateTopics(response)) if !is_foreign => {
-                for topic in response.topics.iter().filter(|topic| topic.error_code == ErrorCode::InvalidConfig.code())
-                {
-                    let why = topic.error_message.as_deref().unwrap_or("INVALID_CONFIG");
-                    self.fail(format!("the brokers refuse the settings of topic {}: {why}", topic.name));
-                }
+                let refused = response.topics.iter().find(|topic| topic.error_code != 0);
+                self.view.borrow_mut().refusal = refused.map(|topic| {
+                    let error = ErrorCode::from_code(topic.error_code);
+                    let why = format!(
+                        "the brokers refuse topic {}: {}",
+                        topic.name,
+                        topic.error_message.as_deref().unwrap_or(error.name())
+                    );
+                    if error == ErrorCode::InvalidConfig {
+                        self.fail(why.clone());
+                    }
+                    why
+                });
             }
             _ => {}
         }

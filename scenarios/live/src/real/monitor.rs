@@ -43,6 +43,8 @@ pub(super) struct View {
     pub(super) ends: BTreeMap<(TopicIdPartition, NodeId), i64>,
     /// The batches that were acknowledged to a user's program.
     pub(super) acknowledged: Vec<(TopicIdPartition, BatchHeader)>,
+    /// Why the last attempt to create the plan's topics has failed.
+    pub(super) refusal: Option<String>,
     removed: BTreeSet<Uuid>,
     unfenced: BTreeSet<i32>,
 }
@@ -141,13 +143,6 @@ impl Cluster {
     fn see_brokers(&self, node: &Node, metadata: &MetadataResponse) {
         let (broker, unfenced) =
             (node.id.0 as i32, metadata.brokers.iter().map(|one| one.node_id).collect::<BTreeSet<_>>());
-        let port = i32::from(node.proxy(Listener::Client).port());
-        if let Some(wrong) = metadata.brokers.iter().find(|one| (one.node_id == broker) != (one.port == port)) {
-            let (id, at) = (wrong.node_id, wrong.port);
-            return self.fail(format!(
-                "broker {broker} must advertise its id with the proxy's port {port}, and has id {id} with port {at}"
-            ));
-        }
         let is_ready = || {
             node.running.borrow().as_ref().is_some_and(|running| match &self.brokers.kind {
                 _ if running.stopping.is_some() => false,
@@ -160,6 +155,14 @@ impl Cluster {
                 _ => true,
             })
         };
+        let port = i32::from(node.proxy(Listener::Client).port());
+        let wrong = metadata.brokers.iter().find(|one| (one.node_id == broker) != (one.port == port));
+        if let Some(wrong) = wrong.filter(|_| is_ready()) {
+            let (id, at) = (wrong.node_id, wrong.port);
+            return self.fail(format!(
+                "broker {broker} must advertise its id with the proxy's port {port}, and has id {id} with port {at}"
+            ));
+        }
         if unfenced.contains(&broker) && !self.facts.borrow().serving.contains(&node.id) && is_ready() {
             self.facts.borrow_mut().serving.insert(node.id);
             let epoch = *self.facts.borrow_mut().epochs.entry(node.id).and_modify(|epoch| *epoch += 1).or_default();

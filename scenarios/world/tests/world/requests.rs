@@ -39,7 +39,7 @@ fn each_effect_has_its_consequence_and_no_other() {
         ("api='Produce',throttle='500ms'", &[]),
         ("api='Produce',event='failover',applied=true", &[IsrShrunk, ProduceRetried]),
         ("api='Heartbeat',event='rebalance'", &[PartitionsLost]),
-        ("api='Fetch',from='broker 2',topic='t',delay='1m',times=0", &[IsrShrunk]),
+        ("api='Fetch',from='broker 2',topic='t',delay='1m',times=0", &[DuplicateBatch, IsrShrunk, ProduceRetried]),
     ];
     for (keys, expected) in cases {
         let trial = with(keys);
@@ -59,7 +59,7 @@ fn the_bugs_of_kafka_show_only_without_their_fixes() {
         include_str!("../../../kafka-bugs/late-end-txn.toml"),
         include_str!("../../../kafka-bugs/hanging-transaction.toml"),
     );
-    for (text, property) in [(end, Property::TransactionAtomicity), (hanging, Property::HangingTransaction)] {
+    for (text, property) in [(end, Property::AbortedRead), (hanging, Property::HangingTransaction)] {
         assert_eq!(run(text).violations, []);
         let old = run(&text.replace("[cluster]", "[cluster]\ntransaction_version = 0\nverify_transactions = false"));
         assert!(old.violations.iter().any(|violation| violation.property == property), "{:?}", old.violations);
