@@ -56,6 +56,8 @@ pub struct Deliveries {
     /// The acknowledged records of each producer's open transaction, and those of earlier ones that did not commit.
     open: BTreeMap<NodeId, Vec<(TopicIdPartition, i64)>>,
     uncommitted: Vec<(TopicIdPartition, i64)>,
+    /// The highest offset that each group has sent in a transaction.
+    sent: BTreeMap<(Str, TopicPartition), i64>,
     recent: BTreeMap<Str, VecDeque<CauseStep>>,
 }
 
@@ -65,6 +67,10 @@ impl Deliveries {
     pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, names: &Names) {
         match obs {
             Obs::OffsetsExpired { group, topic, .. } => _ = self.expired.insert((group.clone(), topic.clone())),
+            Obs::TransactionalOffset { group, topic, partition, offset, .. } => {
+                let sent = self.sent.entry((group.clone(), (topic.clone(), *partition))).or_default();
+                *sent = *offset.max(sent);
+            }
             Obs::Client(client) => self.of_client(at, node, client, names),
             _ => {}
         }
@@ -131,7 +137,11 @@ impl Deliveries {
             for (&id, acknowledged) in &groups.acknowledged {
                 let topic = promise.topics.iter().find(|topic| names.of_topic(id) == Some(topic.as_str()));
                 let (Some(topic), Some(&end)) = (topic, groups.awaited.get(&id)) else { continue };
-                let (start, jumps) = (truth.deleted_below(id), self.jumps.get(&(promise.group.clone(), id)));
+                // Real brokers give no ground truth, but report their log starts.
+                let reported = groups.log_starts.get(&id).copied().filter(|_| truth.partition(id).is_none());
+                let (start, jumps) =
+                    (reported.unwrap_or(truth.deleted_below(id)), self.jumps.get(&(promise.group.clone(), id)));
+                let sent = self.sent.get(&(promise.group.clone(), (topic.clone(), id.partition)));
                 let group = groups.groups.get(&promise.group);
                 let is_skipped = |&&offset: &&i64| {
                     !group.is_some_and(|group| group.has_processed(id, offset))
@@ -141,11 +151,13 @@ impl Deliveries {
                 for &offset in acknowledged.range(..end).filter(is_skipped) {
                     let jump = jumps.into_iter().flatten().find(|jump| offset < jump.to);
                     let cause = match jump {
-                        Some(jump) if truth.partition(id).is_some_and(|log| offset < log.start_by(jump.at)) => {
+                        Some(jump) if offset < truth.partition(id).map_or(start, |log| log.start_by(jump.at)) => {
                             Cause::Deleted
                         }
                         Some(jump) => jump.cause,
                         None if promise.at_most_once => Cause::CommittedFirst,
+                        // Its member has not learned that the transaction committed. `exactly-once` checks the output.
+                        None if sent.is_some_and(|sent| offset < *sent) => continue,
                         None => Cause::Unknown,
                     };
                     found.entry((&promise.group, topic, cause)).or_insert((0_u64, id, jump)).0 += 1;

@@ -65,3 +65,14 @@ fn the_bugs_of_kafka_show_only_without_their_fixes() {
         assert!(old.violations.iter().any(|violation| violation.property == property), "{:?}", old.violations);
     }
 }
+
+#[test]
+fn a_commit_whose_response_never_comes_skips_no_record() {
+    let pipeline = BASE.replace("topics=['t']", "topics=['t']\nmembers=1\ncommit='transaction'\nto='u'");
+    let faults = "[[topic]]\nname='u'\n[[fault]]\nat='1s'\nrequest={api='EndTxn',delay='5s',applied=true}\n\
+                  [[fault]]\nat='1500ms'\ncrash={broker='member 0 of g'}\nrestart_after='1s'";
+    let trial = run(&format!("{pipeline}{faults}"));
+    assert_eq!((trial.faults, trial.notes), (2, vec![]));
+    let late = run(&format!("{}{faults}", pipeline.replace("members=1", "members=1\nfrom='latest'\nstart='500ms'")));
+    assert!(late.notes[0].contains("began at its end"), "{:?}", late.notes);
+}
