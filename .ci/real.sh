@@ -8,7 +8,8 @@ real_verdict() {
     said=$("${release:?}" run "$name" --world "$world" --repeats 4 --out "${work:?}/real/${world//[:\/]/-}") || status=$?
     echo "$said"
     case $wanted in
-    pass) [[ $status -eq 0 ]] ;;
+    # A fixed release proves nothing unless it got the faults.
+    pass) [[ $status -eq 0 && ($name != */kafka-bugs/* || $said != *"was not injected"*) ]] ;;
     *) [[ $status -eq 100 && $said == *"failed in "[45]" of 5"* ]] ;;
     esac
 }
