@@ -30,6 +30,7 @@ mod history;
 mod invariants;
 mod listeners;
 mod names;
+mod objectives;
 mod outboxes;
 mod progress;
 mod property;
@@ -51,6 +52,7 @@ pub use history::{
 pub use invariants::{Invariants, ModelConfig};
 pub use listeners::{ListenerPromise, Listeners};
 pub use names::Names;
+pub use objectives::{Measure, Measured, Objective, Objectives};
 pub use outboxes::{OutboxPromise, Outboxes};
 pub use progress::Progress;
 pub use property::{Property, PropertyKind};

@@ -129,6 +129,11 @@ tribunal_common::named! {
         Liveness {
             AnswersAgree = "answers-agree", "At the end, brokers describe producers and sizes as their files have them, and partitions, settings and the quorum as they are.";
             AtMost = "at-most", "Nothing happens more often than the scenario says (`at_most`).";
+            AvailabilityObjective = "availability-objective", "Enough sends are acknowledged promptly (`availability`).";
+            LagObjective = "lag-objective", "No group or consumer falls further behind than `consumer_lag`.";
+            LatencyObjective = "latency-objective", "Percentiles stay within `latency` and `delivery_latency`.";
+            OutageObjective = "outage-objective", "No partition keeps its producers waiting for longer than `longest_outage`.";
+            RebalanceObjective = "rebalance-objective", "No partition is between two owners for longer than `rebalance_time`.";
             FilesAgree = "files-agree", "At the end, the indexes of offsets, times and aborted transactions on an unharmed disk agree with the batches, no batch exceeds `max.message.bytes`, and no file or handle is left behind.";
             HangingTransaction = "hanging-transaction", "After the cluster is healed, a transaction stays open that no coordinator knows, so the last stable offset no longer advances.";
             GroupStuck = "group-stuck", "After the cluster is healed, a group does not read its partitions to their ends within the bound (`group_within`).";

@@ -1,7 +1,8 @@
 //! The contents of a run's folder, from which the series are computed.
 
-use std::fs::{self, File};
-use std::io::{BufRead, BufReader};
+use std::collections::HashMap;
+use std::fs;
+use std::io::BufRead;
 use std::path::Path;
 
 use serde::de::DeserializeOwned;
@@ -10,6 +11,7 @@ use crate::groups::GroupRecord;
 use crate::operations::Operations;
 use crate::replicas::Replicas;
 use crate::run::{FaultRecord, NodeRecord, RUN_FORMAT, Role, RunRecord};
+use crate::{GroupEvent, stored};
 use crate::{ReportError, RunFolder, VerdictRecord};
 
 /// The contents of a run's folder without the trace, which is read as a stream.
@@ -19,6 +21,8 @@ pub struct Data {
     pub verdict: VerdictRecord,
     /// The outcome of each property.
     pub properties: Vec<crate::PropertyRecord>,
+    /// The timeouts and objectives.
+    pub conditions: crate::Conditions,
     /// The processes and phases of the run.
     pub run: RunRecord,
     /// The faults, in the order of time.
@@ -86,8 +90,9 @@ impl Data {
         let bins = Bins::of(run.end_s);
         Ok(Data {
             properties: folder.read_properties()?,
-            faults: lines(&path("faults.jsonl"))?,
-            groups: lines(&path("groups.jsonl"))?,
+            conditions: folder.read_conditions()?,
+            faults: lines(&path("faults.jsonl"), Vec::push)?,
+            groups: groups(&path("groups.jsonl"), bins)?,
             plan: text(&path("plan.toml"))?,
             operations: Operations::read(&path("operations.csv"), &run)?,
             replicas: Replicas::read(&path("series.csv"), bins)?,
@@ -135,11 +140,11 @@ fn text(path: &Path) -> Result<String, ReportError> {
 }
 
 /// The values of a file of JSON Lines. Empty if the file does not exist.
-fn lines<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, ReportError> {
-    if !path.exists() {
+fn lines<T: DeserializeOwned>(path: &Path, mut add: impl FnMut(&mut Vec<T>, T)) -> Result<Vec<T>, ReportError> {
+    if !stored::exists(path) {
         return Ok(Vec::new());
     }
-    let file = BufReader::new(File::open(path).map_err(ReportError::io(path))?);
+    let file = stored::open(path).map_err(ReportError::io(path))?;
     let mut all = Vec::new();
     for (number, line) in file.lines().enumerate() {
         let line = line.map_err(ReportError::io(path))?;
@@ -147,9 +152,24 @@ fn lines<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, ReportError> {
             path: path.to_owned(),
             why: format!("line {}: {error}", number + 1),
         })?;
-        all.push(value);
+        add(&mut all, value);
     }
     Ok(all)
+}
+
+/// Reads the events of groups. Of a partition's commits in one bin, only the last is kept.
+fn groups(path: &Path, bins: Bins) -> Result<Vec<GroupRecord>, ReportError> {
+    let mut last: HashMap<(String, Vec<String>), usize> = HashMap::new();
+    lines(path, |all: &mut Vec<GroupRecord>, record| {
+        if record.event == GroupEvent::Committed {
+            let place = last.entry((record.group.clone(), record.partitions.clone())).or_insert(all.len());
+            match all.get_mut(*place) {
+                Some(known) if bins.of_time(known.time_s) == bins.of_time(record.time_s) => return *known = record,
+                _ => *place = all.len(),
+            }
+        }
+        all.push(record);
+    })
 }
 
 #[cfg(test)]

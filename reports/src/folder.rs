@@ -12,6 +12,7 @@ use crate::lines::JsonLines;
 use crate::run::{RUN_FORMAT, RunRecord};
 use crate::tables::{OperationRow, SeriesRow, Table};
 use crate::verdict::{FORMAT, VerdictRecord};
+use crate::{Conditions, stored};
 
 /// The folder of one run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,7 +21,8 @@ pub struct RunFolder {
 }
 
 /// Every file that a run's folder may hold. A repeated run removes them first.
-const FILES: [&str; 13] = [
+const FILES: [&str; 14] = [
+    "conditions.json",
     "faults.jsonl",
     "groups.jsonl",
     "history.jsonl",
@@ -49,8 +51,8 @@ impl RunFolder {
     /// If it cannot be created.
     pub fn create(path: &Path) -> Result<RunFolder, ReportError> {
         fs::create_dir_all(path).map_err(ReportError::io(path))?;
-        for file in FILES {
-            let path = path.join(file);
+        let compressed = stored::LARGE.map(|file| stored::compressed(&path.join(file)));
+        for path in FILES.map(|file| path.join(file)).into_iter().chain(compressed) {
             match fs::remove_file(&path) {
                 Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
                     return Err(ReportError::io(&path)(error));
@@ -161,8 +163,12 @@ impl RunFolder {
             verdict: &'v VerdictRecord,
             #[serde(skip_serializing_if = "Vec::is_empty")]
             properties: Vec<PropertyRecord>,
+            #[serde(flatten)]
+            conditions: Conditions,
         }
-        self.write_json("verdict.json", &Whole { verdict, properties: self.read_properties()? })
+        let mut conditions = self.read_conditions()?;
+        conditions.objectives.iter_mut().for_each(|objective| objective.series.clear());
+        self.write_json("verdict.json", &Whole { verdict, conditions, properties: self.read_properties()? })
     }
 
     /// Writes `properties.json`. The verdict, which is written later, repeats it.
@@ -188,6 +194,21 @@ impl RunFolder {
     /// If it cannot be written.
     pub fn write_run(&self, run: &RunRecord) -> Result<(), ReportError> {
         self.write_json("run.json", run)
+    }
+
+    /// Writes `conditions.json`.
+    pub fn write_conditions(&self, conditions: &Conditions) -> Result<(), ReportError> {
+        self.write_json("conditions.json", conditions)
+    }
+
+    /// Reads `conditions.json`, which folders of earlier releases lack.
+    pub fn read_conditions(&self) -> Result<Conditions, ReportError> {
+        let name = "conditions.json";
+        if self.path.join(name).exists() {
+            self.read_json(name, "record of conditions", FORMAT)
+        } else {
+            Ok(Conditions::default())
+        }
     }
 
     fn write_json(&self, name: &str, value: &impl Serialize) -> Result<(), ReportError> {

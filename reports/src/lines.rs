@@ -1,18 +1,18 @@
 //! JSON Lines: one value on each line.
 
-use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 
 use crate::ReportError;
+use crate::stored::Sink;
 
 /// A file of JSON Lines that is open for writing.
 #[derive(Debug)]
 pub struct JsonLines {
     path: PathBuf,
-    out: BufWriter<File>,
+    out: BufWriter<Sink>,
 }
 
 impl JsonLines {
@@ -21,7 +21,7 @@ impl JsonLines {
     /// # Errors
     /// If it cannot be created.
     pub fn create(path: &Path) -> Result<JsonLines, ReportError> {
-        let out = BufWriter::new(File::create(path).map_err(ReportError::io(path))?);
+        let out = BufWriter::with_capacity(1 << 16, Sink::create(path).map_err(ReportError::io(path))?);
         Ok(JsonLines { path: path.to_owned(), out })
     }
 
@@ -41,6 +41,11 @@ impl JsonLines {
     /// # Errors
     /// If it cannot be written.
     pub fn finish(mut self) -> Result<(), ReportError> {
-        self.out.flush().map_err(ReportError::io(&self.path))
+        self.out.flush().and_then(|()| self.out.get_mut().finish()).map_err(ReportError::io(&self.path))
+    }
+
+    /// The file.
+    pub fn sink(&mut self) -> &mut Sink {
+        self.out.get_mut()
     }
 }

@@ -128,10 +128,10 @@ impl Replicas {
     /// # Errors
     /// If it cannot be read, or a row is not the state of a replica.
     pub fn read(path: &Path, bins: Bins) -> Result<Replicas, ReportError> {
-        if !path.exists() {
+        if !crate::stored::exists(path) {
             return Ok(Replicas::default());
         }
-        let mut reader = csv::Reader::from_path(path).map_err(|error| ReportError::csv(path, error))?;
+        let mut reader = csv::Reader::from_reader(crate::stored::open(path).map_err(ReportError::io(path))?);
         let mut reading =
             Reading { bins, sampled: 0, replicas: BTreeMap::new(), leaders: BTreeMap::new(), out: Replicas::default() };
         let mut row = csv::ByteRecord::new();

@@ -6,6 +6,7 @@ use crate::charts::{panels, scene, write_pictures};
 use crate::data::Data;
 use crate::page::run_page;
 use crate::series::{Activity, Series};
+use crate::stored;
 use crate::{ReportError, RunFolder};
 
 /// The options of a report.
@@ -34,7 +35,8 @@ impl Reading {
     pub fn of(folder: &RunFolder) -> Result<Reading, ReportError> {
         let data = Data::read(folder)?;
         let path = folder.path().join("trace.bin");
-        let trace = if path.exists() { std::fs::read(&path).map_err(ReportError::io(&path))? } else { Vec::new() };
+        let trace =
+            if stored::exists(&path) { stored::read(&path).map_err(ReportError::io(&path))? } else { Vec::new() };
         let activity = if trace.is_empty() {
             Activity::default()
         } else {

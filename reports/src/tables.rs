@@ -1,12 +1,12 @@
 //! CSV tables with units in their headers.
 
-use std::fs::File;
 use std::marker::PhantomData;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 use crate::ReportError;
+use crate::stored::Sink;
 use crate::text::{cell, is_formula};
 
 /// A row of `series.csv`: the state of a replica at a time.
@@ -67,7 +67,7 @@ pub struct OperationRow {
 #[derive(Debug)]
 pub struct Table<R> {
     path: PathBuf,
-    out: csv::Writer<File>,
+    out: csv::Writer<Sink>,
     row: PhantomData<R>,
 }
 
@@ -128,10 +128,7 @@ impl<R: Serialize + Header> Table<R> {
     /// # Errors
     /// If it cannot be created.
     pub fn create(path: &Path) -> Result<Table<R>, ReportError> {
-        let mut out = csv::WriterBuilder::new()
-            .has_headers(false)
-            .from_path(path)
-            .map_err(|error| ReportError::csv(path, error))?;
+        let mut out = writer(Sink::create(path).map_err(ReportError::io(path))?);
         out.write_record(R::HEADER).map_err(|error| ReportError::csv(path, error))?;
         Ok(Table { path: path.to_owned(), out, row: PhantomData })
     }
@@ -148,7 +145,24 @@ impl<R: Serialize + Header> Table<R> {
     ///
     /// # Errors
     /// If it cannot be written.
-    pub fn finish(mut self) -> Result<(), ReportError> {
-        self.out.flush().map_err(ReportError::io(&self.path))
+    pub fn finish(self) -> Result<(), ReportError> {
+        let sink = self.out.into_inner().map_err(csv::IntoInnerError::into_error);
+        sink.and_then(|mut sink| sink.finish()).map_err(ReportError::io(&self.path))
     }
+
+    /// The bytes written so far, before compression.
+    pub fn length(&self) -> u64 {
+        self.out.get_ref().length()
+    }
+
+    /// The same table, compressed.
+    pub fn compressed(self) -> std::io::Result<Table<R>> {
+        let mut sink = self.out.into_inner().map_err(csv::IntoInnerError::into_error)?;
+        sink.compress()?;
+        Ok(Table { out: writer(sink), ..self })
+    }
+}
+
+fn writer(sink: Sink) -> csv::Writer<Sink> {
+    csv::WriterBuilder::new().has_headers(false).from_writer(sink)
 }

@@ -120,6 +120,8 @@ pub struct NetConfig {
     pub spread_percent: u32,
     /// Bytes a second of every link that a fault has not given its own bandwidth. `None` is unlimited.
     pub bandwidth: Option<u64>,
+    /// What machines add to the times of their links.
+    pub machines: MachineCosts,
     /// The time after which an unanswered connection attempt is refused.
     pub connect_timeout: Range,
     /// The time after which a sender whose bytes are not acknowledged gives the connection up.
@@ -141,6 +143,7 @@ impl Default for NetConfig {
             latency: Latency::exponential(Span::from_micros(200), Span::from_micros(200), Span::from_millis(5)),
             spread_percent: 0,
             bandwidth: None,
+            machines: MachineCosts::default(),
             connect_timeout: Range::millis(3_000, 5_000),
             tcp_timeout: Range::millis(2_000, 10_000),
             retransmit: Range::millis(0, 200),
@@ -169,6 +172,21 @@ impl Default for DiskConfig {
     fn default() -> DiskConfig {
         DiskConfig { sync_latency: Range::micros(500, 5_000), throughput: None, torn_tail_percent: 30, capacity: None }
     }
+}
+
+/// Limits and delays of machines. They add to those of a link, and no fault changes them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct MachineCosts {
+    /// The bytes a second that a machine can send over all its links, and that it can receive.
+    pub bandwidth: Option<u64>,
+    /// The delay of every message.
+    pub overhead: Option<Latency>,
+    /// By node: the time that it needs for each message that it receives. Messages do not wait for each other.
+    pub service: Vec<Option<Latency>>,
+    /// By node: its zone, if it has one.
+    pub zones: Vec<Option<usize>>,
+    /// The delay between different zones.
+    pub between_zones: Option<Latency>,
 }
 
 #[cfg(test)]

@@ -33,7 +33,7 @@ mod slab;
 mod timers;
 pub mod trace;
 
-pub use config::{Config, DiskConfig, Latency, NetConfig, Range};
+pub use config::{Config, DiskConfig, Latency, MachineCosts, NetConfig, Range};
 pub use disk::NodeDisk;
 pub use fault::{DiskOp, Fault, Repeat};
 pub use judge::{Digest, Judge, Lifecycle, Machines, Stop, Wire};

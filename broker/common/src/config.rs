@@ -472,6 +472,13 @@ impl BrokerConfig {
         NodeId(self.node_id as u32)
     }
 
+    /// How long a follower waits for a fetch response: `replica.socket.timeout.ms`, if that is given and exceeds the fetch's wait.
+    pub fn replica_socket_timeout(&self) -> Span {
+        let given =
+            self.given("replica.socket.timeout.ms").and_then(|millis| millis.parse().ok()).map(Span::from_millis);
+        given.filter(|given| *given > self.replica_fetch_wait).unwrap_or(self.request_timeout + self.replica_fetch_wait)
+    }
+
     /// Whether this node votes in the controller quorum.
     pub fn is_voter(&self) -> bool {
         self.voters.contains(&self.node_id)

@@ -39,7 +39,7 @@ impl Fetcher {
     /// Notes that a fetch of these partitions is in flight.
     pub(crate) fn sent<D: Disk, F: Fx>(&mut self, leader: i32, asked: Vec<Asked>, io: &mut Io<'_, D, F>) {
         self.fetching = Some(asked);
-        let timeout = io.cfg.request_timeout + io.cfg.replica_fetch_wait;
+        let timeout = io.cfg.replica_socket_timeout();
         io.fx.set_timer(call_timer(leader), timeout, timeout);
     }
 

@@ -1,6 +1,5 @@
 //! The settings of brokers behind real sockets, by Kafka's names.
 
-pub mod properties;
 #[cfg(test)]
 mod tests;
 mod warnings;
@@ -9,6 +8,7 @@ use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
+pub use tribunal_common::settings::properties;
 use tribunal_common::settings::{self, Kind, Support};
 use tribunal_contract::Span;
 use tribunal_core::BrokerConfig;

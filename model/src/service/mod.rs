@@ -302,7 +302,9 @@ impl<S: Scene> Look<'_, S> {
     /// The `min.insync.replicas` of a partition that `leader` leads.
     fn min_insync(&self, topics: &BTreeMap<Uuid, TopicFacts>, leader: NodeId, partition: TopicIdPartition) -> usize {
         match topics.get(&partition.topic) {
-            Some(topic) => topic.min_insync as usize,
+            Some(topic) => {
+                (topic.min_insync as usize).max(self.scene.min_insync(leader, partition).unwrap_or(1) as usize)
+            }
             None => self.scene.min_insync(leader, partition).map_or(1, |least| least as usize),
         }
     }

@@ -13,6 +13,7 @@ mod ticks;
 
 pub use draw::{png, svg};
 pub use panel::{Axis, Band, Cell, Draw, Layer, Panel, Scene, Tick};
+pub(crate) use panels::{axis, log_axis};
 pub use panels::{distributions, panels, scene};
 pub use pictures::write_pictures;
 

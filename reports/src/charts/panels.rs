@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::groups;
 use super::panel::{Axis, Band, Cell, Draw, Layer, Panel, Scene, Tick};
+use crate::ObjectiveRecord;
 use crate::data::Data;
 use crate::operations::Outcome;
 use crate::run::Role;
@@ -41,6 +42,7 @@ pub fn panels(data: &Data, series: &Series) -> Vec<Panel> {
     all.extend([groups::owners(data, &series.groups), groups::lag(data, &series.groups)]);
     all.extend([lag(data, series), distribution(series), sync_latency(data, series), sync_queue(data, series)]);
     all.push(links(data, series));
+    all.extend(data.conditions.objectives.iter().map(|one| objective(data, one)));
     all.retain(|panel| !panel.cells.is_empty() || panel.layers.iter().any(|layer| !layer.points.is_empty()));
     all
 }
@@ -76,12 +78,12 @@ fn time_axis(data: &Data) -> Axis {
     axis(if data.is_simulated() { "simulated time (s)" } else { "time (s)" }, 0.0, data.run.end_s.max(0.05))
 }
 
-fn axis(label: &str, from: f64, to: f64) -> Axis {
+pub(crate) fn axis(label: &str, from: f64, to: f64) -> Axis {
     Axis { label: label.to_owned(), from, to: if to > from { to } else { from + 1.0 }, log: false, names: Vec::new() }
 }
 
 /// A logarithmic axis around these values, ending at powers of ten.
-fn log_axis(label: &str, values: impl Iterator<Item = f64>) -> Axis {
+pub(crate) fn log_axis(label: &str, values: impl Iterator<Item = f64>) -> Axis {
     let (mut low, mut high) = (f64::INFINITY, 0f64);
     for value in values.filter(|value| value.is_finite() && *value > 0.0) {
         (low, high) = (low.min(value), high.max(value));
@@ -151,7 +153,9 @@ fn quantiles(data: &Data, series: &Series) -> Panel {
         draw: if n == 0 { Draw::Dashes } else { Draw::Line },
         points: broken(series.latency.by_bin.iter().map(|bin| (bin.bin, bin.quantiles_ms[n])), data),
     };
-    let layers: Vec<Layer> = (0..QUANTILE_NAMES.len()).rev().map(layer).collect();
+    let limits = data.conditions.objectives.iter().filter(|one| one.unit == "ms" && !one.name.contains("delivery"));
+    let limits = limits.map(|one| level(data, format!("allowed {}", one.name), GREY, one.allowed));
+    let layers: Vec<Layer> = (0..QUANTILE_NAMES.len()).rev().map(layer).chain(limits).collect();
     let y = log_axis("latency (ms)", layers.iter().flat_map(|layer| layer.points.iter().map(|(_, y)| *y)));
     panel("quantiles", "Latency of acknowledged sends, percentiles", time_axis(data), y, layers)
 }
@@ -402,4 +406,26 @@ fn links(data: &Data, series: &Series) -> Panel {
     });
     let layers = layers.collect();
     lines("links", "Network: the busiest links", "KiB/s", data, layers)
+}
+
+/// A horizontal line through the whole run.
+fn level(data: &Data, name: String, colour: u8, value: f64) -> Layer {
+    Layer { name, colour, draw: Draw::Dashes, points: vec![(0.0, value), (data.run.end_s, value)] }
+}
+
+fn objective(data: &Data, objective: &ObjectiveRecord) -> Panel {
+    let ObjectiveRecord { name, unit, allowed, measured, missed, series } = objective;
+    let mut layers = vec![
+        Layer { name: "by time".to_owned(), colour: SKY, draw: Draw::Circles, points: series.clone() },
+        level(data, format!("allowed: {allowed} {unit}"), GREY, *allowed),
+    ];
+    layers.extend(measured.map(|value| {
+        level(data, format!("whole run: {value} {unit}"), if *missed { VERMILLION } else { BLUE }, value)
+    }));
+    let mut panel =
+        lines(&objective.chart(), &format!("Objective for {name}: {}", objective.result()), unit, data, layers);
+    if unit == "ms" {
+        panel.y = log_axis(unit, panel.layers.iter().flat_map(|layer| &layer.points).map(|(_, y)| *y));
+    }
+    panel
 }

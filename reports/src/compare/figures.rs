@@ -27,6 +27,12 @@ pub struct Figures {
     pub unavailable_s: f64,
     /// The mean time in seconds from a fault to the next leader's first acknowledgement. `None` without failovers.
     pub failover_s: Option<f64>,
+    /// The longest wait of a partition for any acknowledgement.
+    pub outage_s: f64,
+    /// The longest time from a send until a consumer had the record.
+    pub delivery_s: Option<f64>,
+    /// The slowest send of each bin: its seconds and its milliseconds.
+    pub(super) slowest: Vec<(f64, f64)>,
 }
 
 /// Runs shown as one: the runs of one value of a sweep, or a single run.
@@ -37,12 +43,14 @@ pub struct Group {
     /// Its runs.
     pub runs: Vec<Figures>,
     sends: Histogram<u64>,
+    /// Where the timeouts of its runs come from.
+    pub(super) defaults: String,
 }
 
 impl Group {
     /// A group without runs.
     pub fn new(label: String) -> Group {
-        Group { label, runs: Vec::new(), sends: send_histogram(None) }
+        Group { label, runs: Vec::new(), sends: send_histogram(None), defaults: String::new() }
     }
 
     /// Adds a run.
@@ -52,6 +60,7 @@ impl Group {
         let _ = self.sends.add(&sends);
         let [p50_ms, _, p99_ms, max_ms] = series.latency.send.quantiles_ms;
         let availability = &series.availability;
+        self.defaults.clone_from(&data.conditions.defaults);
         // An empty `sum` is a negative zero.
         let unavailable = availability.windows.iter().map(Window::length_s).fold(0.0, |sum, length| sum + length);
         let failovers = series.recovery.rows.iter().filter_map(|row| row.acknowledged_s);
@@ -68,6 +77,14 @@ impl Group {
             max_ms,
             acknowledged: availability.overall.total().unwrap_or(1.0),
             unavailable_s: unavailable / availability.partitions.len().max(1) as f64,
+            outage_s: availability.longest_s,
+            delivery_s: (series.latency.delivery.count > 0).then(|| series.latency.delivery.quantiles_ms[3] / 1e3),
+            slowest: series
+                .latency
+                .by_bin
+                .iter()
+                .map(|bin| (data.bins.middle_s(bin.bin), bin.quantiles_ms[3].max(1e-3)))
+                .collect(),
             failover_s: Mean::of(failovers).map(|mean| mean.mean),
         });
     }
@@ -75,6 +92,9 @@ impl Group {
     /// Adds the runs of another group.
     pub fn merge(&mut self, other: Group) {
         let _ = self.sends.add(&other.sends);
+        if !other.runs.is_empty() {
+            self.defaults = other.defaults;
+        }
         self.runs.extend(other.runs);
     }
 

@@ -33,10 +33,23 @@ impl Comparison {
     /// If a run cannot be read.
     pub fn of_runs(folders: &[PathBuf]) -> Result<Comparison, ReportError> {
         let mut groups: Vec<Group> = Vec::new();
+        let world = |path: &PathBuf| {
+            std::fs::read_to_string(path.join("world.txt")).map_or("sim".to_owned(), |name| name.trim().to_owned())
+        };
+        // Runs of different worlds share no seed, so each world's runs of a scenario form one group.
+        let by_world = folders.iter().any(|path| world(path) != world(&folders[0]));
         for path in folders {
             let Reading { data, series, .. } = Reading::of(&RunFolder::open(path)?)?;
             let planted: String = data.verdict.bugs.iter().map(|bug| format!(" {bug}")).collect();
-            let mut label = format!("{} {}{planted}", data.verdict.scenario, data.verdict.seed);
+            let mut label = format!(
+                "{} {}{planted}",
+                data.verdict.scenario,
+                if by_world { world(path) } else { data.verdict.seed.clone() }
+            );
+            if let Some(group) = groups.iter_mut().find(|group| by_world && group.label == label) {
+                group.add(&data, &series);
+                continue;
+            }
             let same = groups.iter().filter(|group| group.label.starts_with(&label)).count();
             if same > 0 {
                 label += &format!(" ({})", same + 1);
@@ -45,7 +58,7 @@ impl Comparison {
             group.add(&data, &series);
             groups.push(group);
         }
-        Ok(Comparison { title: format!("{} runs", groups.len()), groups, ..Comparison::default() })
+        Ok(Comparison { title: format!("{} runs", folders.len()), groups, ..Comparison::default() })
     }
 
     /// Writes `compare.html`, `compare.csv` and a picture of each chart into a folder, which it creates. Returns the

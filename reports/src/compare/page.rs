@@ -3,8 +3,10 @@
 use super::{Comparison, Figures, Group, Mean};
 use crate::ReportError;
 use crate::charts::{Axis, Draw, Layer, Panel, distributions};
+use crate::charts::{axis, log_axis};
 use crate::page::{Section, charts, escaped, page_of_charts, table};
 use crate::text::cells;
+use std::collections::BTreeSet;
 
 /// A figure to compare.
 struct Metric {
@@ -15,7 +17,7 @@ struct Metric {
     of: fn(&Figures) -> Option<f64>,
 }
 
-const METRICS: [Metric; 6] = [
+const METRICS: [Metric; 8] = [
     Metric { id: "p50", title: "Latency of sends, p50", unit: "ms", log: true, of: |run| Some(run.p50_ms) },
     Metric { id: "p99", title: "Latency of sends, p99", unit: "ms", log: true, of: |run| Some(run.p99_ms) },
     Metric { id: "max", title: "Latency of sends, max", unit: "ms", log: true, of: |run| Some(run.max_ms) },
@@ -40,6 +42,14 @@ const METRICS: [Metric; 6] = [
         log: false,
         of: |run| run.failover_s,
     },
+    Metric {
+        id: "outage",
+        title: "Longest outage of a partition",
+        unit: "s",
+        log: false,
+        of: |run| Some(run.outage_s),
+    },
+    Metric { id: "delivery", title: "Slowest delivery to a consumer", unit: "s", log: false, of: |run| run.delivery_s },
 ];
 
 impl Comparison {
@@ -47,6 +57,7 @@ impl Comparison {
     pub(super) fn panels(&self) -> Vec<Panel> {
         let named: Vec<_> = self.groups.iter().map(|group| (group.label.clone(), group.distribution())).collect();
         let mut panels = vec![distributions("distributions", "Latency of sends, empirical distribution", &named)];
+        panels.push(self.overlay());
         panels.extend(METRICS.iter().map(|metric| self.panel(metric)));
         panels.retain(|panel| panel.layers.iter().any(|layer| !layer.points.is_empty()));
         panels
@@ -107,10 +118,47 @@ impl Comparison {
         };
         let rows: Vec<Vec<String>> = self.groups.iter().map(row).collect();
         let knob = if self.knob.is_empty() { "run" } else { &self.knob };
-        let header = ["#runs", "#p50", "#p99", "#max", "#acknowledged", "#unavailable", "#failover", "did not hold"];
+        let header = [
+            "#runs",
+            "#p50",
+            "#p99",
+            "#max",
+            "#acknowledged",
+            "#unavailable",
+            "#failover",
+            "#outage",
+            "#slowest delivery",
+            "did not hold",
+        ];
         let header: Vec<&str> = std::iter::once(knob).chain(header).collect();
         let hint = "<p class=\"hint\">Means over runs, ± half of the 95 % confidence interval.</p>";
-        format!("{}{hint}", table(&header, &rows))
+        let defaults: BTreeSet<&str> = self
+            .groups
+            .iter()
+            .map(|group| if group.defaults.is_empty() { "not recorded" } else { &group.defaults })
+            .collect();
+        format!(
+            "{}{hint}<p class=\"hint\">Timeouts: {}.</p>",
+            table(&header, &rows),
+            escaped(&Vec::from_iter(defaults).join(" · "))
+        )
+    }
+
+    /// The first runs of each group over time, in the group's colour.
+    fn overlay(&self) -> Panel {
+        let layer = |(colour, group): (u8, &Group)| Layer {
+            name: group.label.clone(),
+            colour,
+            draw: [Draw::Circles, Draw::Crosses][usize::from(colour % 2)],
+            points: group.runs.iter().take(5).flat_map(|run| run.slowest.clone()).collect(),
+        };
+        let layers: Vec<Layer> = (0..8).zip(&self.groups).map(layer).collect();
+        let points = || layers.iter().flat_map(|layer| &layer.points);
+        let (x, y) = (
+            axis("time (s)", 0.0, points().map(|point| point.0).fold(0.0, f64::max)),
+            log_axis("latency (ms)", points().map(|point| point.1)),
+        );
+        Panel::of_layers("overlay", "Slowest send, by when it was due", x, y, layers)
     }
 
     fn runs(&self) -> String {
@@ -125,8 +173,19 @@ impl Comparison {
             })
         });
         let rows: Vec<Vec<String>> = rows.collect();
-        let header =
-            ["", "#seed", "#p50", "#p99", "#max", "#acknowledged", "#unavailable", "#failover", "did not hold"];
+        let header = [
+            "",
+            "#seed",
+            "#p50",
+            "#p99",
+            "#max",
+            "#acknowledged",
+            "#unavailable",
+            "#failover",
+            "#outage",
+            "#slowest delivery",
+            "did not hold",
+        ];
         table(&header, &rows)
     }
 
@@ -136,13 +195,14 @@ impl Comparison {
         let mut out = csv::Writer::from_path(path).map_err(wrong)?;
         let header = ["p50_ms", "p99_ms", "max_ms", "acknowledged_percent", "unavailable_s", "failover_s"];
         let knob = if self.knob.is_empty() { "run" } else { &self.knob };
-        let header = [knob, "seed"].into_iter().chain(header).chain(["did_not_hold"]);
+        let header = [knob, "seed"].into_iter().chain(header).chain(["did_not_hold", "outage_s", "slowest_delivery_s"]);
         out.write_record(cells(header)).map_err(wrong)?;
         for group in &self.groups {
             for run in &group.runs {
                 let mut row = vec![group.label.clone(), run.seed.clone()];
                 row.extend(METRICS.iter().map(|m| (m.of)(run).map_or_else(String::new, |value| format!("{value:.6}"))));
-                row.push(run.broken.join(" "));
+                // Scripts may read the columns by position, so this one keeps its place.
+                row.insert(8, run.broken.join(" "));
                 out.write_record(cells(&row)).map_err(wrong)?;
             }
         }

@@ -26,6 +26,8 @@ pub enum Format {
     Perfetto,
     /// A log with vector clocks, which ShiViz opens.
     Shiviz,
+    /// The compressed files of a long run, uncompressed.
+    Plain,
 }
 
 impl Format {
@@ -37,6 +39,7 @@ impl Format {
             Format::Jsonl => "report.jsonl",
             Format::Perfetto => "perfetto.json",
             Format::Shiviz => "shiviz.log",
+            Format::Plain => "",
         }
     }
 }
@@ -53,6 +56,7 @@ pub fn export(folder: &RunFolder, format: Format, out: Option<&Path>) -> Result<
             reading.series.write(&reading.data, &out)?;
             return Ok(out);
         }
+        Format::Plain => return crate::stored::unpack(folder.path(), &out).map(|()| out),
         Format::Edn => edn::history(folder)?,
         Format::Jsonl => json_lines::lines(&Reading::of(folder)?),
         Format::Perfetto => {

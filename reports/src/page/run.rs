@@ -26,7 +26,7 @@ pub fn run_page(
     trace: &[u8],
 ) -> Result<String, tribunal_sim::trace::TraceError> {
     let spacetime = if trace.is_empty() { SpaceTime::default() } else { SpaceTime::of(data, series, trace)? };
-    let sections = [
+    let mut sections = vec![
         Section { id: "latency", title: "Latency", body: latency(series) },
         Section { id: "availability", title: "Availability", body: availability(data, series) },
         Section { id: "partitions", title: "Partitions", body: partitions() },
@@ -37,6 +37,9 @@ pub fn run_page(
         Section { id: "disks", title: "Disks and links", body: charts(&["syncs", "sync-queue", "links"]) },
         Section { id: "plan", title: "Plan", body: plan(data) },
     ];
+    if !data.conditions.objectives.is_empty() {
+        sections.insert(0, Section { id: "objectives", title: "Objectives", body: objectives(data) });
+    }
     let json =
         PageData { from: 0.0, to: data.run.end_s.max(0.05), panels, scene, timeline: Timeline::of(data), spacetime };
     let title = format!("{} {}: {}", data.verdict.scenario, origin(data), data.verdict.verdict);
@@ -118,7 +121,33 @@ fn head(data: &Data) -> String {
             let _ = write!(out, "<details{open}><summary>{title}: {}</summary>{all}</details>", violations.len());
         }
     }
-    out + &properties(&data.properties)
+    out + &properties(&data.properties) + &timeouts(data)
+}
+
+fn timeouts(data: &Data) -> String {
+    let crate::Conditions { defaults, timeouts, .. } = &data.conditions;
+    let rows: Vec<_> =
+        timeouts.iter().map(|(whose, name, millis)| vec![whose.clone(), name.clone(), thousands(*millis)]).collect();
+    match rows.is_empty() {
+        true => "<p class=\"hint\" id=\"timeouts\">Timeouts: not recorded, except in the plan below.</p>".to_owned(),
+        false => format!(
+            "<details id=\"timeouts\"><summary>Timeouts: {}</summary>{}</details>",
+            escaped(defaults),
+            table(&["of", "setting", "#value"], &rows)
+        ),
+    }
+}
+
+fn objectives(data: &Data) -> String {
+    let all = &data.conditions.objectives;
+    let row = |one: &crate::ObjectiveRecord| {
+        let shown = |value: f64| format!("{value} {}", one.unit);
+        vec![one.name.clone(), one.measured.map_or("–".to_owned(), shown), shown(one.allowed), one.result().to_owned()]
+    };
+    let rows: Vec<_> = all.iter().map(row).collect();
+    all.iter().fold(table(&["objective", "#measured", "#allowed", "result"], &rows), |out, one| {
+        out + &charts(&[&one.chart()])
+    })
 }
 
 fn properties(all: &[PropertyRecord]) -> String {

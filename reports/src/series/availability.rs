@@ -17,6 +17,8 @@ pub struct Availability {
     pub clients: Vec<Share>,
     /// The windows in which a partition acknowledged nothing while a record waited, in the order of time.
     pub windows: Vec<Window>,
+    /// The longest wait of a partition for any acknowledgement, even if it is too short for a window.
+    pub longest_s: f64,
 }
 
 /// The sends of a partition or client, by the bin in which they were due.
@@ -88,10 +90,11 @@ impl Availability {
                 by_partition[usize::from(op.partition)].push(op);
             }
         }
+        let mut longest_s = 0.0;
         let mut windows: Vec<Window> = by_partition
             .into_iter()
             .zip(&ops.partitions)
-            .flat_map(|(sends, partition)| windows(sends, partition, data.run.end_s))
+            .flat_map(|(sends, partition)| windows(sends, partition, data.run.end_s, &mut longest_s))
             .collect();
         windows.sort_by(|a, b| a.start_s.total_cmp(&b.start_s).then_with(|| a.partition.cmp(&b.partition)));
         let used = |share: &Share| share.sends.iter().any(|sends| *sends > 0);
@@ -99,7 +102,7 @@ impl Availability {
         clients.retain(used);
         partitions.sort_by_key(|share| partition_order(&share.name));
         clients.sort_by(|a, b| a.name.cmp(&b.name));
-        Availability { overall, partitions, clients, windows }
+        Availability { overall, partitions, clients, windows, longest_s }
     }
 
     /// The sum of a partition's windows, in seconds.
@@ -113,7 +116,7 @@ impl Availability {
 }
 
 /// The windows of one partition. A window lies between two acknowledgements and begins when the first record waits.
-fn windows(mut sends: Vec<&Operation>, partition: &str, end_s: f64) -> Vec<Window> {
+fn windows(mut sends: Vec<&Operation>, partition: &str, end_s: f64, longest_s: &mut f64) -> Vec<Window> {
     let acknowledged = |op: &Operation| if op.outcome == Outcome::Ok { op.completed_s } else { f64::INFINITY };
     let mut acks: Vec<f64> = sends.iter().map(|op| acknowledged(op)).filter(|at| at.is_finite()).collect();
     acks.sort_by(f64::total_cmp);
@@ -129,6 +132,7 @@ fn windows(mut sends: Vec<&Operation>, partition: &str, end_s: f64) -> Vec<Windo
         let start_s = first.invoked_s.max(last);
         let waited = || sends[waiting..].iter().map(|op| answered(op)).fold(start_s, f64::max);
         let end = if ack.is_finite() { ack } else { waited() };
+        *longest_s = longest_s.max(end - start_s);
         if end - start_s >= UNAVAILABLE_AFTER_S {
             all.push(Window { partition: partition.to_owned(), start_s, end_s: end });
         }

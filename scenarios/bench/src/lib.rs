@@ -30,6 +30,7 @@ mod instructions;
 #[cfg(target_os = "linux")]
 mod io;
 mod kernel;
+mod long;
 mod patterns;
 mod process;
 mod references;
@@ -85,6 +86,8 @@ pub enum Bench {
     Start,
     /// The schema registry, in comparison with Apicurio's.
     Registry,
+    /// Memory, disk space and CPU time of long and large runs.
+    Long,
 }
 
 /// The options of a measurement.
@@ -146,6 +149,7 @@ pub fn measure(
         #[cfg(not(target_os = "linux"))]
         Bench::Io => Err(BenchError::Failed("`bench io` needs Linux, for its sendfile".to_owned())),
         Bench::Kernel => kernel::measure(rounds, options.references, tell),
+        Bench::Long => long::measure(tell),
         Bench::Patterns => patterns::measure(rounds, tell),
         Bench::Scale => scale::measure(rounds, world, tell),
         Bench::Scenario => runs::standard(rounds, world, tell),

@@ -68,7 +68,7 @@ impl SweepRequest {
         let mut outcome = SweepOutcome {
             comparison: Comparison {
                 title: self.scenario.name.clone(),
-                about: self.scenario.about.clone(),
+                about: self.scenario.description().to_owned(),
                 knob: sweep.knob.clone(),
                 groups: sweep.points.iter().map(|point| Group::new(point.value.clone())).collect(),
             },

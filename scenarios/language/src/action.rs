@@ -317,7 +317,7 @@ defaults! {
 
 tables! {
     Crash, "a table such as { broker = \"leader:orders/0\", power = \"lost\" }", |this, v| {
-        v.required("broker", "The broker whose process dies.", &mut this.broker);
+        v.required("broker", "The broker, group member, producer or app whose process dies.", &mut this.broker);
         v.key("power", "\"kept\": the page cache survives; \"lost\": unsynced data is lost, as by a power loss.", &mut this.power);
         v.key(
             "disk",

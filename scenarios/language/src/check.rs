@@ -13,6 +13,7 @@ use super::target::{Partition, rack_name};
 use super::units::{After, SpanRange};
 use super::workload::Workload;
 
+mod annexed;
 mod clients;
 mod faults;
 mod groups;
@@ -118,6 +119,7 @@ pub(crate) fn setup(cx: &mut Context, setup: &Setup<'_>) {
     }
     faults::check(cx, setup);
     expect(cx, setup);
+    annexed::check(cx, setup);
     totals::check(cx, setup);
 }
 
@@ -152,7 +154,7 @@ fn cluster(cx: &mut Context, cluster: &Cluster) {
     }
     bounds(cx, "cluster.offsets_partitions", cluster.offsets_partitions, 1..=MAX_INTERNAL_PARTITIONS);
     // The topic has a replica on three brokers, or on each of fewer.
-    bounds(cx, "cluster.offsets_min_insync", cluster.offsets_min_insync, 1..=first.clamp(1, 3));
+
     segment(cx, "cluster.offsets_segment_bytes", cluster.offsets_segment_bytes);
     for (key, span) in [
         ("session_timeout", cluster.session_timeout),

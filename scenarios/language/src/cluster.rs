@@ -3,7 +3,9 @@
 use tribunal_common::{CleanupPolicy, FlushPolicy, RarePath, TruncationMode};
 use tribunal_contract::Span;
 
+use super::annex::{Calibration, Defaults};
 use super::keys::{Keys, Visitor};
+use super::settings;
 use super::units::{After, SpanRange};
 
 /// The maximum number of brokers. The simulator was measured with fewer.
@@ -163,6 +165,11 @@ impl Cluster {
 
 impl Keys for Cluster {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
+        v.annexed::<Defaults>(
+            "defaults",
+            "\"kafka\" gives brokers and clients Kafka's timeouts instead of the \"short\" ones listed here.",
+        );
+        settings::keys(v);
         v.key("brokers", "Number of brokers. Their ids are 1, 2, 3 and so on.", &mut self.brokers);
         v.key(
             "controllers",
@@ -222,6 +229,10 @@ impl Keys for Cluster {
             "Interval at which leadership moves back to preferred replicas, or \"never\"; Kafka's is 300s.",
             &mut self.leader_rebalance,
         );
+        v.annexed::<u32>(
+            "internal_replication",
+            "Replicas of __consumer_offsets and __transaction_state; 3, or all brokers if there are fewer.",
+        );
         v.key("offsets_partitions", "offsets.topic.num.partitions; Kafka's is 50", &mut self.offsets_partitions);
         v.key(
             "offsets_min_insync",
@@ -257,6 +268,18 @@ impl Keys for Cluster {
         );
         v.key("latency", "Latency of a message from one node to another.", &mut self.latency);
         v.key("bandwidth", "Bytes per second from one node to another; unlimited if left out.", &mut self.bandwidth);
+        v.annexed::<u64>(
+            "machine_bandwidth",
+            "Bytes per second that each machine can send, and receive, over all its links.",
+        );
+        v.annexed::<SpanRange>(
+            "rack_latency",
+            "Latency that a message between brokers of different racks takes in addition.",
+        );
+        v.annexed::<Calibration>(
+            "calibration",
+            "Times that `tribunal calibrate` has measured. Only the simulator uses them.",
+        );
         v.key("sync_latency", "Duration of a sync of the disk.", &mut self.sync_latency);
         v.key(
             "link_spread",
@@ -283,6 +306,7 @@ impl Keys for Cluster {
             "How far a broker's clock may be off, in either direction; drawn from the seed for each broker.",
             &mut self.clock_skew,
         );
+        v.annexed::<Vec<String>>("ignored_settings", "In a plan: the given settings that have no effect.");
     }
 }
 
@@ -363,6 +387,7 @@ impl Default for Topic {
 impl Keys for Topic {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
         v.required("name", "Name of the topic.", &mut self.name);
+        settings::keys(v);
         v.key("partitions", "Number of partitions.", &mut self.partitions);
         v.key("replication", "Number of replicas of each partition.", &mut self.replication);
         v.key("min_insync", "min.insync.replicas", &mut self.min_insync);

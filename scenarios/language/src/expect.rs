@@ -189,6 +189,7 @@ impl Keys for Expect {
             "How often an `event` or a `request` may occur in a run, or `from` one time `until` another: its `count`.",
             &mut self.at_most,
         );
+        super::objectives::keys(v);
     }
 }
 

@@ -45,6 +45,12 @@ pub enum ScenarioFault {
     Random(RandomFaults),
 }
 
+impl ScenarioFault {
+    pub(crate) fn once(&self) -> Option<&Fault> {
+        if let ScenarioFault::Once(fault) = self { Some(fault) } else { None }
+    }
+}
+
 /// The default duration of a pause, a slow disk, a slow link and similar faults.
 const DEFAULT_FOR: Span = Span::from_secs(2);
 
@@ -353,8 +359,13 @@ impl FaultKeys {
 /// Requires that an alteration changes at least one setting.
 fn alter_topic(cx: &mut Context, table: &Table<'_>, alter: AlterTopic) -> Option<AlterTopic> {
     let AlterTopic { topic: _, partitions, retention_ms, retention_bytes, max_message_bytes } = &alter;
-    if partitions.is_none() && retention_ms.is_none() && retention_bytes.is_none() && max_message_bytes.is_none() {
-        let label = "needs partitions, retention_ms, retention_bytes or max_message_bytes";
+    if partitions.is_none()
+        && retention_ms.is_none()
+        && retention_bytes.is_none()
+        && max_message_bytes.is_none()
+        && !cx.has(&table.path_of("alter_topic.min_insync"))
+    {
+        let label = "needs partitions, min_insync, retention_ms, retention_bytes or max_message_bytes";
         cx.error(table.key_range("alter_topic"), "an `alter_topic` that changes no setting", label);
         return None;
     }

@@ -138,6 +138,22 @@ pub fn builtin(path: &str) -> Option<Source> {
     BUILT_IN.iter().find(|(name, _)| *name == path).map(|(name, text)| Source::new(*name, *text))
 }
 
+/// Reads a file of Kafka's settings, of at most 16 MiB. It may be Latin-1; UTF-16 is converted.
+#[doc(hidden)]
+pub fn read_settings(path: &Path) -> Result<Vec<u8>, String> {
+    const MOST: usize = 16 << 20;
+    let mut bytes = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(MOST as u64 + 1).read_to_end(&mut bytes));
+    let bytes = read.and_then(|length| match bytes[..] {
+        _ if length > MOST => Err(io::Error::other("too large: a file of settings may have 16 MiB")),
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => read_text(path).map(String::into_bytes),
+        [0xef, 0xbb, 0xbf, ..] => Ok(bytes.split_off(3)),
+        _ if bytes.contains(&0) => Err(io::Error::other("not a text file")),
+        _ => Ok(bytes),
+    });
+    bytes.map_err(|error| format!("{}: {error}", path.display()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

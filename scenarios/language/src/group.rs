@@ -218,6 +218,11 @@ impl Keys for Group {
         );
         v.key("metadata_max_age", "metadata.max.age.ms; Kafka's is 5min", &mut self.metadata_max_age);
         v.key("fetch_max_wait", "fetch.max.wait.ms", &mut self.fetch_max_wait);
+        crate::settings::keys(v);
+        v.annexed::<Span>(
+            "transaction_timeout",
+            "transaction.timeout.ms, with commit \"transaction\"; `max_poll_interval` if left out.",
+        );
         v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);
     }
 }

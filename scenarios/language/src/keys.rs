@@ -10,6 +10,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
+use super::annex::Texts;
 use super::diagnostic::{Diagnostic, Diagnostics};
 use super::live::Live;
 use super::nearest::suggestion;
@@ -28,6 +29,11 @@ pub(crate) trait Keys: Default {
 pub(crate) trait Visitor {
     /// Visits an optional key; `field` has its default.
     fn key<T: Value>(&mut self, name: &'static str, about: &'static str, field: &mut T);
+    /// Visits an optional key that has no field. Its value is kept in the [annex](crate::annex).
+    fn annexed<T: Value>(&mut self, name: &'static str, about: &'static str) {
+        self.key(name, about, &mut None::<T>);
+    }
+
     /// Visits a required key.
     fn required<T: Value>(&mut self, name: &'static str, about: &'static str, field: &mut T);
     /// Visits the tables `[[name]]`.
@@ -75,6 +81,7 @@ pub(crate) struct Context {
     pub(crate) plan: bool,
     pub(crate) clients: Clients,
     pub(crate) live: Live,
+    pub(crate) annexed: Texts,
     pub(crate) spans: BTreeMap<String, Range<usize>>,
     pub(crate) diagnostics: Diagnostics,
 }
@@ -97,6 +104,7 @@ impl Context {
             plan,
             clients: Clients::Workloads,
             live: Live::default(),
+            annexed: Texts::new(),
             spans: BTreeMap::new(),
             diagnostics: Diagnostics::default(),
         }
@@ -307,6 +315,12 @@ struct Reader<'r, 't> {
 }
 
 impl Visitor for Reader<'_, '_> {
+    fn annexed<T: Value>(&mut self, name: &'static str, _: &'static str) {
+        let mut value: Option<T> = None;
+        self.table.take(self.cx, name, &mut value);
+        self.cx.annex(&self.table.path, name, value.write());
+    }
+
     fn key<T: Value>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
         self.table.take(self.cx, name, field);
     }
@@ -357,9 +371,16 @@ pub(crate) struct Writer {
     out: String,
     /// The keys of the inline table that is being written, if any.
     inline: Option<Vec<String>>,
+    annexed: Texts,
+    /// The path of the table that is being written.
+    path: String,
 }
 
 impl Writer {
+    pub(crate) fn with(annexed: Texts) -> Writer {
+        Writer { annexed, ..Writer::default() }
+    }
+
     pub(crate) fn finish(self) -> String {
         self.out
     }
@@ -372,7 +393,11 @@ impl Writer {
     }
 
     fn line(&mut self, name: &str, text: Option<String>) {
-        let Some(text) = text else { return };
+        let Some(mut text) = text else { return };
+        if let Some(more) = self.annexed.get(&format!("{}.{name}", self.path)) {
+            let more: String = more.iter().map(|(name, text)| format!(", {name} = {text}")).collect();
+            text.insert_str(text.len() - " }".len(), &more);
+        }
         match &mut self.inline {
             Some(entries) => entries.push(format!("{name} = {text}")),
             None => self.out += &format!("{name} = {text}\n"),
@@ -382,12 +407,16 @@ impl Writer {
 
 /// The text of a table as an inline table.
 pub(crate) fn write_inline<T: Keys + Clone>(value: &T) -> String {
-    let mut writer = Writer { out: String::new(), inline: Some(Vec::new()) };
+    let mut writer = Writer { inline: Some(Vec::new()), ..Writer::default() };
     value.clone().keys(&mut writer);
     format!("{{ {} }}", writer.inline.unwrap_or_default().join(", "))
 }
 
 impl Visitor for Writer {
+    fn annexed<T: Value>(&mut self, name: &'static str, _: &'static str) {
+        self.line(name, self.annexed.get(&self.path).and_then(|table| table.get(name)).cloned());
+    }
+
     fn key<T: Value>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
         self.line(name, field.write());
     }
@@ -397,7 +426,8 @@ impl Visitor for Writer {
     }
 
     fn tables<T: Entry>(&mut self, name: &'static str, _: &'static str, field: &mut Vec<T>) {
-        for entry in field {
+        for (index, entry) in field.iter().enumerate() {
+            self.path = format!("{name}[{index}]");
             self.out += &format!("\n[[{name}]]\n");
             entry.write(self);
         }
@@ -405,6 +435,7 @@ impl Visitor for Writer {
 
     fn table<T: Keys>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
         let before = self.out.len();
+        self.path = name.to_owned();
         self.out += &format!("\n[{name}]\n");
         let header = self.out.len();
         field.keys(self);

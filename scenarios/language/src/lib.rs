@@ -12,7 +12,8 @@
 //! | applications whose records fail | `listener.rs`, `recovery.rs`, `workload/outbox.rs`, `retries.rs` |
 //! | faults: actions, triggers, targets | `action.rs`, `disk_action.rs`, `network_action.rs`, `member_action.rs`, `request_action.rs`, `trigger.rs`, `target.rs` |
 //! | the tables of live clusters | `live.rs`, `request_options.rs` |
-//! | reading and writing keys | `keys.rs` |
+//! | reading and writing keys | `keys.rs`, `annex.rs` |
+//! | settings by Kafka's names; service objectives | `settings.rs`, `settings/names.rs`, `objectives.rs` |
 //! | checks, and the form of their messages | `check.rs`, `check/faults.rs`, `diagnostic.rs` |
 //! | generating plans from scenarios; plans as files | `plan/generate.rs`, `plan/file.rs` |
 //! | the built-in catalog, regressions and sweeps | `files.rs` |
@@ -21,6 +22,8 @@
 //! file is meant for the simulated one or for a cluster that real clients connect to ([`Scenario::parse_live`]).
 
 mod action;
+#[doc(hidden)]
+pub mod annex;
 pub mod build;
 pub(crate) mod check;
 mod cluster;
@@ -38,6 +41,7 @@ mod member_action;
 mod names;
 pub mod nearest;
 mod network_action;
+mod objectives;
 pub mod plan;
 mod random;
 mod records;
@@ -48,6 +52,8 @@ mod request_action;
 mod request_options;
 mod retries;
 mod scenario;
+#[doc(hidden)]
+pub mod settings;
 mod source;
 mod sweep;
 mod target;

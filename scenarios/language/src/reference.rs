@@ -52,6 +52,8 @@ pub fn reference() -> String {
     section::<RandomFaults>(&mut out, "random = { … }");
     section::<Eventually>(&mut out, "eventually = { … } of [expect]");
     section::<AtMost>(&mut out, "at_most = [{ … }] of [expect]");
+    section::<super::objectives::Percentiles>(&mut out, "latency = { … } and delivery_latency = { … } of [expect]");
+    section::<super::annex::Calibration>(&mut out, "calibration = { … } of [cluster]");
     out += TARGETS;
     out
 }

@@ -21,6 +21,7 @@ use super::target::Target;
 use super::units::{LONGEST, Rate, Seeds};
 use super::workload::{Producer, Workload};
 use crate::files;
+use crate::{annex, settings};
 
 /// A scenario file that has been read and checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,7 +30,7 @@ pub struct Scenario {
     pub path: String,
     /// The name: the promise that the scenario checks.
     pub name: String,
-    /// A description in a sentence; may be empty.
+    /// A description in a sentence; may be empty. Keys without a field follow it, so show [`Scenario::description`].
     pub about: String,
     /// The seeds that `run` uses.
     pub seeds: Seeds,
@@ -136,7 +137,7 @@ impl Scenario {
 
     /// The scenario as a file with every key. Parsing the file gives a scenario with the same runs.
     pub fn to_toml(&self) -> String {
-        let mut writer = Writer::default();
+        let mut writer = Writer::with(self.annexed());
         let mut workloads = self.workloads.clone();
         for workload in &mut workloads {
             if let Workload::Producer(producer) = workload {
@@ -154,7 +155,7 @@ impl Scenario {
         }
         ScenarioKeys {
             name: self.name.clone(),
-            about: self.about.clone(),
+            about: self.description().to_owned(),
             seeds: Some(self.seeds),
             duration: Some(self.duration),
             cluster: self.cluster.clone(),
@@ -235,6 +236,7 @@ pub(crate) fn parse_file<T: Keys>(cx: &mut Context) -> Option<T> {
 impl ScenarioKeys {
     /// Fills in values that follow from other keys.
     fn resolve(mut self, cx: &mut Context) -> Scenario {
+        settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect);
         check::live::check(cx, &self.live);
         cx.live = Live { requests: std::mem::take(&mut cx.live.requests), ..self.live };
         if !cx.has("cluster.controllers") {
@@ -256,7 +258,7 @@ impl ScenarioKeys {
         Scenario {
             path: cx.source.name().to_owned(),
             name: self.name,
-            about: self.about,
+            about: annex::pack(&self.about, &cx.annexed, &self.workloads, self.faults.iter().map(ScenarioFault::once)),
             seeds: self.seeds.unwrap_or(DEFAULT_SEEDS),
             duration: self.duration.unwrap_or(end),
             cluster: self.cluster,

@@ -67,6 +67,7 @@ tables! {
     AlterTopic, "a table such as { topic = \"orders\", retention_ms = 1000 }", |this, v| {
         v.required("topic", "The topic.", &mut this.topic);
         v.key("partitions", "Number of partitions from then on; they cannot become fewer.", &mut this.partitions);
+        v.annexed::<u32>("min_insync", "min.insync.replicas from then on");
         v.key("retention_ms", "retention.ms from then on", &mut this.retention_ms);
         v.key("retention_bytes", "retention.bytes from then on", &mut this.retention_bytes);
         v.key("max_message_bytes", "max.message.bytes from then on", &mut this.max_message_bytes);

@@ -19,6 +19,11 @@ use crate::undo::Undo;
 const MID_STEP_WITHIN: std::time::Duration = std::time::Duration::from_millis(250);
 
 impl Dock {
+    pub(crate) fn alter_topic(&mut self, alter: &tribunal_language::AlterTopic, min_insync: Option<u32>) -> String {
+        Errand::alter(alter, min_insync).into_iter().for_each(|errand| self.run_errand("alter_topic", errand));
+        format!("alter_topic {}", alter.topic)
+    }
+
     /// Performs an action. Returns what it did, and to whom.
     ///
     /// # Errors
@@ -46,10 +51,7 @@ impl Dock {
         };
         let done = |brokers: &[i32]| format!("{name} {}", named(brokers));
         match action {
-            Action::AlterTopic(alter) => {
-                Errand::alter(alter).into_iter().for_each(|errand| self.run_errand(name, errand));
-                Ok(format!("{name} {}", alter.topic))
-            }
+            Action::AlterTopic(alter) => Ok(self.alter_topic(alter, None)),
             Action::Clock(clock) => {
                 let brokers = meant(self, &clock.broker)?;
                 for host in brokers.iter().filter_map(|id| self.cluster.host(*id)) {

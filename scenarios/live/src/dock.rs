@@ -263,6 +263,9 @@ impl Dock {
                 let line = if planned.line > 0 { format!(", line {}", planned.line) } else { String::new() };
                 let done = match &planned.action {
                     Action::Request(request) => Ok(self.arm_planned(planned.line, request)),
+                    Action::AlterTopic(alter) => {
+                        Ok(self.alter_topic(alter, self.plan.annex().min_insync.remove(&fault)))
+                    }
                     action => self.act(action, subject, chance),
                 };
                 match done {

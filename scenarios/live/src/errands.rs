@@ -66,7 +66,7 @@ impl Errand {
     }
 
     /// The errands for new settings and more partitions of a topic.
-    pub(crate) fn alter(alter: &AlterTopic) -> Vec<Errand> {
+    pub(crate) fn alter(alter: &AlterTopic, min_insync: Option<u32>) -> Vec<Errand> {
         let name = Str::from(alter.topic.as_str());
         let mut errands = Vec::new();
         if let Some(count) = alter.partitions {
@@ -75,6 +75,7 @@ impl Errand {
             errands.push(Errand::Ask(request.into()));
         }
         let settings = [
+            ("min.insync.replicas", min_insync.map(u64::from)),
             ("retention.ms", alter.retention_ms),
             ("retention.bytes", alter.retention_bytes),
             ("max.message.bytes", alter.max_message_bytes),

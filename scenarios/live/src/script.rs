@@ -21,13 +21,15 @@ use tribunal_world::broker_config;
 use crate::service::apps::{aimed_at_process, is_declared};
 
 /// The keys of `[cluster]` that describe a simulated machine, each with what there is instead.
-const SIMULATED: [(&str, &str); 8] = [
+const SIMULATED: [(&str, &str); 10] = [
     ("bandwidth", "the machine's own; a `slow_link` fault lowers it"),
     ("clock_skew", "the machine's own; a `clock` fault moves it"),
     ("disk_throughput", "the machine's own; a `slow_disk` fault lowers it"),
     ("join_later", "every broker is there from the start"),
     ("latency", "the machine's own; a `slow_link` fault raises it"),
     ("link_spread", "the machine's own"),
+    ("machine_bandwidth", "the machine's own"),
+    ("rack_latency", "the machine's own; a `slow_link` fault raises it"),
     ("rare_paths", "only the simulator decides which path is taken"),
     ("sync_latency", "the machine's own; a `slow_disk` fault raises it"),
 ];
@@ -205,6 +207,7 @@ impl Script {
         settings.transactions.topic_replication_factor = usual.transactions.topic_replication_factor;
         settings.transactions.topic_min_isr = usual.transactions.topic_min_isr;
         settings.transactions.version = cluster.transaction_version as i16;
+        tribunal_world::apply_settings(&self.plan, &mut settings);
         config.settings = settings;
         config.controllers = Some(cluster.controllers as usize);
         let racks = config.members.iter_mut().zip(&cluster.racks);

@@ -43,7 +43,7 @@ impl Faults {
         };
         match &plan.faults[index].action {
             Action::AlterTopic(alter) => {
-                for command in alter_topic(alter) {
+                for command in alter_topic(alter, plan.annex().min_insync.remove(&index)) {
                     kernel.input(ADMIN, NodeInput::Admin(command));
                 }
             }
@@ -77,7 +77,10 @@ impl Faults {
             }
             Action::Crash { what, restart } => {
                 for node in meant(self, &what.broker) {
-                    if self.is_member(node) {
+                    if let Some(crate::Node::Producer(producer)) = kernel.machine(node) {
+                        self.crashed.borrow_mut().insert(node, producer.clone());
+                    }
+                    if self.is_member(node) || self.producers.contains(&node) {
                         self.log.done_to(&[node]);
                         kernel.apply(KernelFault::Crash { node });
                         self.restart_after(kernel, node, *restart, now);

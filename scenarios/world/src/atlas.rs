@@ -117,7 +117,7 @@ impl Atlas {
     pub(super) fn new(plan: &Plan) -> Atlas {
         let topic = |topic: &tribunal_language::Topic| {
             let flushed = topic.flush.unwrap_or(plan.cluster.flush) == FlushPolicy::EveryWrite;
-            (Str::from(topic.name.as_str()), (flushed, topic.min_insync.min(topic.replication)))
+            (Str::from(topic.name.as_str()), (flushed, crate::build::least_insync(plan, topic).min(topic.replication)))
         };
         Atlas {
             on: plan.cluster.fault_atlas,

@@ -4,6 +4,7 @@ mod clients;
 mod listeners;
 mod outboxes;
 mod probes;
+mod settings;
 
 use tribunal_common::{Bug, Bugs, CleanupPolicy, FlushPolicy};
 use tribunal_contract::{NodeId, Span};
@@ -20,11 +21,13 @@ use crate::apps::{AdminAppConfig, ConsumerAppConfig, MemberAppConfig, ProducerAp
 pub(super) use self::clients::clients;
 pub(super) use self::outboxes::outboxes;
 pub(super) use self::probes::{auditor, probe, prober, transfer_time};
+pub use self::settings::{apply_settings, broker_settings, conditions};
+pub(super) use self::settings::{bandwidth, least_insync, slowest, transaction_timeout};
 
 /// The node of the admin, which creates the topics.
 pub(super) const ADMIN: NodeId = NodeId(0);
 /// The time after which a broker writes a log start that has moved.
-pub(super) const LOG_START_INTERVAL: Span = Span::from_secs(2);
+const LOG_START_INTERVAL: Span = Span::from_secs(2);
 
 /// The configuration of a client of a plan.
 #[derive(Clone, Debug)]
@@ -64,6 +67,7 @@ pub(super) fn kernel_config(plan: &Plan, record_trace: bool) -> Config {
         throughput: plan.cluster.disk_throughput,
         ..DiskConfig::default()
     };
+    settings::apply_to_kernel(plan, &mut config);
     config
 }
 

@@ -10,8 +10,8 @@ use tribunal_core::partition_of;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Action, Commit, Expect, Fault, From, Group, Topic, Workload};
 use tribunal_model::{
-    Deliveries, GroupPromise, Groups, History, Invariants, ListenerPromise, Listeners, ModelConfig, Outboxes, Progress,
-    Property, Reached, Refinement, Service, StaticMembers, Transactions, Violation,
+    Deliveries, GroupPromise, Groups, History, Invariants, ListenerPromise, Listeners, ModelConfig, Objectives,
+    Outboxes, Progress, Property, Reached, Refinement, Service, StaticMembers, Transactions, Violation,
 };
 use tribunal_protocol::{Message, Str, Uuid};
 use tribunal_sim::{Judge, Lifecycle, Machines};
@@ -79,7 +79,8 @@ pub(super) struct Court {
     /// For each violation, the number of the observation that showed it, from 0. `u64::MAX` if none did.
     pub(super) seen_at: Vec<u64>,
     /// The number of observations so far.
-    observed: u64,
+    pub(super) observed: u64,
+    pub(super) objectives: Option<Box<Objectives>>,
     pub(super) operations: u64,
     pub(super) series: Option<Series>,
     /// Every observation, if the run is recorded.
@@ -142,6 +143,9 @@ impl Court {
             violations: Vec::new(),
             seen_at: Vec::new(),
             observed: 0,
+            objectives: Some(plan.annex().objectives)
+                .filter(|all| !all.is_empty())
+                .map(|all| Box::new(Objectives::new(all))),
             operations: 0,
             series: how.folder.map(|_| Series::default()),
             record: record.then(Vec::new),
@@ -408,6 +412,12 @@ impl Judge<Node> for Court {
                 *known = (*epoch, node);
             }
         }
+        // The prober is the node before the auditor. Neither belongs to the workload.
+        if let Some(objectives) = &mut self.objectives
+            && self.auditor.is_none_or(|auditor| !(auditor.0 - 1..=auditor.0).contains(&node.0))
+        {
+            objectives.observe(at, speaker, obs);
+        }
         if !self.watches.is_empty() {
             self.watch(at, node, obs);
         }
@@ -513,7 +523,9 @@ impl Judge<Node> for Court {
         }
         if !matches!(change, Lifecycle::Started(_)) {
             self.service.iter_mut().for_each(|service| service.on_client_ended(node));
+            self.objectives.iter_mut().for_each(|objectives| objectives.on_stop(at, node));
             for client in self.clients.ended(at, node) {
+                self.objectives.iter_mut().for_each(|objectives| objectives.on_stop(at, client));
                 self.groups.on_crash(client);
                 if let Some(service) = &mut self.service {
                     service.on_client_ended(client);

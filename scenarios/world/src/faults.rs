@@ -23,6 +23,9 @@ const RESTART_POLL: Span = Span::from_millis(100);
 
 pub(super) type SimKernel = Kernel<Node, Court>;
 
+/// Producers as they were at their crash. Their successors go on with the numbers of their records.
+pub(super) type Crashed = Rc<RefCell<BTreeMap<NodeId, Box<crate::apps::ProducerApp>>>>;
+
 /// A scheduled task.
 #[derive(Clone, Debug)]
 pub(super) enum Task {
@@ -86,6 +89,7 @@ pub(super) struct Faults {
     pub(super) offsets_partitions: u32,
     /// Settings that take effect at a broker's next start.
     pub(super) upgrades: Upgrades,
+    pub(super) crashed: Crashed,
     pub(super) ids: BTreeMap<Str, tribunal_protocol::Uuid>,
     /// The topics that were recreated.
     pub(super) renewed: BTreeSet<tribunal_protocol::Uuid>,
@@ -124,6 +128,7 @@ impl Faults {
             apps: Vec::new(),
             offsets_partitions: plan.cluster.offsets_partitions,
             upgrades: Upgrades::default(),
+            crashed: Crashed::default(),
             ids: BTreeMap::new(),
             renewed: BTreeSet::new(),
             cuts: BTreeMap::new(),
@@ -242,7 +247,7 @@ impl Faults {
         }
         match kernel.mode(node) {
             Mode::Down | Mode::Off => {
-                if !self.is_member(node) {
+                if !self.is_member(node) && !self.producers.contains(&node) {
                     self.atlas.fell(kernel, node);
                 }
                 kernel.apply(KernelFault::Restart { node });

@@ -74,7 +74,9 @@ impl Footage {
     pub fn write(&self, folder: &RunFolder, run: Filmed<'_>) -> Result<Vec<run::Violation>, ReportError> {
         let Filmed { history, trace, names, zero, violations, seen_at } = run;
         records::write_recorded(folder, (history, &self.series, trace), &BTreeMap::new(), names, zero)?;
-        group_records::write(folder, self.observed.iter().chain(&self.inferred), trace, names, zero)?;
+        let mut groups = group_records::GroupLog::default();
+        groups.add(folder, self.observed.iter().chain(&self.inferred), trace, names, zero)?;
+        groups.finish()?;
         let observations = Observations::of(trace, &self.observed, names, zero);
         observations.write(folder)?;
         let mut told: Vec<_> = violations.iter().map(|violation| tell(violation, names, zero)).collect();

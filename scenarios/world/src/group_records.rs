@@ -6,54 +6,58 @@ use tribunal_common::{ClientObs, Obs};
 use tribunal_contract::{NodeId, Time};
 use tribunal_model::Names;
 use tribunal_protocol::Str;
-use tribunal_reports::{GroupEvent, GroupRecord, ReportError, RunFolder};
+use tribunal_reports::{GroupEvent, GroupRecord, JsonLines, ReportError, RunFolder};
 use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
 
 use super::records::seconds;
 
-/// Writes `groups.jsonl`, unless the run has no group.
-pub(super) fn write<'o>(
-    folder: &RunFolder,
-    observed: impl Iterator<Item = &'o (Time, NodeId, Obs)> + Clone,
-    trace: Option<&Trace>,
-    names: &Names,
-    zero: Time,
-) -> Result<(), ReportError> {
-    let mut records: Vec<(Time, GroupRecord)> = observed
-        .clone()
-        .filter_map(|(at, node, obs)| Some((*at, record(seconds(*at, zero), names.of_node(*node), obs)?)))
-        .collect();
-    if records.is_empty() {
-        return Ok(());
-    }
-    let of_member = |(_, node, obs): &(Time, NodeId, Obs)| match obs {
-        Obs::Client(ClientObs::PartitionsAssigned { group, .. }) => Some((*node, group.clone())),
-        _ => None,
-    };
-    let members: BTreeSet<(NodeId, Str)> = observed.filter_map(of_member).collect();
-    for event in trace.iter().flat_map(|trace| &trace.events) {
-        if is_stop(event) {
-            let stopped = members.iter().filter(|(node, _)| *node == event.node);
+/// Writes `groups.jsonl`, if the run has groups.
+#[derive(Default)]
+pub(super) struct GroupLog {
+    pub(super) lines: Option<JsonLines>,
+    members: BTreeSet<(NodeId, Str)>,
+}
+
+impl GroupLog {
+    /// Adds the next part of a run. The trace tells when members stopped.
+    pub(super) fn add<'o>(
+        &mut self,
+        folder: &RunFolder,
+        observed: impl Iterator<Item = &'o (Time, NodeId, Obs)>,
+        trace: Option<&Trace>,
+        names: &Names,
+        zero: Time,
+    ) -> Result<(), ReportError> {
+        let mut records = Vec::new();
+        for (at, node, obs) in observed {
+            let record = record(seconds(*at, zero), String::new(), obs);
+            records.extend(record.map(|record| (*at, GroupRecord { node: names.of_node(*node), ..record })));
+            if let Obs::Client(ClientObs::PartitionsAssigned { group, .. }) = obs {
+                self.members.insert((*node, group.clone()));
+            }
+        }
+        for event in trace.iter().flat_map(|trace| &trace.events).filter(|event| is_stop(event)) {
+            let stopped = self.members.iter().filter(|(node, _)| *node == event.node);
             records.extend(stopped.map(|(node, group)| {
-                let time_s = seconds(event.at, zero);
-                (event.at, of(time_s, group, -1, GroupEvent::Stopped, names.of_node(*node), Vec::new()))
+                (
+                    event.at,
+                    of(seconds(event.at, zero), group, -1, GroupEvent::Stopped, names.of_node(*node), Vec::new()),
+                )
             }));
         }
+        records.sort_by_key(|(at, _)| *at);
+        if self.lines.is_none() && !records.is_empty() {
+            self.lines = Some(folder.groups()?);
+        }
+        self.lines.iter_mut().try_for_each(|lines| records.iter().try_for_each(|(_, record)| lines.push(record)))
     }
-    records.sort_by_key(|(at, _)| *at);
-    let mut lines = folder.groups()?;
-    for (_, record) in &records {
-        lines.push(record)?;
+
+    pub(super) fn finish(self) -> Result<(), ReportError> {
+        self.lines.map_or(Ok(()), JsonLines::finish)
     }
-    lines.finish()
 }
 
-/// Whether an observation has a line in the file.
-pub(super) fn needs(obs: &Obs) -> bool {
-    record(0.0, String::new(), obs).is_some()
-}
-
-pub(super) fn is_stop(event: &TraceEvent) -> bool {
+fn is_stop(event: &TraceEvent) -> bool {
     matches!(event.kind, TraceKind::Crashed | TraceKind::Halted | TraceKind::PowerLost)
 }
 

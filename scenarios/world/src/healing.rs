@@ -36,6 +36,11 @@ impl Faults {
             kernel.apply(KernelFault::DiskStall { node, stalled: false });
             kernel.apply(KernelFault::DiskCapacity { node, bytes: None });
         }
+        for &node in self.producers.iter().filter(|node| !self.buried.contains(node)) {
+            if kernel.mode(node) == Mode::Down {
+                kernel.apply(KernelFault::Restart { node });
+            }
+        }
         self.revive_all(kernel);
     }
 

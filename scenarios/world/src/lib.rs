@@ -79,7 +79,7 @@ use std::pin::pin;
 use std::task::{Context, Poll, Waker};
 
 #[doc(hidden)]
-pub use build::consumer_sessions;
+pub use build::{apply_settings, broker_settings, conditions, consumer_sessions};
 pub use build::{broker_config, creatable_topic, producers};
 pub use cuts::shaped;
 use tribunal_language::plan::Plan;
@@ -112,9 +112,11 @@ impl KernelWorld {
     /// If writing into the folder fails.
     pub fn run_with(&self, plan: &Plan, how: &How<'_>, extras: &Extras) -> Result<Trial, ReportError> {
         let mut folder = |_: &[run::Violation]| Ok(how.folder.cloned());
-        let mut trial = complete(phases::Run::new(plan, how, extras, None).finish(&mut folder))?;
-        let is_explainable = (spool::LONG_RUN + 1..=spool::MAX_EXPLAINED).contains(&trial.events);
-        if how.folder.is_some() && is_explainable && !trial.violations.is_empty() {
+        let run = phases::Run::new(plan, how, extras, None);
+        let is_explainable = run.is_explainable.clone();
+        let mut trial = complete(run.finish(&mut folder))?;
+
+        if how.folder.is_some() && is_explainable.get() && !trial.violations.is_empty() {
             let again = self.run_with(plan, &How { folder: None, explain: true, ..*how }, extras)?;
             if again.trace_hash == trial.trace_hash {
                 trial.violations = again.violations;

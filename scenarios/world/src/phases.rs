@@ -9,7 +9,7 @@ mod outcomes;
 mod real;
 mod verdict;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
@@ -34,6 +34,7 @@ use super::node::Node;
 use super::service::{self, LOOK, World};
 use crate::apps::outbox::OutboxApp;
 use crate::hosted::{Hub, Lent};
+use crate::run::Monitor;
 use crate::run::{How, Trial, Violation};
 use crate::spool::Spool;
 use crate::stand_in::TopicIds;
@@ -91,6 +92,11 @@ pub(super) struct Run<'p> {
     spool: Option<Result<Spool, ReportError>>,
     /// Whether a part of the record has left memory.
     has_spilled: bool,
+    /// Whether a second run that keeps its trace could explain the violations.
+    pub(super) is_explainable: Rc<Cell<bool>>,
+    monitor: Option<Monitor>,
+    /// The limit that has ended the run.
+    limit: Option<String>,
     extra: Vec<tribunal_model::Violation>,
 }
 
@@ -186,6 +192,7 @@ impl<'p> Run<'p> {
             real,
             outboxes: outboxes.clone(),
             upgrades: faults.upgrades.clone(),
+            crashed: faults.crashed.clone(),
             made: made.clone(),
             topics: topics.clone(),
         };
@@ -205,6 +212,8 @@ impl<'p> Run<'p> {
         Run {
             plan,
             kernel: Lent::new(kernel),
+            // Other simulators replace the clock.
+            monitor: hub.as_ref().is_none_or(|hub| hub.real.is_some()).then(Monitor::new),
             hub,
             faults,
             producers,
@@ -234,6 +243,8 @@ impl<'p> Run<'p> {
             folder: how.folder.cloned(),
             spool: None,
             has_spilled: false,
+            is_explainable: Rc::default(),
+            limit: None,
             extra: Vec::new(),
         }
     }
@@ -361,7 +372,7 @@ impl<'p> Run<'p> {
             return self.serve_guests(&hub).await;
         }
         let end = self.zero + self.until.map_or(self.plan.duration, |until| until.min(self.plan.duration));
-        while self.kernel.now() < end && self.kernel.stop().is_none() {
+        while self.kernel.now() < end && self.kernel.stop().is_none() && !self.is_cut_short() {
             self.resolve_conditions();
             // Every election may change the node that a condition's `of` means, so it is resolved often.
             let limit = if self.has_moving_conditions() { (self.kernel.now() + STEP).min(end) } else { end };
@@ -388,8 +399,9 @@ impl<'p> Run<'p> {
                         self.next_look = Some(until + LOOK);
                         self.look();
                         self.spill();
+                        self.watch_resources();
                     }
-                    if until >= limit {
+                    if until >= limit || self.is_cut_short() {
                         return;
                     }
                 }

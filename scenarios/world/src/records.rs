@@ -128,7 +128,7 @@ pub(super) fn write_recorded(
     names: &Names,
     zero: Time,
 ) -> Result<(), ReportError> {
-    write_history(folder, history, names, zero)?;
+    write_history(folder.history()?, history, names, zero)?;
     write_operations(folder, history, ends, names, zero)?;
     let mut rows = folder.series()?;
     series.write(&mut rows, names, zero)?;
@@ -179,12 +179,11 @@ fn topic_and_partition(names: &Names, id: TopicIdPartition) -> (String, u32) {
 }
 
 pub(super) fn write_history(
-    folder: &RunFolder,
+    mut lines: tribunal_reports::JsonLines,
     history: &History,
     names: &Names,
     zero: Time,
 ) -> Result<(), ReportError> {
-    let mut lines = folder.history()?;
     let mut clients: BTreeMap<NodeId, String> = BTreeMap::new();
     let text = |value| history.values().get(value).map(|bytes| String::from_utf8_lossy(bytes).into_owned());
     let mut topics: BTreeMap<String, Vec<Uuid>> = BTreeMap::new();
@@ -224,6 +223,7 @@ pub(super) fn write_history(
             }
             OpKind::Acknowledged { id, offset, .. } => {
                 line.event = "acknowledged";
+                partition_of.remove(&(*node, id));
                 (line.record, line.offset) = (Some(id), Some(offset));
             }
             OpKind::Failed { id, error, definite } => {
@@ -365,4 +365,17 @@ pub(super) fn write_operations(
         })?;
     }
     table.finish()
+}
+
+pub(super) fn objective(measured: &tribunal_model::Measured, zero: Time) -> tribunal_reports::ObjectiveRecord {
+    let measure = measured.objective.measure;
+    let (allowed, unit) = measure.shown(measured.objective.allowed);
+    tribunal_reports::ObjectiveRecord {
+        name: measure.name(),
+        unit: unit.to_owned(),
+        allowed,
+        measured: (measured.cases > 0).then(|| measure.shown(measured.value).0),
+        missed: measured.violation.is_some(),
+        series: measured.series.iter().map(|(at, value)| (seconds(*at, zero), measure.shown(*value).0)).collect(),
+    }
 }

@@ -12,6 +12,7 @@ use tribunal_protocol::{Str, Uuid};
 
 use super::faults::SimKernel;
 use super::node::Node;
+use crate::build;
 
 /// The interval at which the cluster's service is judged.
 pub(super) const LOOK: Span = Span::from_millis(200);
@@ -83,37 +84,47 @@ pub(super) fn judge(plan: &Plan) -> Service {
     let elects = plan.faults.iter().any(|fault| matches!(fault.action, Action::Elect(_)));
     service.set_preferred_elections(elects || plan.cluster.leader_rebalance != After::Never);
     service.set_racks(plan.cluster.broker_ids().map(NodeId).zip(plan.cluster.racks.iter().cloned()));
-    for workload in &plan.workloads {
+    // The limit of the check allows for a sweep every second.
+    let sweep = build::broker_settings(plan).transactions.abort_interval - Span::from_secs(1);
+    for (workload, given) in plan.workloads.iter().zip(&plan.annex().workloads) {
         let (ids, timeout) = match workload {
             Workload::Producer(producer) => (producer.transactional_ids(), producer.transaction_timeout),
-            Workload::Group(group) if group.to.is_some() => {
-                ((0..group.members).map(|n| group.transactional_id(n)).collect(), group.max_poll_interval)
-            }
+            Workload::Group(group) if group.to.is_some() => (
+                (0..group.members).map(|n| group.transactional_id(n)).collect(),
+                build::transaction_timeout(group, given),
+            ),
             _ => continue,
         };
-        ids.into_iter().for_each(|id| service.set_transaction_timeout(Str::from(id), timeout));
+        ids.into_iter().for_each(|id| service.set_transaction_timeout(Str::from(id), timeout + sweep));
     }
     service
 }
 
 /// The bounds of a cluster. A bound holds what its timeouts take in the worst case, once, and some time for the messages.
 fn limits(plan: &Plan) -> Limits {
-    let Cluster { session_timeout, heartbeat_interval, replica_fetch_wait, .. } = plan.cluster;
+    let Cluster { session_timeout, heartbeat_interval, .. } = plan.cluster;
     let Cluster { election_timeout, fetch_timeout, request_timeout, .. } = plan.cluster;
     let replica_lag = plan.cluster.replica_lag;
-    let messages = Span::from_secs(1) + plan.cluster.latency.max.times(20) + plan.cluster.sync_latency.max.times(10);
-    let client = producers(plan).map(|producer| producer.request_timeout + producer.retry_backoff + producer.linger);
-    let in_sync = request_timeout.times(2) + replica_fetch_wait + heartbeat_interval.times(2) + messages.times(3);
+    let (brokers, (message, sync)) = (build::broker_settings(plan), build::slowest(plan));
+    let messages = Span::from_secs(1) + message.times(20) + sync.times(10);
+    // `messages` allows for a backoff of a second.
+    let fetch = brokers.replica_socket_timeout() + (brokers.replica_fetch_backoff - Span::from_secs(1)).times(3);
+    let backoffs =
+        plan.annex().workloads.into_iter().flat_map(|given| given.0).filter(|(name, _)| name.contains("backoff"));
+    let backoff = Span::from_millis(backoffs.filter_map(|(_, millis)| millis.parse().ok()).max().unwrap_or(0));
+    let client =
+        producers(plan).map(|producer| producer.request_timeout + producer.retry_backoff + producer.linger + backoff);
+    let in_sync = request_timeout + fetch + heartbeat_interval.times(2) + messages.times(3);
     Limits {
         look: LOOK,
         acknowledge: client.max().unwrap_or_default().times(5) + request_timeout.times(2) + messages.times(2),
         elect: fetch_timeout.times(2) + election_timeout.times(10) + request_timeout + messages,
         fence: session_timeout.times(2) + request_timeout + messages,
-        high_watermark: request_timeout.times(2) + replica_fetch_wait + messages.times(2),
+        high_watermark: request_timeout + fetch + messages.times(2),
         in_sync,
         lag: replica_lag + messages,
         // A broker waits once more if a sync is under way.
-        log_start: crate::build::LOG_START_INTERVAL.times(2) + messages,
+        log_start: brokers.log_start_interval.times(2) + messages,
         resign: fetch_timeout.times(2) + messages,
         retention: plan.cluster.retention_check.times(2) + plan.cluster.clock_skew.times(2) + messages.times(2),
         // Heartbeats are answered after a commit, which may wait for a voter whose fetch was lost.
@@ -134,7 +145,10 @@ fn producers(plan: &Plan) -> impl Iterator<Item = &Producer> {
 
 /// The facts of each topic that has an id.
 pub(super) fn topics(plan: &Plan, ids: &BTreeMap<Str, Uuid>) -> BTreeMap<Uuid, TopicFacts> {
-    let facts = |topic: &Topic| TopicFacts { min_insync: topic.min_insync, kept: Some(kept(plan, topic, None)) };
+    let facts = |topic: &Topic| TopicFacts {
+        min_insync: build::least_insync(plan, topic),
+        kept: Some(kept(plan, topic, None)),
+    };
     plan.topics.iter().filter_map(|topic| Some((*ids.get(topic.name.as_str())?, facts(topic)))).collect()
 }
 
@@ -152,7 +166,10 @@ pub(super) fn follow_settings(service: &mut Service, plan: &Plan, ids: &BTreeMap
         });
         service.set_topic(
             id,
-            TopicFacts { min_insync: topic.min_insync, kept: Some(kept(plan, topic, Some(known.unzip()))) },
+            TopicFacts {
+                min_insync: build::least_insync(plan, topic),
+                kept: Some(kept(plan, topic, Some(known.unzip()))),
+            },
         );
     }
 }
@@ -211,9 +228,8 @@ pub(super) fn promise(promises: &mut Promises, plan: &Plan, nodes: &ClientNodes<
             && producer.transactional_id.is_none()
             && (producer.is_idempotent() || producer.max_in_flight == 1);
         // Keys move when partitions are added.
-        let grows = |topic: &Topic| {
-            topic.name == producer.topic && crate::build::partitions_at_end(plan, topic) > topic.partitions
-        };
+        let grows =
+            |topic: &Topic| topic.name == producer.topic && build::partitions_at_end(plan, topic) > topic.partitions;
         let is_keyed = producer.partitioner == Partitioner::Key && !plan.topics.iter().any(grows);
         for &node in own.by_ref().take(producer.clients as usize) {
             promises.ordered.extend(in_order.then_some(node));

@@ -1,33 +1,36 @@
-//! Writes the trace, observations and series of a run, in parts if it is long, so that they need not fit in memory.
+//! Writes the large files of a run while it goes on, so that memory does not hold its trace.
 
-use std::fs::File;
-use std::io::{self, Seek, Write};
+use std::io::{self, Write};
 
-use tribunal_common::Obs;
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::Time;
 use tribunal_model::Names;
+use tribunal_reports::stored::Sink;
 use tribunal_reports::{JsonLines, ReportError, RunFolder, SeriesRow, Table};
-use tribunal_sim::trace::{Trace, TraceWriter};
+use tribunal_sim::trace::TraceWriter;
 
-use crate::explain::Observations;
-use crate::faults::SimKernel;
-use crate::{group_records, records};
+use super::explain::Observations;
+use super::faults::SimKernel;
+use super::group_records::GroupLog;
+use super::records;
 
-/// A run with more events is written in parts. It is then run again to explain a violation.
+/// A run with more events or observations writes them out as it goes. Its violations are explained by a second run.
 pub(super) const LONG_RUN: u64 = 200_000;
-/// An explanation needs the whole trace in memory, so a run with more events gets none.
+/// A causal chain needs the whole trace in memory, so a run with more events or observations gets none.
 pub(super) const MAX_EXPLAINED: u64 = 4_000_000;
+/// The files stay plain, for users' scripts, while they have fewer bytes together.
+const MAX_PLAIN: u64 = 128 << 20;
+/// The usual length of a line of `history.jsonl`, which is written last.
+const HISTORY_LINE: u64 = 200;
 
 pub(super) struct Spool {
     folder: RunFolder,
     observations: JsonLines,
     series: Table<SeriesRow>,
+    groups: GroupLog,
     trace: TraceWriter,
-    /// The trace's events. Its header comes before them and is known last.
-    events: File,
-    /// The observations and events that `groups.jsonl` needs.
-    of_groups: Vec<(Time, NodeId, Obs)>,
-    stops: Trace,
+    /// The events of `trace.bin`, whose header is known only at the end.
+    pub(super) events: Sink,
+    pub(super) is_compressed: bool,
 }
 
 impl Spool {
@@ -36,44 +39,54 @@ impl Spool {
             folder: folder.clone(),
             observations: folder.observations()?,
             series: folder.series()?,
+            groups: GroupLog::default(),
             trace: TraceWriter::default(),
-            events: tempfile::tempfile_in(folder.path()).map_err(|error| failed(folder, error))?,
-            of_groups: Vec::new(),
-            stops: Trace::default(),
+            events: Sink::create(&folder.path().join("trace.part")).map_err(failed(folder))?,
+            is_compressed: false,
         })
     }
 
     /// Writes what the kernel has recorded since [`forget`].
-    pub(super) fn add(&mut self, kernel: &SimKernel, names: &Names, zero: Time) -> Result<(), ReportError> {
-        let court = kernel.judge();
+    pub(super) fn add(mut self, kernel: &SimKernel, names: &Names, zero: Time) -> Result<Spool, ReportError> {
+        let (court, folder) = (kernel.judge(), &self.folder);
         Observations::new(kernel, names, zero).records().try_for_each(|record| self.observations.push(&record))?;
         court.series.iter().try_for_each(|series| series.write(&mut self.series, names, zero))?;
-        self.of_groups.extend(court.record.iter().flatten().filter(|(.., obs)| group_records::needs(obs)).cloned());
+        self.groups.add(folder, court.record.iter().flatten(), kernel.trace(), names, zero)?;
         let events = kernel.trace().map_or(&[][..], |trace| &trace.events);
-        self.stops.events.extend(events.iter().filter(|event| group_records::is_stop(event)));
-        self.events.write_all(&self.trace.events(events)).map_err(|error| failed(&self.folder, error))
+        self.events.write_all(&self.trace.events(events)).map_err(failed(folder))?;
+
+        let mut sinks = vec![self.observations.sink(), &mut self.events];
+        sinks.extend(self.groups.lines.as_mut().map(JsonLines::sink));
+        let length = sinks.iter().map(|sink| sink.length()).sum::<u64>()
+            + self.series.length()
+            + court.history.ops().len() as u64 * HISTORY_LINE;
+        if length > MAX_PLAIN
+            && std::env::var_os("TRIBUNAL_PLAIN_FILES").is_none_or(|value| value.is_empty() || value == "0")
+        {
+            sinks.into_iter().try_for_each(Sink::compress).map_err(failed(folder))?;
+            (self.series, self.is_compressed) = (self.series.compressed().map_err(failed(folder))?, true);
+        }
+        Ok(self)
     }
 
-    /// Writes the rest, and the history.
-    pub(super) fn finish(mut self, kernel: &SimKernel, names: &Names, zero: Time) -> Result<(), ReportError> {
-        self.add(kernel, names, zero)?;
+    /// Completes the files after the last [`Spool::add`].
+    pub(super) fn finish(self, kernel: &SimKernel, names: &Names, zero: Time) -> Result<(), ReportError> {
         let (court, folder) = (kernel.judge(), &self.folder);
-        let labels = kernel.trace().map_or(&[][..], |trace| &trace.labels);
-        let written = File::create(folder.path().join("trace.bin")).and_then(|mut file| {
-            file.write_all(&self.trace.header(labels, kernel.trace_hash()))?;
-            self.events.rewind()?;
-            io::copy(&mut self.events, &mut file)
-        });
-        written.map_err(|error| failed(folder, error))?;
+        let header = self.trace.header(kernel.trace().map_or(&[][..], |trace| &trace.labels), kernel.trace_hash());
+        self.events.finish_as(&folder.path().join("trace.bin"), &header).map_err(failed(folder))?;
         self.observations.finish()?;
         self.series.finish()?;
-        group_records::write(folder, self.of_groups.iter(), Some(&self.stops), names, zero)?;
-        records::write_history(folder, &court.history, names, zero)?;
+        self.groups.finish()?;
+        let mut history = folder.history()?;
+        if self.is_compressed {
+            history.sink().compress().map_err(failed(folder))?;
+        }
+        records::write_history(history, &court.history, names, zero)?;
         records::write_operations(folder, &court.history, &court.clients.ends, names, zero)
     }
 }
 
-/// Drops what the kernel has recorded so far.
+/// Drops what has been recorded.
 pub(super) fn forget(kernel: &mut SimKernel) {
     kernel.clear_trace();
     let court = kernel.judge_mut();
@@ -81,6 +94,6 @@ pub(super) fn forget(kernel: &mut SimKernel) {
     court.series.iter_mut().for_each(records::Series::clear);
 }
 
-fn failed(folder: &RunFolder, source: io::Error) -> ReportError {
-    ReportError::Io { path: folder.path().join("trace.bin"), source }
+fn failed(folder: &RunFolder) -> impl FnOnce(io::Error) -> ReportError {
+    |source| ReportError::Io { path: folder.path().to_owned(), source }
 }

@@ -63,9 +63,10 @@ impl Faults {
 }
 
 /// The admin commands for new settings and more partitions of a topic.
-pub(super) fn alter_topic(alter: &AlterTopic) -> impl Iterator<Item = AdminInput> {
+pub(super) fn alter_topic(alter: &AlterTopic, min_insync: Option<u32>) -> impl Iterator<Item = AdminInput> {
     let topic = Str::from(alter.topic.as_str());
     let configs = [
+        ("min.insync.replicas", min_insync.map(u64::from)),
         ("retention.ms", alter.retention_ms),
         ("retention.bytes", alter.retention_bytes),
         ("max.message.bytes", alter.max_message_bytes),

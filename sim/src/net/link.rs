@@ -2,10 +2,12 @@
 
 use tribunal_contract::{ConnId, Lane, NodeId, Span};
 
+use crate::MachineCosts;
 use crate::{Latency, NetConfig, Seed};
 
 #[derive(Debug)]
 struct Link {
+    ends: [NodeId; 2],
     seed: Seed,
     latency: Latency,
     /// Bytes a second; 0 for unlimited.
@@ -34,6 +36,9 @@ pub(super) struct Links {
     default_latency: Latency,
     spread_percent: u32,
     default_bandwidth: u64,
+    machines: Option<MachineCosts>,
+    /// By node: until when it is sending, and until when it is receiving.
+    busy_until: Vec<[u64; 2]>,
     links: Vec<Link>,
     /// The place in `links` plus one, by start and end of the link; 0 is none. Rows grow on demand.
     places: Vec<Vec<u32>>,
@@ -47,13 +52,16 @@ impl Links {
             spread_percent: config.spread_percent,
             default_bandwidth: config.bandwidth.unwrap_or(0),
             links: Vec::new(),
+            machines: (config.machines != MachineCosts::default()).then(|| config.machines.clone()),
+            busy_until: Vec::new(),
             places: Vec::new(),
         }
     }
 
     /// Sends an item over `link` at `now` and returns its time of arrival.
     #[inline]
-    pub(super) fn arrival(&mut self, link: u32, now: u64, size: impl FnOnce() -> usize) -> u64 {
+    pub(super) fn arrival(&mut self, link: u32, now: u64, size: impl Fn() -> usize) -> u64 {
+        let (now, delay) = if self.machines.is_some() { self.through_machines(link, now, size()) } else { (now, 0) };
         let link = &mut self.links[link as usize];
         let latency = link.latency.draw(link.seed, link.sent);
         link.sent += 1;
@@ -63,7 +71,27 @@ impl Links {
             sent_at = link.busy_until.max(now).saturating_add(nanos.min(u128::from(u64::MAX)) as u64);
             link.busy_until = sent_at;
         }
-        sent_at.saturating_add(latency)
+        sent_at.saturating_add(latency + delay)
+    }
+
+    /// When a message has passed the queues of both machines, and the delay that they add to its latency.
+    #[cold]
+    fn through_machines(&mut self, link: u32, now: u64, size: usize) -> (u64, u64) {
+        let (Some(machines), link) = (&self.machines, &self.links[link as usize]) else { return (now, 0) };
+        let ([from, to], mut passed) = (link.ends.map(NodeId::index), now);
+        if let Some(bandwidth) = machines.bandwidth.filter(|_| size > 0) {
+            self.busy_until.resize(self.busy_until.len().max(from.max(to) + 1), [0; 2]);
+            for (way, node) in [from, to].into_iter().enumerate() {
+                let until = &mut self.busy_until[node][way];
+                *until = now.max(*until).saturating_add((size as u64).saturating_mul(1_000_000_000) / bandwidth.max(1));
+                passed = passed.max(*until);
+            }
+        }
+        let zone = |node: usize| machines.zones.get(node).copied().flatten();
+        let is_far = zone(from).zip(zone(to)).is_some_and(|(from, to)| from != to);
+        let delays =
+            [machines.overhead, machines.service.get(to).copied().flatten(), machines.between_zones.filter(|_| is_far)];
+        (passed, (0..).zip(delays).filter_map(|(n, delay)| Some(delay?.draw(link.seed.index(n), link.sent))).sum())
     }
 
     /// Begins a connection over `link` on `lane`. Returns the number of the attempt.
@@ -118,6 +146,7 @@ impl Links {
             row.resize(to.index() + 1, 0);
         }
         self.links.push(Link {
+            ends: [from, to],
             seed,
             latency,
             bandwidth: self.default_bandwidth,

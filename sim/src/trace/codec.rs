@@ -90,6 +90,19 @@ impl Trace {
         [writer.header(&self.labels, self.hash()), events].concat()
     }
 
+    /// Checks an encoded trace without keeping its events, and returns its hash.
+    pub fn verify(bytes: &[u8]) -> Result<u64, TraceError> {
+        let (mut reader, mut rolling) = (TraceReader::new(bytes)?, super::Rolling::START);
+        for event in &mut reader {
+            let event = event?;
+            if event.kind.is_event() {
+                rolling.take(&event);
+            }
+        }
+        let (recorded, found) = (reader.recorded, rolling.0);
+        if found == recorded { Ok(found) } else { Err(TraceError::HashMismatch { recorded, found }) }
+    }
+
     /// Reads what [`Trace::encode`] wrote.
     pub fn decode(bytes: &[u8]) -> Result<Trace, TraceError> {
         let mut reader = TraceReader::new(bytes)?;

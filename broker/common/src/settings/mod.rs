@@ -2,6 +2,7 @@
 //! page all read this one table.
 
 mod fields;
+pub mod properties;
 mod table;
 
 pub use table::{BROKER, TOPIC};

@@ -284,7 +284,7 @@ pub static BROKER: &[Setting] = &[
     row("replica.lag.time.max.ms", Long(1, TIMER), field!(replica_lag)).or("30000"),
     row("replica.selector.class", Text, Ignored),
     row("replica.socket.receive.buffer.bytes", Int(-INT - 1, INT), Ignored).or("65536"),
-    row("replica.socket.timeout.ms", Int(-INT - 1, INT), Ignored).or("30000"),
+    row("replica.socket.timeout.ms", Int(-INT - 1, INT), Read).or("30000"),
     row("replication.quota.window.num", Int(1, INT), Ignored).or("11"),
     row("replication.quota.window.size.seconds", Int(1, INT), Ignored).or("1"),
     row("request.timeout.ms", Int(-INT - 1, INT), Ignored).or("30000"),

@@ -191,6 +191,11 @@ impl Replay {
         self.began
     }
 
+    /// The settings of the first broker.
+    pub fn settings(&self) -> Option<&BrokerConfig> {
+        self.players.first().map(|player| &player.cfg)
+    }
+
     /// The hash of everything that the machines have done so far.
     pub fn hash(&self) -> u64 {
         self.players.iter().fold(0, |all, player| all.rotate_left(1) ^ player.hash)

@@ -8,8 +8,7 @@
 //! A topic that was deleted and created again is another topic: `orders/0 (2)`.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{BufRead, BufReader};
+use std::io::BufRead;
 use std::path::Path;
 
 use serde::Deserialize;
@@ -46,7 +45,7 @@ struct Sent {
 /// # Errors
 /// If the file cannot be read, or a line is not one of a history.
 pub(super) fn read(path: &Path) -> Result<Vec<Line>, ReportError> {
-    let file = BufReader::new(File::open(path).map_err(ReportError::io(path))?);
+    let file = crate::stored::open(path).map_err(ReportError::io(path))?;
     let mut lines: Vec<Line> = Vec::new();
     for (number, line) in file.lines().enumerate() {
         let line = line.map_err(ReportError::io(path))?;

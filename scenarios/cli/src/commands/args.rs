@@ -53,6 +53,8 @@ pub(crate) enum Command {
     /// Model-checks the broker's state machines: every interleaving of a small configuration
     #[command(after_help = EXIT_CODES)]
     Check(CheckArgs),
+    /// Measures healthy real brokers, and fits the simulator's link, service and sync times to them
+    Calibrate(super::calibrate::CalibrateArgs),
     /// Checks scenario and plan files without running them
     #[command(after_help = EXIT_CODES)]
     Validate(ValidateArgs),
@@ -307,6 +309,8 @@ pub(crate) enum ExportFormat {
     Jsonl,
     /// Chrome's trace format, for ui.perfetto.dev
     Perfetto,
+    /// The compressed files of a long run, unpacked beside them
+    Plain,
     /// A log with vector clocks, for ShiViz
     Shiviz,
 }
@@ -382,6 +386,8 @@ pub(crate) enum Benched {
     Dock,
     /// The cost of an event with up to 100 brokers, 10,000 partitions and 100 groups, with a plot; not in `all`
     Scale,
+    /// Memory, disk space and CPU time of long and large runs, with their reports; not in `all`
+    Long,
     /// The history checker: a million operations in transactions, every anomaly
     History,
     /// The gain from sequential I/O and zero copy on this machine; not in `all`

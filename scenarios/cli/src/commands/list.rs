@@ -115,11 +115,11 @@ pub(super) fn items(what: Listed) -> Vec<Item> {
         Listed::RarePaths => RarePath::ALL.iter().map(|path| item("rare-path", path.name(), path.about())).collect(),
         Listed::Regressions => regressions()
             .filter_map(|source| Plan::parse(source).ok())
-            .map(|plan| item("regression", &plan.scenario, &plan.about))
+            .map(|plan| item("regression", &plan.scenario, plan.description()))
             .collect(),
         Listed::Scenarios => catalog()
             .filter_map(|source| Scenario::parse(source).ok())
-            .map(|scenario| item("scenario", &scenario.name, &scenario.about))
+            .map(|scenario| item("scenario", &scenario.name, scenario.description()))
             .collect(),
     }
 }

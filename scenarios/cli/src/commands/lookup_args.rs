@@ -19,6 +19,9 @@ pub(crate) struct ListArgs {
 pub(crate) struct NewArgs {
     /// The scenario's name, or the path of its file
     pub(crate) name: PathBuf,
+    /// A server.properties, a compose file, or the output of `kafka-topics --describe`; repeat it to combine them
+    #[arg(long, value_name = "FILE")]
+    pub(crate) from: Vec<PathBuf>,
 }
 
 #[derive(Debug, Args)]

@@ -3,6 +3,7 @@
 mod args;
 mod bench;
 mod broker_settings;
+mod calibrate;
 mod check;
 mod ci;
 mod configurations;
@@ -14,6 +15,7 @@ mod hunt;
 mod hunt_args;
 mod hunt_program;
 mod hunt_text;
+mod import;
 mod init;
 mod json;
 mod list;
@@ -95,6 +97,7 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
     let world = chosen.world();
     let exit = match command {
         Command::Bench(args) => bench::bench(&args, worlds),
+        Command::Calibrate(args) => calibrate::calibrate(&args, &chosen),
         Command::Check(args) => check::check(&args),
         Command::Completions(args) => manual::completions(&args),
         Command::Demo(args) => demo::demo(&args, world),
@@ -179,6 +182,12 @@ fn collect(
         MessageFormat::Human => Box::new(TerminalReporter::new(std::io::stdout().is_terminal())),
         MessageFormat::Json => Box::new(JsonReporter::new(std::io::stdout())),
     };
+    if output.message_format == MessageFormat::Human {
+        // On a terminal the line replaces the progress bar, which is drawn again below it.
+        tribunal_world::run::show_progress(|line| {
+            eprintln!("{}{line}", if std::io::stderr().is_terminal() { "\r\x1b[K" } else { "" })
+        });
+    }
     let mut reporter = ci::Collector::new(reporter, cases);
     match execute(requests, options, world, &mut reporter) {
         Ok(summary) => Exit::of(&summary),
@@ -235,8 +244,11 @@ fn new(args: &NewArgs) -> Exit {
         say_error(format!("`{name}` cannot be a scenario's name: lower case letters, digits and dashes only"), human);
         return Exit::Usage;
     }
+    let imported = if args.from.is_empty() { Ok((text, String::new())) } else { import::scenario(&name, &args.from) };
+    let Ok((text, remarks)) = imported.map_err(|why| say_error(why, human)) else { return Exit::BadFile };
     match write_new(&path, &text) {
         Ok(()) => {
+            print(&remarks);
             let next = CommandLine::new("run").path(&path).finish();
             print(&format!("wrote {}\nnext: {next}\n", path.display()));
             Exit::AllHeld

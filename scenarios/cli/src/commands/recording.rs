@@ -344,8 +344,10 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
         Some(Ending::Limit) => Some("the recording has reached --record-limit".to_owned()),
     };
     let (hash, unjudged) = (replay.hash(), if seen.is_rotated() { ROTATED } else { NOT_JUDGED });
+    let settings = replay.settings().cloned();
     drop(replay);
     let origin = Origin {
+        settings,
         name: if scenario.exists() { script.plan.scenario.clone() } else { "recording".to_owned() },
         path: args.what.display().to_string(),
         hash,

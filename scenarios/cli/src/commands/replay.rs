@@ -138,6 +138,6 @@ fn is_of(event: &TraceEvent, brokers: &[u32]) -> bool {
 fn read(folder: &Path) -> Result<Trace, Unseen> {
     let path = folder.join("trace.bin");
     let corrupt = |why: String| Unseen::Failed(ReportError::Corrupt { path: path.clone(), why }.into());
-    let bytes = std::fs::read(&path).map_err(|error| corrupt(error.to_string()))?;
+    let bytes = tribunal_reports::stored::read(&path).map_err(|error| corrupt(error.to_string()))?;
     Trace::decode(&bytes).map_err(|error| corrupt(error.to_string()))
 }

@@ -52,6 +52,7 @@ pub(super) fn export(args: &ExportArgs) -> Exit {
         ExportFormat::Edn => Format::Edn,
         ExportFormat::Jsonl => Format::Jsonl,
         ExportFormat::Perfetto => Format::Perfetto,
+        ExportFormat::Plain => Format::Plain,
         ExportFormat::Shiviz => Format::Shiviz,
     };
     let run = match recording::as_run(&args.run, args.output) {

@@ -264,13 +264,12 @@ pub(super) fn without(request: RunRequest, faults: &[NonZeroUsize]) -> Result<Ru
 /// could not be compared.
 fn check_trace(path: &Path, hash: u64) -> Result<(), Wrong> {
     let corrupt = |why: String| Wrong::Record(ReportError::Corrupt { path: path.to_owned(), why });
-    let bytes = match std::fs::read(path) {
+    let bytes = match tribunal_reports::stored::read(path) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(corrupt(error.to_string())),
     };
-    let trace = Trace::decode(&bytes).map_err(|error| corrupt(error.to_string()))?;
-    match trace.hash() {
+    match Trace::verify(&bytes).map_err(|error| corrupt(error.to_string()))? {
         found if found == hash => Ok(()),
         found => Err(corrupt(format!("a trace of another run: its hash is {found:016x}, the verdict's {hash:016x}"))),
     }

@@ -90,6 +90,11 @@ impl<'w> Worlds<'w> {
             Command::Shrink(args) => (args.world.clone(), Some(&args.what), None),
             Command::Hunt(args) => (args.world.clone(), None, args.repeats.repeats),
             Command::Serve(args) => (args.world.clone(), None, None),
+            Command::Calibrate(args) => (
+                args.world.clone(),
+                None,
+                Some(0).filter(|_| args.world.world.as_deref().is_some_and(|name| !SIMULATORS.contains(&name))),
+            ),
             Command::Demo(_) => Default::default(),
             _ => return Ok(Chosen::Simulator(SIM, self.sim)),
         };

@@ -136,7 +136,14 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
         }
         Action::Corrupt(corrupt) => check_broker(cx, setup, &at("broker"), &corrupt.broker),
         Action::Crash { what, restart } => {
-            check_process(cx, setup, &at("broker"), &what.broker);
+            if let Target::Client(ClientKind::Producer, _) = what.broker {
+                check_target(cx, setup, &at("broker"), &what.broker);
+                if what.mid_step || what.disk != DiskLoss::Kept {
+                    cx.error_at(&at("broker"), "a producer has no disk", "leave out `mid_step` and `disk`");
+                }
+            } else {
+                check_process(cx, setup, &at("broker"), &what.broker);
+            }
             if what.broker.is_member() && (what.mid_step || what.disk != DiskLoss::Kept) {
                 cx.error_at(&at("broker"), "a member of a group has no disk", "leave out `mid_step` and `disk`");
             }

@@ -15,6 +15,7 @@ use crate::{
     Cluster, Diagnostics, Expect, Offset, ScenarioFault, Source, Topic, Workload, parse_bug, parse_file, parse_seed,
     resolve_producer,
 };
+use crate::{annex, settings};
 
 /// The version of the plan format. The tool writes and reads only this one.
 pub const FORMAT: u32 = 1;
@@ -108,13 +109,13 @@ impl Plan {
     /// The plan as a file. Parsing the file gives the same plan.
     pub fn to_toml(&self) -> String {
         let plan = self.clone();
-        let mut writer = Writer::default();
+        let mut writer = Writer::with(self.annexed());
         writer.comment("Everything this run does. Edit it and run it again: tribunal replay FILE");
         PlanKeys {
             format: FORMAT,
             tribunal: plan.tribunal,
             scenario: plan.scenario,
-            about: (!plan.about.is_empty()).then_some(plan.about),
+            about: Some(self.description().to_owned()).filter(|about| !about.is_empty()),
             path: plan.path,
             seed: Seed(plan.seed),
             duration: plan.duration,
@@ -162,6 +163,7 @@ impl Plan {
 
 impl PlanKeys {
     fn resolve(mut self, cx: &mut Context) -> Plan {
+        settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect);
         if !cx.has("cluster.controllers") {
             self.cluster.controllers = self.cluster.default_controllers();
         }
@@ -199,7 +201,12 @@ impl PlanKeys {
             found,
             tribunal: self.tribunal,
             scenario: self.scenario,
-            about: self.about.unwrap_or_default(),
+            about: annex::pack(
+                &self.about.unwrap_or_default(),
+                &cx.annexed,
+                &self.workloads,
+                self.faults.iter().map(ScenarioFault::once),
+            ),
             path: self.path,
             seed: self.seed.0,
             duration: self.duration,

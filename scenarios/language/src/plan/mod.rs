@@ -23,7 +23,8 @@ pub struct Plan {
     pub tribunal: String,
     /// The scenario's name.
     pub scenario: String,
-    /// The promise of the scenario in a sentence or two; may be empty.
+    /// The promise of the scenario in a sentence or two; may be empty. Keys without a field follow it, so show
+    /// [`Plan::description`].
     pub about: String,
     /// The path of the scenario file, as reports show it.
     pub path: String,

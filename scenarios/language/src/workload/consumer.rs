@@ -98,6 +98,8 @@ impl Keys for Consumer {
         v.key("fetch_max_wait", "fetch.max.wait.ms", &mut self.fetch_max_wait);
         v.key("fetch_min_bytes", "fetch.min.bytes", &mut self.fetch_min_bytes);
         v.key("max_partition_fetch_bytes", "max.partition.fetch.bytes", &mut self.max_partition_fetch_bytes);
+        crate::settings::keys(v);
+        v.annexed::<Span>("metadata_max_age", "metadata.max.age.ms; 5min if left out.");
         v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);
         v.key(
             "isolation",

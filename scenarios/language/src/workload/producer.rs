@@ -240,6 +240,8 @@ impl Keys for Producer {
         v.key("max_in_flight", "max.in.flight.requests.per.connection", &mut self.max_in_flight);
         v.key("retries", "retries", &mut self.retries);
         v.key("retry_backoff", "retry.backoff.ms", &mut self.retry_backoff);
+        crate::settings::keys(v);
+        v.annexed::<Span>("metadata_max_age", "metadata.max.age.ms; 5min if left out.");
         v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);
         v.key("delivery_timeout", "delivery.timeout.ms; Kafka's is 120s", &mut self.delivery_timeout);
         v.key(

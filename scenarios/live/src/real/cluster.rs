@@ -100,7 +100,7 @@ impl Cluster {
             facts: RefCell::new(Facts { notes, program_ended: program.as_ref().map(|_| false), ..Facts::default() }),
             program,
             view: RefCell::default(),
-            links: RefCell::new(Links::new(&plan.cluster)),
+            links: RefCell::new(Links::new(&plan.cluster, plan.annex().rack_latency)),
             armed: Rc::default(),
             changed: Notify::new(),
             is_upgrading: Cell::new(false),

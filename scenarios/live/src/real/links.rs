@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::Cluster;
+use tribunal_language::{Cluster, SpanRange};
 use tribunal_sim::Fault;
 
 use crate::dock::real;
@@ -21,15 +21,22 @@ pub(super) struct Link {
 
 pub(super) struct Links {
     usual: Link,
+    racks: Vec<String>,
+    rack_latency: Option<SpanRange>,
     faulty: BTreeMap<(NodeId, NodeId), Link>,
 }
 
 impl Links {
     /// Loopback stands for the default latency. Any other one is added.
-    pub(super) fn new(cluster: &Cluster) -> Links {
+    pub(super) fn new(cluster: &Cluster, rack_latency: Option<SpanRange>) -> Links {
         let latency =
             (cluster.latency != Cluster::default().latency).then_some((cluster.latency.min, cluster.latency.max));
-        Links { usual: Link { latency, bandwidth: cluster.bandwidth, ..Link::default() }, faulty: BTreeMap::new() }
+        Links {
+            usual: Link { latency, bandwidth: cluster.bandwidth, ..Link::default() },
+            faulty: BTreeMap::new(),
+            racks: cluster.racks.clone(),
+            rack_latency,
+        }
     }
 
     pub(super) fn get(&self, from: NodeId, to: NodeId) -> Link {
@@ -37,8 +44,11 @@ impl Links {
             return Link::default();
         }
         let link = self.faulty.get(&(from, to)).copied().unwrap_or_default();
+        let rack = |node: NodeId| self.racks.get(node.index().wrapping_sub(1));
+        let far = self.rack_latency.filter(|_| rack(from).zip(rack(to)).is_some_and(|(from, to)| from != to));
+        let parts = link.latency.or(self.usual.latency).into_iter().chain(far.map(|far| (far.min, far.max)));
         Link {
-            latency: link.latency.or(self.usual.latency),
+            latency: parts.reduce(|a, b| (a.0 + b.0, a.1 + b.1)),
             bandwidth: link.bandwidth.or(self.usual.bandwidth),
             ..link
         }

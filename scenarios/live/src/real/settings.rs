@@ -54,6 +54,11 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
         ]);
         texts.extend([("auto.create.topics.enable", "false".into()), ("log.retention.ms", "-1".into())]);
     }
+    let passed = all.plan.annex().brokers;
+    if let Some(replicas) = passed.get::<u64>("transaction.state.log.replication.factor") {
+        numbers.push(("transaction.state.log.min.isr", replicas.min(2)));
+    }
+    texts.extend(passed.0.iter().map(|(name, value)| (name.as_str(), value.clone())));
     let given = all.program.iter().flat_map(|program| &program.settings).filter_map(|setting| setting.split_once('='));
     let given = given.map(|(name, value)| (name.trim(), value.to_owned()));
     let settings =

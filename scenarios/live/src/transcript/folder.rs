@@ -32,6 +32,8 @@ pub struct Origin {
     pub faults: Vec<FaultRecord>,
     /// Remarks, one sentence each.
     pub notes: Vec<String>,
+    /// The settings of a recorded broker.
+    pub settings: Option<tribunal_common::BrokerConfig>,
 }
 
 impl Transcript {
@@ -50,6 +52,13 @@ impl Transcript {
         let end_s = self.now().since(zero).as_secs_f64();
         let run = self.run(judge, script, end_s);
         folder.write_run(&run)?;
+        if let Some(settings) = &origin.settings {
+            let defaults = "those of the recorded brokers; your clients have their own".to_owned();
+            folder.write_conditions(&tribunal_reports::Conditions {
+                defaults,
+                ..tribunal_world::conditions(&script.plan, settings)
+            })?;
+        }
         let (mut lines, mut faults) = (folder.faults()?, 0);
         let since_zero = |seconds: f64| seconds - zero.0 as f64 / 1e9;
         // A recording may have dropped its beginning, and a replay may end early.
@@ -121,7 +130,7 @@ impl Transcript {
         });
         RunRecord {
             format: RUN_FORMAT,
-            about: script.plan.about.clone(),
+            about: script.plan.description().to_owned(),
             zero_ns: judge.zero.unwrap_or_default().0,
             healed_s: None,
             end_s,

@@ -57,6 +57,8 @@ pub struct ProducerApp {
     due: u64,
     stage: Stage,
     stopped: bool,
+    /// The time from which records are due, once the first process has started.
+    origin: Option<Time>,
     counters: ProducerCounters,
 }
 
@@ -73,6 +75,7 @@ impl ProducerApp {
             due: 0,
             stage: Stage::Starting,
             stopped: false,
+            origin: None,
             counters: ProducerCounters::default(),
         }
     }
@@ -96,6 +99,20 @@ impl ProducerApp {
     pub fn is_drained(&self) -> bool {
         let is_open = self.config.transactions.is_some() && self.stage != Stage::Idle;
         self.is_finished() && self.in_flight() == 0 && !is_open
+    }
+
+    /// Starts a process, and returns the time until its first record. After a crash, buffered records are lost, and those that were due
+    /// meanwhile are never made.
+    fn begin<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Span {
+        if self.origin.is_some() {
+            self.producer = self.producer.succeed(io);
+        }
+        let origin = *self.origin.get_or_insert(io.now + self.config.start_after);
+        while !self.is_finished() && origin + self.config.source.due(self.next) < io.now {
+            self.next += 1;
+        }
+        self.due = self.next;
+        (origin + self.config.source.due(self.next)).since(io.now)
     }
 
     fn set_timer<F: Fx>(&mut self, after: Span, fx: &mut F) {
@@ -203,12 +220,13 @@ impl ProducerApp {
     /// One step, for a world without a disk.
     pub fn handle<F: Effects<Message, Obs>>(&mut self, now: Time, event: Event<Message, ProducerInput>, fx: &mut F) {
         let io = &mut ClientIo { now, fx };
+        let wait = if matches!(event, Event::Start) { self.begin(io) } else { Span::ZERO };
         match self.producer.handle(event, io) {
             Some(Event::Start) => {
                 if self.config.transactions.is_some() {
                     transactions::start(&mut self.producer, &mut self.stage, io);
                 }
-                self.set_timer(self.config.start_after + self.config.source.due(0), io.fx);
+                self.set_timer(wait, io.fx);
             }
             Some(Event::Timer(DUE)) => self.send_due(io),
             Some(Event::Input(ProducerInput::SendToo(more))) => self.send_too(more, io.fx),

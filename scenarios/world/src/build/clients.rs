@@ -18,6 +18,7 @@ use tribunal_records::Header;
 use tribunal_sim::stable_hash;
 
 use super::listeners::listener_app;
+use super::settings::{apply_to_consumer, apply_to_producer};
 use super::{Client, ClientConfig, broker_nodes};
 use crate::apps::{
     CommitMode, ConsumerAppConfig, DueRecord, Generated, MemberAppConfig, Output, ProducerAppConfig, RegistryAppConfig,
@@ -30,13 +31,14 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
     let brokers = broker_nodes(&plan.cluster);
     let mut clients = Vec::new();
     let (mut producers, mut consumers) = (0, 0);
-    for workload in &plan.workloads {
+    for (workload, given) in plan.workloads.iter().zip(&plan.annex().workloads) {
         match workload {
             Workload::Producer(Producer { outbox: Some(_), .. }) => {}
             Workload::Producer(producer) => {
                 for share in 0..producer.clients {
                     let name = format!("producer {producers}");
-                    let config = producer_app(plan, producer, share, producers, &brokers);
+                    let mut config = producer_app(plan, producer, share, producers, &brokers);
+                    apply_to_producer(given, &mut config.client);
                     clients.push(Client { name, config: ClientConfig::Producer(config) });
                     producers += 1;
                 }
@@ -44,7 +46,9 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
             Workload::Group(group) => {
                 for number in 0..group.members {
                     let name = format!("member {number} of {}", group.group);
-                    let member = member_app(plan, group, number, &brokers);
+                    let mut member = member_app(plan, group, number, &brokers);
+                    apply_to_consumer(given, &mut member.client.consumer);
+                    member.output.iter_mut().for_each(|output| apply_to_producer(given, &mut output.client));
                     let config = match &group.listener {
                         Some(listener) => listener_app(plan, group, listener, member),
                         None => ClientConfig::Member(member),
@@ -60,7 +64,8 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
             }
             Workload::Consumer(consumer) => {
                 for _ in 0..consumer.clients {
-                    let config = consumer_app(plan, consumer, &brokers);
+                    let mut config = consumer_app(plan, consumer, &brokers);
+                    apply_to_consumer(given, &mut config.client);
                     clients
                         .push(Client { name: format!("consumer {consumers}"), config: ClientConfig::Consumer(config) });
                     consumers += 1;

@@ -15,9 +15,11 @@ use crate::apps::outbox::OutboxApp;
 pub(crate) fn outboxes(plan: &Plan, bugs: Bugs) -> Vec<(OutboxApp, OutboxPromise)> {
     // Their values are numbered after those of all other producers.
     let first: u32 = plan.workloads.iter().map(Workload::clients).sum();
-    let outboxes = (first..).zip(plan.workloads.iter().filter_map(Workload::outbox));
-    let build = |(number, (producer, outbox)): (u32, (&Producer, &Outbox))| {
+    let outboxes = (first..)
+        .zip(plan.workloads.iter().zip(plan.annex().workloads).filter_map(|(one, given)| Some((one.outbox()?, given))));
+    let build = |(number, ((producer, outbox), given)): (u32, ((&Producer, &Outbox), _))| {
         let mut config = producer_app(plan, producer, 0, number, &broker_nodes(&plan.cluster));
+        super::settings::apply_to_producer(&given, &mut config.client);
         let lease = outbox.lease_with(producer.delivery_timeout);
         // The wait for metadata comes before the delivery timeout begins. It may take half of the time that the lease has over.
         let spare = lease - producer.delivery_timeout;

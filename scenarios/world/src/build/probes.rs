@@ -18,7 +18,7 @@ pub(crate) fn auditor(plan: &Plan) -> ConsumerAppConfig {
         client.isolation = Isolation::ReadCommitted;
     }
     client.net = quick(plan, client.net);
-    if let Some(bandwidth) = plan.cluster.bandwidth {
+    if let Some(bandwidth) = super::bandwidth(plan) {
         // A fetch takes a second at most, and leaves room for every partition. Its first batch comes whole, whatever its size.
         client.max_bytes = client.max_bytes.min(bandwidth.try_into().unwrap_or(i32::MAX));
         let share = client.max_bytes / all_partitions(plan).len().max(1) as i32;
@@ -66,12 +66,13 @@ pub(crate) fn probe(plan: &Plan, n: u64, (topic, partition): (Str, i32)) -> DueR
 
 /// The time that so many bytes take on one link.
 pub(crate) fn transfer_time(plan: &Plan, bytes: u64) -> Span {
-    Span::from_millis(plan.cluster.bandwidth.map_or(0, |bandwidth| bytes.saturating_mul(1_000) / bandwidth.max(1)))
+    Span::from_millis(super::bandwidth(plan).map_or(0, |bandwidth| bytes.saturating_mul(1_000) / bandwidth.max(1)))
 }
 
 /// Shortens waits, because clients of the liveness phase must not wait longer than the cluster.
 fn quick(plan: &Plan, mut net: NetConfig) -> NetConfig {
-    net.request_timeout = Span::from_secs(2).max((plan.cluster.latency.max + plan.cluster.sync_latency.max).times(8));
+    let (message, sync) = super::slowest(plan);
+    net.request_timeout = Span::from_secs(2).max((message + sync).times(8));
     net.retry_backoff = Span::from_millis(50);
     net.retry_backoff_max = Span::from_millis(200);
     net.reconnect_backoff = Span::from_millis(50);

@@ -122,8 +122,10 @@ fn given(plan: &Plan, topic: &Topic, altered: Altered<'_>) -> BTreeMap<Str, Vec<
         given.extend(own.map(|((_, key), value)| (key.clone(), vec![value.clone()])));
         return given;
     }
-    let commands = plan.faults.iter().filter_map(|fault| match &fault.action {
-        Action::AlterTopic(alter) if alter.topic == topic.name => Some(topic_actions::alter_topic(alter)),
+    let commands = plan.faults.iter().enumerate().filter_map(|(index, fault)| match &fault.action {
+        Action::AlterTopic(alter) if alter.topic == topic.name => {
+            Some(topic_actions::alter_topic(alter, plan.annex().min_insync.remove(&index)))
+        }
         _ => None,
     });
     for command in commands.flatten() {

@@ -145,7 +145,16 @@ pub fn unsupported(world: &str, plan: &Plan) -> Option<ReportError> {
     });
     let (key, place) = match fault {
         Some((key, line)) => (key, format!("{}:{line}", plan.path)),
-        None => plan.cluster.bandwidth.map(|_| ("cluster.bandwidth", plan.path.clone()))?,
+        None => {
+            let annex = plan.annex();
+            let keys = [
+                plan.cluster.bandwidth.map(|_| "cluster.bandwidth"),
+                annex.machine_bandwidth.map(|_| "cluster.machine_bandwidth"),
+                annex.rack_latency.map(|_| "cluster.rack_latency"),
+                annex.calibration.map(|_| "cluster.calibration"),
+            ];
+            (keys.into_iter().flatten().next()?, plan.path.clone())
+        }
     };
     let why = format!("`{key}` is not supported in {world}: remove it, or use --world sim");
     Some(ReportError::Corrupt { path: place.into(), why })

@@ -7,7 +7,7 @@ impl Run<'_> {
     /// Moves what was recorded into the folder, or drops it if only an explanation needs it and the run is too long for one.
     pub(super) fn spill(&mut self) {
         let limit = if self.folder.is_some() { LONG_RUN } else { MAX_EXPLAINED };
-        if self.kernel.stats().events <= limit || self.kernel.trace().is_none() || self.hub.is_some() {
+        if self.size() <= limit || self.kernel.trace().is_none() || self.hub.is_some() {
             return;
         }
         if let Some(folder) = &self.folder {
@@ -16,9 +16,25 @@ impl Run<'_> {
             let topics = self.newest_image().into_iter().flat_map(|image| image.topics());
             topics.for_each(|topic| names.topic(topic.id, &topic.name));
             let spool = self.spool.take().unwrap_or_else(|| Spool::new(folder));
-            self.spool = Some(spool.and_then(|mut spool| spool.add(&self.kernel, &names, self.zero).map(|()| spool)));
+            self.spool = Some(spool.and_then(|spool| spool.add(&self.kernel, &names, self.zero)));
         }
         forget(&mut self.kernel);
         self.has_spilled = true;
+    }
+
+    /// The number of events or of observations, whichever is greater.
+    pub(super) fn size(&self) -> u64 {
+        self.kernel.stats().events.max(self.kernel.judge().observed)
+    }
+
+    /// Reports progress, and ends the run before memory or disk space runs out.
+    pub(super) fn watch_resources(&mut self) {
+        let at = self.kernel.now().since(self.zero);
+        let Some(monitor) = &mut self.monitor else { return };
+        let trace = self.spool.iter().flatten().map(|spool| spool.events.length()).sum();
+        let limit = monitor.look(self.plan, at, trace, self.kernel.judge().history.ops().len() as u64);
+        if limit.is_some() || matches!(self.spool, Some(Err(_))) {
+            (self.limit, self.until, self.monitor) = (limit, Some(at), None);
+        }
     }
 }

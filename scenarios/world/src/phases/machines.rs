@@ -29,6 +29,7 @@ pub(super) struct Machines {
     pub(super) real: Option<Rc<dyn Cluster>>,
     pub(super) outboxes: Vec<Rc<OutboxApp>>,
     pub(super) upgrades: Upgrades,
+    pub(super) crashed: crate::faults::Crashed,
     /// The partitions of topics that applications have made.
     pub(super) made: Rc<RefCell<Vec<(Str, i32)>>>,
     pub(super) topics: TopicIds,
@@ -63,6 +64,7 @@ impl Machines {
     fn broker(&self, node: NodeId, incarnation: u32) -> Node {
         let plan = &self.plan;
         let mut cfg = build::broker_config(&plan.cluster, plan.seed, &self.bugs, node.0, incarnation);
+        build::apply_settings(plan, &mut cfg);
         (cfg.groups.consumer.session_timeout_ms, cfg.groups.consumer.heartbeat_interval_ms) =
             build::consumer_sessions(plan);
         // Without transactions the feature stays at level 0, which needs no metadata record. Applications may have some.
@@ -77,6 +79,9 @@ impl Machines {
     fn client(&self, config: &ClientConfig, node: NodeId, incarnation: u32) -> Node {
         let bugs = build::planted(&self.bugs);
         match config {
+            ClientConfig::Producer(_) if let Some(crashed) = self.crashed.borrow_mut().remove(&node) => {
+                Node::Producer(crashed)
+            }
             ClientConfig::Producer(config) => self
                 .stand_in(|| Part::Producer(Box::new(config.clone())), incarnation)
                 .unwrap_or_else(|| Node::Producer(Box::new(ProducerApp::new(config.clone())))),

@@ -2,7 +2,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_language::{Commit, Expect, From, Workload};
-use tribunal_model::{Promises, Property, PropertyKind};
+use tribunal_model::{Measured, Promises, Property, PropertyKind};
 use tribunal_reports::{Outcome, PropertyRecord, thousands};
 
 use super::Run;
@@ -11,13 +11,22 @@ use crate::run::{Violation, counts};
 
 impl Run<'_> {
     /// A record for each property, the violated ones first.
-    pub(super) fn outcomes(&self, found: &[Violation], promises: &Promises) -> Vec<PropertyRecord> {
+    pub(super) fn outcomes(
+        &self,
+        found: &[Violation],
+        promises: &Promises,
+        measured: &[Measured],
+    ) -> Vec<PropertyRecord> {
         let (expect, court) = (&self.plan.expect, self.kernel.judge());
         let mut seen = court.warm_up.clone();
         seen.add(&court.reached);
         let record = |&property: &Property| {
             let (mut subject, mut cases) = property.cases(&seen);
             let by_cluster = self.real().and_then(|real| real.facts().borrow().checked.get(&property).copied());
+            let samples =
+                measured.iter().filter(|one| one.objective.measure.property() == property).map(|one| one.cases).max();
+            let by_cluster =
+                by_cluster.or(property.name().ends_with("-objective").then(|| (samples.unwrap_or(0), "sample")));
             if court.real.is_some() && !real::is_observed(subject) {
                 subject = match property {
                     Property::HangingTransaction => ObsKind::TransactionBegun,

@@ -114,13 +114,22 @@ impl Run<'_> {
     /// Reports a last stable offset that still lags when every transaction must have timed out. Returns whether there is one.
     pub(super) fn find_stuck_stable_offset(&mut self) -> bool {
         let Some((real, since)) = self.real().zip(self.final_ends_at) else { return false };
-        let timeouts = self.plan.workloads.iter().filter_map(|workload| match workload {
-            Workload::Producer(producer) if producer.transactional_id.is_some() => Some(producer.transaction_timeout),
-            Workload::Group(group) if group.commit == Commit::Transaction => Some(group.max_poll_interval),
-            _ => None,
-        });
+        let timeouts =
+            self.plan.workloads.iter().zip(self.plan.annex().workloads).filter_map(
+                |(workload, given)| match workload {
+                    Workload::Producer(producer) if producer.transactional_id.is_some() => {
+                        Some(producer.transaction_timeout)
+                    }
+                    Workload::Group(group) if group.commit == Commit::Transaction => {
+                        Some(crate::build::transaction_timeout(group, &given))
+                    }
+                    _ => None,
+                },
+            );
         let (at, facts) = (self.kernel.now(), real.facts().borrow());
-        let Some(timeout) = timeouts.max().filter(|timeout| at > since + *timeout + ABORTS_WITHIN) else {
+        let Some(timeout) = timeouts.max().filter(|timeout| {
+            at > since + *timeout + ABORTS_WITHIN + crate::build::broker_settings(self.plan).transactions.abort_interval
+        }) else {
             return false;
         };
         let Some((id, offsets)) = facts.offsets.iter().find(|(_, offsets)| offsets.stable < offsets.high_watermark)

@@ -9,7 +9,7 @@ use tribunal_language::{Action, Topic, Workload};
 use tribunal_model::{CycleStep, Names, Pipeline, Promises, Property, PropertyKind};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_reports::{
-    CycleRecord, NodeRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord, thousands,
+    Conditions, CycleRecord, NodeRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord, thousands,
 };
 use tribunal_sim::Stop;
 
@@ -72,6 +72,7 @@ impl Run<'_> {
         violations.extend(court.invariants.finish());
         let truth = court.real.is_none().then_some(court.invariants.truth());
         let judgement = match truth {
+            _ if self.limit.is_some() => Default::default(),
             Some(_) => court.history.judge(&promises, &self.names, truth),
             None => court.history.judge_alone(&promises, &self.names),
         };
@@ -120,12 +121,31 @@ impl Run<'_> {
         violations.extend(self.kernel.judge().counts.exceeded(now));
         notes.extend(self.real_notes(&violations));
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
+        let objectives = self.kernel.judge_mut().objectives.take().filter(|_| !self.is_cut_short());
+        let measured = objectives.map_or(Vec::new(), |objectives| objectives.finish(now, &self.names));
+        violations.extend(measured.iter().filter_map(|one| one.violation.clone()));
+        let idle = measured.iter().filter(|one| one.cases == 0);
+        notes.extend(
+            idle.map(|one| format!("the objective for {} had nothing to measure", one.objective.measure.name())),
+        );
+        let ignored = self.plan.annex().ignored;
+        notes.extend((!ignored.is_empty()).then(|| format!("settings without effect: {}", ignored.join(", "))));
         let mut told: Vec<Violation> =
             violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
         if let Some(folder) = &folder(&told)? {
-            self.spool.take().unwrap_or_else(|| Spool::new(folder))?.finish(&self.kernel, &self.names, self.zero)?;
+            let spool =
+                self.spool.take().unwrap_or_else(|| Spool::new(folder))?.add(&self.kernel, &self.names, self.zero)?;
+            notes.extend(spool.is_compressed.then(|| {
+                "the large files of this run are compressed; `tribunal export --format plain` unpacks them".to_owned()
+            }));
+            let objectives = measured.iter().map(|one| records::objective(one, self.zero)).collect();
+            folder.write_conditions(&Conditions {
+                objectives,
+                ..build::conditions(self.plan, &build::broker_settings(self.plan))
+            })?;
+            spool.finish(&self.kernel, &self.names, self.zero)?;
             self.write_scene(folder, &promises.read_committed)?;
-            folder.write_properties(&self.outcomes(&told, &promises))?;
+            folder.write_properties(&self.outcomes(&told, &promises, &measured))?;
         }
         // The trace knows processes only.
         for violation in &mut violations {
@@ -136,7 +156,9 @@ impl Run<'_> {
             // A causal chain needs the brokers' own events.
         } else if !self.has_spilled {
             Observations::new(&self.kernel, &self.names, self.zero).explain(&violations, &seen_at, &mut told);
-        } else if !told.is_empty() && self.kernel.stats().events > MAX_EXPLAINED {
+        } else if self.size() <= MAX_EXPLAINED {
+            self.is_explainable.set(self.limit.is_none());
+        } else if !told.is_empty() {
             notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));
         }
         let court = self.kernel.judge_mut();
@@ -153,7 +175,7 @@ impl Run<'_> {
             struck: self.faults.log.struck(self.zero),
             trace_hash,
             reached: court.reached.iter().filter(|(_, count)| *count > 0).map(|(kind, _)| kind).collect(),
-            limit: None,
+            limit: self.limit,
             notes,
         })
     }
@@ -186,7 +208,7 @@ impl Run<'_> {
         let reached = self.kernel.judge().reached.iter().filter(|(_, count)| *count > 0);
         folder.write_run(&RunRecord {
             format: RUN_FORMAT,
-            about: plan.about.clone(),
+            about: plan.description().to_owned(),
             zero_ns: self.zero.0,
             healed_s: self.healed.map(|healed| records::seconds(healed, self.zero)),
             end_s: records::seconds(end, self.zero),

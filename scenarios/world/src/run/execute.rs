@@ -239,7 +239,9 @@ impl<'r> Runner<'r> {
         let mut trial = self.trial(plan, folder.as_ref())?;
         let mut hashes = Vec::new();
         if self.options.check_determinism {
-            hashes.push(self.trial(plan, None)?.trace_hash);
+            let again = self.trial(plan, None)?;
+            hashes.push(again.trace_hash);
+            trial.limit = trial.limit.or(again.limit);
         }
         let [violations, ..] = judge(&plan.expect, trial.violations.clone());
         if folder.is_none() && !violations.is_empty() && self.may_have_a_folder(request.subject.scenario()) {
@@ -247,11 +249,16 @@ impl<'r> Runner<'r> {
             // A recorded run knows more about what led to a violation.
             let recorded = self.trial(plan, Some(&made))?;
             hashes.push(recorded.trace_hash);
-            trial.violations = recorded.violations;
+            if recorded.limit.is_none() {
+                trial.violations = recorded.violations;
+            }
+            trial.limit = trial.limit.or(recorded.limit);
             folder = Some(made);
         }
-        let other_hash = hashes.into_iter().find(|hash| *hash != trial.trace_hash);
-        let recorded = request.recorded.filter(|recorded| *recorded != trial.trace_hash);
+        // A run that reaches a limit ends at no fixed event.
+        let differs = |hash: &u64| *hash != trial.trace_hash && trial.limit.is_none();
+        let other_hash = hashes.into_iter().find(differs);
+        let recorded = request.recorded.filter(differs);
         let outcome = RunOutcome::new(plan, trial, &self.options.bugs);
         let mut outcome = RunOutcome {
             path: request.subject.path().to_owned(),
@@ -263,7 +270,7 @@ impl<'r> Runner<'r> {
             wall: started.elapsed(),
             other_hash: other_hash.or(recorded),
             of_seed: matches!(request.subject, Subject::Seed(..)),
-            identical: request.recorded.is_some() && recorded.is_none(),
+            identical: request.recorded == Some(outcome.trace_hash),
             folder: folder.as_ref().map(|folder| folder.path().to_owned()),
             ..outcome
         };

@@ -6,6 +6,7 @@
 mod execute;
 mod hints;
 mod marks;
+mod monitor;
 mod outcome;
 mod panics;
 mod seeds;
@@ -24,6 +25,9 @@ use tribunal_reports::RunFolder;
 
 pub use execute::{Refined, RunError, World, execute, run_caught};
 pub use marks::{Mark, MarkClass, Marks};
+pub(crate) use monitor::Monitor;
+#[doc(hidden)]
+pub use monitor::show_progress;
 pub use outcome::{
     AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Trial, Verdict, Violation,
 };

@@ -94,7 +94,8 @@ fn explanations(name: &str) -> Vec<Explanation> {
         let path = source.name().to_owned();
         if let Ok(scenario) = Scenario::parse(source) {
             let command = if path.contains("/sweeps/") { "sweep" } else { "run" };
-            let text = format!("{}\nFile: {path}\nNext: tribunal {command} {}\n", scenario.about, scenario.name);
+            let text =
+                format!("{}\nFile: {path}\nNext: tribunal {command} {}\n", scenario.description(), scenario.name);
             all.push(explanation("scenario", &scenario.name, text));
         }
     }
@@ -103,7 +104,7 @@ fn explanations(name: &str) -> Vec<Explanation> {
         let story: Vec<&str> = source.text().lines().map_while(|line| line.strip_prefix("# ")).collect();
         let story = story.join("\n");
         if let Ok(plan) = Plan::parse(source) {
-            let text = format!("{story}\nNow: {}\nFile: {path}\nNext: tribunal replay {path}\n", plan.about);
+            let text = format!("{story}\nNow: {}\nFile: {path}\nNext: tribunal replay {path}\n", plan.description());
             all.push(explanation("regression", &plan.scenario, text));
         }
     }

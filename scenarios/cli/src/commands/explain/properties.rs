@@ -129,6 +129,13 @@ fn reading(property: Property) -> &'static str {
             "the message names the broker and what differs. It is noticed at the end, so look for the last truncation, recovery\n\
              or compaction of that replica: `tribunal replay FOLDER --log brokerN` prints them."
         }
+        P::AvailabilityObjective
+        | P::LagObjective
+        | P::LatencyObjective
+        | P::OutageObjective
+        | P::RebalanceObjective => {
+            "\"Objectives\" plots the measure and its limit over the faults. `tribunal shrink` finds the faults that cause the miss."
+        }
         P::AtMost => {
             "\"Reached\" lists how often each observation occurred; \"Space-time\" shows the first one too many."
         }

@@ -1,0 +1,344 @@
+//! Service objectives: limits on what the clients of a workload experience.
+
+use std::collections::BTreeMap;
+
+use tribunal_common::{ClientObs, Obs, TopicIdPartition};
+use tribunal_contract::{NodeId, Span, Time};
+use tribunal_protocol::Str;
+
+use crate::{Names, Property, Violation};
+
+/// A send that takes longer counts as unavailable. Producers retry for minutes, so nearly every send succeeds in the end.
+const PROMPT: Span = Span::from_millis(500);
+const MILLION: u64 = 1_000_000;
+/// The most points of a measure over time.
+const POINTS: u64 = 160;
+
+/// What an objective limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Measure {
+    /// The nanoseconds from a send to its outcome, at this rank in parts per thousand.
+    Latency(u16),
+    /// The same until each reader first polls the record.
+    Delivery(u16),
+    /// The sends that are acknowledged promptly, in parts per million.
+    Availability,
+    /// The nanoseconds in which a partition acknowledges nothing while a record waits.
+    Outage,
+    /// The records that a reader is behind.
+    Lag,
+    /// The nanoseconds in which a group's partition is between two owners.
+    Rebalance,
+}
+
+/// A limit on a measure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Objective {
+    /// The measure.
+    pub measure: Measure,
+    /// The least availability, or the most of any other measure.
+    pub allowed: u64,
+}
+
+/// An objective after a run.
+#[derive(Clone, Debug)]
+pub struct Measured {
+    /// The objective.
+    pub objective: Objective,
+    /// The number of samples. Without any, `value` means nothing.
+    pub cases: u64,
+    /// The measure over the whole run.
+    pub value: u64,
+    /// The measure in each slice of the run.
+    pub series: Vec<(Time, u64)>,
+    /// The miss, if it is one.
+    pub violation: Option<Violation>,
+}
+
+impl Measure {
+    /// The property that a miss violates.
+    pub fn property(self) -> Property {
+        match self {
+            Measure::Latency(_) | Measure::Delivery(_) => Property::LatencyObjective,
+            Measure::Availability => Property::AvailabilityObjective,
+            Measure::Outage => Property::OutageObjective,
+            Measure::Lag => Property::LagObjective,
+            Measure::Rebalance => Property::RebalanceObjective,
+        }
+    }
+
+    /// Its name in messages.
+    pub fn name(self) -> String {
+        let rank = |rank: u16| if rank == 1_000 { "max".to_owned() } else { format!("p{}", f64::from(rank) / 10.0) };
+        match self {
+            Measure::Latency(of) => format!("{} latency", rank(of)),
+            Measure::Delivery(of) => format!("{} delivery latency", rank(of)),
+            Measure::Availability => "availability".to_owned(),
+            Measure::Outage => "longest outage".to_owned(),
+            Measure::Lag => "consumer lag".to_owned(),
+            Measure::Rebalance => "rebalance time".to_owned(),
+        }
+    }
+
+    /// A value in the unit in which it is shown. Times round up, so that a miss never looks like its limit.
+    pub fn shown(self, value: u64) -> (f64, &'static str) {
+        match self {
+            Measure::Latency(_) | Measure::Delivery(_) => (value.div_ceil(1_000) as f64 / 1e3, "ms"),
+            Measure::Availability => (value as f64 / 1e4, "%"),
+            Measure::Outage | Measure::Rebalance => (value.div_ceil(MILLION) as f64 / 1e3, "s"),
+            Measure::Lag => (value as f64, "records"),
+        }
+    }
+
+    fn of(self, samples: &[(Time, u64)]) -> u64 {
+        let mut values: Vec<u64> = samples.iter().map(|(_, value)| *value).collect();
+        match self {
+            _ if values.is_empty() => 0,
+            Measure::Latency(rank) | Measure::Delivery(rank) => {
+                *values.select_nth_unstable((samples.len() * usize::from(rank)).div_ceil(1_000).max(1) - 1).1
+            }
+            Measure::Availability => values.iter().sum::<u64>() * MILLION / values.len() as u64,
+            Measure::Outage | Measure::Lag | Measure::Rebalance => values.into_iter().max().unwrap_or(0),
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Reader {
+    Group(Str),
+    Alone(NodeId),
+}
+
+#[derive(Debug, Default)]
+struct Partition {
+    /// The number of sends without an outcome.
+    waiting: u64,
+    /// Since when a send has gone without any acknowledgement.
+    silent_since: Option<Time>,
+    end: i64,
+    /// The furthest position of each reader.
+    positions: BTreeMap<Reader, i64>,
+    sent: BTreeMap<i64, Time>,
+    polled: Vec<(i64, Time)>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Samples {
+    all: Vec<(Time, u64)>,
+    /// The greatest value, with its partition and its reader.
+    worst: (u64, Option<TopicIdPartition>, Option<Reader>),
+}
+
+impl Samples {
+    fn add(&mut self, at: Time, value: u64, partition: Option<TopicIdPartition>, reader: Option<&Reader>) {
+        self.all.push((at, value));
+        if value > self.worst.0 {
+            self.worst = (value, partition, reader.cloned());
+        }
+    }
+}
+
+/// Measures a run from what its clients report.
+#[derive(Debug, Default)]
+pub struct Objectives {
+    objectives: Vec<Objective>,
+    sends: BTreeMap<(NodeId, u64), (Time, TopicIdPartition)>,
+    partitions: BTreeMap<TopicIdPartition, Partition>,
+    members: BTreeMap<NodeId, Str>,
+    behind: BTreeMap<Reader, u64>,
+    /// By group and partition: the last owner, and since when it has not been one.
+    owners: BTreeMap<Owned, (NodeId, Option<Time>)>,
+    latency: Samples,
+    prompt: Samples,
+    outage: Samples,
+    lag: Samples,
+    rebalance: Samples,
+}
+
+type Owned = (Str, (Str, i32));
+
+impl Objectives {
+    /// Starts to measure.
+    pub fn new(objectives: Vec<Objective>) -> Objectives {
+        Objectives { objectives, ..Objectives::default() }
+    }
+
+    /// Takes an observation of a broker or of a workload's client.
+    pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs) {
+        let client = match obs {
+            Obs::HighWatermark { partition, value, leader: true } => return self.grown(at, *partition, *value),
+            Obs::Client(client) => client,
+            _ => return,
+        };
+        match client {
+            ClientObs::Send { id, partition, .. } => {
+                self.sends.insert((node, *id), (at, *partition));
+                let partition = self.partitions.entry(*partition).or_default();
+                partition.waiting += 1;
+                partition.silent_since.get_or_insert(at);
+            }
+            ClientObs::Acknowledged { id, partition, offset } => {
+                self.complete(at, (node, *id), Some(*offset));
+                self.grown(at, *partition, offset + 1);
+            }
+            ClientObs::Failed { id, .. } => self.complete(at, (node, *id), None),
+            ClientObs::Assigned { partition, offset } | ClientObs::Reset { partition, offset, .. } => {
+                _ = self.advance(node, *partition, *offset)
+            }
+            ClientObs::Polled { partition, offset, .. } if self.advance(node, *partition, offset + 1) => {
+                self.partitions.entry(*partition).or_default().polled.push((*offset, at))
+            }
+            ClientObs::PartitionsAssigned { group, partitions, .. } => {
+                self.members.insert(node, group.clone());
+                for partition in partitions {
+                    let since = self
+                        .owners
+                        .insert((group.clone(), partition.clone()), (node, None))
+                        .and_then(|(_, since)| since)
+                        .unwrap_or(at);
+                    self.rebalance.add(since, at.since(since).0, None, Some(&Reader::Group(group.clone())));
+                }
+            }
+            ClientObs::PartitionsRevoked { group, partitions, .. }
+            | ClientObs::PartitionsLost { group, partitions, .. } => {
+                for partition in partitions {
+                    let owner =
+                        self.owners.get_mut(&(group.clone(), partition.clone())).filter(|(owner, _)| *owner == node);
+                    owner.into_iter().for_each(|(_, since)| _ = since.get_or_insert(at));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// A client has stopped: it owns nothing, and its sends have failed.
+    pub fn on_stop(&mut self, at: Time, node: NodeId) {
+        self.owners.values_mut().filter(|(owner, _)| *owner == node).for_each(|(_, since)| _ = since.get_or_insert(at));
+        while let Some((&send, _)) = self.sends.range((node, 0)..=(node, u64::MAX)).next() {
+            self.complete(at, send, None);
+        }
+        for partition in self.partitions.values_mut() {
+            partition.silent_since.take_if(|_| partition.waiting == 0);
+            partition.positions.remove(&Reader::Alone(node));
+        }
+    }
+
+    fn complete(&mut self, at: Time, send: (NodeId, u64), offset: Option<i64>) {
+        let Some((sent, id)) = self.sends.remove(&send) else { return };
+        let (partition, took) = (self.partitions.entry(id).or_default(), at.since(sent));
+        partition.waiting -= 1;
+        // A quick refusal must not improve a percentile.
+        if offset.is_some() || took > PROMPT {
+            self.latency.add(sent, took.0, Some(id), None);
+        }
+        self.prompt.add(sent, u64::from(offset.is_some() && took <= PROMPT), None, None);
+        // A record that the client refuses has no partition.
+        if let Some(since) = partition.silent_since.filter(|since| *since < at && id.partition >= 0) {
+            self.outage.add(since, at.since(since).0, Some(id), None);
+        }
+        if let Some(offset) = offset {
+            partition.silent_since = (partition.waiting > 0).then_some(at);
+            partition.sent.insert(offset, sent);
+        }
+    }
+
+    fn grown(&mut self, at: Time, id: TopicIdPartition, end: i64) {
+        let partition = self.partitions.entry(id).or_default();
+        for (reader, position) in partition.positions.iter().filter(|_| end > partition.end) {
+            let behind = self.behind.entry(reader.clone()).or_default();
+            *behind += (end - partition.end.max(*position)).max(0) as u64;
+            self.lag.add(at, *behind, None, Some(reader));
+        }
+        partition.end = partition.end.max(end);
+    }
+
+    /// Returns whether the reader has not been this far before.
+    fn advance(&mut self, node: NodeId, id: TopicIdPartition, to: i64) -> bool {
+        let reader = self.members.get(&node).map_or(Reader::Alone(node), |group| Reader::Group(group.clone()));
+        let partition = self.partitions.entry(id).or_default();
+        let before = partition.positions.get(&reader).copied();
+        if before >= Some(to) {
+            return false;
+        }
+        let left = |position: i64| (partition.end - position).max(0) as u64;
+        let behind = self.behind.entry(reader.clone()).or_default();
+        *behind = *behind + left(to) - before.map_or(0, left);
+        partition.positions.insert(reader, to);
+        true
+    }
+
+    /// The results. Whatever still waits counts with the time until `end`.
+    pub fn finish(mut self, end: Time, names: &Names) -> Vec<Measured> {
+        while let Some(&send) = self.sends.keys().next() {
+            self.complete(end, send, None);
+        }
+        for ((group, _), (_, since)) in &self.owners {
+            since.iter().for_each(|since| {
+                self.rebalance.add(*since, end.since(*since).0, None, Some(&Reader::Group(group.clone())))
+            });
+        }
+        let mut delivery = Samples::default();
+        for (id, partition) in &self.partitions {
+            for (sent, polled) in
+                partition.polled.iter().filter_map(|(offset, at)| Some((*partition.sent.get(offset)?, at)))
+            {
+                delivery.add(sent, polled.since(sent).0, Some(*id), None);
+            }
+        }
+        let measured = |objective: &Objective| {
+            let samples = match objective.measure {
+                Measure::Latency(_) => &mut self.latency,
+                Measure::Delivery(_) => &mut delivery,
+                Measure::Availability => &mut self.prompt,
+                Measure::Outage => &mut self.outage,
+                Measure::Lag => &mut self.lag,
+                Measure::Rebalance => &mut self.rebalance,
+            };
+            objective.measured(samples, names)
+        };
+        self.objectives.iter().map(measured).collect()
+    }
+}
+
+impl Objective {
+    fn measured(self, Samples { all, worst: (_, partition, reader) }: &mut Samples, names: &Names) -> Measured {
+        all.sort_unstable();
+        let Objective { measure, allowed } = self;
+        let (value, is_least) = (measure.of(all), measure == Measure::Availability);
+        let width = all.first().zip(all.last()).map_or(0, |(first, last)| last.0.since(first.0).0 / POINTS) + 1;
+        let series =
+            all.chunk_by(|a, b| a.0.0 / width == b.0.0 / width).map(|slice| (slice[0].0, measure.of(slice))).collect();
+        let worst =
+            if is_least { all.iter().min_by_key(|sample| sample.1) } else { all.iter().max_by_key(|sample| sample.1) };
+        let violation =
+            worst.filter(|_| if is_least { value < allowed } else { value > allowed }).map(|&(at, worst)| {
+                let whose = match (&*reader, *partition) {
+                    (Some(Reader::Group(group)), _) => format!(" in group {group}"),
+                    (Some(Reader::Alone(node)), _) => format!(" for {}", names.of_node(*node)),
+                    (None, id) => id.map_or(String::new(), |id| format!(" on {}", names.of_partition(id))),
+                };
+                let ((value, unit), (allowed, _), bound) =
+                    (measure.shown(value), measure.shown(allowed), if is_least { "at least" } else { "at most" });
+                let detail = format!(
+                    "{}: measured {value} {unit}, allowed {bound} {allowed} {unit}; worst at {} s{whose}",
+                    measure.name(),
+                    names.seconds(at)
+                );
+                // The fault that causes a wait may come after its start.
+                let waited = match measure {
+                    Measure::Availability => PROMPT,
+                    Measure::Lag => Span::ZERO,
+                    _ => Span(worst),
+                };
+                Violation {
+                    property: measure.property(),
+                    partition: *partition,
+                    at: at + waited,
+                    node: None,
+                    detail,
+                    cause: Vec::new(),
+                }
+            });
+        Measured { objective: self, cases: all.len() as u64, value, series, violation }
+    }
+}

@@ -1,0 +1,297 @@
+//! Settings by Kafka's names: `settings`, `settings_file` and `defaults = "kafka"`.
+//!
+//! A setting that has a key becomes that key, so checks and plans know only one form. A key wins over `settings`, which wins over
+//! `settings_file`, which wins over `defaults`. Values of settings without an effect are dropped, so no secret reaches a plan.
+
+mod defaults;
+mod names;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::path::Path;
+use std::str::FromStr;
+
+use toml::Spanned;
+use toml::de::DeValue;
+use tribunal_common::settings::properties;
+use tribunal_contract::Span;
+
+use self::names::Meaning;
+pub use self::names::{Scope, is_name};
+use crate::annex::{self, Defaults};
+use crate::keys::{Context, Entry, Keys, Value, Visitor, wrong_type};
+use crate::{Cluster, Commit, Expect, Protocol, Topic, Workload, files};
+
+/// Values by Kafka's names.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Settings(pub BTreeMap<String, String>);
+
+impl Settings {
+    /// The value of a setting.
+    pub fn get<T: FromStr>(&self, name: &str) -> Option<T> {
+        self.0.get(name)?.parse().ok()
+    }
+
+    /// The value of a setting in milliseconds.
+    pub fn span(&self, name: &str) -> Option<Span> {
+        self.get(name).map(Span::from_millis)
+    }
+
+    /// Sets a value.
+    pub fn set(&mut self, name: &str, value: impl ToString) {
+        self.0.insert(name.to_owned(), value.to_string());
+    }
+
+    /// The inline table, unless it is empty.
+    pub fn to_toml(&self) -> Option<String> {
+        self.0.write()
+    }
+
+    /// TOML reads a name with dots but without quotes as nested tables.
+    fn collect(&mut self, cx: &mut Context, path: &str, name: &str, value: &Spanned<DeValue<'_>>) {
+        cx.spans.insert(format!("{path}{name}"), value.span());
+        let text = match value.get_ref() {
+            DeValue::Table(table) => {
+                return table
+                    .iter()
+                    .for_each(|(key, value)| self.collect(cx, path, &format!("{name}.{}", key.get_ref()), value));
+            }
+            DeValue::String(text) => text.to_string(),
+            DeValue::Integer(number) => number.to_string(),
+            DeValue::Float(number) => number.to_string(),
+            DeValue::Boolean(is) => is.to_string(),
+            _ => return wrong_type(cx, value, "a text, a number, true or false").unwrap_or(()),
+        };
+        self.set(&name[1..], text);
+    }
+}
+
+impl Value for Settings {
+    const FORM: &'static str = "a table such as { \"linger.ms\" = 20 }";
+
+    fn read(cx: &mut Context, path: &str, value: &Spanned<DeValue<'_>>) -> Option<Settings> {
+        if !value.get_ref().is_table() {
+            return wrong_type(cx, value, Self::FORM);
+        }
+        let mut settings = Settings::default();
+        settings.collect(cx, path, "", value);
+        Some(settings)
+    }
+
+    fn write(&self) -> Option<String> {
+        self.to_toml()
+    }
+}
+
+pub(crate) fn keys<V: Visitor>(v: &mut V) {
+    v.annexed::<Settings>("settings", "A table of settings by Kafka's names. The other keys win over it.");
+    v.annexed::<String>(
+        "settings_file",
+        "A .properties file of such settings, relative to this file. `settings` wins over it.",
+    );
+}
+
+/// A setting with its place.
+#[derive(Clone)]
+struct Given {
+    value: String,
+    range: Range<usize>,
+    /// The file and line, unless it is inline.
+    origin: Option<String>,
+}
+
+type Givens = BTreeMap<String, Given>;
+
+struct Resolver<'c> {
+    cx: &'c mut Context,
+    is_kafka: bool,
+    /// Whether the file has any setting by Kafka's name.
+    has_settings: bool,
+    ignored: BTreeSet<String>,
+}
+
+/// Turns settings and defaults into keys.
+pub(crate) fn resolve(
+    cx: &mut Context,
+    cluster: &mut Cluster,
+    topics: &mut [Topic],
+    workloads: &mut [Workload],
+    expect: &mut Expect,
+) {
+    if cx.annexed.is_empty() {
+        return;
+    }
+    let is_kafka = annex::get(&cx.annexed, "cluster", "defaults") == Some(Defaults::Kafka);
+    let ignored =
+        BTreeSet::from_iter(annex::get::<Vec<String>>(&cx.annexed, "cluster", "ignored_settings").unwrap_or_default());
+    let mut resolver = Resolver { cx, is_kafka, has_settings: false, ignored };
+    let is_own = resolver.cx.has("cluster.offsets_min_insync");
+    let of_brokers = resolver.table("cluster", Scope::Broker, cluster, Givens::new());
+    // Kafka caps min.insync.replicas at the number of replicas.
+    if !is_own {
+        let replicas = annex::Annex::of(&resolver.cx.annexed, 0, 0).brokers.get("offsets.topic.replication.factor");
+        cluster.offsets_min_insync =
+            cluster.offsets_min_insync.min(replicas.unwrap_or(cluster.first_brokers().min(3)).max(1));
+    }
+    for (index, topic) in topics.iter_mut().enumerate() {
+        let path = format!("topic[{index}]");
+        let is_own = resolver.cx.has(&format!("{path}.min_insync"));
+        resolver.table(&path, Scope::Topic, topic, inherited(&of_brokers, names::of_topics));
+        if !is_own {
+            topic.min_insync = topic.min_insync.min(topic.replication.max(1));
+        }
+    }
+    for (index, workload) in workloads.iter_mut().enumerate() {
+        let path = format!("workload[{index}]");
+        match workload {
+            Workload::Producer(producer) => drop(resolver.table(&path, Scope::Producer, producer, Givens::new())),
+            Workload::Consumer(consumer) => drop(resolver.table(&path, Scope::Consumer, consumer, Givens::new())),
+            Workload::Group(group) => {
+                let scope = if group.commit == Commit::Transaction { Scope::Pipeline } else { Scope::Group };
+                let given = resolver.given(&path, scope);
+                let named = given.get("group.protocol").filter(|_| !resolver.cx.has(&format!("{path}.protocol")));
+                let is_new = named
+                    .map_or(group.protocol == Protocol::Consumer, |given| given.value.eq_ignore_ascii_case("consumer"));
+                let mut all = inherited(&of_brokers, |name, value| names::of_members(name, value).filter(|_| is_new));
+                if is_new && is_kafka {
+                    all.entry("heartbeat.interval.ms".to_owned()).or_insert(resolver.default("5000"));
+                }
+                all.extend(given);
+                resolver.apply(&path, scope, group, all);
+            }
+            Workload::Registry(_) => {}
+        }
+    }
+    if is_kafka || resolver.has_settings {
+        defaults::allow_for_timeouts(resolver.cx, cluster, workloads, &mut expect.eventually);
+    }
+    let ignored = Vec::from_iter(resolver.ignored);
+    cx.annex("cluster", "ignored_settings", ignored.write().filter(|_| !ignored.is_empty()));
+}
+
+/// The broker settings that are defaults of another table. Alphabetical order lets `.ms` win over `.minutes` and `.hours`, as in Kafka.
+fn inherited(of_brokers: &Givens, rename: impl Fn(&str, &str) -> Option<(String, String)>) -> Givens {
+    of_brokers
+        .iter()
+        .filter_map(|(name, given)| {
+            rename(name, &given.value).map(|(name, value)| (name, Given { value, ..given.clone() }))
+        })
+        .collect()
+}
+
+impl Resolver<'_> {
+    fn table(&mut self, path: &str, scope: Scope, table: &mut impl Keys, mut all: Givens) -> Givens {
+        all.extend(self.given(path, scope));
+        self.apply(path, scope, table, all.clone());
+        all
+    }
+
+    fn default(&self, value: &str) -> Given {
+        Given { value: value.to_owned(), range: self.cx.span("cluster.defaults"), origin: None }
+    }
+
+    /// The valid settings of a table that have an effect.
+    fn given(&mut self, path: &str, scope: Scope) -> Givens {
+        let mut all = self.read_file(path).unwrap_or_else(|why| {
+            self.cx.error_at(&format!("{path}.settings_file"), "cannot read the settings", why);
+            Givens::new()
+        });
+        self.cx.annex(path, "settings_file", None);
+        for (name, value) in annex::get::<Settings>(&self.cx.annexed, path, "settings").unwrap_or_default().0 {
+            let range = self.cx.span(&format!("{path}.settings.{name}"));
+            all.insert(name, Given { value, range, origin: None });
+        }
+        self.has_settings |= !all.is_empty();
+        all.retain(|name, given| {
+            match (scope.meaning(name, &given.value), &given.origin) {
+                (Err(why), _) => self.refuse(name, given, why),
+                (Ok(Meaning::Unknown), None) => {
+                    self.cx.error(given.range.clone(), format!("unknown setting `{name}`"), scope.suggestion(name))
+                }
+                (Ok(Meaning::Unknown), Some(origin)) if !is_name(name) => drop(self.ignored.insert(origin.clone())),
+                (Ok(Meaning::Unknown | Meaning::Ignored), _) => drop(self.ignored.insert(name.clone())),
+                (Ok(_), _) => return true,
+            }
+            false
+        });
+        all
+    }
+
+    fn read_file(&self, path: &str) -> Result<Givens, String> {
+        let Some(file) = annex::get::<String>(&self.cx.annexed, path, "settings_file") else {
+            return Ok(Givens::new());
+        };
+        let beside = Path::new(self.cx.source.name()).parent().unwrap_or(Path::new("")).join(&file);
+        let bytes = files::read_settings(&beside)?;
+        let entries =
+            properties::parse(&bytes).map_err(|line| format!("{file}:{line}: \\u needs four hexadecimal digits"))?;
+        let range = self.cx.span(&format!("{path}.settings_file"));
+        let given = |entry: properties::Property| {
+            (
+                entry.name,
+                Given {
+                    value: entry.value.trim().to_owned(),
+                    range: range.clone(),
+                    origin: Some(format!("{file}:{}", entry.line)),
+                },
+            )
+        };
+        Ok(entries.into_iter().map(given).collect())
+    }
+
+    fn refuse(&mut self, name: &str, given: &Given, why: String) {
+        let origin = given.origin.as_ref().map_or(String::new(), |origin| format!(" in {origin}"));
+        self.cx.error(given.range.clone(), format!("a wrong value of `{name}`{origin}"), why);
+    }
+
+    fn apply(&mut self, path: &str, scope: Scope, table: &mut impl Keys, mut all: Givens) {
+        for (name, value) in defaults::of(scope).filter(|_| self.is_kafka) {
+            all.entry(name.to_owned()).or_insert_with(|| self.default(value));
+        }
+        let mut passed = Settings::default();
+        for (name, given) in all {
+            match scope.meaning(&name, &given.value) {
+                Ok(Meaning::Key(key, text)) if !self.cx.has(&format!("{path}.{key}")) => {
+                    self.cx.spans.insert(format!("{path}.{key}"), given.range.clone());
+                    let mut setter = Setter { cx: self.cx, path, key, text, result: Ok(()) };
+                    table.keys(&mut setter);
+                    setter.result.unwrap_or_else(|why| self.refuse(&name, &given, why));
+                }
+                Ok(Meaning::Passed) => {
+                    self.cx.spans.insert(format!("{path}.settings.{name}"), given.range);
+                    passed.set(&name, given.value);
+                }
+                Ok(_) => {}
+                Err(why) => self.refuse(&name, &given, why),
+            }
+        }
+        self.cx.annex(path, "settings", passed.write());
+    }
+}
+
+/// Sets one key of a table to a value in TOML.
+struct Setter<'s> {
+    cx: &'s mut Context,
+    path: &'s str,
+    key: &'static str,
+    text: String,
+    result: Result<(), String>,
+}
+
+impl Visitor for Setter<'_> {
+    fn key<T: Value>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
+        if name == self.key {
+            self.result = annex::parse(&self.text).map(|value| *field = value);
+        }
+    }
+
+    fn annexed<T: Value>(&mut self, name: &'static str, _: &'static str) {
+        if name == self.key {
+            self.result = annex::parse(&self.text).map(|value: T| self.cx.annex(self.path, name, value.write()));
+        }
+    }
+
+    fn required<T: Value>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
+    fn tables<T: Entry>(&mut self, _: &'static str, _: &'static str, _: &mut Vec<T>) {}
+    fn table<T: Keys>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
+}

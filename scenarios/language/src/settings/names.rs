@@ -1,0 +1,307 @@
+//! What each of Kafka's settings means in a scenario.
+
+use tribunal_common::BrokerConfig;
+use tribunal_common::settings::{self, Support, items};
+
+use self::Form::{Is, Limit, Millis, Other, Word};
+use crate::nearest::nearest;
+use crate::units::{LONGEST, quote};
+
+/// The kind of table that has settings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    /// `[cluster]`.
+    Broker,
+    /// `[[topic]]`.
+    Topic,
+    /// A producer workload.
+    Producer,
+    /// A consumer workload.
+    Consumer,
+    /// A group or listener workload.
+    Group,
+    /// A group that commits in transactions.
+    Pipeline,
+}
+
+pub(super) enum Meaning {
+    /// This key has this value, in TOML.
+    Key(&'static str, String),
+    /// It has no key, and reaches the broker or client by its name.
+    Passed,
+    /// It is a default of other tables, or means what a missing key means.
+    Implied,
+    Ignored,
+    Unknown,
+}
+
+/// How Kafka's value becomes that of a key.
+#[derive(Clone, Copy)]
+enum Form {
+    /// A number or a boolean.
+    Is,
+    /// A number, which is negative or huge for no limit.
+    Limit,
+    /// A duration in units of so many milliseconds.
+    Millis(u64),
+    Word,
+    /// The function returns none for a value that means the key's default.
+    Other(fn(&str) -> Option<String>),
+}
+
+type Row = (&'static str, &'static str, Form);
+
+const MS: Form = Millis(1);
+const FLUSH: Form = Other(|messages| Some(quote(if messages == "1" { "every-write" } else { "never" })));
+/// A simulated segment has at most 1 GiB, which is more than a run can fill.
+const SEGMENT: Form = Other(|bytes| Some(bytes.parse::<u64>().ok()?.min(1 << 30).to_string()));
+
+const BROKER: &[Row] = &[
+    (
+        "auto.leader.rebalance.enable",
+        "leader_rebalance",
+        Other(|on| on.eq_ignore_ascii_case("false").then(|| quote("never"))),
+    ),
+    ("broker.heartbeat.interval.ms", "heartbeat_interval", MS),
+    ("broker.session.timeout.ms", "session_timeout", MS),
+    ("controller.quorum.election.timeout.ms", "election_timeout", MS),
+    ("controller.quorum.fetch.timeout.ms", "fetch_timeout", MS),
+    ("controller.quorum.request.timeout.ms", "request_timeout", MS),
+    ("group.initial.rebalance.delay.ms", "rebalance_delay", MS),
+    ("leader.imbalance.check.interval.seconds", "leader_rebalance", Millis(1_000)),
+    ("log.cleaner.backoff.ms", "cleaner_backoff", MS),
+    ("log.flush.interval.messages", "flush", FLUSH),
+    ("log.retention.check.interval.ms", "retention_check", MS),
+    ("log.segment.bytes", "segment_bytes", SEGMENT),
+    ("min.insync.replicas", "offsets_min_insync", Is),
+    ("offsets.retention.minutes", "offsets_retention", Millis(60_000)),
+    ("offsets.topic.num.partitions", "offsets_partitions", Is),
+    ("offsets.topic.segment.bytes", "offsets_segment_bytes", SEGMENT),
+    ("replica.fetch.wait.max.ms", "replica_fetch_wait", MS),
+    ("replica.lag.time.max.ms", "replica_lag", MS),
+    ("transaction.partition.verification.enable", "verify_transactions", Is),
+    ("transaction.version", "transaction_version", Is),
+];
+
+const BROKER_PASSED: &str = "controller.quorum.retry.backoff.ms group.consumer.assignors group.consumer.max.size \
+    group.consumer.migration.policy group.max.session.timeout.ms group.max.size group.min.session.timeout.ms \
+    log.cleaner.dedupe.buffer.size log.flush.start.offset.checkpoint.interval.ms log.index.interval.bytes \
+    log.segment.delete.delay.ms offset.metadata.max.bytes offsets.commit.timeout.ms offsets.retention.check.interval.ms \
+    offsets.topic.replication.factor producer.id.expiration.check.interval.ms producer.id.expiration.ms replica.fetch.backoff.ms \
+    replica.fetch.max.bytes replica.high.watermark.checkpoint.interval.ms replica.socket.timeout.ms \
+    transaction.abort.timed.out.transaction.cleanup.interval.ms transaction.max.timeout.ms \
+    transaction.remove.expired.transaction.cleanup.interval.ms transaction.state.log.min.isr \
+    transaction.state.log.num.partitions transaction.state.log.replication.factor transaction.state.log.segment.bytes \
+    transactional.id.expiration.ms";
+
+const TOPIC: &[Row] = &[
+    ("cleanup.policy", "cleanup", Word),
+    ("default.replication.factor", "replication", Is),
+    (
+        "delete.retention.ms",
+        "delete_retention_ms",
+        Other(|millis| Some(millis.parse::<u64>().ok()?.min(LONGEST.as_millis()).to_string())),
+    ),
+    ("flush.messages", "flush", FLUSH),
+    ("max.compaction.lag.ms", "max_compaction_lag_ms", Limit),
+    ("max.message.bytes", "max_message_bytes", Is),
+    ("message.timestamp.type", "log_append_time", Other(|kind| Some((kind == "LogAppendTime").to_string()))),
+    (
+        "min.cleanable.dirty.ratio",
+        "min_dirty_percent",
+        Other(|ratio| Some((ratio.parse::<f64>().ok()? * 100.0).round().to_string())),
+    ),
+    ("min.compaction.lag.ms", "min_compaction_lag_ms", Is),
+    ("min.insync.replicas", "min_insync", Is),
+    ("num.partitions", "partitions", Is),
+    ("retention.bytes", "retention_bytes", Limit),
+    ("retention.ms", "retention_ms", Limit),
+    ("segment.bytes", "segment_bytes", SEGMENT),
+    ("segment.ms", "segment_ms", Limit),
+    ("unclean.leader.election.enable", "unclean_election", Is),
+];
+
+const CLIENT: &[Row] =
+    &[("metadata.max.age.ms", "metadata_max_age", MS), ("request.timeout.ms", "request_timeout", MS)];
+const TRANSACTIONS: &[Row] = &[("transaction.timeout.ms", "transaction_timeout", MS)];
+
+const PRODUCER: &[Row] = &[
+    ("acks", "acks", Word),
+    ("batch.size", "batch_size", Is),
+    ("delivery.timeout.ms", "delivery_timeout", MS),
+    ("enable.idempotence", "idempotent", Is),
+    ("linger.ms", "linger", MS),
+    ("max.in.flight.requests.per.connection", "max_in_flight", Is),
+    ("max.request.size", "max_request_size", Is),
+    ("retries", "retries", Is),
+    ("retry.backoff.ms", "retry_backoff", MS),
+    ("transactional.id", "transactional_id", Other(|id| Some(quote(id)))),
+];
+
+const READER: &[Row] = &[
+    ("auto.offset.reset", "from", Word),
+    ("fetch.max.wait.ms", "fetch_max_wait", MS),
+    ("isolation.level", "isolation", Word),
+    ("max.poll.records", "max_poll_records", Is),
+];
+
+const CONSUMER: &[Row] =
+    &[("fetch.min.bytes", "fetch_min_bytes", Is), ("max.partition.fetch.bytes", "max_partition_fetch_bytes", Is)];
+
+const GROUP: &[Row] = &[
+    ("auto.commit.interval.ms", "commit_interval", MS),
+    (
+        "enable.auto.commit",
+        "commit",
+        Other(|on| Some(on.to_lowercase().parse().map_or(quote(on), |on| quote(if on { "auto" } else { "after" })))),
+    ),
+    ("group.instance.id", "static", Other(|id| Some((!id.is_empty()).to_string()))),
+    ("group.protocol", "protocol", Word),
+    ("group.remote.assignor", "assignor", Word),
+    ("heartbeat.interval.ms", "heartbeat_interval", MS),
+    ("max.poll.interval.ms", "max_poll_interval", MS),
+    ("partition.assignment.strategy", "assignor", Other(assignor)),
+    ("session.timeout.ms", "session_timeout", MS),
+];
+
+const CLIENT_PASSED: &str = "reconnect.backoff.max.ms reconnect.backoff.ms retry.backoff.max.ms retry.backoff.ms";
+const PRODUCER_PASSED: &str = "batch.size buffer.memory delivery.timeout.ms linger.ms max.block.ms";
+const READER_PASSED: &str = "fetch.max.bytes fetch.min.bytes max.partition.fetch.bytes";
+
+/// How the names of client settings without an effect begin.
+const CLIENT_IGNORED: &str = "allow.auto. auto.include. basic.auth. bootstrap. check.crcs client. compression. config.providers \
+    connections. default.api. enable.metrics. exclude.internal. group.id interceptor. key. metadata.max.idle. metadata.recovery. \
+    metric partitioner. receive.buffer. sasl. schema.registry. security. send.buffer. socket. ssl. value.";
+
+/// The first strategy of a list, by Java's or librdkafka's name.
+fn assignor(list: &str) -> Option<String> {
+    let name = items(list).next()?.rsplit('.').next()?.trim_end_matches("Assignor").to_lowercase();
+    Some(quote(&name.replace("roundrobin", "round-robin").replace("cooperativesticky", "cooperative-sticky")))
+}
+
+/// Whether a text may be shown as the name of a setting. A stray line of a file may be part of a secret.
+pub fn is_name(text: &str) -> bool {
+    let Some((first, _)) = text.split_once('.') else {
+        return settings::broker(text).or(settings::topic(text)).is_some();
+    };
+    let known = [Scope::Broker, Scope::Topic, Scope::Producer, Scope::Pipeline].into_iter().flat_map(Scope::names);
+    let mut known = known.chain(CLIENT_IGNORED.split(' ')).chain(["zookeeper", "confluent", "super"]);
+    text.len() < 100
+        && text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || "._-".contains(c))
+        && known.any(|name| name.split('.').next() == Some(first))
+}
+
+/// The topic setting of which a broker setting is the default.
+pub(super) fn of_topics(name: &str, value: &str) -> Option<(String, String)> {
+    let scaled = |name: &str, unit: i64| {
+        Some((name.to_owned(), value.parse::<i64>().ok()?.saturating_mul(unit).max(-1).to_string()))
+    };
+    match name {
+        "log.retention.hours" => scaled("retention.ms", 3_600_000),
+        "log.retention.minutes" => scaled("retention.ms", 60_000),
+        "log.roll.hours" => scaled("segment.ms", 3_600_000),
+        "num.partitions" | "default.replication.factor" => scaled(name, 1),
+        // A topic takes these from the keys of the cluster.
+        "log.flush.interval.messages" | "log.segment.bytes" => None,
+        _ => {
+            let (own, ..) =
+                TOPIC.iter().find(|(own, ..)| settings::topic(own).is_some_and(|known| known.synonym == Some(name)))?;
+            Some(((*own).to_owned(), value.to_owned()))
+        }
+    }
+}
+
+/// The client setting that a broker setting replaces under the consumer protocol.
+pub(super) fn of_members(name: &str, value: &str) -> Option<(String, String)> {
+    let own = name
+        .strip_prefix("group.consumer.")
+        .filter(|own| ["session.timeout.ms", "heartbeat.interval.ms"].contains(own))?;
+    Some((own.to_owned(), value.to_owned()))
+}
+
+impl Scope {
+    /// The settings that have keys, and the lists of those that are passed on.
+    fn tables(self) -> (&'static [&'static [Row]], &'static [&'static str]) {
+        match self {
+            Scope::Broker => (&[BROKER], &[BROKER_PASSED]),
+            Scope::Topic => (&[TOPIC], &[]),
+            Scope::Producer => (&[CLIENT, PRODUCER, TRANSACTIONS], &[CLIENT_PASSED, PRODUCER_PASSED]),
+            Scope::Consumer => (&[CLIENT, READER, CONSUMER], &[CLIENT_PASSED, READER_PASSED]),
+            Scope::Group => (&[CLIENT, READER, GROUP], &[CLIENT_PASSED, READER_PASSED]),
+            Scope::Pipeline => {
+                (&[CLIENT, READER, GROUP, TRANSACTIONS], &[CLIENT_PASSED, READER_PASSED, PRODUCER_PASSED])
+            }
+        }
+    }
+
+    fn rows(self) -> impl Iterator<Item = &'static Row> {
+        self.tables().0.iter().copied().flatten()
+    }
+
+    /// The settings that reach brokers or clients by their names.
+    pub fn passed(self) -> impl Iterator<Item = &'static str> {
+        self.tables().1.iter().flat_map(|names| names.split(' '))
+    }
+
+    fn of_kafka(self) -> &'static [settings::Setting] {
+        match self {
+            Scope::Broker => settings::BROKER,
+            Scope::Topic => settings::TOPIC,
+            _ => &[],
+        }
+    }
+
+    fn names(self) -> impl Iterator<Item = &'static str> {
+        self.rows().map(|row| row.0).chain(self.passed()).chain(self.of_kafka().iter().map(|known| known.name))
+    }
+
+    pub(super) fn suggestion(self, name: &str) -> String {
+        nearest(name, self.names())
+            .map_or("this table has no such setting".to_owned(), |near| format!("did you mean `{near}`?"))
+    }
+
+    /// Whether a setting has an effect. The error says what is wrong with its value.
+    pub fn uses(self, name: &str, value: &str) -> Result<bool, String> {
+        Ok(!matches!(self.meaning(name, value)?, Meaning::Ignored | Meaning::Unknown))
+    }
+
+    pub(super) fn meaning(self, name: &str, value: &str) -> Result<Meaning, String> {
+        let (row, known) =
+            (self.rows().find(|row| row.0 == name), self.of_kafka().iter().find(|known| known.name == name));
+        let is_passed = self.passed().any(|passed| passed == name);
+        let is_default = self == Scope::Broker && of_topics(name, "1").or(of_members(name, "1")).is_some();
+        if row.is_none() && !is_passed && !is_default {
+            let is_known = known.is_some()
+                || self.of_kafka().is_empty() && CLIENT_IGNORED.split(' ').any(|start| name.starts_with(start));
+            return Ok(if is_known { Meaning::Ignored } else { Meaning::Unknown });
+        }
+        known.map_or(Ok(()), |known| known.check(value))?;
+        let number = || value.parse::<u64>().map_err(|_| "expected a whole number that is not negative".to_owned());
+        let Some(&(_, key, form)) = row else {
+            match known.map(|known| known.support) {
+                _ if !is_passed => return Ok(Meaning::Implied),
+                Some(Support::Field(_, set)) => set(&mut BrokerConfig::new(1, vec![1]), value)?,
+                _ if number()? > MOST => return Err(format!("must be at most {MOST}")),
+                _ => {}
+            }
+            // A timer of zero would fire for ever without time passing.
+            let is_period = name.contains("interval.ms") || name.contains("backoff");
+            return if is_period && number()? == 0 {
+                Err("must be at least 1".to_owned())
+            } else {
+                Ok(Meaning::Passed)
+            };
+        };
+        let text = match form {
+            Is => Some(value.to_lowercase()),
+            Limit => number().ok().filter(|number| *number <= MOST).map(|number| number.to_string()),
+            Millis(unit) => Some(format!("\"{}ms\"", number()?.saturating_mul(unit).min(LONGEST.as_millis()))),
+            Word => Some(quote(&value.to_lowercase().replace('_', "-").replace(' ', ""))),
+            Other(convert) => convert(value),
+        };
+        Ok(text.map_or(Meaning::Implied, |text| Meaning::Key(key, text)))
+    }
+}
+
+/// More milliseconds or bytes than any run reaches, and few enough to count in nanoseconds.
+const MOST: u64 = 1 << 40;

@@ -1,0 +1,187 @@
+//! Applies the keys of a plan's annex to brokers, clients and the network.
+
+use tribunal_client::{ConsumerConfig, NetConfig, ProducerConfig};
+use tribunal_common::BrokerConfig;
+use tribunal_common::settings::{self, Support};
+use tribunal_contract::Span;
+use tribunal_language::annex::Defaults;
+use tribunal_language::plan::Plan;
+use tribunal_language::settings::Settings;
+use tribunal_language::{Action, Cluster, Group, Topic, Workload};
+use tribunal_reports::Conditions;
+use tribunal_sim::{Config, Latency, Range};
+
+use super::{broker_config, latency, range};
+
+/// Sets the broker settings that `[cluster]` has no key for. They were checked when the file was read.
+pub fn apply_settings(plan: &Plan, cfg: &mut BrokerConfig) {
+    for (name, value) in plan.annex().brokers.0 {
+        match settings::broker(&name).map(|known| known.support) {
+            Some(Support::Field(_, set)) => _ = set(cfg, &value),
+            _ => cfg.given.push((name.into(), value.into())),
+        }
+    }
+    let transactions = &mut cfg.transactions;
+    transactions.topic_min_isr = transactions.topic_min_isr.min(transactions.topic_replication_factor.into());
+}
+
+/// The settings that all brokers of a plan share.
+pub fn broker_settings(plan: &Plan) -> BrokerConfig {
+    let mut cfg = broker_config(&plan.cluster, 0, &[], 1, 0);
+    apply_settings(plan, &mut cfg);
+    cfg
+}
+
+pub(super) fn apply_to_kernel(plan: &Plan, config: &mut Config) {
+    let (annex, cluster, net) = (plan.annex(), &plan.cluster, &mut config.net);
+    if annex.defaults == Defaults::Kafka {
+        // Linux retransmits for 15 minutes and probes an idle peer after 2 hours, so Kafka's own timeouts fire first.
+        (net.tcp_timeout, net.keepalive) = (Range::millis(900_000, 930_000), Range::millis(7_200_000, 7_200_000));
+        // socket.connection.setup.timeout.ms, with its jitter.
+        net.connect_timeout = Range::millis(8_000, 12_000);
+    }
+    net.machines.bandwidth = annex.machine_bandwidth;
+    // Node 0 is the admin client, and the brokers follow it.
+    if let Some(between) = annex.rack_latency {
+        let zones = cluster.racks.iter().map(|rack| cluster.racks.iter().position(|first| first == rack));
+        (net.machines.zones, net.machines.between_zones) =
+            ([None].into_iter().chain(zones).collect(), Some(latency(between)));
+    }
+    if let Some(measured) = annex.calibration {
+        net.machines.overhead = Some(latency(measured.link));
+        net.machines.service =
+            (0..=cluster.brokers).map(|node| (node > 0).then(|| latency(measured.service))).collect();
+        if cluster.latency == Cluster::default().latency {
+            net.latency = Latency::fixed(Span::ZERO);
+        }
+        if cluster.sync_latency == Cluster::default().sync_latency {
+            config.disk.sync_latency = range(measured.sync);
+        }
+    }
+}
+
+/// The longest time of a message and of a sync without faults.
+pub(crate) fn slowest(plan: &Plan) -> (Span, Span) {
+    let (annex, cluster) = (plan.annex(), &plan.cluster);
+    let (measured, racks) =
+        (annex.calibration.unwrap_or_default(), annex.rack_latency.map_or(Span::ZERO, |range| range.max));
+    (
+        cluster.latency.max + racks + measured.link.max + measured.service.max,
+        cluster.sync_latency.max.max(measured.sync.max),
+    )
+}
+
+/// The bytes a second that a link carries while a client reads from all brokers.
+pub(crate) fn bandwidth(plan: &Plan) -> Option<u64> {
+    let shared = plan.annex().machine_bandwidth.map(|all| all.div_ceil(plan.cluster.brokers.into()));
+    shared.into_iter().chain(plan.cluster.bandwidth).min()
+}
+
+/// The lowest `min.insync.replicas` that a topic has at any time. Only that much is promised for the whole run.
+pub(crate) fn least_insync(plan: &Plan, topic: &Topic) -> u32 {
+    let is_own =
+        |index: usize| matches!(&plan.faults[index].action, Action::AlterTopic(alter) if alter.topic == topic.name);
+    plan.annex()
+        .min_insync
+        .into_iter()
+        .filter(|(index, _)| is_own(*index))
+        .fold(topic.min_insync, |least, (_, then)| least.min(then))
+}
+
+pub(crate) fn transaction_timeout(group: &Group, given: &Settings) -> Span {
+    given.span("transaction.timeout.ms").unwrap_or(group.max_poll_interval)
+}
+
+fn set_spans<const N: usize>(given: &Settings, fields: [(&str, &mut Span); N]) {
+    fields.into_iter().for_each(|(name, field)| *field = given.span(name).unwrap_or(*field));
+}
+
+fn apply_to_net(given: &Settings, net: &mut NetConfig) {
+    set_spans(
+        given,
+        [
+            ("metadata.max.age.ms", &mut net.metadata_max_age),
+            ("reconnect.backoff.max.ms", &mut net.reconnect_backoff_max),
+            ("reconnect.backoff.ms", &mut net.reconnect_backoff),
+            ("retry.backoff.max.ms", &mut net.retry_backoff_max),
+            ("retry.backoff.ms", &mut net.retry_backoff),
+        ],
+    );
+}
+
+pub(super) fn apply_to_producer(given: &Settings, client: &mut ProducerConfig) {
+    apply_to_net(given, &mut client.net);
+    set_spans(
+        given,
+        [
+            ("delivery.timeout.ms", &mut client.delivery_timeout),
+            ("linger.ms", &mut client.linger),
+            ("max.block.ms", &mut client.max_block),
+            ("transaction.timeout.ms", &mut client.transaction_timeout),
+        ],
+    );
+    client.batch_size = given.get("batch.size").unwrap_or(client.batch_size);
+    client.buffer_memory = given.get("buffer.memory").unwrap_or(client.buffer_memory);
+}
+
+pub(super) fn apply_to_consumer(given: &Settings, client: &mut ConsumerConfig) {
+    apply_to_net(given, &mut client.net);
+    for (name, field) in [
+        ("fetch.max.bytes", &mut client.max_bytes),
+        ("fetch.min.bytes", &mut client.min_bytes),
+        ("max.partition.fetch.bytes", &mut client.max_partition_bytes),
+    ] {
+        *field = given.get::<u64>(name).map_or(*field, |bytes| bytes.try_into().unwrap_or(i32::MAX));
+    }
+}
+
+/// The timeouts that decide how long an outage lasts, for the report.
+pub fn conditions(plan: &Plan, brokers: &BrokerConfig) -> Conditions {
+    let (annex, mut timeouts) = (plan.annex(), Vec::new());
+    let mut add = |whose: &str, spans: &[(&str, Span)]| {
+        timeouts.extend(spans.iter().map(|(name, span)| (whose.to_owned(), (*name).to_owned(), span.as_millis())))
+    };
+    add(
+        "brokers",
+        &[
+            ("broker.session.timeout.ms", brokers.session_timeout),
+            ("broker.heartbeat.interval.ms", brokers.heartbeat_interval),
+            ("controller.quorum.election.timeout.ms", brokers.election_timeout),
+            ("controller.quorum.fetch.timeout.ms", brokers.quorum_fetch_timeout),
+            ("replica.lag.time.max.ms", brokers.replica_lag),
+            ("group.initial.rebalance.delay.ms", Span::from_millis(brokers.groups.initial_rebalance_delay_ms as u64)),
+        ],
+    );
+    for (workload, given) in plan.workloads.iter().zip(&annex.workloads) {
+        let (whose, mut spans, transaction) = match workload {
+            Workload::Producer(one) => (
+                format!("producer to {}", one.topic),
+                vec![("request.timeout.ms", one.request_timeout), ("delivery.timeout.ms", one.delivery_timeout)],
+                one.transactional_id.as_ref().map(|_| one.transaction_timeout),
+            ),
+            Workload::Consumer(one) => {
+                (format!("consumer of {}", one.topic), vec![("request.timeout.ms", one.request_timeout)], None)
+            }
+            Workload::Group(one) => (
+                format!("group {}", one.group),
+                vec![
+                    ("request.timeout.ms", one.request_timeout),
+                    ("session.timeout.ms", one.session_timeout),
+                    ("heartbeat.interval.ms", one.heartbeat_interval),
+                    ("max.poll.interval.ms", one.max_poll_interval),
+                ],
+                one.to.as_ref().map(|_| transaction_timeout(one, given)),
+            ),
+            Workload::Registry(_) => continue,
+        };
+        spans.extend(transaction.map(|timeout| ("transaction.timeout.ms", timeout)));
+        add(&whose, &spans);
+    }
+    let defaults = match annex.defaults {
+        Defaults::Kafka => "Kafka's defaults, except where the scenario sets one",
+        Defaults::Short => {
+            "shorter than Kafka's, except where the scenario sets one; defaults = \"kafka\" gives the real ones"
+        }
+    };
+    Conditions { defaults: defaults.to_owned(), timeouts, objectives: Vec::new() }
+}
