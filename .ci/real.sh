@@ -33,3 +33,9 @@ real_table() {
     printf '%s\n' "${wrong[@]}"
     [[ ${#wrong[@]} -eq 0 ]]
 }
+
+# Simulated outages and latencies are within the tolerances of docs/accuracy.md.
+accuracy() {
+    rm -rf "$work/accuracy"
+    python3 tests/accuracy/run.py "$release" "$work/accuracy"
+}

@@ -14,10 +14,14 @@ use tribunal_protocol::Str;
 use self::abandoned::Abandoned;
 pub use self::deliveries::Deliveries;
 use self::retention::Retention;
+use crate::{Excuse, Excused, Subject};
 use crate::{Names, Property, Truth, Violation};
 
 /// A member has at most one commit in flight, and one that waits.
 const COMMITS_UNDER_WAY: u8 = 2;
+
+/// How the names of the API fuzzer's groups, topics and transactional ids begin.
+pub const FUZZED: &str = "tribunal-fuzz";
 
 /// A topic name and a partition number.
 type TopicPartition = (Str, i32);
@@ -42,6 +46,8 @@ pub struct Groups {
     promises: Vec<GroupPromise>,
     /// Whether groups without a promise are judged too.
     judges_all: bool,
+    /// The committed offsets that went back for a reason that Kafka permits.
+    excused: Vec<Excused>,
     /// `None` if it is not known how long offsets are kept.
     retention: Option<Retention>,
     /// For members that were reset: the number of their next commits that may be from before, and the offset of the reset.
@@ -72,6 +78,8 @@ struct Group {
     /// The last answered commit of each partition: generation, offset, and when it was answered.
     answered: BTreeMap<TopicPartition, (i32, i64, Time)>,
     abandoned: Abandoned,
+    /// The lowest offset that a holder of each partition was reset to since its last answered commit.
+    resets: BTreeMap<TopicPartition, i64>,
     /// How often each record was processed, by offset and leader epoch.
     processed: BTreeMap<TopicIdPartition, BTreeMap<(i64, i32), u32>>,
     /// Deleted records that a member was reset to. A log start may go back if its leader fails before it is acknowledged,
@@ -159,8 +167,22 @@ impl Groups {
         if self.promises.is_empty() && !self.judges_all {
             return Ok(());
         }
+        // Nobody reports for the members of a group that only the API fuzzer uses.
+        if let Obs::GenerationStarted { group, .. } | Obs::OffsetCommitted { group, .. } = obs
+            && group.starts_with(FUZZED)
+        {
+            return Ok(());
+        }
         let seen = |property: Property, detail: String| {
-            Err(Box::new(Violation { property, partition: None, at, node: Some(node), detail, cause: Vec::new() }))
+            Err(Box::new(Violation {
+                property,
+                partition: None,
+                at,
+                node: Some(node),
+                detail,
+                cause: Vec::new(),
+                subjects: Vec::new(),
+            }))
         };
         if let Some(retention) = &mut self.retention {
             retention.observe(at, node, obs);
@@ -283,7 +305,11 @@ impl Groups {
                 let deleted = *offset..self.log_starts.get(partition).copied().unwrap_or(0);
                 let is_own = |group: &&mut Group| group.holders.get(&key).is_some_and(|all| all.contains_key(&node));
                 for group in self.groups.values_mut().filter(is_own) {
-                    group.answered.remove(&key);
+                    group
+                        .resets
+                        .entry(key.clone())
+                        .and_modify(|lowest| *lowest = *offset.min(lowest))
+                        .or_insert(*offset);
                     group.undeleted.extend((!deleted.is_empty()).then(|| (*partition, deleted.clone())));
                 }
                 self.before_reset.insert((node, key), (COMMITS_UNDER_WAY, *offset));
@@ -299,10 +325,11 @@ impl Groups {
                     }
                     _ => *offset,
                 };
-                let answered = &mut self.groups.entry(group.clone()).or_default().answered;
-                let last = answered.entry(key.1).or_insert((-1, -1, at));
+                let Group { answered, resets, .. } = self.groups.entry(group.clone()).or_default();
+                let last = answered.entry(key.1.clone()).or_insert((-1, -1, at));
                 if last.0 <= *generation {
                     *last = (*generation, offset, at);
+                    resets.remove(&key.1);
                 }
             }
             ClientObs::CommitAbandoned { group, topic, partition, offset } => {
@@ -310,11 +337,23 @@ impl Groups {
             }
             ClientObs::OffsetFetched { group, generation, topic, partition, offset } => {
                 let key = (topic.clone(), *partition);
-                let known = self.groups.get(group).filter(|known| !known.expired.contains(topic))?;
+                let known = self.groups.get(group)?;
                 let (before, committed, answered) = *known.answered.get(&key)?;
                 let is_rewound =
                     known.abandoned.rewinds(&key).iter().any(|back| back.contains(offset) && committed <= back.end);
-                if before < *generation && *offset < committed && !is_rewound {
+                if before < *generation && *offset < committed {
+                    let excuses = [
+                        (is_rewound, Excuse::AbandonedCommit),
+                        (known.resets.get(&key).is_some_and(|reset| reset <= offset), Excuse::PositionReset),
+                        (known.expired.contains(topic), Excuse::ExpiredOffsets),
+                    ];
+                    if let Some((_, rule)) = excuses.into_iter().find(|(applies, _)| *applies) {
+                        self.excused.push(rule.applies(
+                            Property::CommittedOffsetsKept,
+                            format!("{group} goes back from offset {committed} to {offset} of {topic}/{partition}"),
+                        ));
+                        return None;
+                    }
                     let (who, when) = (names.of_node(node), names.seconds(answered));
                     let given = if *offset < 0 { "no offset".to_owned() } else { format!("offset {offset}") };
                     let detail = format!(
@@ -391,6 +430,37 @@ impl Groups {
         broken.map(|detail| (Property::OneOwnerPerGeneration, detail))
     }
 
+    /// The anomalies that standing excuses have covered.
+    pub fn excused(&self, names: &Names) -> Vec<Excused> {
+        let mut all = self.excused.clone();
+        for (name, group) in self
+            .promises
+            .iter()
+            .filter(|promise| promise.at_most_once)
+            .filter_map(|promise| self.groups.get_key_value(&promise.group))
+        {
+            for (id, processed) in &group.processed {
+                for (&(offset, _), &times) in processed.iter().filter(|(_, times)| **times > 1) {
+                    let rule = match () {
+                        () if names.of_topic(*id).is_some_and(|topic| group.expired.contains(topic)) => {
+                            Excuse::ExpiredOffsets
+                        }
+                        () if times > group.deliveries(*id, offset, names) => continue,
+                        () if group.undeleted.iter().any(|(of, offsets)| of == id && offsets.contains(&offset)) => {
+                            Excuse::PositionReset
+                        }
+                        () => Excuse::AbandonedCommit,
+                    };
+                    all.push(rule.applies(
+                        Property::GroupRepeated,
+                        format!("{name} goes back to offset {offset} of {}", names.of_partition(*id)),
+                    ));
+                }
+            }
+        }
+        all
+    }
+
     /// A member's process has ended: it holds nothing any more.
     pub fn on_crash(&mut self, node: NodeId) {
         for group in self.groups.values_mut() {
@@ -405,7 +475,7 @@ impl Groups {
     pub fn finish(&self, at: Time, audited: bool, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
         let none = Group::default();
         let mut violations = Vec::new();
-        let mut broken = |property: Property, partition: TopicIdPartition, detail: String| {
+        let mut broken = |property: Property, partition: TopicIdPartition, detail: String, subjects| {
             violations.push(Violation {
                 property,
                 partition: Some(partition),
@@ -413,6 +483,7 @@ impl Groups {
                 node: None,
                 detail,
                 cause: Vec::new(),
+                subjects,
             });
         };
         for promise in &self.promises {
@@ -443,7 +514,12 @@ impl Groups {
                             "{called}: group {name} has not processed {}, the first one is offset {first}",
                             records(missed.len() as u64)
                         );
-                        broken(Property::GroupMissed, *partition, detail);
+                        broken(
+                            Property::GroupMissed,
+                            *partition,
+                            detail,
+                            missed.iter().map(|offset| Subject::read_by(name, *partition, **offset)).collect(),
+                        );
                     }
                 }
             }
@@ -464,7 +540,12 @@ impl Groups {
                              {times} times",
                             records(again.len() as u64)
                         );
-                        broken(Property::GroupRepeated, *partition, detail);
+                        broken(
+                            Property::GroupRepeated,
+                            *partition,
+                            detail,
+                            again.iter().map(|((offset, _), _)| Subject::read_by(name, *partition, *offset)).collect(),
+                        );
                     }
                 }
             }
@@ -473,7 +554,7 @@ impl Groups {
     }
 }
 
-fn records(count: u64) -> String {
+pub(crate) fn records(count: u64) -> String {
     if count == 1 { "1 record".to_owned() } else { format!("{count} records") }
 }
 

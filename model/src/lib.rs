@@ -22,9 +22,10 @@
 //! This crate knows the reports of brokers and clients, and nothing of the world: the same properties judge the
 //! simulator, the checker and the server.
 
-mod acknowledged;
+mod check;
 mod cycle;
 mod digest;
+mod excuses;
 mod groups;
 mod history;
 mod invariants;
@@ -43,11 +44,13 @@ mod transactions;
 mod truth;
 mod violation;
 
-pub use acknowledged::Acknowledgements;
+pub use check::{Check, Checks, End, Findings, Seen};
 pub use cycle::CycleStep;
-pub use groups::{Deliveries, GroupPromise, Groups};
+pub use excuses::{Excuse, Excused, Excuses};
+pub use groups::{Deliveries, FUZZED, GroupPromise, Groups};
 pub use history::{
-    Begin, History, Judgement, Op, OpKind, PartitionRef, Pipeline, Promises, ValueRef, Values, processed,
+    Account, Acknowledgements, Begin, History, Judgement, Op, OpKind, PartitionRef, Pipeline, Promises, ValueRef,
+    Values, processed,
 };
 pub use invariants::{Invariants, ModelConfig};
 pub use listeners::{ListenerPromise, Listeners};
@@ -63,4 +66,4 @@ pub use static_members::StaticMembers;
 pub use transactions::Transactions;
 pub use tribunal_common::ObsKind as NameId;
 pub use truth::Truth;
-pub use violation::{CauseStep, Violation};
+pub use violation::{CauseStep, Entity, Subject, Violation};

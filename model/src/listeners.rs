@@ -152,5 +152,13 @@ impl Listeners {
 }
 
 fn violation(property: Property, step: &Step, detail: String) -> Violation {
-    Violation { property, partition: Some(step.from.0), at: step.at, node: Some(step.node), detail, cause: Vec::new() }
+    Violation {
+        property,
+        partition: Some(step.from.0),
+        at: step.at,
+        node: Some(step.node),
+        detail,
+        cause: Vec::new(),
+        subjects: Vec::new(),
+    }
 }

@@ -6,7 +6,7 @@ use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Str;
 
-use crate::{Names, Property, Violation};
+use crate::{Entity, Names, Property, Subject, Violation};
 
 /// A send that takes longer counts as unavailable. Producers retry for minutes, so nearly every send succeeds in the end.
 const PROMPT: Span = Span::from_millis(500);
@@ -231,7 +231,9 @@ impl Objectives {
         if offset.is_some() || took > PROMPT {
             self.latency.add(sent, took.0, Some(id), None);
         }
-        self.prompt.add(sent, u64::from(offset.is_some() && took <= PROMPT), None, None);
+        let is_prompt = offset.is_some() && took <= PROMPT;
+        self.prompt.all.push((sent, is_prompt.into()));
+        self.prompt.worst.1 = self.prompt.worst.1.or((!is_prompt).then_some(id));
         // A record that the client refuses has no partition.
         if let Some(since) = partition.silent_since.filter(|since| *since < at && id.partition >= 0) {
             self.outage.add(since, at.since(since).0, Some(id), None);
@@ -337,6 +339,11 @@ impl Objective {
                     node: None,
                     detail,
                     cause: Vec::new(),
+                    subjects: if let Some(Reader::Group(group)) = reader {
+                        vec![Subject::of(Entity::Group(group.clone()))]
+                    } else {
+                        Vec::new()
+                    },
                 }
             });
         Measured { objective: self, cases: all.len() as u64, value, series, violation }

@@ -121,7 +121,15 @@ impl Outboxes {
             let lost = outbox.drained.and_then(|at| Some((Property::MessageKept, outbox.lost(at)?)));
             violations.extend(outbox.broken.clone().into_iter().chain(lost).map(|(property, (at, what))| {
                 let detail = format!("{} {what}", names.of_node(node));
-                Violation { property, partition: None, at, node: Some(node), detail, cause: Vec::new() }
+                Violation {
+                    property,
+                    partition: None,
+                    at,
+                    node: Some(node),
+                    detail,
+                    cause: Vec::new(),
+                    subjects: Vec::new(),
+                }
             }));
         }
         violations

@@ -97,6 +97,7 @@ impl Progress {
                 node: None,
                 detail,
                 cause: Vec::new(),
+                subjects: Vec::new(),
             }
         })
         .collect()

@@ -23,6 +23,14 @@ tribunal_common::named! {
     /// When it is judged.
     in kind: PropertyKind {
         Invariant {
+            CompactionSpec = "compaction-spec", "A cleaning removes only replaced, aborted or expired records, and changes none.";
+            CoordinatorReloads = "coordinator-reloads", "A coordinator follows its partition's leadership, and its log holds its state.";
+            ErrorHasCause = "error-has-cause", "An error about leadership, replication or storage is true of the broker that sends it.";
+            FetchSpec = "fetch-spec", "Fetch, its sessions and ListOffsets serve exactly what the log and the isolation level allow.";
+            MembershipSpec = "membership-spec", "A group responds as specified, and every eviction and rebalance has a cause.";
+            OffsetsSpec = "offsets-spec", "Offsets are committed, returned and removed as specified.";
+            ProducerSpec = "producer-spec", "A batch is appended, deduplicated or refused according to its producer's earlier ones.";
+            TransactionSpec = "transaction-spec", "A transaction coordinator responds, times out and forgets as specified.";
             CommittedOffsetsKept = "committed-offsets-kept", "The new owner of a partition never gets an offset older than one whose commit was acknowledged in an earlier generation, unless a commit that lost its connection was written after it. Offsets expire only after their retention, and while no member reads their topic (KIP-211).";
             CompactionBelowHighWatermark = "compaction-below-high-watermark", "Compaction touches no record at or above the high watermark.";
             CompactionKeepsMarkers = "compaction-keeps-markers", "Compaction removes the marker of a transaction only after every batch of the transaction (KAFKA-8351).";
@@ -91,6 +99,7 @@ tribunal_common::named! {
             GSingle = "g-single", "Transactions depend on each other in a cycle in which one misses a write of the next (G-single).";
             GroupMissed = "group-missed", "A group that commits after processing skips an acknowledged record.";
             GroupRepeated = "group-repeated", "A group that commits before processing processes a record more than once.";
+            ReaderSkipped = "reader-skipped", "A consumer without a group skips no acknowledged record, even where Kafka lets it.";
             GroupSkipped = "group-skipped", "A group never processes an acknowledged record, for any reason: expired offsets, retention, a start from the latest offset. Kafka allows it, so it is only a note unless the scenario names it.";
             InconsistentOffsets = "inconsistent-offsets", "One offset of a partition holds two values, or a record of a compacted topic changes its timestamp.";
             IntNonmonotonicPoll = "int-nonmonotonic-poll", "Within one poll, offsets of a partition go back or repeat.";

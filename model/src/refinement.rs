@@ -108,7 +108,15 @@ impl Refinement {
         partition.outside = true;
         let detail = format!("{}: {} {why}", names.of_partition(id), names.of_node(node));
         let (property, cause) = (Property::RefinesKip320, Vec::new());
-        Err(Box::new(Violation { property, partition: Some(id), at, node: Some(node), detail, cause }))
+        Err(Box::new(Violation {
+            property,
+            partition: Some(id),
+            at,
+            node: Some(node),
+            detail,
+            cause,
+            subjects: Vec::new(),
+        }))
     }
 }
 

@@ -56,7 +56,15 @@ impl StaticMembers {
                         names.of_node(node)
                     );
                     let (property, node) = (Property::StaticMemberKept, Some(node));
-                    return Err(Box::new(Violation { property, partition: None, at, node, detail, cause: Vec::new() }));
+                    return Err(Box::new(Violation {
+                        property,
+                        partition: None,
+                        at,
+                        node,
+                        detail,
+                        cause: Vec::new(),
+                        subjects: Vec::new(),
+                    }));
                 }
             }
             _ => {}

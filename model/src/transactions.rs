@@ -81,6 +81,7 @@ impl Transactions {
         names: &Names,
         truth: &Truth,
     ) -> Result<(), Box<Violation>> {
+        let mut aborted = None;
         let broken = match obs {
             Obs::TransactionWritten { partition, producer, offsets, leader_epoch } => {
                 let written = Written { offsets: *offsets, producer: *producer, kind: Kind::Records };
@@ -138,13 +139,22 @@ impl Transactions {
                 self.read(node, *partition, *offset, names)
             }
             Obs::Client(client) => {
-                let aborted = self.told.observe(node, client, &self.ledgers);
+                aborted = self.told.observe(node, client, &self.ledgers);
                 aborted.and_then(|(partition, offset)| taken_back(partition, offset, names, truth))
             }
             _ => None,
         };
         let Some((property, partition, detail)) = broken else { return Ok(()) };
-        Err(Box::new(Violation { property, partition, at, node: Some(node), detail, cause: Vec::new() }))
+        let record = match obs {
+            Obs::TransactionMarked { partition, offset, .. }
+            | Obs::Client(ClientObs::Polled { partition, offset, .. }) => Some((*partition, *offset)),
+            Obs::Client(ClientObs::OffsetFetched { topic, partition, offset, .. }) => {
+                names.id_of(topic).map(|topic| (TopicIdPartition { topic, partition: *partition }, offset - 1))
+            }
+            _ => aborted,
+        };
+        let subjects = Vec::from_iter(record.map(|(id, offset)| crate::Subject::between(id, offset, offset)));
+        Err(Box::new(Violation { property, partition, at, node: Some(node), detail, cause: Vec::new(), subjects }))
     }
 
     /// A leader has appended records or a marker.
@@ -349,7 +359,15 @@ impl Transactions {
         let detail =
             format!("{called}: {leader} has last stable offset {stable} at high watermark {high_watermark}, but {why}");
         let property = Property::LastStableOffset;
-        Some(Violation { property, partition: Some(id), at, node: Some(node), detail, cause: Vec::new() })
+        Some(Violation {
+            property,
+            partition: Some(id),
+            at,
+            node: Some(node),
+            detail,
+            cause: Vec::new(),
+            subjects: Vec::new(),
+        })
     }
 
     /// A transaction that is open in one of these partitions though its coordinator has none, if there is one.

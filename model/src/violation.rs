@@ -2,6 +2,7 @@
 
 use core::fmt::Write;
 use std::collections::BTreeMap;
+use tribunal_protocol::Str;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Time};
@@ -37,6 +38,8 @@ pub struct Violation {
     pub detail: String,
     /// The steps that led to it, in order of time. Empty if none are known.
     pub cause: Vec<CauseStep>,
+    /// What each of its cases is about, as far as the check knows.
+    pub subjects: Vec<Subject>,
 }
 
 impl Violation {
@@ -91,6 +94,50 @@ impl Violation {
     }
 }
 
+/// A group or a transactional id.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Entity {
+    /// A group.
+    Group(Str),
+    /// A transactional id.
+    Transaction(Str),
+}
+
+impl std::fmt::Display for Entity {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Entity::Group(id) => write!(f, "group {id}"),
+            Entity::Transaction(id) => write!(f, "transactional id {id}"),
+        }
+    }
+}
+
+/// What one case of a violation is about. Excuses are matched against it, and explanations follow it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Subject {
+    /// A partition, and the first and last offset.
+    pub records: Option<(TopicIdPartition, i64, i64)>,
+    /// A group or a transactional id.
+    pub entity: Option<Entity>,
+}
+
+impl Subject {
+    /// A group or a transactional id as a whole.
+    pub fn of(entity: Entity) -> Subject {
+        Subject { records: None, entity: Some(entity) }
+    }
+
+    /// The records from one offset to another.
+    pub fn between(partition: TopicIdPartition, one: i64, other: i64) -> Subject {
+        Subject { records: Some((partition, one.min(other), one.max(other))), entity: None }
+    }
+
+    /// A record, as a group has processed or missed it.
+    pub fn read_by(group: &Str, partition: TopicIdPartition, offset: i64) -> Subject {
+        Subject { records: Some((partition, offset, offset)), entity: Some(Entity::Group(group.clone())) }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -101,7 +148,15 @@ mod tests {
             CauseStep { at: Time(6_103_400_000), node: NodeId(1), text: "loses power".to_owned() },
         ];
         let property = Property::LostWrite;
-        Violation { property, partition: None, at: Time(0), node: None, detail: detail.to_owned(), cause }
+        Violation {
+            property,
+            partition: None,
+            at: Time(0),
+            node: None,
+            detail: detail.to_owned(),
+            cause,
+            subjects: Vec::new(),
+        }
     }
 
     #[test]

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ReportError;
 use crate::causal::ChainStep;
+use crate::{Outcome, PropertyRecord, thousands};
 
 /// The version of the format of `hunt.json` that this crate writes, and the only one it reads.
 pub const HUNT_FORMAT: u32 = 1;
@@ -42,6 +43,9 @@ pub struct HuntRecord {
 /// A shard: the part of a hunt that one process did.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ShardRecord {
+    /// By property and outcome: the number of runs, and their cases.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub properties: BTreeMap<String, BTreeMap<Outcome, [u64; 2]>>,
     /// The first seed.
     pub from: u64,
     /// The end of the range of seeds, exclusive.
@@ -157,6 +161,32 @@ impl std::fmt::Display for Mismatch {
 impl std::error::Error for Mismatch {}
 
 impl HuntRecord {
+    /// Each property's most notable outcome, with the number of runs of every outcome.
+    pub fn properties(&self) -> Vec<PropertyRecord> {
+        let mut all: BTreeMap<&str, (u64, BTreeMap<Outcome, u64>)> = BTreeMap::new();
+        for (property, outcomes) in self.shards.values().flat_map(|shard| &shard.properties) {
+            let (sum, runs_by_outcome) = all.entry(property).or_default();
+            for (outcome, [runs, cases]) in outcomes {
+                *sum = sum.saturating_add(*cases);
+                let known = runs_by_outcome.entry(*outcome).or_default();
+                *known = known.saturating_add(*runs);
+            }
+        }
+        let records = all.into_iter().filter_map(|(property, (cases, runs))| {
+            let parts: Vec<String> =
+                runs.iter().map(|(outcome, runs)| format!("{} in {} runs", outcome.text(), thousands(*runs))).collect();
+            Some(PropertyRecord {
+                property: property.to_owned(),
+                outcome: *runs.keys().next()?,
+                cases,
+                detail: format!("{} cases; {}", thousands(cases), parts.join(", ")),
+            })
+        });
+        let mut records: Vec<PropertyRecord> = records.collect();
+        records.sort_by_key(|record| record.outcome);
+        records
+    }
+
     /// The record of a hunt without runs.
     pub fn new(observations: impl IntoIterator<Item = String>) -> HuntRecord {
         HuntRecord {

@@ -187,6 +187,8 @@ pub struct MachineCosts {
     pub zones: Vec<Option<usize>>,
     /// The delay between different zones.
     pub between_zones: Option<Latency>,
+    /// A lane whose initiators need this much more time for what they receive.
+    pub slow_lane: Option<(tribunal_contract::Lane, Latency)>,
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use core::convert::Infallible;
 
-use tribunal_contract::{ConnId, Machine, NodeId, Time};
+use tribunal_contract::{ConnId, Event, Machine, NodeId, Time};
 
 /// The properties of a message that the network and the trace use.
 pub trait Wire {
@@ -46,6 +46,25 @@ pub trait Judge<M: Machine> {
         Some(message)
     }
 
+    /// Called before each step of a machine.
+    #[inline]
+    fn before_step(&mut self, step: Step<'_, M>, event: &Event<M::Msg, M::Input>) {
+        let _ = (step, event);
+    }
+
+    /// Called when a machine sends a message, and without one when it closes a connection that it has accepted.
+    #[inline]
+    fn sent(&mut self, at: Time, conn: ConnId, message: Option<&M::Msg>) {
+        let _ = (at, conn, message);
+    }
+
+    /// Called after each step that a machine survives. If it returns true, `after_event` follows even without an observation.
+    #[inline]
+    fn after_step(&mut self, step: Step<'_, M>) -> bool {
+        let _ = step;
+        false
+    }
+
     /// Called after each event of `node` that made an observation. `machines` are in the state after that event.
     fn after_event(&mut self, at: Time, node: NodeId, machines: Machines<'_, M>) -> Result<(), Self::Violation> {
         let _ = (at, node, machines);
@@ -61,6 +80,23 @@ pub trait Judge<M: Machine> {
     fn lifecycle(&mut self, at: Time, node: NodeId, change: Lifecycle) {
         let _ = (at, node, change);
     }
+}
+
+/// A machine before or after one of its steps.
+#[derive(Debug)]
+pub struct Step<'a, M> {
+    /// The virtual time.
+    pub at: Time,
+    /// The reading of the node's clock.
+    pub clock: Time,
+    /// The node.
+    pub node: NodeId,
+    /// Its machine.
+    pub machine: &'a M,
+    /// Its disk.
+    pub disk: &'a crate::NodeDisk,
+    /// Whether a fault has damaged that disk or made it fail.
+    pub is_harmed: bool,
 }
 
 /// The judge that finds no violations.

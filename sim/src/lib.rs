@@ -36,7 +36,7 @@ pub mod trace;
 pub use config::{Config, DiskConfig, Latency, MachineCosts, NetConfig, Range};
 pub use disk::NodeDisk;
 pub use fault::{DiskOp, Fault, Repeat};
-pub use judge::{Digest, Judge, Lifecycle, Machines, Stop, Wire};
+pub use judge::{Digest, Judge, Lifecycle, Machines, Step, Stop, Wire};
 pub use kernel::{Command, Kernel, Mode, Ran, Stats};
 pub use net::Place;
 pub use seed::{Seed, StableHasher, stable_hash};

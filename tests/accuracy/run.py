@@ -29,8 +29,8 @@ controllers = {controllers}
 # Seconds, controllers, partitions and faults. With one controller, on broker 1, a fault of another broker never hits it by chance.
 INCIDENTS = {
     "healthy": (25, 1, 3, ""),
-    "leader-kill": (25, 1, 3, '{ at = "10s", crash = { broker = "broker 2" } }'),
-    "controller-kill": (28, 3, 3, '{ at = "10s", crash = { broker = "controller" } }'),
+    "leader-kill": (40, 1, 3, '{ at = "10s", crash = { broker = "broker 2" } }'),
+    "controller-kill": (45, 3, 3, '{ at = "10s", crash = { broker = "controller" } }'),
     "rolling-restart": (40, 3, 3, '{ at = "10s", rolling_restart = { every = "10s", down = "1s" } }'),
     "isolated-follower": (
         30,

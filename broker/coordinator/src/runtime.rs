@@ -34,6 +34,18 @@ impl<T: Tenant> Default for Runtime<T> {
 }
 
 impl<T: Tenant> Runtime<T> {
+    /// Each partition that is loading or loaded: its id, its leader epoch, and whether all its writes are committed.
+    pub fn partitions(&self) -> impl Iterator<Item = (tribunal_common::TopicIdPartition, i32, bool)> {
+        self.shards.values().map(|shard| (shard.id, shard.epoch, shard.parked.is_empty()))
+    }
+
+    /// The state that a successor would load from these segments of a partition.
+    pub fn replayed(&self, partition: i32, segments: &[Bytes], bugs: tribunal_common::Bugs) -> Option<T> {
+        let mut shard = Shard::<T>::new(self.shards.get(&partition)?.id, 0, 0, 0);
+        segments.iter().try_for_each(|batches| shard.replay(batches.clone(), 0, bugs).map(drop)).ok()?;
+        Some(shard.state)
+    }
+
     /// The state of a partition, if this broker coordinates it now. For invariants and reports.
     pub fn state(&self, partition: i32) -> Option<&T> {
         self.shards.get(&partition).filter(|shard| shard.phase == Phase::Serving).map(|shard| &shard.state)

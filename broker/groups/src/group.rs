@@ -74,6 +74,11 @@ pub struct Group {
 }
 
 impl Group {
+    /// The member ids that were handed out and have not joined yet.
+    pub fn pending(&self) -> &BTreeSet<Str> {
+        &self.pending
+    }
+
     pub(crate) fn new(now_ms: i64) -> Group {
         Group {
             state: State::Empty,

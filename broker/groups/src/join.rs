@@ -172,6 +172,8 @@ impl Groups {
         out.cancel(Alarm::Session { group: id.clone(), member: old_id });
         let old = Box::new(member.clone());
         member.id = new_id.clone();
+        // Its session replaces the time limit of a new member, and must not end while its request waits.
+        member.is_new = false;
         let kind = group.protocol_type.clone().unwrap_or_default();
         group.add(member, &kind);
         if was_leader {

@@ -35,6 +35,16 @@ pub struct Member {
 }
 
 impl Member {
+    /// Whether its JoinGroup waits for a response.
+    pub fn is_joining(&self) -> bool {
+        self.joining.is_some()
+    }
+
+    /// Whether its SyncGroup does.
+    pub fn is_syncing(&self) -> bool {
+        self.syncing.is_some()
+    }
+
     /// The member's metadata for a protocol.
     pub(crate) fn metadata(&self, protocol: &Str) -> Bytes {
         self.protocols

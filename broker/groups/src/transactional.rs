@@ -32,6 +32,13 @@ pub(crate) struct Pending {
 pub(crate) type Open = BTreeMap<i64, BTreeMap<Place, Pending>>;
 
 impl Groups {
+    /// The offsets of open transactions, with their producer id, and their group, topic and partition.
+    pub fn open_offsets(&self) -> impl Iterator<Item = (i64, &Place, &Offset)> {
+        self.open
+            .iter()
+            .flat_map(|(producer, offsets)| offsets.iter().map(|(place, pending)| (*producer, place, &pending.offset)))
+    }
+
     /// Serves TxnOffsetCommit. The offsets count once [`Groups::end_transaction`] says so. `refused` says which
     /// partitions there are not.
     pub fn commit_in_transaction(

@@ -160,6 +160,7 @@ impl Progress {
             node: None,
             detail: format!("after faults have ended, nothing is committed within {bound} events"),
             cause: Vec::new(),
+            subjects: Vec::new(),
         }
     }
 }

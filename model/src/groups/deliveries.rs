@@ -8,6 +8,7 @@ use tribunal_protocol::Str;
 
 use super::{Groups, TopicPartition};
 use crate::{CauseStep, Names, Property, Truth, Violation};
+use crate::{Excuse, Findings};
 
 /// The number of a group's last changes of ownership that explain why it is stuck.
 const RECENT: usize = 6;
@@ -56,8 +57,10 @@ pub struct Deliveries {
     /// The acknowledged records of each producer's open transaction, and those of earlier ones that did not commit.
     open: BTreeMap<NodeId, Vec<(TopicIdPartition, i64)>>,
     uncommitted: Vec<(TopicIdPartition, i64)>,
-    /// The highest offset that each group has sent in a transaction.
-    sent: BTreeMap<(Str, TopicPartition), i64>,
+    /// The records that each member has polled, and neither processed nor put into a transaction.
+    unconfirmed: BTreeMap<NodeId, Vec<(TopicIdPartition, i64)>>,
+    /// The records of transactions whose member has not learned of a commit, by group.
+    in_doubt: BTreeMap<Str, BTreeSet<(TopicIdPartition, i64)>>,
     recent: BTreeMap<Str, VecDeque<CauseStep>>,
 }
 
@@ -67,10 +70,6 @@ impl Deliveries {
     pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, names: &Names) {
         match obs {
             Obs::OffsetsExpired { group, topic, .. } => _ = self.expired.insert((group.clone(), topic.clone())),
-            Obs::TransactionalOffset { group, topic, partition, offset, .. } => {
-                let sent = self.sent.entry((group.clone(), (topic.clone(), *partition))).or_default();
-                *sent = *offset.max(sent);
-            }
             Obs::Client(client) => self.of_client(at, node, client, names),
             _ => {}
         }
@@ -81,12 +80,23 @@ impl Deliveries {
             ClientObs::Acknowledged { partition, offset, .. } => {
                 self.open.entry(node).and_modify(|open| open.push((*partition, *offset)));
             }
+            ClientObs::Polled { partition, offset, .. } => {
+                _ = self.unconfirmed.entry(node).and_modify(|polled| polled.push((*partition, *offset)))
+            }
+            ClientObs::Processed { group, partition, offset, .. } => {
+                self.unconfirmed.entry(node).and_modify(Vec::clear);
+                self.in_doubt.get_mut(group).into_iter().for_each(|all| _ = all.remove(&(*partition, *offset)));
+            }
             ClientObs::TransactionBegun { .. } => {
+                if let Some((group, polled)) = self.members.get(&node).zip(self.unconfirmed.get_mut(&node)) {
+                    self.in_doubt.entry(group.clone()).or_default().extend(polled.drain(..));
+                }
                 self.uncommitted.extend(self.open.insert(node, Vec::new()).unwrap_or_default())
             }
             ClientObs::TransactionEnded { outcome: TransactionOutcome::Committed, .. } => _ = self.open.remove(&node),
             ClientObs::OffsetFetched { group, topic, partition, offset, .. } => {
                 self.members.insert(node, group.clone());
+                self.unconfirmed.entry(node).or_default();
                 let key = (node, (topic.clone(), *partition));
                 _ = if *offset < 0 { self.without_offset.insert(key) } else { self.without_offset.remove(&key) };
             }
@@ -130,7 +140,7 @@ impl Deliveries {
     }
 
     /// One entry for each group, topic and cause. The groups must have caught up, and the auditor have read everything.
-    pub fn skipped(&self, at: Time, groups: &Groups, names: &Names, truth: &Truth) -> Vec<Violation> {
+    pub fn skipped(&self, at: Time, groups: &Groups, names: &Names, truth: &Truth, out: &mut Findings) {
         let uncommitted: BTreeSet<_> = self.uncommitted.iter().chain(self.open.values().flatten()).collect();
         let mut found = BTreeMap::new();
         for promise in &groups.promises {
@@ -141,7 +151,7 @@ impl Deliveries {
                 let reported = groups.log_starts.get(&id).copied().filter(|_| truth.partition(id).is_none());
                 let (start, jumps) =
                     (reported.unwrap_or(truth.deleted_below(id)), self.jumps.get(&(promise.group.clone(), id)));
-                let sent = self.sent.get(&(promise.group.clone(), (topic.clone(), id.partition)));
+
                 let group = groups.groups.get(&promise.group);
                 let is_skipped = |&&offset: &&i64| {
                     !group.is_some_and(|group| group.has_processed(id, offset))
@@ -157,7 +167,15 @@ impl Deliveries {
                         Some(jump) => jump.cause,
                         None if promise.at_most_once => Cause::CommittedFirst,
                         // Its member has not learned that the transaction committed. `exactly-once` checks the output.
-                        None if sent.is_some_and(|sent| offset < *sent) => continue,
+                        None if self.in_doubt.get(&promise.group).is_some_and(|all| all.contains(&(id, offset))) => {
+                            let event = format!(
+                                "{} has put offset {offset} of {} into a transaction",
+                                promise.group,
+                                names.of_partition(id)
+                            );
+                            out.excused.push(Excuse::UnconfirmedCommit.applies(Property::GroupSkipped, event));
+                            continue;
+                        }
                         None => Cause::Unknown,
                     };
                     found.entry((&promise.group, topic, cause)).or_insert((0_u64, id, jump)).0 += 1;
@@ -170,8 +188,16 @@ impl Deliveries {
             let detail =
                 format!("group {group} never processed {} of {topic}: {}", super::records(count), cause.text());
             let cause = jump.map(step).into_iter().collect();
-            Violation { property: Property::GroupSkipped, partition: Some(id), at, node: None, detail, cause }
+            Violation {
+                property: Property::GroupSkipped,
+                partition: Some(id),
+                at,
+                node: None,
+                detail,
+                cause,
+                subjects: Vec::new(),
+            }
         });
-        violations.collect()
+        out.violations.extend(violations);
     }
 }

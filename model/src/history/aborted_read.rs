@@ -17,7 +17,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             if !analysis.is_aborted(partition, offset, value) {
                 continue;
             }
-            cases.add(analysis, Property::AbortedRead, partition, || {
+            cases.add_of(analysis, Property::AbortedRead, partition, [offset; 2], || {
                 let (called, shown) = (analysis.called(partition), analysis.shown(value));
                 let (consumer, at) = (analysis.names.of_node(op.node), analysis.names.seconds(op.at));
                 let detail = format!(

@@ -390,7 +390,7 @@ impl<'a> Analysis<'a> {
 
     pub(super) fn violation(&self, property: Property, partition: PartitionRef, at: Time, detail: String) -> Violation {
         let partition = Some(self.history.partition(partition));
-        Violation { property, partition, at, node: None, detail, cause: Vec::new() }
+        Violation { property, partition, at, node: None, detail, cause: Vec::new(), subjects: Vec::new() }
     }
 }
 
@@ -442,6 +442,22 @@ pub(super) struct Cases {
 }
 
 impl Cases {
+    /// Adds a case that is about the records from one offset to another.
+    pub(super) fn add_of(
+        &mut self,
+        analysis: &Analysis,
+        property: Property,
+        partition: PartitionRef,
+        [one, other]: [i64; 2],
+        tell: impl FnOnce() -> Violation,
+    ) {
+        self.add(analysis, property, partition, tell);
+        let id = analysis.history.partition(partition);
+        let own =
+            self.violations.iter_mut().filter(|(told, _)| told.partition == Some(id) && told.property == property);
+        own.for_each(|(told, _)| told.subjects.push(crate::Subject::between(id, one, other)));
+    }
+
     pub(super) fn new() -> Cases {
         Cases { violations: Vec::new() }
     }
@@ -463,6 +479,8 @@ impl Cases {
 
     pub(super) fn into(self, violations: &mut Vec<Violation>) {
         violations.extend(self.violations.into_iter().map(|(mut violation, count)| {
+            // No excuse covers a case without a subject.
+            violation.subjects.resize(count as usize, crate::Subject::default());
             if count > 1 {
                 violation.detail.push_str(&format!(" ({count} such)"));
             }

@@ -45,7 +45,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         if offset >= tombstone || value == ValueRef::NULL || !is_owed {
             continue;
         }
-        cases.add(analysis, Property::DeletedKeyReturns, partition, || {
+        cases.add_of(analysis, Property::DeletedKeyReturns, partition, [tombstone; 2], || {
             let (called, key, value) = (analysis.called(partition), analysis.shown(key), analysis.shown(value));
             let detail = format!(
                 "{called}: key {key} was deleted at offset {tombstone}, but ends as {value} of offset {offset}; \

@@ -8,10 +8,16 @@
 use super::analysis::{Analysis, Cases};
 use super::nonmonotonic_send::{known, source};
 use super::{Promises, ValueRef};
+use crate::{Excuse, Excused};
 use crate::{Property, Violation};
 
 /// Returns the number of duplicates that break no promise, because their producers are not idempotent.
-pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) -> u64 {
+pub(super) fn check(
+    analysis: &Analysis,
+    promises: &Promises,
+    violations: &mut Vec<Violation>,
+    excused: &mut Vec<Excused>,
+) -> u64 {
     let mut cases = Cases::new();
     let mut counted = 0;
     let known = known(analysis, promises);
@@ -26,15 +32,23 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             continue;
         }
         let again = same[same.len() - 1].2;
+        let mut excuse = |rule: Excuse, event: &str| {
+            excused.push(rule.applies(
+                Property::Duplicate,
+                format!("{}: offset {again} is appended {event}", analysis.called(partition)),
+            ))
+        };
         if analysis.was_taken_again(partition, again) {
+            excuse(Excuse::ForgottenProducer, "by a leader that has no batch of its producer");
             continue;
         }
         let is_renewed = promises.renewed.contains(&analysis.history.partition(partition).topic);
         let mut acks = analysis.acks.iter().filter(|ack| ack.partition == partition && ack.value == value);
         if is_renewed && !acks.any(|ack| known.get(&source(ack)).is_some_and(|known| ack.sent > *known)) {
+            excuse(Excuse::RecreatedTopic, "before the new topic has acknowledged anything");
             continue;
         }
-        cases.add(analysis, Property::Duplicate, partition, || {
+        cases.add_of(analysis, Property::Duplicate, partition, [first, again], || {
             let at = analysis.reads.iter().filter(|read| read.partition == partition && read.value == value);
             let at = at.map(|read| read.at).max().unwrap_or_default();
             let (called, shown) = (analysis.called(partition), analysis.shown(value));

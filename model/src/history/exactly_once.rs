@@ -64,7 +64,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         .collect();
     for pipeline in &promises.pipelines {
         let has_all_outputs = pipeline.reads_all && is_whole(analysis, promises, pipeline.to);
-        let mut wrong = 0_u64;
+        let mut subjects = Vec::new();
         let mut first = None;
         for ((topic, value), (inputs, partition, offset)) in &read {
             if !pipeline.from.contains(topic) || gone.contains(&(*topic, value)) {
@@ -72,7 +72,11 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             }
             let outputs = read.get(&(pipeline.to, processed(&pipeline.name, value))).map_or(0, |(count, ..)| *count);
             if outputs > *inputs || outputs < *inputs && has_all_outputs {
-                wrong += 1;
+                subjects.push(crate::Subject::read_by(
+                    &pipeline.name.as_str().into(),
+                    analysis.history.partition(*partition),
+                    *offset,
+                ));
                 first.get_or_insert((*partition, *offset, *inputs, outputs));
             }
         }
@@ -88,10 +92,10 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             pipeline.name,
             times(outputs)
         );
-        if wrong > 1 {
+        if let wrong @ 2.. = subjects.len() {
             detail.push_str(&format!(" ({wrong} such)"));
         }
-        violations.push(analysis.violation(Property::ExactlyOnce, partition, at, detail));
+        violations.push(Violation { subjects, ..analysis.violation(Property::ExactlyOnce, partition, at, detail) });
     }
 }
 

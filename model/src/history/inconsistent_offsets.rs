@@ -17,7 +17,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         if (partition, offset) != (other, next) {
             continue;
         }
-        cases.add(analysis, Property::InconsistentOffsets, partition, || {
+        cases.add_of(analysis, Property::InconsistentOffsets, partition, [offset; 2], || {
             let (called, a, b) = (analysis.called(partition), analysis.shown(first), analysis.shown(second));
             let at = told_at(analysis, partition, offset);
             let detail = format!("{called} offset {offset} holds {a} and {b}");

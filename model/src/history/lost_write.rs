@@ -9,7 +9,11 @@
 
 use super::Promises;
 use super::analysis::{Analysis, Cases};
+use crate::{CauseStep, Names, Truth};
 use crate::{Property, Violation};
+use std::collections::BTreeMap;
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{NodeId, Time};
 
 pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let mut cases = Cases::new();
@@ -25,18 +29,64 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         if !lost || analysis.is_deleted(ack.partition, ack.offset) {
             continue;
         }
-        cases.add(analysis, Property::LostWrite, ack.partition, || {
-            let (called, at) = (analysis.called(ack.partition), analysis.names.seconds(ack.at));
+        cases.add_of(analysis, Property::LostWrite, ack.partition, [ack.offset; 2], || {
             let (absent, cause) = analysis.loss(ack);
             let gone = absent.unwrap_or_else(|| match audited {
                 Some(_) => "not in the log at the end".to_owned(),
                 None => format!("never polled though offset {bound} was"),
             });
-            let detail = format!("{called} offset {}, acknowledged at {at} s, {gone}", ack.offset);
-            let mut violation = analysis.violation(Property::LostWrite, ack.partition, ack.at, detail);
-            violation.cause = cause;
-            violation
+            lost_write(analysis.names, analysis.history.partition(ack.partition), (ack.offset, ack.at), &gone, cause)
         });
     }
     cases.into(violations);
+}
+
+/// `gone` says how it is known that the record is lost.
+fn lost_write(
+    names: &Names,
+    id: TopicIdPartition,
+    (offset, at): (i64, Time),
+    gone: &str,
+    cause: Vec<CauseStep>,
+) -> Violation {
+    let detail = format!("{} offset {offset}, acknowledged at {} s, {gone}", names.of_partition(id), names.seconds(at));
+    Violation {
+        property: Property::LostWrite,
+        partition: Some(id),
+        at,
+        node: None,
+        detail,
+        cause,
+        subjects: Vec::new(),
+    }
+}
+
+/// Where nobody reads everything at the end, the last leader's log takes the place of the final polls.
+///
+/// The last acknowledged offset of each leader epoch, with its time. A log loses its end first, so the others need not be kept.
+#[derive(Clone, Debug, Default)]
+pub struct Acknowledgements(BTreeMap<(TopicIdPartition, i32), (i64, Time)>);
+
+impl Acknowledgements {
+    /// Notes that `leader` has acknowledged the record at `offset`, with any `acks`.
+    pub fn note(&mut self, at: Time, leader: NodeId, id: TopicIdPartition, offset: i64, truth: &Truth) {
+        if let Some(batch) = truth.partition(id).and_then(|partition| partition.replica(leader)?.log.batch_at(offset)) {
+            let last = self.0.entry((id, batch.mark.epoch)).or_insert((offset, at));
+            *last = (offset, at).max(*last);
+        }
+    }
+
+    /// A violation for each epoch whose last acknowledged record the newest leader lacks. Deleted records do not count.
+    pub fn lost(&self, truth: &Truth) -> Vec<Violation> {
+        let lost = self.0.iter().filter_map(|(&(id, epoch), &(offset, at))| {
+            let partition = truth.partition(id).filter(|partition| !partition.removed)?;
+            let newest = partition.reigns.iter().filter(|reign| reign.epoch > epoch).max_by_key(|reign| reign.epoch)?;
+            let there = partition.replica(newest.node).and_then(|replica| replica.log.batch_at(offset));
+            (newest.end <= offset || there.is_some_and(|batch| batch.mark.epoch != epoch)).then(|| {
+                let cause = truth.loss(id, offset, at).map(|loss| loss.cause).unwrap_or_default();
+                lost_write(truth.names(), id, (offset, at), &format!("absent after epoch {epoch}"), cause)
+            })
+        });
+        lost.collect()
+    }
 }

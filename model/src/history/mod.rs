@@ -5,6 +5,7 @@
 //! a value was sent twice all the same, its offsets tell the records apart.
 
 mod aborted_read;
+mod accounts;
 mod analysis;
 mod by_id;
 mod compacted;
@@ -32,8 +33,10 @@ use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Uuid;
 
 use crate::{CycleStep, Kept, Names, Property, Truth, Violation};
+pub use accounts::Account;
 use analysis::Analysis;
 pub use exactly_once::{Pipeline, processed};
+pub use lost_write::Acknowledgements;
 pub use offset_lookup::Begin;
 pub use values::{ValueRef, Values};
 
@@ -100,6 +103,8 @@ pub struct Promises {
     pub read_committed: BTreeSet<NodeId>,
     /// Whether to look for cycles of dependencies between transactions.
     pub cycles: bool,
+    /// The clients to account for, each with its group, if it has one.
+    pub readers: BTreeMap<NodeId, Option<String>>,
     /// The applications that write a record for each record that they read.
     pub pipelines: Vec<Pipeline>,
     /// The compacted topics, each with the time for which a tombstone is in the log at least.
@@ -122,6 +127,10 @@ pub struct Judgement {
     pub cycles: BTreeMap<Property, Vec<CycleStep>>,
     /// Number of values at two offsets that break no promise, because their producers are not idempotent.
     pub duplicates: u64,
+    /// The anomalies that Kafka permits in any configuration.
+    pub excused: Vec<crate::Excused>,
+    /// What each of the `readers` has got.
+    pub accounts: Vec<Account>,
     /// Number of acknowledged records, by partition, that were deleted before any client read them. This breaks no
     /// promise, but hardly any user wants it. Counted only if consumers polled to the end.
     pub deleted_unread: BTreeMap<TopicIdPartition, u64>,
@@ -264,7 +273,24 @@ impl History {
         let first = self.judge(promises, names, None);
         let lost = first.violations.iter().filter(|violation| violation.property == Property::LostWrite);
         self.lossy = lost.filter_map(|violation| violation.partition).collect();
-        if self.lossy.is_empty() { first } else { self.judge(promises, names, None) }
+        if self.lossy.is_empty() {
+            return first;
+        }
+        let mut second = self.judge(promises, names, None);
+        let is_gone = |one: &&Violation| {
+            second.violations.iter().all(|other| (other.property, other.partition) != (one.property, one.partition))
+        };
+        let event = |one: &Violation| {
+            format!("{} has lost a write", one.partition.map_or("a partition".to_owned(), |id| names.of_partition(id)))
+        };
+        second.excused.extend(
+            first
+                .violations
+                .iter()
+                .filter(is_gone)
+                .map(|one| crate::Excuse::TruncatedLog.applies(one.property, event(one))),
+        );
+        second
     }
 
     /// Judges the whole history. With `truth`, records that retention deleted do not count as lost, and violations
@@ -274,7 +300,7 @@ impl History {
         let mut judgement = Judgement::default();
         let violations = &mut judgement.violations;
         inconsistent_offsets::check(&analysis, promises, violations);
-        judgement.duplicates = duplicate::check(&analysis, promises, violations);
+        judgement.duplicates = duplicate::check(&analysis, promises, violations, &mut judgement.excused);
         send_order::check(&analysis, promises, violations);
         nonmonotonic_send::check(&analysis, promises, violations);
         offset_lookup::check(&analysis, promises, violations);
@@ -286,6 +312,7 @@ impl History {
             deleted_key::check(&analysis, promises, violations);
             judgement.deleted_unread = unseen::deleted_unread(&analysis);
         }
+        judgement.accounts = accounts::of(&analysis, promises, violations);
         let steps = polls::steps(&analysis, promises);
         poll_skip::check(&analysis, &steps, violations);
         nonmonotonic_poll::check(&analysis, &steps, violations);

@@ -11,7 +11,9 @@ pub(super) fn check(analysis: &Analysis, steps: &[Step], violations: &mut Vec<Vi
     let mut cases = Cases::new();
     for step in steps.iter().filter(|step| step.to <= step.from) {
         let property = if step.within_poll { Property::IntNonmonotonicPoll } else { Property::NonmonotonicPoll };
-        cases.add(analysis, property, step.partition, || step.violation(analysis, property, ""));
+        cases.add_of(analysis, property, step.partition, [step.from, step.to], || {
+            step.violation(analysis, property, "")
+        });
     }
     cases.into(violations);
 }

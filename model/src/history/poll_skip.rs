@@ -12,7 +12,7 @@ pub(super) fn check(analysis: &Analysis, steps: &[Step], violations: &mut Vec<Vi
     let mut cases = Cases::new();
     for step in steps.iter().filter(|step| step.skipped > 0) {
         let property = if step.within_poll { Property::IntPollSkip } else { Property::PollSkip };
-        cases.add(analysis, property, step.partition, || {
+        cases.add_of(analysis, property, step.partition, [step.from, step.to], || {
             step.violation(analysis, property, &format!(", and skips {} known to be between", step.skipped))
         });
     }

@@ -94,7 +94,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         let newest = next.entry((partition, *source)).or_insert((0, offset, value));
         match ids.get(ids.partition_point(|id| *id < newest.0)) {
             Some(id) => *newest = (id + 1, offset, value),
-            None => cases.add(analysis, Property::SendOrder, partition, || {
+            None => cases.add_of(analysis, Property::SendOrder, partition, [newest.1, offset], || {
                 let (called, producer) = (analysis.called(partition), analysis.names.of_node(producer));
                 let (shown, before) = (analysis.shown(value), analysis.shown(newest.2));
                 let detail = format!(

@@ -17,7 +17,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         if !promises.covers(ack.at) || analysis.is_deleted(ack.partition, ack.offset) || analysis.is_read(ack) {
             continue;
         }
-        cases.add(analysis, Property::Unseen, ack.partition, || {
+        cases.add_of(analysis, Property::Unseen, ack.partition, [ack.offset; 2], || {
             let (called, at) = (analysis.called(ack.partition), analysis.names.seconds(ack.at));
             let producer = analysis.names.of_node(ack.producer);
             let (absent, cause) = analysis.loss(ack);

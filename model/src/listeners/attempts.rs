@@ -84,7 +84,15 @@ impl Attempts {
                 let (name, who, called) = (&promise.group, names.of_node(node), names.of_partition(place.0));
                 let detail = format!("{name}: {who} makes attempt {number} at offset {} of {called}, {what}", place.1);
                 let (partition, node) = (Some(place.0), Some(node));
-                violations.push(Violation { property, partition, at, node, detail, cause: Vec::new() });
+                violations.push(Violation {
+                    property,
+                    partition,
+                    at,
+                    node,
+                    detail,
+                    cause: Vec::new(),
+                    subjects: Vec::new(),
+                });
             }
         }
         violations

@@ -326,7 +326,7 @@ fn violation(
     node: NodeId,
     detail: String,
 ) -> Violation {
-    Violation { property, partition, at, node: Some(node), detail, cause: Vec::new() }
+    Violation { property, partition, at, node: Some(node), detail, cause: Vec::new(), subjects: Vec::new() }
 }
 
 /// Gives a violation the step with which its chain ends: the wrong act of its node, or the start of what the node omits. A look

@@ -144,7 +144,7 @@ impl Truth {
 
     pub(crate) fn violation(&self, property: Property, p: usize, at: Time, node: NodeId, detail: String) -> Violation {
         let partition = Some(self.partitions[p].id);
-        Violation { property, partition, at, node: Some(node), detail, cause: Vec::new() }
+        Violation { property, partition, at, node: Some(node), detail, cause: Vec::new(), subjects: Vec::new() }
     }
 
     pub(crate) fn called(&self, partition: usize) -> String {
@@ -208,7 +208,7 @@ impl Truth {
     }
 
     /// Whether `node`'s log has the batch that was appended at `base` in this leader epoch.
-    pub(crate) fn has_batch(&self, partition: TopicIdPartition, node: NodeId, base: i64, epoch: i32) -> bool {
+    pub fn has_batch(&self, partition: TopicIdPartition, node: NodeId, base: i64, epoch: i32) -> bool {
         let batch = self.get(partition).and_then(|p| p.replica(node)?.log.batch_at(base));
         batch.is_some_and(|batch| (batch.mark.base, batch.mark.epoch) == (base, epoch))
     }
@@ -236,7 +236,7 @@ impl Truth {
     }
 
     /// Whether `node` reports itself as leader of a partition.
-    pub(crate) fn leads(&self, partition: TopicIdPartition, node: NodeId) -> bool {
+    pub fn leads(&self, partition: TopicIdPartition, node: NodeId) -> bool {
         self.get(partition).is_some_and(|p| p.leads(node).is_some())
     }
 

@@ -2,6 +2,7 @@
 
 mod common;
 mod compaction;
+mod excuses;
 mod groups;
 mod history;
 mod listeners;

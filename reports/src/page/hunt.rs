@@ -37,6 +37,7 @@ fn hunt_page(hunt: &HuntRecord, panels: &[Panel]) -> String {
     let sections = [
         Section { id: "failures", title: "Failures", body: failures(hunt) },
         Section { id: "behaviour", title: "Behaviour and time", body: charts(&ids) },
+        Section { id: "checked", title: "What was checked", body: super::run::properties(&hunt.properties()) },
         Section { id: "never", title: "Never reached", body: never(hunt) },
         Section { id: "shards", title: "What was hunted", body: shards(hunt) },
     ];

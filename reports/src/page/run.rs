@@ -121,7 +121,28 @@ fn head(data: &Data) -> String {
             let _ = write!(out, "<details{open}><summary>{title}: {}</summary>{all}</details>", violations.len());
         }
     }
-    out + &properties(&data.properties) + &timeouts(data)
+    out + &properties(&data.properties) + &timeouts(data) + &readers(data)
+}
+
+fn readers(data: &Data) -> String {
+    let mut rows = Vec::new();
+    for one in &data.conditions.readers {
+        rows.push(vec![one.reader.clone(), "once".to_owned(), thousands(one.once), String::new()]);
+        for (what, causes) in [("again", &one.repeated), ("never", &one.missed)] {
+            rows.extend(
+                causes
+                    .iter()
+                    .map(|(cause, count)| vec![one.reader.clone(), what.to_owned(), thousands(*count), cause.clone()]),
+            );
+        }
+    }
+    if rows.is_empty() {
+        return String::new();
+    }
+    format!(
+        "<details id=\"readers\"><summary>Readers: every acknowledged record</summary>{}</details>",
+        table(&["reader", "polled", "#records", "cause"], &rows)
+    )
 }
 
 fn timeouts(data: &Data) -> String {
@@ -150,7 +171,7 @@ fn objectives(data: &Data) -> String {
     })
 }
 
-fn properties(all: &[PropertyRecord]) -> String {
+pub(super) fn properties(all: &[PropertyRecord]) -> String {
     if all.is_empty() {
         return String::new();
     }

@@ -50,6 +50,8 @@ use tribunal_world::run::World;
 
 pub use figure::{Figure, Goal};
 #[doc(hidden)]
+pub use long::measure as measure_long_runs;
+#[doc(hidden)]
 pub use worlds::compare_worlds;
 pub use zoo::{Find, Zoo, ZooFigure, zoo};
 
@@ -86,8 +88,6 @@ pub enum Bench {
     Start,
     /// The schema registry, in comparison with Apicurio's.
     Registry,
-    /// Memory, disk space and CPU time of long and large runs.
-    Long,
 }
 
 /// The options of a measurement.
@@ -149,7 +149,7 @@ pub fn measure(
         #[cfg(not(target_os = "linux"))]
         Bench::Io => Err(BenchError::Failed("`bench io` needs Linux, for its sendfile".to_owned())),
         Bench::Kernel => kernel::measure(rounds, options.references, tell),
-        Bench::Long => long::measure(tell),
+
         Bench::Patterns => patterns::measure(rounds, tell),
         Bench::Scale => scale::measure(rounds, world, tell),
         Bench::Scenario => runs::standard(rounds, world, tell),

@@ -16,7 +16,8 @@ const LOADS: [([u32; 3], [Option<f64>; 2]); 5] = [
     ([20_000, 30, 30], [Some(1_024.0), Some(247.0)]),
 ];
 
-pub(super) fn measure(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
+/// Measures every load, and tells each figure.
+pub fn measure(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
     let mut times = Vec::new();
     for (load @ [rate, seconds, partitions], goals) in LOADS {
         let name = format!("{rate}/s, {seconds} s, {partitions} partitions");

@@ -246,6 +246,10 @@ impl<'h> Hunter<'h> {
             };
             self.record.runs.insert(format!("{seed:#x}"), run);
         }
+        for (property, outcome, cases) in trial.outcomes() {
+            let sums = self.shard.properties.entry(property.to_owned()).or_default().entry(outcome).or_default();
+            *sums = [sums[0] + 1, sums[1] + cases];
+        }
         self.shard.runs += 1;
         self.shard.cpu_s += cpu.as_secs_f64();
         self.shard.simulated_s += trial.simulated.as_secs_f64();

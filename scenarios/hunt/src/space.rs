@@ -15,6 +15,7 @@ mod expect;
 mod faults;
 pub(crate) mod groups;
 pub(crate) mod handovers;
+mod incidents;
 pub(crate) mod lasting;
 mod listeners;
 mod lookups;
@@ -100,6 +101,7 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     outboxes::add(seed, &mut scenario);
     zombies::add(seed, &mut scenario);
     deletions::interrupt(seed, &mut scenario);
+    incidents::add(seed, &mut scenario);
     keep_topics(&mut scenario);
     scenario
 }
@@ -187,19 +189,19 @@ fn of(
 
 /// A scenario that gets its faults and its duration from [`lay_out`].
 fn without_faults(cluster: Cluster, topics: Vec<Topic>, workloads: Vec<Workload>) -> Scenario {
-    Scenario {
+    expect::accept_excuses(Scenario {
         path: String::new(),
         name: "generated".to_owned(),
         about: "drawn from the space of scenarios".to_owned(),
         seeds: Seeds { start: 0, end: 1 },
         duration: Span::ZERO,
         cluster,
-        expect: expect(&topics, &workloads),
+        expect: expect(),
         topics,
         workloads,
         faults: Vec::new(),
         sweep: None,
-    }
+    })
 }
 
 fn millis(range: std::ops::Range<u64>) -> impl Strategy<Value = Span> + Clone {

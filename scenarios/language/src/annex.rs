@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use toml::Spanned;
 use toml::de::DeValue;
 use tribunal_contract::Span;
-use tribunal_model::Objective;
+use tribunal_model::{Excuse, Objective};
 
 use crate::action::{defaults, tables};
 use crate::keys::{Context, Keys, Value, Visitor, read_inline, write_inline};
 use crate::plan::Plan;
 use crate::settings::Settings;
-use crate::units::{quote, read_str, word_value};
+use crate::units::{quote, read_str, string_value, word_value};
 use crate::{Action, Fault, Scenario, ScenarioFault, Source, SpanRange, Workload, objectives};
 
 /// Values in TOML, by the path of their table and their key.
@@ -43,6 +43,10 @@ pub struct Annex {
     pub min_insync: BTreeMap<usize, u32>,
     /// The service objectives.
     pub objectives: Vec<Objective>,
+    /// `excuse`.
+    pub excuses: Vec<Excuse>,
+    /// `fuzz_clients`.
+    pub fuzz_clients: u32,
 }
 
 /// The timeouts that apply where a file gives none.
@@ -59,6 +63,17 @@ word_value! {
     Defaults, "\"short\" or \"kafka\"", { "short" => Defaults::Short, "kafka" => Defaults::Kafka };
 }
 
+string_value! {
+    Excuse, "the name of an excuse", parse_excuse, |rule: &Excuse| rule.name().to_owned();
+}
+
+fn parse_excuse(text: &str) -> Result<Excuse, String> {
+    let optional = || Excuse::ALL.iter().copied().filter(|rule| !rule.is_standing());
+    optional()
+        .find(|rule| rule.name() == text)
+        .ok_or_else(|| crate::nearest::suggestion(text, &Vec::from_iter(optional().map(Excuse::name))))
+}
+
 /// Times that real machines take by themselves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Calibration {
@@ -68,12 +83,14 @@ pub struct Calibration {
     pub service: SpanRange,
     /// For a sync.
     pub sync: SpanRange,
+    /// For a broker to take in a change of metadata.
+    pub metadata: SpanRange,
 }
 
 const INSTANT: SpanRange = SpanRange::exactly(Span::ZERO);
 
 defaults! {
-    Calibration Calibration { link: INSTANT, service: INSTANT, sync: INSTANT };
+    Calibration Calibration { link: INSTANT, service: INSTANT, sync: INSTANT, metadata: INSTANT };
 }
 
 tables! {
@@ -81,6 +98,7 @@ tables! {
         v.required("link", "Time for every message. It replaces the default `latency`, and adds to any other.", &mut this.link);
         v.required("service", "Time that a broker needs for each message that it receives.", &mut this.service);
         v.required("sync", "Duration of a sync. It replaces the default `sync_latency`.", &mut this.sync);
+        v.key("metadata", "Time that a broker needs in addition to take in a change of metadata.", &mut this.metadata);
     };
 }
 
@@ -123,6 +141,8 @@ impl Annex {
             ignored: get(texts, "cluster", "ignored_settings").unwrap_or_default(),
             min_insync: (0..faults).filter_map(altered).collect(),
             objectives: objectives::of(texts),
+            excuses: get(texts, "expect", "excuse").unwrap_or_default(),
+            fuzz_clients: get(texts, "cluster", "fuzz_clients").unwrap_or(0),
         }
     }
 }

@@ -301,6 +301,10 @@ impl Keys for Cluster {
             "Rare paths that brokers and clients sometimes take; `tribunal list rare-paths` lists them.",
             &mut self.rare_paths,
         );
+        v.annexed::<u32>(
+            "fuzz_clients",
+            "Number of clients that send valid and invalid requests of every API, for the specifications to check.",
+        );
         v.key(
             "clock_skew",
             "How far a broker's clock may be off, in either direction; drawn from the seed for each broker.",

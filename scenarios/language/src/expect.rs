@@ -182,6 +182,7 @@ impl Keys for Expect {
             "Properties that runs may break on partitions of a topic; they are counted.",
             &mut self.allow_on,
         );
+        v.annexed::<Vec<tribunal_model::Excuse>>("excuse", "Anomalies that Kafka has too, accepted only where their cause is observed, such as [\"unclean-election\"].");
         v.key("eventually", "Progress that is required after healing.", &mut self.eventually);
         v.key("sometimes", "Observations that at least one run over the seeds must reach.", &mut self.sometimes);
         v.key(

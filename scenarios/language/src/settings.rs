@@ -144,7 +144,13 @@ pub(crate) fn resolve(
     for (index, workload) in workloads.iter_mut().enumerate() {
         let path = format!("workload[{index}]");
         match workload {
-            Workload::Producer(producer) => drop(resolver.table(&path, Scope::Producer, producer, Givens::new())),
+            Workload::Producer(producer) => {
+                let own = producer.transaction_timeout;
+                resolver.table(&path, Scope::Producer, producer, Givens::new());
+                if producer.transactional_id.is_none() {
+                    producer.transaction_timeout = own;
+                }
+            }
             Workload::Consumer(consumer) => drop(resolver.table(&path, Scope::Consumer, consumer, Givens::new())),
             Workload::Group(group) => {
                 let scope = if group.commit == Commit::Transaction { Scope::Pipeline } else { Scope::Group };

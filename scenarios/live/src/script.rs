@@ -21,10 +21,11 @@ use tribunal_world::broker_config;
 use crate::service::apps::{aimed_at_process, is_declared};
 
 /// The keys of `[cluster]` that describe a simulated machine, each with what there is instead.
-const SIMULATED: [(&str, &str); 10] = [
+const SIMULATED: [(&str, &str); 11] = [
     ("bandwidth", "the machine's own; a `slow_link` fault lowers it"),
     ("clock_skew", "the machine's own; a `clock` fault moves it"),
     ("disk_throughput", "the machine's own; a `slow_disk` fault lowers it"),
+    ("fuzz_clients", "only the simulator has the specifications that check them"),
     ("join_later", "every broker is there from the start"),
     ("latency", "the machine's own; a `slow_link` fault raises it"),
     ("link_spread", "the machine's own"),

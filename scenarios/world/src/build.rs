@@ -230,5 +230,8 @@ pub fn consumer_sessions(plan: &Plan) -> (i32, i32) {
     });
     let millis = |span: Span| i32::try_from(span.as_millis()).unwrap_or(i32::MAX);
     let times = groups.map(|group| (millis(group.session_timeout), millis(group.heartbeat_interval)));
-    times.reduce(|a, b| (a.0.max(b.0), a.1.min(b.1))).unwrap_or((45_000, 5_000))
+    // The fuzzer's members must time out within a run.
+    times
+        .reduce(|a, b| (a.0.max(b.0), a.1.min(b.1)))
+        .unwrap_or_else(|| if plan.annex().fuzz_clients > 0 { (700, 100) } else { (45_000, 5_000) })
 }

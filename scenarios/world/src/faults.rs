@@ -1,5 +1,19 @@
 //! The state of planned faults: what is scheduled, what starts it and what ends it.
 
+pub(crate) mod actions;
+pub(crate) mod atlas;
+pub(crate) mod cuts;
+pub(crate) mod disk_faults;
+pub(crate) mod eligible;
+pub(crate) mod fault_log;
+pub(crate) mod healing;
+pub(crate) mod membership;
+pub(crate) mod moves;
+pub(crate) mod targets;
+pub(crate) mod topic_actions;
+pub(crate) mod triggers;
+pub(crate) mod zombie;
+
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -12,11 +26,11 @@ use tribunal_language::{Partition, Stop};
 use tribunal_protocol::Str;
 use tribunal_sim::{Fault as KernelFault, Kernel, Mode};
 
-use super::atlas::{Atlas, Damage};
-use super::court::Court;
-use super::fault_log::FaultLog;
 use super::node::{Node, NodeInput};
 use super::real::Order;
+use crate::checks::court::Court;
+use crate::faults::atlas::{Atlas, Damage};
+use crate::faults::fault_log::FaultLog;
 
 /// The interval at which a broker that is about to restart is checked for having stopped.
 const RESTART_POLL: Span = Span::from_millis(100);

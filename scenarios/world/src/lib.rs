@@ -16,64 +16,38 @@
 //! | the phases of a run | `phases.rs`, `phases/liveness.rs`, `phases/verdict.rs` |
 //! | the machines of a plan | `build.rs`, `build/clients.rs`, `node.rs`, `apps/mod.rs` |
 //! | applications of tests, and somebody else's client as a workload | `app.rs`, `stand_in.rs` |
-//! | the effects of actions, and their targets | `actions.rs`, `disk_faults.rs`, `membership.rs`, `cuts.rs`, `targets.rs` |
-//! | the schedule of faults: triggers, tasks, healing | `faults.rs`, `triggers.rs`, `healing.rs` |
-//! | the damage that Kafka does not promise to survive | `atlas.rs`, `eligible.rs` |
-//! | passing observations to the properties | `court.rs` |
-//! | the files and the answers of brokers at the end | `examination.rs` |
-//! | the judge of schema registries | `schemas.rs` |
+//! | the effects of actions, and their targets | `faults/actions.rs`, `faults/disk_faults.rs`, `faults/membership.rs`, `faults/cuts.rs`, `faults/targets.rs` |
+//! | the schedule of faults: triggers, tasks, healing | `faults.rs`, `faults/triggers.rs`, `faults/healing.rs` |
+//! | the damage that Kafka does not promise to survive | `faults/atlas.rs`, `faults/eligible.rs` |
+//! | passing observations to the properties | `checks/court.rs` |
+//! | the files and the answers of brokers at the end | `checks/examination.rs` |
+//! | clients that fuzz every API | `fuzz/mod.rs` |
 //! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/outcome.rs`, `run/tally.rs` |
 //! | runs inside turmoil and madsim | `hosted/mod.rs` |
 //! | runs on child processes, such as Apache Kafka's | `real/mod.rs`, `phases/real.rs` |
 //! | request faults | `requests/mod.rs` |
-//! | the files of a long run | `spool.rs`, `phases/long.rs` |
-//! | replays of the checker's counterexamples | `counterexample.rs`, `script.rs` |
+//! | the files of a long run | `recording/spool.rs`, `phases/long.rs` |
+//! | replays of the checker's counterexamples | `replay/counterexample.rs`, `replay/script.rs` |
 //!
 //! The world knows one run at a time. It knows neither which seeds are worth running nor what is shown to people.
 
-mod actions;
 mod app;
-mod app_clients;
 pub mod apps;
-mod atlas;
-mod bounds;
 mod build;
-mod calm;
-mod counterexample;
-mod court;
-mod coverage;
-mod cuts;
-mod disk_faults;
-mod eligible;
-mod examination;
-mod explain;
-mod fault_log;
+mod checks;
 mod faults;
-mod film;
-mod footage;
-mod group_records;
-mod healing;
+mod fuzz;
 pub mod hosted;
-mod images;
-mod membership;
-mod moves;
 mod node;
 mod phases;
 #[doc(hidden)]
 pub mod real;
-mod records;
+mod recording;
+mod replay;
 #[doc(hidden)]
 pub mod requests;
 pub mod run;
-mod schemas;
-mod script;
-mod service;
-mod spool;
 mod stand_in;
-mod targets;
-mod topic_actions;
-mod triggers;
-mod zombie;
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
@@ -81,18 +55,18 @@ use std::task::{Context, Poll, Waker};
 #[doc(hidden)]
 pub use build::{apply_settings, broker_settings, conditions, consumer_sessions};
 pub use build::{broker_config, creatable_topic, producers};
-pub use cuts::shaped;
+pub use faults::cuts::shaped;
+pub use faults::triggers::{Fired, Scene, Triggers};
 use tribunal_language::plan::Plan;
 use tribunal_reports::ReportError;
-pub use triggers::{Fired, Scene, Triggers};
 
 use crate::run::{How, Trial, World};
 
 pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
-pub use counterexample::Script;
-pub use footage::{Filmed, Footage};
 pub use node::{Node, NodeInput, Packet, Report, digest_of};
-pub use script::{Followed, follow, follow_into};
+pub use recording::footage::{Filmed, Footage};
+pub use replay::counterexample::Script;
+pub use replay::script::{Followed, follow, follow_into};
 pub use stand_in::{Duty, Part, StandIn};
 
 /// Runs plans on the kernel.

@@ -10,12 +10,12 @@ use tribunal_protocol::Message;
 use tribunal_sim::{Digest, Wire, stable_hash};
 
 use super::app::{App, DynEffects};
-use super::zombie::Limits;
 use crate::Duty;
 use crate::apps::{
     AdminApp, AdminInput, ConsumerApp, ConsumerInput, MemberApp, MemberInput, ProducerApp, ProducerInput, RegistryApp,
     RegistryInput, Rule,
 };
+use crate::faults::zombie::Limits;
 
 /// A process of the world.
 #[derive(Debug)]

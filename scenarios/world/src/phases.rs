@@ -4,6 +4,7 @@ mod guests;
 mod liveness;
 mod long;
 mod machines;
+mod oracles;
 mod outboxes;
 mod outcomes;
 mod real;
@@ -17,26 +18,26 @@ use tribunal_client::Isolation;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::plan::Plan;
 use tribunal_language::{Acks, Action, Condition, DiskLoss, Registries, SCHEMAS, Target, Trigger, Workload};
-use tribunal_model::{ModelConfig, Names, Outboxes, Property, Transactions};
+use tribunal_model::{FUZZED, ModelConfig, Names, Outboxes, Property, Transactions};
 use tribunal_protocol::Str;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::{Fault, Kernel, Ran};
 
 use self::machines::Machines;
 use super::app::{AppSpec, Extras};
-use super::bounds::Counts;
 use super::build::{self, ADMIN, ClientConfig};
-use super::court::Court;
-use super::examination::examine;
 use super::faults::Faults;
-use super::images::Images;
 use super::node::Node;
-use super::service::{self, LOOK, World};
 use crate::apps::outbox::OutboxApp;
+use crate::checks::bounds::Counts;
+use crate::checks::court::Court;
+use crate::checks::examination::examine;
+use crate::checks::images::Images;
+use crate::checks::service::{self, LOOK, World};
 use crate::hosted::{Hub, Lent};
+use crate::recording::spool::Spool;
 use crate::run::Monitor;
 use crate::run::{How, Trial, Violation};
-use crate::spool::Spool;
 use crate::stand_in::TopicIds;
 
 /// A cluster without faults must be up within this time.
@@ -158,27 +159,34 @@ impl<'p> Run<'p> {
         let (outboxes, promises): (Vec<_>, Vec<_>) = outboxes.map(|(app, promise)| (Rc::new(app), promise)).unzip();
         let outbox_nodes = (auditor.0 + 1 + extras.apps.len() as u32..).map(NodeId);
         let of_tests = extras.apps.iter().map(|app| app.name.clone());
-        let app_names: Vec<String> = of_tests.chain(outboxes.iter().map(|app| app.outbox.name.clone())).collect();
+        let app_names: Vec<String> = of_tests
+            .chain(outboxes.iter().map(|app| app.outbox.name.clone()))
+            .chain((plan.annex().fuzz_clients > 0).then(|| FUZZED.to_owned()))
+            .collect();
         for (node, name) in (auditor.0 + 1..).zip(&app_names) {
             names.node(NodeId(node), name);
         }
         let voters = plan.cluster.controller_ids().map(|id| id as i32).collect();
+        let weak = producers.iter().copied().filter(|node| !acks_all.contains(node)).collect();
         let config = ModelConfig { voters, acks_all, names: names.clone() };
-        let mut court = Court::new(config, plan, how);
+        let mut court = Court::new(config, weak, plan, how);
         let is_embedded = hub.as_ref().is_some_and(|hub| hub.is_embedded);
         if is_embedded {
             // Service bounds start when faults end, and the faults of the user's simulator are unknown here.
-            (court.service, court.series) = (None, Some(Default::default()));
+            (court.checks.service, court.series) = (None, Some(Default::default()));
         }
         let real = hub.as_ref().and_then(|hub| hub.real.clone());
         if let Some(real) = &real {
-            (court.service, court.gate, court.requests, court.real) = (None, None, real.requests(), Some(real.clone()));
+            (court.checks.service, court.gate, court.requests, court.real) =
+                (None, None, real.requests(), Some(real.clone()));
+            (court.checks.has_truth, court.checks.oracles) = (false, None);
+            court.checks.has_history = real.facts().borrow().program_ended.is_none();
         }
         court.auditor = Some(auditor);
         court.watches = extras.watches.iter().map(|watch| (watch.name.clone(), (watch.make)())).collect();
-        court.transactions = Transactions::new(read_committed(plan, &clients, first_client, auditor));
+        court.checks.transactions = Transactions::new(read_committed(plan, &clients, first_client, auditor));
         let record = court.record.is_some();
-        court.outboxes = Outboxes::new(outbox_nodes.clone().zip(promises));
+        court.checks.outboxes = Outboxes::new(outbox_nodes.clone().zip(promises));
         let read_committed = read_committed(plan, &clients, first_client, auditor);
         let mut faults = Faults::new(plan, brokers, producers.clone(), consumers.clone(), groups.clone());
         faults.apps = app_names.into_iter().zip((auditor.0 + 1..).map(NodeId)).collect();
@@ -297,14 +305,14 @@ impl<'p> Run<'p> {
         self.zero = self.kernel.now();
         let mut names = Names::new(self.zero);
         for (name, &id) in &self.faults.ids {
-            self.kernel.judge_mut().invariants.name_topic(id, name);
+            self.kernel.judge_mut().checks.invariants.name_topic(id, name);
             names.topic(id, name);
         }
         self.names = self.renamed(names);
-        if let Some(schemas) = &mut self.kernel.judge_mut().schemas {
+        if let Some(schemas) = &mut self.kernel.judge_mut().checks.schemas {
             schemas.topic = self.faults.ids.get(SCHEMAS).copied();
         }
-        if let Some(service) = &mut self.kernel.judge_mut().service {
+        if let Some(service) = &mut self.kernel.judge_mut().checks.service {
             for (id, facts) in service::topics(self.plan, &self.faults.ids) {
                 service.set_topic(id, facts);
             }
@@ -334,7 +342,7 @@ impl<'p> Run<'p> {
         self.open_cluster();
         self.faults.name_clients(&self.kernel);
         let court = self.kernel.judge_mut();
-        court.invariants.set_names(self.names.clone());
+        court.checks.invariants.set_names(self.names.clone());
         court.open = true;
         court.counts = Counts::new(&self.plan.expect, self.zero);
         let faults = &self.faults;
@@ -365,6 +373,7 @@ impl<'p> Run<'p> {
         for (node, _) in &self.outboxes {
             self.kernel.start(*node);
         }
+        self.fuzzer().into_iter().for_each(|node| _ = self.kernel.start(node));
     }
 
     async fn safety(&mut self) {
@@ -424,13 +433,14 @@ impl<'p> Run<'p> {
     fn look(&mut self) {
         self.name_internal_topics();
         self.take_findings();
-        let Some(mut service) = self.kernel.judge_mut().service.take() else { return };
+        self.consult_oracles();
+        let Some(mut service) = self.kernel.judge_mut().checks.service.take() else { return };
         service::follow_settings(&mut service, self.plan, &self.faults.ids, &self.kernel);
-        let truth = self.kernel.judge().invariants.truth();
+        let truth = self.kernel.judge().checks.invariants.truth();
         let mut found = service.look(self.kernel.now(), truth, &World(&self.kernel));
         found.extend(self.images.look(&self.kernel, &self.names));
         let court = self.kernel.judge_mut();
-        court.service = Some(service);
+        court.checks.service = Some(service);
         found.into_iter().for_each(|violation| court.found(violation));
     }
 
@@ -440,11 +450,11 @@ impl<'p> Run<'p> {
         if std::mem::replace(&mut self.named_partitions, partitions) == partitions {
             return;
         }
-        for name in ["__consumer_offsets", "__transaction_state"] {
+        for name in ["__consumer_offsets", "__transaction_state"].into_iter().chain(crate::fuzz::TOPICS) {
             let reported = || self.real()?.facts().borrow().topics.get(name).copied();
             if let Some(id) = self.newest_image().and_then(|image| image.topic_id(&name.into())).or_else(reported) {
                 self.names.topic(id, name);
-                self.kernel.judge_mut().invariants.name_topic(id, name);
+                self.kernel.judge_mut().checks.invariants.name_topic(id, name);
             }
         }
     }
@@ -481,6 +491,7 @@ impl<'p> Run<'p> {
             node: None,
             detail,
             cause: Vec::new(),
+            subjects: Vec::new(),
         });
     }
 }

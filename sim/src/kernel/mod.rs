@@ -324,6 +324,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     /// Runs one step of the machine of `node` and carries out its consequences.
     #[inline]
     fn step(&mut self, node: NodeId, event: Event<M::Msg, M::Input>) {
+        let is_harmed = self.is_harmed(node);
         let Some(machine) = &mut self.machines[node.index()] else { return };
         let disk = &mut self.disks[node.index()];
         let world = &mut self.world;
@@ -332,6 +333,8 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         let now = Time(state.reading(world.now));
         let (busy, life) = (state.cpu > 0, state.life.clone());
         world.stepping = Some(node);
+        let at = Time(world.now);
+        self.judge.before_step(crate::Step { at, clock: now, node, machine, disk, is_harmed }, &event);
         let mut fx = Fx { world, judge: &mut self.judge, node, observed: false, halted: None, life };
         machine.step(now, event, disk, &mut fx);
         let (observed, halted) = (fx.observed, fx.halted);
@@ -340,7 +343,9 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         if disk.has_asked() {
             self.world.start_syncs(node, disk);
         }
-        if observed {
+        let has_found =
+            dies.is_none() && self.judge.after_step(crate::Step { at, clock: now, node, machine, disk, is_harmed });
+        if observed || has_found {
             let machines = Machines(&self.machines);
             if let Err(violation) = self.judge.after_event(Time(self.world.now), node, machines) {
                 self.stop = Some(Stop::Violation(violation));

@@ -124,6 +124,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Effects<M::Msg, M::Obs> fo
         if self.is_dead() {
             return;
         }
+        self.judge.sent(Time(self.world.now), conn, Some(&msg));
         if let Some((_, answer)) = self.world.asked.as_mut().filter(|(asked, _)| *asked == conn) {
             *answer = Some(msg);
             return;
@@ -136,6 +137,9 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Effects<M::Msg, M::Obs> fo
     }
 
     fn close(&mut self, conn: ConnId) {
+        if conn.acceptor == self.node {
+            self.judge.sent(Time(self.world.now), conn, None);
+        }
         if self.is_dead() || self.world.asked.as_ref().is_some_and(|(asked, _)| *asked == conn) {
             return;
         }

@@ -60,8 +60,9 @@ impl Links {
 
     /// Sends an item over `link` at `now` and returns its time of arrival.
     #[inline]
-    pub(super) fn arrival(&mut self, link: u32, now: u64, size: impl Fn() -> usize) -> u64 {
-        let (now, delay) = if self.machines.is_some() { self.through_machines(link, now, size()) } else { (now, 0) };
+    pub(super) fn arrival(&mut self, link: u32, conn: &ConnId, now: u64, size: impl Fn() -> usize) -> u64 {
+        let (now, delay) =
+            if self.machines.is_some() { self.through_machines(link, conn, now, size()) } else { (now, 0) };
         let link = &mut self.links[link as usize];
         let latency = link.latency.draw(link.seed, link.sent);
         link.sent += 1;
@@ -76,7 +77,7 @@ impl Links {
 
     /// When a message has passed the queues of both machines, and the delay that they add to its latency.
     #[cold]
-    fn through_machines(&mut self, link: u32, now: u64, size: usize) -> (u64, u64) {
+    fn through_machines(&mut self, link: u32, conn: &ConnId, now: u64, size: usize) -> (u64, u64) {
         let (Some(machines), link) = (&self.machines, &self.links[link as usize]) else { return (now, 0) };
         let ([from, to], mut passed) = (link.ends.map(NodeId::index), now);
         if let Some(bandwidth) = machines.bandwidth.filter(|_| size > 0) {
@@ -88,9 +89,17 @@ impl Links {
             }
         }
         let zone = |node: usize| machines.zones.get(node).copied().flatten();
+        let slow = machines
+            .slow_lane
+            .filter(|(lane, _)| *lane == conn.lane && conn.initiator.index() == to)
+            .map(|(_, delay)| delay);
         let is_far = zone(from).zip(zone(to)).is_some_and(|(from, to)| from != to);
-        let delays =
-            [machines.overhead, machines.service.get(to).copied().flatten(), machines.between_zones.filter(|_| is_far)];
+        let delays = [
+            machines.overhead,
+            machines.service.get(to).copied().flatten(),
+            machines.between_zones.filter(|_| is_far),
+            slow,
+        ];
         (passed, (0..).zip(delays).filter_map(|(n, delay)| Some(delay?.draw(link.seed.index(n), link.sent))).sum())
     }
 

@@ -293,7 +293,8 @@ impl<M: Wire> Net<M> {
     fn push(&mut self, queue: &mut Queue, now: u64, i: u32, item: Item<M>) {
         let direction = &mut self.directions[i as usize];
         let size = |item: &Item<M>| if let Item::Msg(msg) = item { msg.wire_size() } else { 0 };
-        let arrival = self.links.arrival(direction.link, now, || size(&item)).max(direction.last_arrival);
+        let arrival =
+            self.links.arrival(direction.link, &direction.conn, now, || size(&item)).max(direction.last_arrival);
         direction.last_arrival = arrival;
         direction.items.push_back(item);
         direction.tokens += 1;

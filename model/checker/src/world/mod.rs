@@ -227,7 +227,15 @@ impl World {
             if let Some(message) = &outcome.panicked {
                 let detail = format!("b{} panics: {message}", node.0);
                 let (property, cause) = (Property::Panic, Vec::new());
-                let violation = Violation { property, partition: None, at: NOW, node: Some(node), detail, cause };
+                let violation = Violation {
+                    property,
+                    partition: None,
+                    at: NOW,
+                    node: Some(node),
+                    detail,
+                    cause,
+                    subjects: Vec::new(),
+                };
                 state.violation.get_or_insert(Arc::new(violation));
             }
             if outcome.halted.is_some() || outcome.panicked.is_some() {

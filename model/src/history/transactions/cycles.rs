@@ -119,7 +119,7 @@ fn violation(analysis: &Analysis, transactions: &Transactions, property: Propert
     });
     let detail = steps.collect::<Vec<_>>().join("; ");
     let last = cycle.iter().map(|edge| transactions.all[edge.from as usize].ended).max().unwrap_or_default();
-    Violation { property, partition: None, at: last, node: None, detail, cause: Vec::new() }
+    Violation { property, partition: None, at: last, node: None, detail, cause: Vec::new(), subjects: Vec::new() }
 }
 
 fn step(analysis: &Analysis, transactions: &Transactions, edge: &Edge) -> CycleStep {

@@ -3,6 +3,7 @@
 //! Sequence numbers are consecutive within a producer's epoch, and a new epoch begins with 0. As in Kafka, a leader takes
 //! any first number of a producer that its log does not know: earlier batches were deleted, or the topic was recreated.
 //! Its followers may know more, and append the same. Compaction leaves gaps, so compacted logs are not judged.
+//! The fuzzer's producers expire early by old timestamps, so its topics are left to producer-spec, which knows them.
 
 use tribunal_common::{BatchMark, Sequence};
 use tribunal_contract::{NodeId, Time};
@@ -42,7 +43,9 @@ pub(in crate::invariants) fn check(
             partition.taken_again.extend(batch.base..=batch.last);
             Ok(())
         }
-        Some(due) if !compacted => Err(Box::new(gap(truth, p, at, node, (batch, sequence), due))),
+        Some(due) if !compacted && !truth.called(p).starts_with(crate::FUZZED) => {
+            Err(Box::new(gap(truth, p, at, node, (batch, sequence), due)))
+        }
         _ => Ok(()),
     }
 }

@@ -73,7 +73,7 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
         Benched::Failover => &[Bench::Failover],
         Benched::Start => &[Bench::Start],
         #[cfg(feature = "registry")]
-        Benched::Long => &[Bench::Long],
+        Benched::Long => return tribunal_bench::measure_long_runs(tell).map_or_else(failed, |()| Exit::AllHeld),
         Benched::Registry => &[Bench::Registry],
         Benched::Worlds => {
             return compare_worlds(args.rounds.get(), &worlds.all(), tell).map_or_else(failed, |()| Exit::AllHeld);

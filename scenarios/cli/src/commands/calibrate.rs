@@ -157,6 +157,11 @@ fn measure(load: &Plan, brief: &Plan, world: &dyn World) -> Result<Calibration, 
     times.link = SpanRange::exactly(span(((3.0 * one - all) / 2.0).min(one / 2.0).min(most / 8.0).max(0.01)));
     times.sync = SpanRange::exactly(span((synced - one).max(0.01)));
 
+    // Brokers learn of a new leader at different times, and a follower that is first backs off for a second. No healthy run shows that
+    // spread, so the tail of a probe stands in for it: what matters is that it exceeds a message's time.
+    let [usual, _, slow] = percentiles(&real, Some(1))?;
+    times.metadata = SpanRange { min: Span::ZERO, max: span((4.0 * (slow - usual)).min(200.0)) };
+
     // For each share of the service time that varies, bisection matches p50. The share that comes nearest at p75 wins.
     let mut fits = Vec::new();
     for varying in [0.0, 0.5, 1.0] {

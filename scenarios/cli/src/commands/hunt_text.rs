@@ -89,6 +89,10 @@ pub(super) fn summary(record: &HuntRecord) -> String {
             last.seed
         );
     }
+    let properties = record.properties();
+    if !properties.is_empty() {
+        text += &format!("  properties: {}\n", tribunal_reports::PropertyRecord::summary(&properties));
+    }
     let never = record.never_reached();
     // A hunt that ends within its first round has reached next to nothing.
     if !never.is_empty() && record.runs_done() >= tribunal_hunt::ROUND as u64 {

@@ -95,7 +95,19 @@ fn properties_page() -> String {
         });
         page += &format!("\n## {title}\n{}", table(["Property", "Enabled", "Meaning"], rows));
     }
-    page
+    let rows = tribunal_model::Excuse::ALL.iter().map(|rule| {
+        let ([event, covers, source], properties) =
+            (rule.texts().map(escaped), Vec::from_iter(rule.properties().iter().map(|one| code(one.name()))));
+        [
+            code(rule.name()),
+            if rule.is_standing() { "always" } else { "if named" }.to_owned(),
+            event,
+            covers,
+            properties.join(", "),
+            source,
+        ]
+    });
+    page + "\n## Excuses\n" + &table(["Excuse", "Applies", "Observed event", "Covers", "Properties", "Source"], rows)
 }
 
 fn bugs_page() -> String {

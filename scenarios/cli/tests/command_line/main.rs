@@ -15,6 +15,7 @@ mod live_faults;
 mod manual;
 mod markdown_links;
 mod newcomer;
+mod own_cluster;
 mod pipelines;
 mod processes;
 mod program_hunts;

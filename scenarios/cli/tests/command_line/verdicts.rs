@@ -108,3 +108,28 @@ fn a_long_run_has_whole_files_and_an_explanation() {
     let verdict: Value = serde_json::from_str(&read("verdict.json")).unwrap();
     assert!(verdict["violations"][0]["chain"].to_string().contains("goes to offset"));
 }
+
+#[test]
+fn a_consumer_without_a_group_is_accounted_for() {
+    let scenario = format!("{TOPIC}{PRODUCER}[[workload]]\nkind='consumer'\ntopic='t'\nfrom='latest'\nstart='4.95s'\n");
+    let (text, folder) = run("reader", &scenario, 0);
+    assert!(text.contains("note: consumer 0 never polled 50 records: it began after them"), "{text}");
+    let verdict: Value = serde_json::from_slice(&fs::read(folder.join("verdict.json")).unwrap()).unwrap();
+    assert_eq!(verdict["readers"][0]["once"], 151, "the rest and a probe");
+    assert!(
+        run("reader", &format!("{scenario}[expect]\nalso_never=['reader-skipped']"), 100)
+            .0
+            .contains("reader-skipped: ")
+    );
+}
+
+#[test]
+fn a_verdict_names_the_excuse_and_its_event() {
+    let scenario = format!(
+        "{TOPIC}{PRODUCER}acks=1\n[[fault]]\nat='4s'\npartition={{isolate='leader:t/0'}}\nheal_after='9s'\n[expect]\n"
+    );
+    run("excuse", &format!("{scenario}excuse=['unclean-election']"), 100);
+    let (_, folder) = run("excuse", &format!("{scenario}excuse=['unreplicated-write']"), 0);
+    let table = fs::read_to_string(folder.join("properties.json")).unwrap();
+    assert!(table.contains("× `unreplicated-write`: b") && table.contains("with log end 40"), "{table}");
+}

@@ -8,7 +8,6 @@ use tribunal_language::{
     Action, After, AlterTopic, Assignor, Commit, Condition, Crash, Cut, Fault, Group, Pause, Power, Protocol,
     Registries, Reset, Scenario, ScenarioFault, Shutdown, SlowCpu, SlowLink, SpanRange, Target, Trigger, Workload,
 };
-use tribunal_model::Property;
 
 use super::commit_steps::stop;
 use super::dice::Dice;
@@ -68,16 +67,6 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         }
         scenario.workloads.push(Workload::Group(group));
     }
-    let is_classic_and_static = groups_of(scenario).any(|group| group.fixed && group.protocol != Protocol::Consumer);
-    if is_classic_and_static {
-        // As in Kafka, a coordinator that fails over amid a rebalance fences a static member that has just returned, and so
-        // does a late JoinGroup of the member's own.
-        scenario.expect.allow.push(Property::StaticMemberFenced);
-    }
-    if scenario.topics.iter().any(|topic| topic.unclean_election) {
-        // After unclean elections a member goes back to where two logs part, and may get the same records again.
-        scenario.expect.allow.push(Property::GroupRepeated);
-    }
     let cluster = &mut scenario.cluster;
     cluster.offsets_partitions = 1 + dice.below(3) as u32;
     // A delay would gather static members that are meant to come one by one.
@@ -93,10 +82,6 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         scenario.faults.extend(fault.map(ScenarioFault::Once));
     }
     if dice.percent(10) {
-        if is_classic_and_static {
-            // A static leader that returns does not learn of partitions that were added while it was away (KIP-814).
-            scenario.expect.allow.push(Property::GroupStuck);
-        }
         let at = Span::from_millis(800 + dice.below(last - 800 + 1));
         let topic = &scenario.topics[0];
         let partitions = Some(topic.partitions + 1 + dice.below(2) as u32);

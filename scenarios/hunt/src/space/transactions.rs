@@ -6,7 +6,6 @@ use tribunal_contract::Span;
 use tribunal_language::{
     Action, ClientKind, Fault, Isolation, Pause, Rate, RecordKeys, Scenario, ScenarioFault, Target, Trigger, Workload,
 };
-use tribunal_model::Property;
 
 use super::dice::Dice;
 
@@ -21,21 +20,6 @@ const HASTY_CLEANER: u64 = 60;
 const PAUSED: u64 = 25;
 /// The percentage of scenarios with transactions whose cluster has `transaction.version` 0.
 const OLD_PROTOCOL: u64 = 15;
-
-/// What a late EndTxn or marker may break with `transaction.version` 0: it ends the next transaction (KAFKA-17754). Epochs,
-/// markers, the last stable offset and progress must hold as with version 2.
-const LATE_END: [Property; 10] = [
-    Property::AbortedRead,
-    Property::ExactlyOnce,
-    Property::GroupMissed,
-    Property::IntPollSkip,
-    Property::LostWrite,
-    Property::PollSkip,
-    Property::TransactionAtomicity,
-    Property::TransactionIsolation,
-    Property::TransactionalOffsets,
-    Property::Unseen,
-];
 
 /// The transactional id of drawn producers.
 const ID: &str = "shop";
@@ -120,10 +104,5 @@ pub(super) fn complete(seed: u64, scenario: &mut Scenario) {
     }
     if has_transactions && dice.percent(OLD_PROTOCOL) {
         scenario.cluster.transaction_version = 0;
-        let expect = &mut scenario.expect;
-        expect.allow.retain(|property| !LATE_END.contains(property));
-        expect.allow.extend(LATE_END);
-        expect.allow_on.iter_mut().for_each(|on| on.properties.retain(|property| !LATE_END.contains(property)));
-        expect.yield_defaults();
     }
 }

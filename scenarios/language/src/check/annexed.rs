@@ -40,6 +40,7 @@ pub(super) fn check(cx: &mut Context, setup: &Setup<'_>) {
 
 fn cluster(cx: &mut Context, setup: &Setup<'_>, annex: &Annex) {
     let (racks, brokers) = (&setup.cluster.racks, setup.cluster.first_brokers().max(1));
+    bounds(cx, "cluster.fuzz_clients", annex.fuzz_clients, 0..=64);
     if annex.machine_bandwidth == Some(0) {
         cx.error_at("cluster.machine_bandwidth", "a bandwidth of zero", "leave it out for no limit");
     }

@@ -1,11 +1,8 @@
 //! The subjects and schemas of applications that use a registry, chosen so that it is known which go together.
 
-use std::collections::BTreeSet;
-
+pub(crate) use tribunal_oracles::DRAFTS;
 use tribunal_protocol::Str;
 
-/// The subject whose versions are deleted from time to time.
-pub(crate) const DRAFTS: &str = "drafts";
 /// The subject with the level [`STRICT_LEVEL`]. Schemas of [`Family::Chain`] are registered in it.
 pub(crate) const STRICT: &str = "strict";
 /// The level of the subject [`STRICT`]: a schema reads the data of all versions.
@@ -42,8 +39,7 @@ impl Family {
     }
 }
 
-/// Whether the schemas that are registered in a subject break its level.
-pub(crate) fn are_incompatible(schemas: &BTreeSet<Str>) -> bool {
-    let has = |family: Family| schemas.contains(&family.text());
-    has(Family::Required) || has(Family::Chain(0)) && has(Family::Chain(2))
+/// The sets of schemas that no subject may have together.
+pub(crate) fn incompatible() -> Vec<Vec<Str>> {
+    vec![vec![Family::Required.text()], vec![Family::Chain(0).text(), Family::Chain(2).text()]]
 }

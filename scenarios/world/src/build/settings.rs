@@ -48,6 +48,7 @@ pub(super) fn apply_to_kernel(plan: &Plan, config: &mut Config) {
             ([None].into_iter().chain(zones).collect(), Some(latency(between)));
     }
     if let Some(measured) = annex.calibration {
+        net.machines.slow_lane = Some((tribunal_common::lanes::QUORUM_FETCH, latency(measured.metadata)));
         net.machines.overhead = Some(latency(measured.link));
         net.machines.service =
             (0..=cluster.brokers).map(|node| (node > 0).then(|| latency(measured.service))).collect();
@@ -66,7 +67,7 @@ pub(crate) fn slowest(plan: &Plan) -> (Span, Span) {
     let (measured, racks) =
         (annex.calibration.unwrap_or_default(), annex.rack_latency.map_or(Span::ZERO, |range| range.max));
     (
-        cluster.latency.max + racks + measured.link.max + measured.service.max,
+        cluster.latency.max + racks + measured.link.max + measured.service.max + measured.metadata.max,
         cluster.sync_latency.max.max(measured.sync.max),
     )
 }
@@ -183,5 +184,5 @@ pub fn conditions(plan: &Plan, brokers: &BrokerConfig) -> Conditions {
             "shorter than Kafka's, except where the scenario sets one; defaults = \"kafka\" gives the real ones"
         }
     };
-    Conditions { defaults: defaults.to_owned(), timeouts, objectives: Vec::new() }
+    Conditions { defaults: defaults.to_owned(), timeouts, ..Conditions::default() }
 }

@@ -16,10 +16,11 @@ use tribunal_sim::Fault;
 
 use super::host::Host;
 use super::{Builder, Client, Hosts, Hub, Local, PORT, Simulator, Slot, WORLD_FILE, unsupported};
+use crate::checks::court;
 use crate::faults::SimKernel;
 use crate::phases::Run;
 use crate::run::{How, RunOutcome, Violation, judge};
-use crate::{App, Extras, Node, broker_nodes, court};
+use crate::{App, Extras, Node, broker_nodes};
 
 /// A run in which every checked property held.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -102,14 +103,14 @@ impl Kafka {
     /// The host that the controller has last made leader of a partition. A crashed broker leads until its session ends.
     pub fn leader(&self, topic: &str, partition: i32) -> Option<String> {
         self.host_of(|kernel| {
-            let topic = crate::images::newest(kernel)?.topic_id(&topic.into())?;
+            let topic = crate::checks::images::newest(kernel)?.topic_id(&topic.into())?;
             kernel.judge().partitions.get(&TopicIdPartition { topic, partition })?.leader.try_into().ok().map(NodeId)
         })
     }
 
     /// The host of the active controller.
     pub fn controller(&self) -> Option<String> {
-        self.host_of(|kernel| kernel.judge().invariants.truth().quorum_leader().map(|(_, node)| node))
+        self.host_of(|kernel| kernel.judge().checks.invariants.truth().quorum_leader().map(|(_, node)| node))
     }
 
     /// The host that coordinates a group or a transactional id, once a client has used it.

@@ -151,7 +151,7 @@ impl Hub {
 
     pub(crate) fn add_guest(&self, kernel: &mut SimKernel, name: String) -> NodeId {
         let node = kernel.add_node();
-        kernel.judge_mut().invariants.name_node(node, &name);
+        kernel.judge_mut().checks.invariants.name_node(node, &name);
         self.guests.borrow_mut().push((name, node));
         node
     }

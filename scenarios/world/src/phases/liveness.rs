@@ -6,7 +6,7 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_core::MetadataImage;
 use tribunal_language::{Group, SCHEMAS, Workload};
-use tribunal_model::{Progress, Property, Violation};
+use tribunal_model::{Entity, Progress, Property, Subject, Violation};
 use tribunal_patterns::ListenerNode;
 use tribunal_protocol::{ErrorCode, Str};
 use tribunal_sim::Fault;
@@ -14,9 +14,10 @@ use tribunal_sim::Fault;
 use super::{Run, STEP};
 use crate::apps::{ConsumerInput, MemberApp, ProducerInput, RegistryInput, Rule};
 use crate::build::ADMIN;
+use crate::checks::bounds;
+use crate::faults::triggers::Triggers;
 use crate::node::{Node, NodeInput};
-use crate::triggers::Triggers;
-use crate::{Duty, bounds, build};
+use crate::{Duty, build};
 
 /// Time beyond the bounds of progress, in which producers learn the outcome of their records and the auditor reads
 /// everything.
@@ -57,6 +58,9 @@ impl Reader<'_> {
     }
 }
 
+/// Who has not caught up: the property, the reason, the group, and the records that it has not read.
+type Lagging<'p> = (Property, String, Option<&'p Group>, Option<(TopicIdPartition, i64, i64)>);
+
 impl<'p> Run<'p> {
     /// Heals the cluster, requires that every partition serves again, and reads everything.
     pub(super) async fn liveness(&mut self) {
@@ -66,6 +70,7 @@ impl<'p> Run<'p> {
         if self.settle == Span::ZERO {
             self.end_apps();
         }
+        self.fuzzer().into_iter().for_each(|node| _ = self.kernel.apply(Fault::Crash { node }));
         self.faults.heal(self.plan, &mut self.kernel);
         // A trigger that came true now would break what is healed.
         self.kernel.judge_mut().triggers = Triggers::default();
@@ -89,7 +94,7 @@ impl<'p> Run<'p> {
         });
         let audited: Vec<TopicIdPartition> = partitions.iter().copied().chain(made).collect();
         let expected = self.plan.expect.eventually.clone();
-        self.kernel.judge_mut().progress = vec![
+        self.kernel.judge_mut().checks.progress = vec![
             Progress::new(healed, expected.produce_within, partitions.iter().copied(), true, false),
             Progress::new(healed, expected.consume_within, partitions.iter().copied(), false, true),
         ];
@@ -137,7 +142,7 @@ impl<'p> Run<'p> {
                 waiting.retain(|id| !bounds::is_in_sync(self.kernel.judge(), *id, &self.faults.buried));
             }
             let in_sync = out_of_sync.as_ref().is_none_or(|(deadline, left)| left.is_empty() || now >= *deadline);
-            let progress = &self.kernel.judge().progress;
+            let progress = &self.kernel.judge().checks.progress;
             let served = in_sync && progress.iter().all(|progress| progress.is_done() || now >= progress.deadline());
             // A later unclean election may lower the end of a log that was to be read.
             let is_news = |targets: &Vec<i64>| {
@@ -160,18 +165,32 @@ impl<'p> Run<'p> {
                 }
             {
                 (asked, self.final_ends_at) = (Some(targets.clone()), Some(now));
-                self.kernel.judge_mut().groups.awaited(audited.iter().copied().zip(targets.iter().copied()));
+                self.kernel.judge_mut().checks.groups.awaited(audited.iter().copied().zip(targets.iter().copied()));
                 self.kernel.input(self.auditor, NodeInput::Consumer(ConsumerInput::ReadToEnd { targets }));
             }
             if asked.is_some() && self.has_audited() {
-                if let Some((property, why, group)) = lagging {
+                if let Some((property, why, group, records)) = lagging {
+                    let subjects =
+                        Vec::from_iter(group.map(|group| Subject {
+                            records,
+                            entity: Some(Entity::Group(group.group.as_str().into())),
+                        }));
                     self.is_stuck = true;
                     let within = expected.group_within;
                     let detail =
                         format!("{why}, {within:?} after the cluster was healed at {} s", self.names.seconds(healed));
-                    let cause = group.map_or(Vec::new(), |group| self.kernel.judge().deliveries.recent(&group.group));
+                    let cause =
+                        group.map_or(Vec::new(), |group| self.kernel.judge().checks.deliveries.recent(&group.group));
                     let detail = detail + &group.and_then(slow_polls).unwrap_or_default();
-                    self.extra.push(Violation { property, partition: None, at: now, node: None, detail, cause });
+                    self.extra.push(Violation {
+                        property,
+                        partition: None,
+                        at: now,
+                        node: None,
+                        detail,
+                        cause,
+                        subjects,
+                    });
                 }
                 self.find_hanging_offsets();
                 self.audited = true;
@@ -188,7 +207,7 @@ impl<'p> Run<'p> {
         }
         let now = self.kernel.now();
         let unserved: Vec<_> =
-            self.kernel.judge().progress.iter().flat_map(|progress| progress.finish(now, &self.names)).collect();
+            self.kernel.judge().checks.progress.iter().flat_map(|progress| progress.finish(now, &self.names)).collect();
         self.extra.extend(unserved);
         let left = out_of_sync.into_iter().flat_map(|(_, left)| left);
         self.extra.extend(left.map(|id| bounds::not_in_sync(self.kernel.judge(), id, now, &expected, &self.names)));
@@ -197,10 +216,19 @@ impl<'p> Run<'p> {
     /// Reports a transaction that hangs in one of these partitions.
     fn find_hanging(&mut self, among: impl Fn(TopicIdPartition) -> bool) {
         let court = self.kernel.judge();
-        if let Some(detail) = court.transactions.hanging(|id| among(id) && !court.gone.contains(&id.topic), &self.names)
+        if let Some(detail) =
+            court.checks.transactions.hanging(|id| among(id) && !court.gone.contains(&id.topic), &self.names)
         {
             let (property, at) = (Property::HangingTransaction, self.kernel.now());
-            self.extra.push(Violation { property, partition: None, at, node: None, detail, cause: Vec::new() });
+            self.extra.push(Violation {
+                property,
+                partition: None,
+                at,
+                node: None,
+                detail,
+                cause: Vec::new(),
+                subjects: Vec::new(),
+            });
         }
     }
 
@@ -208,7 +236,7 @@ impl<'p> Run<'p> {
     fn find_hanging_offsets(&mut self) {
         let name = Str::from_static("__consumer_offsets");
         let topic = self.newest_image().and_then(|image| image.topic_id(&name));
-        if let Some(topic) = topic.filter(|_| !self.kernel.judge().invariants.truth().has_lost_records()) {
+        if let Some(topic) = topic.filter(|_| !self.kernel.judge().checks.invariants.truth().has_lost_records()) {
             self.names.topic(topic, &name);
             self.find_hanging(|id| id.topic == topic);
         }
@@ -216,7 +244,7 @@ impl<'p> Run<'p> {
 
     /// The metadata of the broker that knows most.
     pub(super) fn newest_image(&self) -> Option<&MetadataImage> {
-        crate::images::newest(&self.kernel)
+        crate::checks::images::newest(&self.kernel)
     }
 
     fn end_apps(&mut self) {
@@ -246,7 +274,7 @@ impl<'p> Run<'p> {
         let topics: Vec<_> = image.topics().filter(|topic| !known(&topic.name)).cloned().collect();
         for topic in topics {
             self.names.topic(topic.id, &topic.name);
-            self.kernel.judge_mut().invariants.name_topic(topic.id, &topic.name);
+            self.kernel.judge_mut().checks.invariants.name_topic(topic.id, &topic.name);
             self.made.borrow_mut().extend(topic.partitions.keys().map(|partition| (topic.name.clone(), *partition)));
         }
     }
@@ -292,14 +320,14 @@ impl<'p> Run<'p> {
     fn probe_again(&mut self) {
         let Some(Node::Producer(prober)) = self.kernel.machine(self.prober) else { return };
         let next = prober.counters().sent + prober.counters().rejected;
-        let progress = &self.kernel.judge().progress;
+        let progress = &self.kernel.judge().checks.progress;
         let waiting: BTreeSet<_> = progress.iter().flat_map(|progress| progress.waiting()).collect();
         let unclean =
             |name: &Str| self.plan.topics.iter().any(|topic| topic.name == name.as_ref() && topic.unclean_election);
         // Retention may have deleted the probe before the consumer found the leader.
         let deleted = |id: TopicIdPartition| {
             let reported = self.real().and_then(|real| Some(real.facts().borrow().offsets.get(&id)?.start));
-            reported.unwrap_or(self.kernel.judge().invariants.truth().log_start(id)) > 0
+            reported.unwrap_or(self.kernel.judge().checks.invariants.truth().log_start(id)) > 0
         };
         // A broker that lags behind may have taken the probe for the deleted topic of the same name.
         let renewed = |id: TopicIdPartition| self.faults.renewed.contains(&id.topic);
@@ -314,11 +342,7 @@ impl<'p> Run<'p> {
     }
 
     /// A group that has not read a partition of its to this end, and why.
-    fn lagging(
-        &self,
-        partitions: &[TopicIdPartition],
-        targets: &[i64],
-    ) -> Option<(Property, String, Option<&'p Group>)> {
+    fn lagging(&self, partitions: &[TopicIdPartition], targets: &[i64]) -> Option<Lagging<'p>> {
         let groups = self.plan.workloads.iter().filter_map(|workload| match workload {
             Workload::Group(group) => Some(group),
             _ => None,
@@ -346,7 +370,12 @@ impl<'p> Run<'p> {
             if let Some(error) = failed {
                 let is_fenced = error == ErrorCode::FencedInstanceId;
                 let property = if is_fenced { Property::StaticMemberFenced } else { Property::GroupStuck };
-                return Some((property, format!("a member of {name} cannot go on: {}", error.name()), Some(group)));
+                return Some((
+                    property,
+                    format!("a member of {name} cannot go on: {}", error.name()),
+                    Some(group),
+                    None,
+                ));
             }
             for (id, target) in partitions.iter().zip(targets) {
                 let Some(topic) =
@@ -361,7 +390,7 @@ impl<'p> Run<'p> {
                         Some(position) => format!("has read {topic}/{} to {position} of {target}", id.partition),
                         None => format!("does not read {topic}/{}", id.partition),
                     };
-                    return Some((Property::GroupStuck, format!("{name} {at}"), Some(group)));
+                    return Some((Property::GroupStuck, format!("{name} {at}"), Some(group), Some((*id, 0, *target))));
                 }
             }
         }
@@ -369,12 +398,8 @@ impl<'p> Run<'p> {
     }
 
     /// A registry that has not read its topic to the end or still has something to do, and why.
-    fn lagging_registry(
-        &self,
-        partitions: &[TopicIdPartition],
-        targets: &[i64],
-    ) -> Option<(Property, String, Option<&'p Group>)> {
-        let topic = self.kernel.judge().schemas.as_ref()?.topic?;
+    fn lagging_registry(&self, partitions: &[TopicIdPartition], targets: &[i64]) -> Option<Lagging<'p>> {
+        let topic = self.kernel.judge().checks.schemas.as_ref()?.topic?;
         let (_, &end) = partitions.iter().zip(targets).find(|(id, _)| id.topic == topic)?;
         self.registries.iter().find_map(|&node| {
             let Some(Node::Registry(app, _)) = self.kernel.machine(node) else { return None };
@@ -385,7 +410,7 @@ impl<'p> Run<'p> {
                 _ if !app.is_idle() => format!("{name} has not answered every request"),
                 _ => return None,
             };
-            Some((Property::RegistryStuck, why, None))
+            Some((Property::RegistryStuck, why, None, None))
         })
     }
 

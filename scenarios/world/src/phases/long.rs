@@ -1,7 +1,7 @@
 //! Keeps the record of a long run out of memory.
 
 use super::Run;
-use crate::spool::{LONG_RUN, MAX_EXPLAINED, Spool, forget};
+use crate::recording::spool::{LONG_RUN, MAX_EXPLAINED, Spool, forget};
 
 impl Run<'_> {
     /// Moves what was recorded into the folder, or drops it if only an explanation needs it and the run is too long for one.
@@ -32,7 +32,7 @@ impl Run<'_> {
         let at = self.kernel.now().since(self.zero);
         let Some(monitor) = &mut self.monitor else { return };
         let trace = self.spool.iter().flatten().map(|spool| spool.events.length()).sum();
-        let limit = monitor.look(self.plan, at, trace, self.kernel.judge().history.ops().len() as u64);
+        let limit = monitor.look(self.plan, at, trace, self.kernel.judge().checks.history.ops().len() as u64);
         if limit.is_some() || matches!(self.spool, Some(Err(_))) {
             (self.limit, self.until, self.monitor) = (limit, Some(at), None);
         }

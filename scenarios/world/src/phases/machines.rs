@@ -56,6 +56,7 @@ impl Machines {
             }
             Some(place) => Node::App(match (place - 2).checked_sub(self.extras.apps.len()) {
                 None => (self.extras.apps[place - 2].make)(incarnation),
+                Some(last) if last == self.outboxes.len() => App::machine(crate::fuzz::Fuzzer::new(plan), incarnation),
                 Some(outbox) => App::function(self.outboxes[outbox].clone().process()),
             }),
         }
@@ -68,7 +69,10 @@ impl Machines {
         (cfg.groups.consumer.session_timeout_ms, cfg.groups.consumer.heartbeat_interval_ms) =
             build::consumer_sessions(plan);
         // Without transactions the feature stays at level 0, which needs no metadata record. Applications may have some.
-        let has_transactions = build::has_transactions(plan) || !self.extras.apps.is_empty() || self.is_embedded;
+        let has_transactions = build::has_transactions(plan)
+            || !self.extras.apps.is_empty()
+            || self.is_embedded
+            || plan.annex().fuzz_clients > 0;
         cfg.transactions.version = if has_transactions { plan.cluster.transaction_version as i16 } else { 0 };
         let upgrade = self.upgrades.borrow().get(&node).copied().unwrap_or_default();
         cfg.truncation = upgrade.truncation.unwrap_or(cfg.truncation);

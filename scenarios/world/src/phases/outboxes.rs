@@ -35,12 +35,16 @@ impl Run<'_> {
                 node: Some(node),
                 detail,
                 cause: Vec::new(),
+                subjects: Vec::new(),
             });
         }
     }
 
     /// Those that are waited for.
     pub(super) fn undrained(&self) -> impl Iterator<Item = NodeId> {
-        self.outboxes.iter().map(|(node, _)| *node).filter(|node| !self.kernel.judge().outboxes.is_drained(*node))
+        self.outboxes
+            .iter()
+            .map(|(node, _)| *node)
+            .filter(|node| !self.kernel.judge().checks.outboxes.is_drained(*node))
     }
 }

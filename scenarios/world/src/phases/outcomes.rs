@@ -1,8 +1,10 @@
 //! The outcome of each property in a run.
 
+use std::collections::BTreeMap;
+
 use tribunal_common::ObsKind;
 use tribunal_language::{Commit, Expect, From, Workload};
-use tribunal_model::{Measured, Promises, Property, PropertyKind};
+use tribunal_model::{Check, Measured, Promises, Property, PropertyKind};
 use tribunal_reports::{Outcome, PropertyRecord, thousands};
 
 use super::Run;
@@ -27,6 +29,12 @@ impl Run<'_> {
                 measured.iter().filter(|one| one.objective.measure.property() == property).map(|one| one.cases).max();
             let by_cluster =
                 by_cluster.or(property.name().ends_with("-objective").then(|| (samples.unwrap_or(0), "sample")));
+            let by_cluster =
+                by_cluster.or_else(|| Some((court.checks.oracles.as_ref()?.cases(property)?, "comparison")));
+            let mut excuses = BTreeMap::new();
+            for one in court.checks.found.excused.iter().filter(|one| one.property == property) {
+                excuses.entry(one.rule.name()).or_insert((0, &one.event)).0 += 1;
+            }
             if court.real.is_some() && !real::is_observed(subject) {
                 subject = match property {
                     Property::HangingTransaction => ObsKind::TransactionBegun,
@@ -43,6 +51,11 @@ impl Run<'_> {
                 (_, Some(violation), rule) => {
                     (Outcome::Excused, format!("{}: {}", rule.unwrap_or("in `allow_on`"), violation.detail))
                 }
+                _ if !excuses.is_empty() => (
+                    Outcome::Excused,
+                    Vec::from_iter(excuses.iter().map(|(rule, (count, event))| format!("{count} × `{rule}`: {event}")))
+                        .join("; "),
+                ),
                 _ if court.real.is_some() && by_cluster.is_none() && !real::is_checked(property) => {
                     (Outcome::NotChecked, "needs the brokers' internals".to_owned())
                 }
@@ -72,7 +85,7 @@ impl Run<'_> {
             _ if expect.must.contains(&property) => "in `must`",
             _ if expect.allow.contains(&property) => "in `allow`",
             _ if !counts(expect, property, None) => "not in `never` or `also_never`",
-            Property::RefinesKip320 if court.refinement.is_none() => "needs --check-refinement",
+            Property::RefinesKip320 if court.checks.refinement.is_none() => "needs --check-refinement",
             _ if property.kind() == PropertyKind::Service && self.embedded().is_some() => {
                 "the test's faults are unknown"
             }
@@ -87,7 +100,7 @@ impl Run<'_> {
             Workload::Group(group) => Some(group),
             _ => None,
         });
-        let mut listeners = crate::court::listeners(plan).into_iter();
+        let mut listeners = crate::checks::court::listeners(plan).into_iter();
         match property {
             Property::AbortedRead => seen(ObsKind::RecordFailed) || seen(ObsKind::TransactionAborted),
             Property::AtMost => plan

@@ -11,7 +11,7 @@ use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Mode, Ran};
 
 use super::{Run, STEP};
-use crate::bounds::is_in_sync;
+use crate::checks::bounds::is_in_sync;
 use crate::real::{self, Cluster, FOREIGN, Order};
 use crate::run::{Fate, fates};
 
@@ -141,7 +141,15 @@ impl Run<'_> {
             "{called}: the last stable offset stays at {stable} of {high_watermark} for longer than the transaction timeout of {timeout:?}"
         );
         let (property, partition) = (Property::HangingTransaction, Some(*id));
-        self.extra.push(Violation { property, partition, at, node: None, detail, cause: Vec::new() });
+        self.extra.push(Violation {
+            property,
+            partition,
+            at,
+            node: None,
+            detail,
+            cause: Vec::new(),
+            subjects: Vec::new(),
+        });
         true
     }
 
@@ -150,7 +158,15 @@ impl Run<'_> {
         let Some(real) = self.real() else { return };
         for (property, partition, detail) in std::mem::take(&mut real.facts().borrow_mut().findings) {
             let at = self.kernel.now();
-            self.kernel.judge_mut().found(Violation { property, partition, at, node: None, detail, cause: Vec::new() });
+            self.kernel.judge_mut().found(Violation {
+                property,
+                partition,
+                at,
+                node: None,
+                detail,
+                cause: Vec::new(),
+                subjects: Vec::new(),
+            });
         }
     }
 

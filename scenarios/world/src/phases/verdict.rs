@@ -15,13 +15,13 @@ use tribunal_sim::Stop;
 
 use super::{FolderOf, Run};
 use crate::build::{self, ADMIN};
-use crate::coverage::Coverage;
-use crate::explain::{Observations, snapshots};
+use crate::checks::coverage::Coverage;
+use crate::checks::service::{self, ClientNodes};
 use crate::node::Node;
-use crate::records;
+use crate::recording::explain::{Observations, snapshots};
+use crate::recording::records;
+use crate::recording::spool::{MAX_EXPLAINED, Spool};
 use crate::run::{Trial, Violation};
-use crate::service::{self, ClientNodes};
-use crate::spool::{MAX_EXPLAINED, Spool};
 
 impl Run<'_> {
     /// Judges what needs the whole run, and writes the folder.
@@ -40,6 +40,7 @@ impl Run<'_> {
                 node: *node,
                 detail,
                 cause: Vec::new(),
+                subjects: Vec::new(),
             };
             self.extra.push(violation);
         }
@@ -58,44 +59,52 @@ impl Run<'_> {
         };
         let nodes = ClientNodes { producers: &self.producers, consumers: &self.consumers, groups: &self.groups };
         service::promise(&mut promises, self.plan, &nodes, self.zero, &self.kernel);
+        if self.folder.is_some() || self.plan.expect.names(Property::ReaderSkipped) {
+            promises.readers.extend(self.consumers.iter().map(|node| (*node, None)));
+            promises.readers.extend(
+                self.groups.iter().flat_map(|(group, members)| members.iter().map(|node| (*node, Some(group.clone())))),
+            );
+            promises.readers.extend(self.kernel.judge().clients.readers());
+        }
         let clients = self.kernel.judge().clients.clone();
         clients.promise(&mut promises);
         clients.name(&mut self.names);
         let topics = service::topics(self.plan, &self.faults.ids);
         promises.kept = topics.into_iter().filter_map(|(id, facts)| Some((id, facts.kept?))).collect();
         let court = self.kernel.judge_mut();
-        promises.by_age.extend(court.service.iter().flat_map(|service| service.deleted_by_age()));
+        promises.by_age.extend(court.checks.service.iter().flat_map(|service| service.deleted_by_age()));
         let mut violations = std::mem::take(&mut court.violations);
         let mut seen_at = std::mem::take(&mut court.seen_at);
         court.finish_watches(now);
         violations.append(&mut court.violations);
-        violations.extend(court.invariants.finish());
-        let truth = court.real.is_none().then_some(court.invariants.truth());
-        let judgement = match truth {
-            _ if self.limit.is_some() => Default::default(),
-            Some(_) => court.history.judge(&promises, &self.names, truth),
-            None => court.history.judge_alone(&promises, &self.names),
-        };
-        // What a client wrote to a topic, and read from it, ends with the topic. So does a leader's memory of the sequence
-        // numbers: what was in flight then may reach the new topic in any order.
-        let renewed = &self.faults.renewed;
+        let judgement = court.checks.finish(
+            now,
+            self.audited && !self.is_stuck,
+            Some(&promises).filter(|_| self.limit.is_none()),
+            &self.names,
+        );
+        // A deleted topic promises nothing about its records, and its successor nothing about their order.
         let is_void = |violation: &tribunal_model::Violation| {
-            violation.partition.is_some_and(|id| {
-                court.gone.contains(&id.topic)
-                    || violation.property == Property::SendOrder && renewed.contains(&id.topic)
-            })
+            violation.property.kind() != PropertyKind::Invariant
+                && violation.partition.is_some_and(|id| {
+                    court.gone.contains(&id.topic)
+                        || violation.property == Property::SendOrder && self.faults.renewed.contains(&id.topic)
+                })
         };
-        violations.extend(judgement.violations.into_iter().filter(|violation| !is_void(violation)));
-        violations.extend(court.groups.finish(now, self.audited && !self.is_stuck, &self.names, truth));
-        let caught_up = (self.audited && !self.is_stuck).then_some(court.invariants.truth());
-        let mut skipped =
-            caught_up.map_or(Vec::new(), |truth| court.deliveries.skipped(now, &court.groups, &self.names, truth));
-        if self.plan.expect.names(Property::GroupSkipped) {
-            violations.append(&mut skipped);
+        let mut late: Vec<_> =
+            court.checks.found.violations.drain(..).filter(|violation| !is_void(violation)).collect();
+        for all in [&mut late, &mut self.extra] {
+            all.retain_mut(|one| {
+                court.checks.excuses.sift(one, court.checks.invariants.truth(), &mut court.checks.found.excused)
+            });
         }
-        violations.extend(court.listeners.finish(&self.names));
-        violations.extend(court.outboxes.finish(&self.names));
-        if let Some(schemas) = court.schemas.take().filter(|_| self.audited) {
+        let is_note = |one: &mut tribunal_model::Violation| {
+            matches!(one.property, Property::GroupSkipped | Property::ReaderSkipped)
+                && !self.plan.expect.names(one.property)
+        };
+        let skipped: Vec<_> = late.extract_if(.., is_note).collect();
+        violations.append(&mut late);
+        if let Some(schemas) = court.checks.schemas.take().filter(|_| self.audited) {
             let registries = self.registries.iter().filter_map(|&node| match self.kernel.machine(node) {
                 Some(Node::Registry(registry, _)) => Some((node, registry.registry().state())),
                 _ => None,
@@ -121,7 +130,7 @@ impl Run<'_> {
         violations.extend(self.kernel.judge().counts.exceeded(now));
         notes.extend(self.real_notes(&violations));
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
-        let objectives = self.kernel.judge_mut().objectives.take().filter(|_| !self.is_cut_short());
+        let objectives = self.kernel.judge_mut().checks.objectives.take().filter(|_| !self.is_cut_short());
         let measured = objectives.map_or(Vec::new(), |objectives| objectives.finish(now, &self.names));
         violations.extend(measured.iter().filter_map(|one| one.violation.clone()));
         let idle = measured.iter().filter(|one| one.cases == 0);
@@ -136,11 +145,12 @@ impl Run<'_> {
             let spool =
                 self.spool.take().unwrap_or_else(|| Spool::new(folder))?.add(&self.kernel, &self.names, self.zero)?;
             notes.extend(spool.is_compressed.then(|| {
-                "the large files of this run are compressed; `tribunal export --format plain` unpacks them".to_owned()
+                "the large files of this run are compressed; `tribunal export RUN --as plain` unpacks them".to_owned()
             }));
             let objectives = measured.iter().map(|one| records::objective(one, self.zero)).collect();
             folder.write_conditions(&Conditions {
                 objectives,
+                readers: judgement.accounts.iter().map(records::reader).collect(),
                 ..build::conditions(self.plan, &build::broker_settings(self.plan))
             })?;
             spool.finish(&self.kernel, &self.names, self.zero)?;
@@ -160,6 +170,9 @@ impl Run<'_> {
             self.is_explainable.set(self.limit.is_none());
         } else if !told.is_empty() {
             notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));
+        }
+        if self.kernel.judge().coverage.is_some() {
+            notes.push(Trial::note_of(&self.outcomes(&told, &promises, &measured)));
         }
         let court = self.kernel.judge_mut();
         let (marks, acks) = court.coverage.take().map(Coverage::finish).unwrap_or_default();
@@ -224,7 +237,7 @@ impl Run<'_> {
     }
 
     fn tell(&self, violation: &tribunal_model::Violation, cycles: &BTreeMap<Property, Vec<CycleStep>>) -> Violation {
-        let mut told = crate::footage::tell(violation, &self.names, self.zero);
+        let mut told = crate::recording::footage::tell(violation, &self.names, self.zero);
         told.line = self.faults.last_line(self.plan, violation.at);
         let record = |step: &CycleStep| CycleRecord {
             node: self.names.of_node(step.node),

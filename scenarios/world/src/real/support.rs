@@ -10,7 +10,8 @@ pub fn unsupported(plan: &Plan) -> Option<(String, u32)> {
     let has_registry = plan.workloads.iter().any(|workload| matches!(workload, Workload::Registry(_)));
     let of_fault = plan.faults.iter().find_map(|fault| Some((format!("`{}`", unsupported_key(fault)?), fault.line)));
     let shared = plan.annex().machine_bandwidth.map(|_| ("`machine_bandwidth`".to_owned(), 0));
-    of_fault.or(shared).or(has_registry.then(|| ("a registry workload".to_owned(), 0)))
+    let fuzzed = (plan.annex().fuzz_clients > 0).then(|| ("`fuzz_clients`".to_owned(), 0));
+    of_fault.or(shared).or(fuzzed).or(has_registry.then(|| ("a registry workload".to_owned(), 0)))
 }
 
 fn unsupported_key(Fault { trigger, action, .. }: &Fault) -> Option<&'static str> {

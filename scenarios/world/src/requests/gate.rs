@@ -33,6 +33,8 @@ struct Line {
     /// The responses that the sender has not got yet.
     responses: VecDeque<(Packet, Option<Hit>)>,
     must_close: bool,
+    /// Whether a fault has closed it. A response that has already arrived would be taken for the dropped one.
+    is_closed: bool,
 }
 
 enum Step {
@@ -53,6 +55,7 @@ impl Gate {
     ) -> Option<Packet> {
         let line = self.lines.entry(conn).or_default();
         let (queue, hit) = match &*packet.0 {
+            Message::Response { .. } if line.is_closed => return None,
             Message::Response { .. } => (&mut line.responses, line.owed.pop_front().flatten()),
             Message::Request { version, body } => {
                 let topic_name = &|topic| names.of_topic(TopicIdPartition { topic, partition: 0 }).map(Str::from);
@@ -135,7 +138,7 @@ pub(super) fn pump(kernel: &mut SimKernel) {
                 Step::Hold(ticket, packet) => gate.late.push((ticket, kernel.incarnation(b), conn, packet)),
                 Step::Close => {}
             }
-            *line = Line::default();
+            *line = Line { is_closed: true, ..Line::default() };
             kernel.apply(Fault::Reset { a, b, lane: Some(lane) });
         }
     }

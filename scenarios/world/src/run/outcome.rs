@@ -11,7 +11,7 @@ use tribunal_language::command::CommandLine;
 use tribunal_language::plan::Plan;
 use tribunal_model::Property;
 use tribunal_reports::causal::ChainStep;
-use tribunal_reports::{CycleRecord, VerdictRecord, ViolationRecord};
+use tribunal_reports::{CycleRecord, Outcome, PropertyRecord, VerdictRecord, ViolationRecord};
 
 use super::marks::Marks;
 
@@ -214,7 +214,7 @@ impl RunOutcome {
             fates: super::tally::fates(plan, &trial.struck),
             reached: trial.reached,
             limit: trial.limit,
-            notes: trial.notes,
+            notes: trial.notes.into_iter().filter(|note| !note.starts_with(OUTCOMES)).collect(),
             bugs: bugs.to_vec(),
             of_seed: true,
             identical: false,
@@ -383,5 +383,35 @@ impl Summary {
             Verdict::NotReproduced => &mut self.not_reproduced,
             Verdict::NotDeterministic => &mut self.not_deterministic,
         } += 1;
+    }
+}
+
+/// Programs build a [`Trial`] by its fields, so the outcomes that a hunt adds up are one of its notes.
+const OUTCOMES: &str = "outcomes: ";
+
+impl Trial {
+    pub(crate) fn note_of(outcomes: &[PropertyRecord]) -> String {
+        outcomes.iter().fold(OUTCOMES.to_owned(), |note, one| {
+            note + &format!("{},{},{};", one.property, one.outcome.text(), one.cases)
+        })
+    }
+
+    /// Each property's outcome and number of cases, if the run has measured coverage.
+    #[doc(hidden)]
+    pub fn outcomes(&self) -> impl Iterator<Item = (&str, Outcome, u64)> {
+        use Outcome::{Excused, Held, NotChecked, NotExercised, Off, Violated};
+        self.notes.iter().filter_map(|note| note.strip_prefix(OUTCOMES)).flat_map(|all| all.split(';')).filter_map(
+            |one| {
+                let (property, (outcome, cases)) =
+                    one.split_once(',').and_then(|(property, rest)| Some((property, rest.split_once(',')?)))?;
+                Some((
+                    property,
+                    [Violated, Excused, Held, NotExercised, NotChecked, Off]
+                        .into_iter()
+                        .find(|known| known.text() == outcome)?,
+                    cases.parse().ok()?,
+                ))
+            },
+        )
     }
 }

@@ -136,6 +136,17 @@ fn reading(property: Property) -> &'static str {
         | P::RebalanceObjective => {
             "\"Objectives\" plots the measure and its limit over the faults. `tribunal shrink` finds the faults that cause the miss."
         }
+        P::CompactionSpec
+        | P::CoordinatorReloads
+        | P::ErrorHasCause
+        | P::FetchSpec
+        | P::MembershipSpec
+        | P::OffsetsSpec
+        | P::ProducerSpec
+        | P::TransactionSpec => {
+            "the message says what the broker did and what was due. `replay --log` with that broker shows the step."
+        }
+        P::ReaderSkipped => "\"Readers\" in the report counts what each reader missed, by cause.",
         P::AtMost => {
             "\"Reached\" lists how often each observation occurred; \"Space-time\" shows the first one too many."
         }

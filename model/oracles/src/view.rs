@@ -1,0 +1,101 @@
+//! What a specification may see of a broker.
+
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{NodeId, Span, Time};
+use tribunal_core::Broker;
+use tribunal_model::{Entity, Truth};
+use tribunal_protocol::{Bytes, Str, Uuid};
+use tribunal_replica::Partition;
+
+/// How late a timer may be.
+pub(crate) const SLACK: Span = Span::from_millis(300);
+/// Logs of more bytes are not read, so that long runs stay fast.
+const MAX_READ: u64 = 512 << 10;
+
+/// Reads the files of a folder whose names end in a suffix, in order, unless they have more bytes than given.
+type Files<'a> = &'a dyn Fn(&str, &str, u64) -> Option<Vec<Bytes>>;
+
+/// A broker between two steps.
+pub struct View<'a> {
+    /// The time of the run.
+    pub at: Time,
+    /// The broker's clock, in milliseconds.
+    pub now_ms: i64,
+    /// The broker's node.
+    pub node: NodeId,
+    /// The broker.
+    pub broker: &'a Broker,
+    /// Its disk.
+    pub files: Files<'a>,
+    /// Whether a fault has damaged that disk or made it fail.
+    pub is_harmed: bool,
+    /// How far the clocks of the run may differ; none once a fault has moved one, after which no time is checked.
+    pub skew: Option<Span>,
+    /// The logs and roles of all brokers.
+    pub truth: &'a Truth,
+}
+
+impl<'a> View<'a> {
+    pub(crate) fn replica(&self, id: TopicIdPartition) -> Option<&'a Partition> {
+        self.broker.replicas().filter(|all| !all.is_offline() && !all.is_closing())?.get(id)
+    }
+
+    pub(crate) fn led(&self, id: TopicIdPartition) -> Option<&'a Partition> {
+        self.replica(id).filter(|replica| replica.leading().is_some())
+    }
+
+    /// A partition that a message names by its topic's id or name.
+    pub(crate) fn id(&self, name: &Str, topic: Uuid, partition: i32) -> TopicIdPartition {
+        let named = || self.broker.image()?.topic_id(name);
+        TopicIdPartition { topic: if topic == Uuid::ZERO { named().unwrap_or(topic) } else { topic }, partition }
+    }
+
+    pub(crate) fn partitions(&self, topic: &str) -> i32 {
+        self.broker.replicas().map_or(0, |all| all.partition_count(topic))
+    }
+
+    /// The internal partition that stores a group or a transactional id.
+    pub(crate) fn log_of(&self, entity: &Entity) -> TopicIdPartition {
+        let (topic, key) = match entity {
+            Entity::Group(id) => ("__consumer_offsets", id),
+            Entity::Transaction(id) => ("__transaction_state", id),
+        };
+        let hash = key.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+        self.id(&Str::from_static(topic), Uuid::ZERO, hash.checked_abs().unwrap_or(0) % self.partitions(topic).max(1))
+    }
+
+    pub(crate) fn coordinates(&self, entity: &Entity) -> bool {
+        let partition = self.log_of(entity).partition;
+        match entity {
+            Entity::Group(_) => self.broker.coordinator().is_some_and(|all| all.state(partition).is_some()),
+            Entity::Transaction(_) => {
+                self.broker.transaction_coordinator().is_some_and(|all| all.state(partition).is_some())
+            }
+        }
+    }
+
+    /// Whether the broker leads a partition, with enough replicas in sync.
+    pub(crate) fn is_writable(&self, id: TopicIdPartition) -> bool {
+        self.led(id).is_some_and(|led| led.isr.len() >= led.replicas.len().min(led.min_insync_replicas as usize))
+    }
+
+    /// The segments of a log, unless it is large, damaged or amid a swap.
+    pub(crate) fn segments(&self, id: TopicIdPartition) -> Option<Vec<Bytes>> {
+        self.read(id, ".swap").filter(Vec::is_empty)?;
+        self.read(id, ".log")
+    }
+
+    pub(crate) fn read(&self, id: TopicIdPartition, suffix: &str) -> Option<Vec<Bytes>> {
+        (self.files)(self.replica(id).filter(|_| !self.is_harmed)?.log.dir(), suffix, MAX_READ)
+    }
+
+    /// Whether a timer of so many milliseconds that was set at `since` may have fired.
+    pub(crate) fn has_passed(&self, since: Time, millis: i32) -> bool {
+        self.skew.is_none() || self.at.since(since).as_millis() as i64 + 1 >= millis.into()
+    }
+
+    /// Whether it must have fired, at a broker that has been undisturbed for `calm`.
+    pub(crate) fn is_overdue(&self, calm: Span, since: Time, millis: i64) -> bool {
+        self.skew.is_some() && (self.at.since(since).min(calm) - SLACK).as_millis() as i64 > millis.max(0)
+    }
+}

@@ -1,0 +1,138 @@
+//! Requests that outlive their transaction. In the old protocol all transactions of a producer have one epoch, so nothing fences them.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeInclusive;
+
+use tribunal_common::{Obs, TopicIdPartition, TransactionState};
+use tribunal_contract::{ConnId, Time};
+use tribunal_protocol::{ApiKey, Message, RequestBody, Str};
+use tribunal_records::BatchHeader;
+
+use super::Records;
+use crate::{Names, Seen};
+
+#[derive(Debug, Default)]
+pub(super) struct Late {
+    producers: BTreeMap<i64, Producer>,
+    flights: BTreeMap<ConnId, VecDeque<Flight>>,
+    committed: BTreeMap<(Str, Str, i32), i64>,
+}
+
+/// A request without a response: the producer id and the number of each transaction that it belongs to.
+type Flight = (ApiKey, Vec<(i64, u32)>);
+
+#[derive(Debug, Default)]
+struct Producer {
+    /// The number of its newest transaction.
+    number: u32,
+    is_open: bool,
+    /// Whether it has used the old protocol.
+    is_old: bool,
+    /// What each transaction has written or consumed.
+    records: Vec<(u32, Records)>,
+    /// Each late request, with the transactions that it disturbs.
+    events: Vec<(Time, ApiKey, RangeInclusive<u32>)>,
+}
+
+impl Late {
+    pub(super) fn sent(&mut self, at: Time, conn: ConnId, message: &Message) {
+        let Message::Request { version, body } = message else {
+            self.served(at, conn);
+            return self
+                .flights
+                .get_mut(&conn)
+                .into_iter()
+                .for_each(|all| _ = all.pop_front_if(|(api, _)| *api == message.api_key()));
+        };
+        let producers = match body {
+            RequestBody::EndTxn(request) if *version < 5 => vec![request.producer_id],
+            RequestBody::TxnOffsetCommit(request) if *version < 5 => vec![request.producer_id],
+            RequestBody::Produce(request) if *version < 12 && request.transactional_id.is_some() => request
+                .topic_data
+                .iter()
+                .flat_map(|topic| &topic.partition_data)
+                .filter_map(|one| Some(BatchHeader::parse(one.records.as_ref()?).ok()?.producer_id))
+                .take(1)
+                .collect(),
+            RequestBody::WriteTxnMarkers(request) => request
+                .markers
+                .iter()
+                .map(|marker| marker.producer_id)
+                .filter(|id| self.producers.get(id).is_some_and(|known| known.is_old))
+                .collect(),
+            _ => return,
+        };
+        let stamp = |id| {
+            let known = self.producers.entry(id).or_default();
+            known.is_old = true;
+            (id, known.number)
+        };
+        self.flights.entry(conn).or_default().push_back((body.api_key(), producers.into_iter().map(stamp).collect()));
+    }
+
+    /// A broker takes a request of this connection, or finishes one.
+    pub(super) fn served(&mut self, at: Time, conn: ConnId) {
+        for (api, stamps) in self.flights.get(&conn).into_iter().flatten() {
+            for (id, number) in stamps {
+                // A transaction that is ended early goes on as the next one.
+                self.producers
+                    .get_mut(id)
+                    .filter(|known| known.number > *number)
+                    .into_iter()
+                    .for_each(|known| known.events.push((at, *api, *number..=known.number + 1)));
+            }
+        }
+    }
+
+    pub(super) fn observe(&mut self, seen: &Seen<'_>) {
+        let (id, records) = match seen.obs {
+            Obs::TransactionMoved { producer, state, .. } => {
+                let (known, is_open) =
+                    (self.producers.entry(producer.0).or_default(), *state == TransactionState::Open);
+                return (known.number, known.is_open) = (known.number + u32::from(is_open && !known.is_open), is_open);
+            }
+            Obs::OffsetCommitted { group, topic, partition, offset, generation: -1, .. } => {
+                self.committed.insert((group.clone(), topic.clone(), *partition), *offset);
+                return;
+            }
+            Obs::TransactionWritten { partition, producer, offsets, .. } => {
+                (producer.0, (*partition, offsets.0, offsets.1))
+            }
+            Obs::TransactionMarked { partition, producer, offset, .. } => (producer.0, (*partition, *offset, *offset)),
+            Obs::TransactionalOffset { group, topic, partition, offset, producer_id } => {
+                let before = self.committed.get(&(group.clone(), topic.clone(), *partition)).copied().unwrap_or(0);
+                let Some(topic) = seen.truth.names().id_of(topic) else { return };
+                (
+                    *producer_id,
+                    (
+                        TopicIdPartition { topic, partition: *partition },
+                        before.min(offset - 1),
+                        before.max(*offset) - 1,
+                    ),
+                )
+            }
+            _ => return,
+        };
+        self.producers
+            .get_mut(&id)
+            .filter(|known| known.is_old)
+            .into_iter()
+            .for_each(|known| known.records.push((known.number, records)));
+    }
+
+    pub(super) fn covers(&self, (partition, first, last): Records, names: &Names) -> Option<String> {
+        self.producers.iter().find_map(|(id, known)| {
+            let is_hit = |numbers: &RangeInclusive<u32>| {
+                known.records.iter().any(|(number, own)| {
+                    numbers.contains(number) && own.0 == partition && own.1 <= last && first <= own.2
+                })
+            };
+            let (at, api, _) = known.events.iter().find(|(.., numbers)| is_hit(numbers))?;
+            Some(format!(
+                "{} of producer {id} is served at {} s, in a later transaction",
+                api.name(),
+                names.seconds(*at)
+            ))
+        })
+    }
+}

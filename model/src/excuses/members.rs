@@ -1,0 +1,118 @@
+//! What happens to static members of classic groups through no fault of theirs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use tribunal_common::Obs;
+use tribunal_contract::{ConnId, NodeId, Time};
+use tribunal_protocol::{Message, RequestBody, ResponseBody, Str};
+
+use crate::{Entity, Names, Seen, Subject};
+
+#[derive(Debug, Default)]
+pub(super) struct Members {
+    /// Each static member's newest JoinGroup: its connection, group and instance id.
+    joins: BTreeMap<NodeId, (ConnId, Str, Str)>,
+    groups: BTreeMap<Str, Group>,
+}
+
+#[derive(Debug, Default)]
+struct Group {
+    /// The member id that each instance was last given.
+    given: BTreeMap<Str, Str>,
+    /// The member ids that a coordinator has last loaded, and that coordinator.
+    loaded: Option<(NodeId, Vec<Str>)>,
+    superseded: Option<(Time, Str)>,
+    /// When a leader was told to skip the assignment, and in which generation.
+    skipped: Option<(Time, i32)>,
+    generation: i32,
+    assigned: BTreeSet<(Str, i32)>,
+}
+
+impl Group {
+    /// A member id begins with its instance id.
+    fn compare(&mut self, at: Time) {
+        let loaded = || self.loaded.iter().flat_map(|(_, ids)| ids);
+        let stale = self.given.iter().find(|(instance, given)| {
+            loaded()
+                .any(|id| id != *given && id.strip_prefix(instance.as_str()).is_some_and(|rest| rest.starts_with('-')))
+        });
+        self.superseded = stale.map(|(instance, _)| (at, instance.clone())).or(self.superseded.take());
+    }
+}
+
+impl Members {
+    pub(super) fn sent(&mut self, at: Time, conn: ConnId, message: &Message) {
+        match message {
+            Message::Request { body: RequestBody::JoinGroup(request), .. } => self.joins.extend(
+                request
+                    .group_instance_id
+                    .clone()
+                    .map(|instance| (conn.initiator, (conn, request.group_id.clone(), instance))),
+            ),
+            Message::Response { body: ResponseBody::JoinGroup(response), .. } if response.error_code == 0 => {
+                let Some((_, group, instance)) = self.joins.get(&conn.initiator) else { return };
+                let group = self.groups.entry(group.clone()).or_default();
+                group.given.insert(instance.clone(), response.member_id.clone());
+                // A coordinator that has been replaced may still hand out ids.
+                if group.loaded.as_ref().is_some_and(|(node, _)| *node != conn.acceptor) {
+                    group.compare(at);
+                }
+                if response.skip_assignment {
+                    group.skipped = Some((at, response.generation_id));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn arrived(&mut self, at: Time, conn: ConnId, message: &Message) {
+        if let Message::Request { body: RequestBody::JoinGroup(request), .. } = message
+            && request.member_id.is_empty()
+            && let Some((_, group, instance)) = self.joins.get(&conn.initiator).filter(|(newest, ..)| *newest != conn)
+        {
+            self.groups.entry(group.clone()).or_default().superseded = Some((at, instance.clone()));
+        }
+    }
+
+    pub(super) fn observe(&mut self, seen: &Seen<'_>) {
+        match seen.obs {
+            Obs::CoordinatorLoaded { static_members, .. } => {
+                for members in static_members.chunk_by(|a, b| a.0 == b.0) {
+                    let group = self.groups.entry(members[0].0.clone()).or_default();
+                    group.loaded = Some((seen.node, members.iter().map(|(_, id)| id.clone()).collect()));
+                    group.compare(seen.at);
+                }
+            }
+            Obs::GenerationStarted { group, generation, members, .. } => {
+                if let Some(group) = self.groups.get_mut(group) {
+                    (group.generation, group.assigned) =
+                        (*generation, members.iter().flat_map(|one| one.owned.clone()).collect());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn group(&self, subject: &Subject) -> Option<&Group> {
+        if let Some(Entity::Group(id)) = &subject.entity { self.groups.get(id) } else { None }
+    }
+
+    pub(super) fn superseded(&self, subject: &Subject, names: &Names) -> Option<String> {
+        let (at, instance) = self.group(subject)?.superseded.as_ref()?;
+        Some(format!(
+            "at {} s the coordinator takes another member id for {instance} than the member has",
+            names.seconds(*at)
+        ))
+    }
+
+    pub(super) fn skipped(&self, subject: &Subject, names: &Names) -> Option<String> {
+        let (group, (id, ..)) = (self.group(subject)?, subject.records?);
+        let (at, generation) = group.skipped.filter(|(_, generation)| *generation == group.generation)?;
+        (!group.assigned.contains(&(names.of_topic(id)?.into(), id.partition))).then(|| {
+            format!(
+                "the leader of generation {generation} returns at {} s, and is told not to assign",
+                names.seconds(at)
+            )
+        })
+    }
+}

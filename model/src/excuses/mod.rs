@@ -1,0 +1,98 @@
+//! Matches anomalies with the events that excuse them. Whatever no event covers stays a violation.
+
+mod late;
+mod losses;
+mod members;
+mod rules;
+
+use tribunal_contract::{ConnId, NodeId, Time};
+use tribunal_protocol::Message;
+
+pub use self::rules::{Excuse, Excused};
+use crate::{Check, Findings, Seen, Subject, Truth, Violation};
+
+/// The events of a run for the excuses that its scenario accepts.
+#[derive(Debug, Default)]
+pub struct Excuses {
+    accepted: Vec<Excuse>,
+    losses: losses::Losses,
+    late: late::Late,
+    members: members::Members,
+}
+
+impl Excuses {
+    /// `weak` are the producers that do not wait for `acks=all`.
+    pub fn new(accepted: Vec<Excuse>, weak: Vec<NodeId>) -> Excuses {
+        Excuses { accepted, losses: losses::Losses::new(weak), ..Excuses::default() }
+    }
+
+    /// A message is sent.
+    #[inline]
+    pub fn sent(&mut self, at: Time, conn: ConnId, message: &Message) {
+        if !self.accepted.is_empty() {
+            self.late.sent(at, conn, message);
+            self.members.sent(at, conn, message);
+        }
+    }
+
+    /// A request reaches a broker.
+    #[inline]
+    pub fn arrived(&mut self, at: Time, conn: ConnId, message: &Message) {
+        if !self.accepted.is_empty() {
+            self.late.served(at, conn);
+            self.members.arrived(at, conn, message);
+        }
+    }
+
+    /// Moves the cases of a violation that an excuse covers to `excused`. Returns whether any case remains.
+    pub fn sift(&self, violation: &mut Violation, truth: &Truth, excused: &mut Vec<Excused>) -> bool {
+        let rules = || self.accepted.iter().filter(|rule| rule.properties().contains(&violation.property));
+        let cover = |subject: Option<&Subject>| {
+            rules().find_map(|&rule| {
+                let (records, names) = (subject.and_then(|subject| subject.records), truth.names());
+                let event = match rule {
+                    Excuse::UnreplicatedWrite => self.losses.unreplicated(records?, names),
+                    Excuse::UncleanElection if subject.is_none() => {
+                        self.losses.diverged(violation.partition?, violation.at, names)
+                    }
+                    Excuse::UncleanElection => self.losses.unclean(records?, violation.property, names),
+                    Excuse::MissedTombstone => self.losses.compacted_away(records?, names),
+                    Excuse::LateRequest => self.late.covers(records?, names),
+                    Excuse::SupersededMemberId => self.members.superseded(subject?, names),
+                    Excuse::SkippedAssignment => self.members.skipped(subject?, names),
+                    _ => None,
+                };
+                Some(rule.applies(violation.property, event?))
+            })
+        };
+        if violation.subjects.is_empty() {
+            return cover(None).map(|one| excused.push(one)).is_none();
+        }
+        let left: Vec<Subject> = violation
+            .subjects
+            .iter()
+            .filter(|subject| cover(Some(subject)).map(|one| excused.push(one)).is_none())
+            .cloned()
+            .collect();
+        if let Some((_, first, _)) =
+            left.first().and_then(|first| first.records).filter(|_| left.len() < violation.subjects.len())
+        {
+            violation.detail += &format!("; {} not excused, from offset {first}", left.len());
+        }
+        violation.subjects = left;
+        !violation.subjects.is_empty()
+    }
+}
+
+impl Check for Excuses {
+    #[inline]
+    fn observe(&mut self, seen: &Seen<'_>, _: &mut Findings) {
+        if !self.accepted.is_empty() {
+            self.losses.observe(seen);
+            self.late.observe(seen);
+            self.members.observe(seen);
+        }
+    }
+}
+
+type Records = (tribunal_common::TopicIdPartition, i64, i64);

@@ -1,0 +1,129 @@
+//! What became of each acknowledged record for each reader, and reader-skipped.
+
+use std::collections::BTreeMap;
+
+use tribunal_contract::Time;
+
+use super::analysis::{Ack, Analysis};
+use super::{OpKind, PartitionRef, Promises};
+use crate::{Property, Violation};
+
+/// The acknowledged records of the partitions that a group or a consumer has read.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Account {
+    /// The group or the consumer.
+    pub reader: String,
+    /// The records that it polled once.
+    pub once: u64,
+    /// Those that it polled again, by cause.
+    pub repeated: BTreeMap<&'static str, u64>,
+    /// Those that it never polled, by cause.
+    pub missed: BTreeMap<&'static str, u64>,
+}
+
+const DELETED: &str = "they were deleted before it read them; raise retention.ms or retention.bytes";
+const BEGAN_LATER: &str = "it began after them; set auto.offset.reset=earliest";
+const RESET: &str = "its offset was out of range and it went past them; set auto.offset.reset=earliest";
+
+#[derive(Default)]
+struct Reading {
+    polls: Vec<i64>,
+    /// Each new position, its time, and whether a reset led there.
+    jumps: Vec<(i64, Time, bool)>,
+    is_alone: bool,
+    is_committed: bool,
+}
+
+pub(super) fn of(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) -> Vec<Account> {
+    let names: BTreeMap<_, _> = promises
+        .readers
+        .iter()
+        .map(|(node, group)| {
+            (*node, group.as_ref().map_or_else(|| analysis.names.of_node(*node), |group| format!("group {group}")))
+        })
+        .collect();
+    let mut readings: BTreeMap<PartitionRef, BTreeMap<&str, Reading>> = BTreeMap::new();
+    for op in analysis.history.ops().iter().take_while(|_| !names.is_empty()) {
+        let (
+            OpKind::Polled { partition, offset, .. }
+            | OpKind::Assigned { partition, offset }
+            | OpKind::Reset { partition, offset, .. },
+            Some(name),
+        ) = (op.kind, names.get(&op.node))
+        else {
+            continue;
+        };
+        let reading = readings.entry(partition).or_default().entry(name).or_insert_with(|| Reading {
+            is_alone: promises.readers[&op.node].is_none(),
+            is_committed: promises.read_committed.contains(&op.node),
+            ..Reading::default()
+        });
+        match op.kind {
+            OpKind::Polled { .. } => reading.polls.push(offset),
+            kind => reading.jumps.push((offset, op.at, matches!(kind, OpKind::Reset { .. }))),
+        }
+    }
+    readings.values_mut().flat_map(BTreeMap::values_mut).for_each(|reading| reading.polls.sort_unstable());
+    let (mut accounts, mut skipped) = (BTreeMap::<&str, Account>::new(), BTreeMap::new());
+    for ack in analysis.acks.iter().take_while(|_| !names.is_empty()) {
+        for (name, reading) in readings.get(&ack.partition).into_iter().flatten() {
+            let account =
+                accounts.entry(name).or_insert_with(|| Account { reader: (*name).to_owned(), ..Account::default() });
+            let times = reading.polls.partition_point(|offset| *offset <= ack.offset)
+                - reading.polls.partition_point(|offset| *offset < ack.offset);
+            match times {
+                _ if times == 0 || !analysis.is_read(ack) => {
+                    let cause = reading.missed(analysis, ack, promises);
+                    *account.missed.entry(cause).or_default() += 1;
+                    if reading.is_alone && [DELETED, BEGAN_LATER, RESET].contains(&cause) {
+                        skipped.entry((*name, cause)).or_insert((0, ack)).0 += 1;
+                    }
+                }
+                1 => account.once += 1,
+                _ => {
+                    let is_reset = reading.jumps.iter().rfind(|jump| jump.0 <= ack.offset).is_some_and(|jump| jump.2);
+                    *account
+                        .repeated
+                        .entry(if is_reset { "its position was reset" } else { "it resumed from an earlier offset" })
+                        .or_default() += 1;
+                }
+            }
+        }
+    }
+    violations.extend(skipped.into_iter().map(|((name, cause), (count, first))| {
+        analysis.violation(
+            Property::ReaderSkipped,
+            first.partition,
+            first.at,
+            format!("{name} never polled {}: {cause}", crate::groups::records(count)),
+        )
+    }));
+    accounts.into_values().collect()
+}
+
+impl Reading {
+    fn missed(&self, analysis: &Analysis, ack: &Ack, promises: &Promises) -> &'static str {
+        let (partition, offset) = (ack.partition, ack.offset);
+        let next = self.polls.get(self.polls.partition_point(|polled| *polled < offset)).copied();
+        let jump = self.jumps.iter().find(|jump| offset < jump.0 && next.is_none_or(|next| jump.0 <= next));
+        match jump {
+            _ if self.is_committed && analysis.may_be_left_out(partition, offset, ack.value) => {
+                "their transactions did not commit"
+            }
+            _ if !analysis.is_read(ack) && !analysis.is_deleted(partition, offset) && promises.covers(ack.at) => {
+                "the cluster lost them"
+            }
+            Some(jump) if analysis.log_start_by(partition, jump.1) > Some(offset) => DELETED,
+            Some(jump) => {
+                if jump.2 {
+                    RESET
+                } else {
+                    BEGAN_LATER
+                }
+            }
+            None if next.is_none() => "the run ended first",
+            None if analysis.is_deleted(partition, offset) => "compaction removed them",
+            None => "it polled past them",
+        }
+    }
+}

@@ -1,0 +1,151 @@
+//! The API fuzzer, settings by Kafka's names, failing requests and crashing producers in drawn scenarios.
+
+use tribunal_contract::Span;
+use tribunal_language::settings::Settings;
+use tribunal_language::{
+    Action, After, ClientKind, Crash, Fault, RequestFault, Scenario, ScenarioFault, Target, Trigger, Workload,
+};
+use tribunal_protocol::{ApiKey, ErrorCode};
+
+use super::dice::Dice;
+
+/// The percentages of scenarios with each.
+const FUZZED: u64 = 25;
+const FAILING_REQUESTS: u64 = 20;
+const CRASHING_PRODUCER: u64 = 8;
+
+type Choices = &'static [(&'static str, &'static [&'static str])];
+
+const OF_BROKERS: Choices = &[
+    ("controller.quorum.retry.backoff.ms", &["5", "100"]),
+    ("log.cleaner.dedupe.buffer.size", &["2048", "65536"]),
+    ("log.flush.start.offset.checkpoint.interval.ms", &["300", "5000"]),
+    ("log.index.interval.bytes", &["0", "256", "65536"]),
+    ("log.segment.delete.delay.ms", &["1", "500"]),
+    ("offset.metadata.max.bytes", &["1024", "8192"]),
+    ("offsets.commit.timeout.ms", &["300", "1500"]),
+    ("producer.id.expiration.check.interval.ms", &["300", "2000"]),
+    ("producer.id.expiration.ms", &["3600000"]),
+    ("replica.fetch.backoff.ms", &["20", "300"]),
+    ("replica.fetch.max.bytes", &["16384", "131072"]),
+    ("replica.high.watermark.checkpoint.interval.ms", &["200", "20000"]),
+    ("transaction.abort.timed.out.transaction.cleanup.interval.ms", &["200", "2000"]),
+    ("transaction.max.timeout.ms", &["60000"]),
+    ("transaction.state.log.num.partitions", &["1", "4"]),
+    ("transaction.state.log.segment.bytes", &["2097152"]),
+];
+
+/// Limits that would stop a workload's groups or transactions, so that only the fuzzer meets them.
+const OF_GROUPS: Choices = &[
+    ("group.consumer.assignors", &["range", "range,uniform"]),
+    ("group.consumer.max.size", &["2", "4"]),
+    ("group.consumer.migration.policy", &["upgrade", "downgrade", "disabled"]),
+    ("group.max.session.timeout.ms", &["700"]),
+    ("group.max.size", &["2", "4"]),
+    ("group.min.session.timeout.ms", &["700"]),
+];
+
+const OF_CLIENTS: Choices = &[
+    ("reconnect.backoff.max.ms", &["100", "500"]),
+    ("reconnect.backoff.ms", &["10", "100"]),
+    ("retry.backoff.max.ms", &["300"]),
+];
+const OF_PRODUCERS: Choices = &[("buffer.memory", &["65536"]), ("max.block.ms", &["200", "2000"])];
+const OF_READERS: Choices = &[("fetch.max.bytes", &["8192", "65536"])];
+
+/// Errors that a broker may send at any time, and after which a client tries again.
+const OF_LEADERS: &[ErrorCode] =
+    &[ErrorCode::NotLeaderOrFollower, ErrorCode::KafkaStorageError, ErrorCode::UnknownTopicOrPartition];
+const OF_COORDINATORS: &[ErrorCode] =
+    &[ErrorCode::NotCoordinator, ErrorCode::CoordinatorNotAvailable, ErrorCode::CoordinatorLoadInProgress];
+
+fn draw(settings: &mut Settings, choices: Choices, dice: &mut Dice) {
+    for (name, values) in choices {
+        if dice.percent(20) {
+            settings.set(name, dice.pick(values));
+        }
+    }
+}
+
+pub(super) fn add(seed: u64, scenario: &mut Scenario) {
+    let (dice, mut settings) = (&mut Dice::new(seed, "incidents"), Settings::default());
+    let has_group = scenario.workloads.iter().any(|one| matches!(one, Workload::Group(_) | Workload::Registry(_)));
+    let has_transactions = scenario.workloads.iter().any(|one| match one {
+        Workload::Producer(producer) => producer.transactional_id.is_some(),
+        Workload::Group(group) => group.to.is_some(),
+        _ => false,
+    });
+    draw(&mut settings, OF_BROKERS, dice);
+    if dice.percent(FUZZED) {
+        scenario.set_annexed("cluster", "fuzz_clients", Some(dice.pick(&[3, 4, 6]).to_string()));
+        scenario.cluster.cleaner_backoff = scenario.cluster.cleaner_backoff.min(Span::from_millis(300));
+        if !has_group {
+            draw(&mut settings, OF_GROUPS, dice);
+            (scenario.cluster.offsets_retention, scenario.cluster.rebalance_delay) =
+                (Span::from_millis(dice.pick(&[400, 1_500, 600_000])), Span::from_millis(dice.pick(&[0, 100])));
+            scenario.cluster.offsets_segment_bytes = dice.pick(&[8_192, 1 << 20]);
+        }
+        if !has_transactions {
+            scenario.cluster.transaction_version = dice.pick(&[2, 2, 2, 0]);
+            settings.set("transactional.id.expiration.ms", dice.pick(&[200, 1_000, 600_000]));
+            settings.set("transaction.remove.expired.transaction.cleanup.interval.ms", 200);
+        }
+    }
+    scenario.set_annexed("cluster", "settings", settings.to_toml());
+    for index in 0..scenario.workloads.len() {
+        let (mut settings, own) = (
+            Settings::default(),
+            match &scenario.workloads[index] {
+                Workload::Producer(producer) if producer.outbox.is_none() => OF_PRODUCERS,
+                Workload::Consumer(_) | Workload::Group(_) => OF_READERS,
+                _ => continue,
+            },
+        );
+        [OF_CLIENTS, own].into_iter().for_each(|choices| draw(&mut settings, choices, dice));
+        scenario.set_annexed(&format!("workload[{index}]"), "settings", settings.to_toml());
+    }
+    let mut actions = Vec::new();
+    if dice.percent(FAILING_REQUESTS) {
+        actions.extend((0..=dice.below(4)).map(|_| failing_request(has_group, has_transactions, dice)));
+    }
+    if dice.percent(CRASHING_PRODUCER)
+        && scenario.workloads.iter().any(|one| matches!(one, Workload::Producer(producer) if producer.outbox.is_none()))
+    {
+        actions.push(Action::Crash {
+            what: Crash { broker: Target::Client(ClientKind::Producer, 0), ..Crash::default() },
+            restart: After::Span(Span::from_millis(dice.pick(&[10, 700]))),
+        });
+    }
+    for action in actions {
+        scenario.faults.push(ScenarioFault::Once(Fault {
+            trigger: Trigger::At(Span::from_millis(dice.pick(&[0, 500, 1_200, 2_400]))),
+            after: Span::ZERO,
+            action,
+            line: 0,
+        }));
+    }
+}
+
+fn failing_request(has_group: bool, has_transactions: bool, dice: &mut Dice) -> Action {
+    use ApiKey::*;
+    let mut apis = vec![Produce, Fetch, ListOffsets, Metadata, InitProducerId];
+    apis.extend(
+        [JoinGroup, SyncGroup, Heartbeat, ConsumerGroupHeartbeat, OffsetCommit, OffsetFetch, FindCoordinator]
+            .iter()
+            .filter(|_| has_group),
+    );
+    apis.extend([EndTxn, EndTxn, AddOffsetsToTxn, TxnOffsetCommit].iter().filter(|_| has_transactions));
+    let api = dice.pick(&apis);
+    let request =
+        RequestFault { api, nth: 1 + dice.below(3) as u32, times: dice.pick(&[1, 1, 3]), ..RequestFault::default() };
+    Action::Request(match (dice.below(4), api) {
+        (0, _) | (_, FindCoordinator) => RequestFault { close: true, applied: dice.percent(60), ..request },
+        (1, _) | (_, Metadata) => RequestFault {
+            delay: Some(Span::from_millis(dice.pick(&[100, 2_500]))),
+            applied: dice.percent(50),
+            ..request
+        },
+        (_, Produce | Fetch | ListOffsets) => RequestFault { error: Some(dice.pick(OF_LEADERS)), ..request },
+        _ => RequestFault { error: Some(dice.pick(OF_COORDINATORS)), ..request },
+    })
+}

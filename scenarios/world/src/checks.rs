@@ -1,0 +1,9 @@
+//! Connects a run to the checks of `tribunal-model` and `tribunal-oracles`, and examines the brokers at its end.
+
+pub(crate) mod app_clients;
+pub(crate) mod bounds;
+pub(crate) mod court;
+pub(crate) mod coverage;
+pub(crate) mod examination;
+pub(crate) mod images;
+pub(crate) mod service;

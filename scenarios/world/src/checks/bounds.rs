@@ -1,0 +1,86 @@
+//! Bounds on a run as a whole: replicas that must be in sync again, and the most occurrences of an event or a request.
+
+use tribunal_common::{ObsKind, TopicIdPartition};
+use tribunal_contract::{NodeId, Time};
+use tribunal_language::{AtMost, Eventually, Expect};
+use tribunal_model::{Names, Property, Violation};
+use tribunal_protocol::ApiKey;
+
+use crate::checks::court::Court;
+
+/// Whether every replica of a partition is in its ISR, except for those on brokers that stay down by the plan.
+pub(crate) fn is_in_sync(court: &Court, id: TopicIdPartition, buried: &[NodeId]) -> bool {
+    court.partitions.get(&id).is_some_and(|state| {
+        let mut replicas = state.replicas.iter().filter(|id| !buried.contains(&NodeId(**id as u32)));
+        replicas.all(|replica| state.isr.contains(replica))
+    })
+}
+
+/// The violation for a partition whose replicas were not all in sync in time.
+pub(crate) fn not_in_sync(
+    court: &Court,
+    id: TopicIdPartition,
+    at: Time,
+    expected: &Eventually,
+    names: &Names,
+) -> Violation {
+    let state = court.partitions.get(&id);
+    let out: Vec<i32> = state.map_or_else(Vec::new, |state| {
+        state.replicas.iter().filter(|replica| !state.isr.contains(replica)).copied().collect()
+    });
+    let within = expected.in_sync_within.unwrap_or_default();
+    let (called, who) = (names.of_partition(id), names.of_brokers(&out));
+    let detail = format!("{called}: not in sync {within:?} after the cluster was healed: {who}");
+    Violation {
+        property: Property::NoProgress,
+        partition: Some(id),
+        at,
+        node: None,
+        detail,
+        cause: Vec::new(),
+        subjects: Vec::new(),
+    }
+}
+
+/// The bounds of `at_most`, each with its count so far.
+#[derive(Default)]
+pub(crate) struct Counts {
+    zero: Time,
+    bounds: Vec<(AtMost, u64)>,
+}
+
+impl Counts {
+    /// Begins to count at the workload's zero.
+    pub(crate) fn new(expect: &Expect, zero: Time) -> Counts {
+        Counts { zero, bounds: expect.at_most.iter().map(|bound| (bound.clone(), 0)).collect() }
+    }
+
+    /// Counts an occurrence for the bounds that `concerns` accepts.
+    #[inline]
+    pub(crate) fn note(&mut self, at: Time, concerns: impl Fn(&AtMost) -> bool) {
+        for (bound, count) in &mut self.bounds {
+            let at = at.since(self.zero);
+            let is_within = bound.from.is_none_or(|from| from <= at) && bound.until.is_none_or(|until| at < until);
+            *count += u64::from(is_within && concerns(bound));
+        }
+    }
+
+    /// The violations for what happened more often than the scenario allows.
+    pub(crate) fn exceeded(&self, at: Time) -> impl Iterator<Item = Violation> {
+        self.bounds.iter().filter(|(bound, count)| *count > bound.count).map(move |(bound, count)| {
+            let what = bound.event.map(ObsKind::name).or(bound.request.map(ApiKey::name)).unwrap_or_default();
+            let edges = [("from", bound.from), ("until", bound.until)].into_iter();
+            let when: String = edges.filter_map(|(word, time)| Some(format!(" {word} {:?}", time?))).collect();
+            let detail = format!("{what} ×{count}{when}, and at most ×{} is expected", bound.count);
+            Violation {
+                property: Property::AtMost,
+                partition: None,
+                at,
+                node: None,
+                detail,
+                cause: Vec::new(),
+                subjects: Vec::new(),
+            }
+        })
+    }
+}

@@ -1,0 +1,544 @@
+//! The judge of a run. It passes every observation to the invariants, the history and the triggers.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use tribunal_common::{ClientKind, ClientObs, Obs, PartitionState, TopicIdPartition};
+use tribunal_contract::{ConnId, Event, NodeId, Span, Time};
+use tribunal_core::partition_of;
+use tribunal_language::plan::Plan;
+use tribunal_language::{Action, Commit, Expect, Fault, From, Group, Topic, Workload};
+use tribunal_model::{
+    Checks, Excuses, GroupPromise, Groups, Invariants, ListenerPromise, Listeners, ModelConfig, Objectives, Property,
+    Reached, Refinement, Truth, Violation,
+};
+use tribunal_oracles::{Oracles, Schemas, View};
+use tribunal_protocol::{Message, Str, Uuid};
+use tribunal_sim::{Judge, Lifecycle, Machines, Step};
+
+use crate::app::Watch;
+use crate::checks::app_clients::AppClients;
+use crate::checks::bounds::Counts;
+use crate::checks::coverage::{Coverage, Known};
+use crate::faults::eligible::Eligible;
+use crate::faults::triggers::{Scene, Triggers};
+use crate::node::{Node, NodeInput, Packet, Report};
+use crate::real::Cluster;
+use crate::recording::records::Series;
+use crate::requests::{Armed, Gate};
+use crate::run::{EndsAt, How, counts};
+
+/// The judge of one run.
+pub(crate) struct Court {
+    pub(crate) checks: Checks<Oracles, Schemas>,
+    /// How far clocks may differ, until a fault moves one.
+    pub(crate) skew: Option<Span>,
+    /// The generation that each group has reported last.
+    generations: BTreeMap<Str, i32>,
+    /// The clients of applications.
+    pub(crate) clients: AppClients,
+    /// The applications that have ended by themselves.
+    pub(crate) returned: BTreeSet<NodeId>,
+    /// The client that reads everything at the end.
+    pub(crate) auditor: Option<NodeId>,
+    /// The coordinator of each partition of `__consumer_offsets`, with the leader epoch.
+    coordinators: BTreeMap<i32, (i32, NodeId)>,
+    /// The coordinator of each transactional id, as the last one to report about it.
+    transaction_coordinators: BTreeMap<Str, NodeId>,
+    /// The partitions whose last stable offset the present event may have moved.
+    unsettled: Vec<TopicIdPartition>,
+    /// Counts from the workload's zero, because the warm-up says nothing about the scenario.
+    pub(crate) reached: Reached,
+    pub(crate) warm_up: Reached,
+    pub(crate) counts: Counts,
+    pub(crate) triggers: Triggers,
+    /// The newest committed state of each partition that any broker has applied.
+    pub(crate) partitions: BTreeMap<TopicIdPartition, PartitionState>,
+    /// The replicas out of the ISR that can still be elected.
+    pub(crate) eligible: Eligible,
+    /// The topics that were deleted.
+    pub(crate) gone: BTreeSet<Uuid>,
+    pub(crate) violations: Vec<Violation>,
+    /// For each violation, the number of the observation that showed it, from 0. `u64::MAX` if none did.
+    pub(crate) seen_at: Vec<u64>,
+    /// The number of observations so far.
+    pub(crate) observed: u64,
+    pub(crate) operations: u64,
+    pub(crate) series: Option<Series>,
+    /// Every observation, if the run is recorded.
+    pub(crate) record: Option<Vec<(Time, NodeId, Obs)>>,
+    pub(crate) coverage: Option<Coverage>,
+    /// The properties of the user's test, by name.
+    pub(crate) watches: Vec<(String, Box<dyn Watch>)>,
+    ends_at: EndsAt,
+    /// The violations that the scenario expects or allows.
+    expect: Expect,
+    ended: bool,
+    /// Whether the workload's clock runs.
+    pub(crate) open: bool,
+    /// The brokers, if they are child processes. There is no ground truth then.
+    pub(crate) real: Option<Rc<dyn Cluster>>,
+    pub(crate) requests: Rc<RefCell<Armed>>,
+    /// `None` unless the kernel has request faults to apply.
+    pub(crate) gate: Option<Box<Gate>>,
+}
+
+/// A violation of a property of the user's test.
+pub(crate) fn own(detail: String, at: Time, node: Option<NodeId>) -> Violation {
+    Violation {
+        property: Property::OwnProperty,
+        partition: None,
+        at,
+        node,
+        detail,
+        cause: Vec::new(),
+        subjects: Vec::new(),
+    }
+}
+
+/// The stop reason of a run that has shown what was asked of it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Ended;
+
+/// Calls `read` with what the specifications may see of a broker.
+#[inline]
+pub(crate) fn with_view(step: Step<'_, Node>, truth: &Truth, skew: Option<Span>, read: impl FnOnce(&View<'_>)) {
+    let Step { at, clock, node, machine: Node::Broker(broker), disk, is_harmed } = step else { return };
+    let files = &|folder: &str, suffix: &str, most: u64| {
+        let paths = || disk.paths_in(folder).filter(|path| path.ends_with(suffix));
+        let size: u64 = paths().filter_map(|path| Some(disk.lengths(path)?.0)).sum();
+        (size <= most).then(|| paths().filter_map(|path| disk.contents(path)).collect())
+    };
+    read(&View { at, now_ms: clock.as_millis(), node, broker, files, is_harmed, skew, truth });
+}
+
+impl Court {
+    #[inline]
+    fn consult(&mut self, step: Step<'_, Node>, ask: impl FnOnce(&mut Oracles, &View<'_>)) {
+        let Some(oracles) = &mut self.checks.oracles else { return };
+        with_view(step, self.checks.invariants.truth(), self.skew, |view| ask(oracles, view));
+        while let Some(violation) = self.checks.oracles.as_mut().and_then(Oracles::take) {
+            self.found(violation);
+        }
+    }
+
+    pub(crate) fn new(config: ModelConfig, weak: Vec<NodeId>, plan: &Plan, how: &How<'_>) -> Court {
+        let record = how.folder.is_some() || how.explain;
+        let annex = plan.annex();
+        let checks = Checks {
+            service: Some(crate::checks::service::judge(plan)),
+            refinement: how.refinement.then(Refinement::new),
+            groups: Groups::new(promises(plan)).with_retention(least_retention(plan)),
+            listeners: Listeners::new(listeners(plan)),
+            objectives: Some(annex.objectives).filter(|all| !all.is_empty()).map(Objectives::new),
+            oracles: Some(Oracles::new(plan.cluster.brokers)),
+            schemas: plan
+                .workloads
+                .iter()
+                .any(|workload| matches!(workload, Workload::Registry(_)))
+                .then(|| Schemas::new(crate::apps::schemas::incompatible())),
+            excuses: Excuses::new(annex.excuses, weak),
+            ..Checks::new(Invariants::new(config))
+        };
+        Court {
+            checks,
+            skew: Some(plan.cluster.clock_skew.times(2)),
+            generations: BTreeMap::new(),
+            clients: AppClients::default(),
+            returned: BTreeSet::new(),
+
+            auditor: None,
+            coordinators: BTreeMap::new(),
+            transaction_coordinators: BTreeMap::new(),
+
+            unsettled: Vec::new(),
+
+            reached: Reached::new(),
+            warm_up: Reached::new(),
+            counts: Counts::default(),
+
+            triggers: Triggers::new(plan),
+            partitions: BTreeMap::new(),
+            eligible: Eligible::default(),
+            gone: BTreeSet::new(),
+            violations: Vec::new(),
+            seen_at: Vec::new(),
+            observed: 0,
+            operations: 0,
+            series: how.folder.map(|_| Series::default()),
+            record: record.then(Vec::new),
+            coverage: how.coverage.then(Coverage::default),
+            ends_at: how.ends_at,
+            expect: plan.expect.clone(),
+            watches: Vec::new(),
+            ended: false,
+            open: false,
+            real: None,
+            requests: Rc::default(),
+            gate: plan.faults.iter().any(|fault| matches!(fault.action, Action::Request(_))).then(Box::default),
+        }
+    }
+
+    /// The broker that coordinates a group or a transactional id, as the newest coordinator of its partition says.
+    pub(crate) fn coordinator(&self, group: &str, partitions: u32) -> Option<NodeId> {
+        if let Some(node) = self.transaction_coordinators.get(group) {
+            return Some(*node);
+        }
+        let partition = partition_of(&Str::from(group), partitions as i32);
+        if let Some(facts) = self.real.as_ref().map(|real| real.facts().borrow()) {
+            let topic = if facts.transactional.contains(group) { "__transaction_state" } else { "__consumer_offsets" };
+            let state = self.partitions.get(&TopicIdPartition { topic: *facts.topics.get(topic)?, partition })?;
+            return state.leader.try_into().ok().map(NodeId);
+        }
+        self.coordinators.get(&partition).map(|(_, node)| *node)
+    }
+
+    /// Whether a violation of this property ends the run. `topic` is the topic of its partition, if it has one.
+    fn is_ended_by(&self, property: Property, topic: Option<&str>) -> bool {
+        let asked = match self.ends_at {
+            EndsAt::None => false,
+            EndsAt::First => true,
+            EndsAt::Property(only) => only == property,
+        };
+        asked && counts(&self.expect, property, topic)
+    }
+
+    /// Records a violation that was found between two events, so that no observation shows it.
+    pub(crate) fn found(&mut self, violation: Violation) {
+        let observed = std::mem::replace(&mut self.observed, u64::MAX);
+        self.broken(violation);
+        self.observed = observed;
+    }
+
+    /// Records a violation that the present observation shows.
+    fn broken(&mut self, mut violation: Violation) {
+        if !self.checks.excuses.sift(&mut violation, self.checks.invariants.truth(), &mut self.checks.found.excused) {
+            return;
+        }
+        let names = self.checks.invariants.truth().names();
+        let topic = violation.partition.and_then(|partition| names.of_topic(partition));
+        self.ended |= self.is_ended_by(violation.property, topic);
+        self.violations.push(violation);
+        self.seen_at.push(self.observed);
+    }
+
+    /// Judges the last stable offset of a partition, if this broker leads it.
+    fn judge_stable(
+        &self,
+        at: Time,
+        node: NodeId,
+        id: TopicIdPartition,
+        machines: Machines<'_, Node>,
+    ) -> Option<Violation> {
+        let Node::Broker(broker) = machines.get(node)? else { return None };
+        let replicas = broker.replicas().filter(|replicas| !replicas.is_offline())?;
+        let replica = replicas.get(id).filter(|replica| replica.leading().is_some())?;
+        let committed = replica.log.start_offset()..replica.high_watermark;
+        self.checks.transactions.judge_stable(
+            (at, node),
+            id,
+            committed,
+            replica.last_stable_offset(),
+            self.checks.invariants.truth(),
+        )
+    }
+
+    #[inline]
+    fn count(&mut self, at: Time, obs: &Obs) {
+        let (kind, _) = self.reached.note(obs);
+        self.counts.note(at, |bound| bound.event == Some(kind));
+    }
+
+    /// Notes that the ISR shrank without a request of the leader, because a broker was fenced.
+    fn note_shrink(&mut self, at: Time, obs: &Obs, before: Option<&PartitionState>) {
+        if let (Obs::PartitionCommitted { state, .. }, Some(before)) = (obs, before)
+            && before.isr.iter().any(|id| !state.isr.contains(id))
+        {
+            let size = state.isr.len() as u32;
+            self.count(at, &Obs::IsrProposed { partition: state.partition, size, shrink: true });
+        }
+    }
+
+    /// The node id by which a client of an application is judged. Its first observation says what it promises.
+    fn speaker(&mut self, app: NodeId, client: u32, obs: &Obs) -> NodeId {
+        let node = self.clients.node(app, client);
+        if let Obs::Client(ClientObs::Opened(kind)) = obs {
+            let name = self.clients.opened(node, client, kind, self.checks.invariants.truth().names());
+            self.checks.invariants.name_node(node, &name);
+            match kind {
+                ClientKind::Member { group, committed, .. } => {
+                    self.checks.groups.add(group);
+                    if *committed {
+                        self.checks.transactions.add_reader(node);
+                    }
+                }
+                ClientKind::Reader { committed: true, .. } => self.checks.transactions.add_reader(node),
+                _ => {}
+            }
+        }
+        node
+    }
+
+    /// Passes an observation to the properties of the test. A property that does not hold sees no further observations.
+    fn watch(&mut self, at: Time, node: NodeId, obs: &Obs) {
+        let mut broken = Vec::new();
+        self.watches.retain_mut(|(name, watch)| match watch.observe(at, node, obs) {
+            Ok(()) => true,
+            Err(why) => {
+                broken.push(format!("{name}: {why}"));
+                false
+            }
+        });
+        for detail in broken {
+            self.ended |= self.is_ended_by(Property::OwnProperty, None);
+            self.violations.push(own(detail, at, Some(node)));
+            self.seen_at.push(self.observed);
+        }
+    }
+
+    /// Tells the properties of the test that the run is over.
+    pub(crate) fn finish_watches(&mut self, at: Time) {
+        for (name, mut watch) in std::mem::take(&mut self.watches) {
+            if let Err(why) = watch.finish() {
+                self.violations.push(own(format!("{name}: {why}"), at, None));
+            }
+        }
+    }
+
+    /// Takes the committed state of a partition. Returns the state that it replaces, if it is newer.
+    fn committed(&mut self, state: &PartitionState) -> Option<PartitionState> {
+        // A broker that lags behind reports what was true before the deletion.
+        if self.gone.contains(&state.partition.topic) {
+            return None;
+        }
+        match self.partitions.get_mut(&state.partition) {
+            Some(known) if known.partition_epoch >= state.partition_epoch => None,
+            Some(known) => {
+                self.eligible.committed(known, state);
+                Some(std::mem::replace(known, state.clone()))
+            }
+            None => {
+                self.partitions.insert(state.partition, state.clone());
+                None
+            }
+        }
+    }
+}
+
+/// The promises of the applications of the plan's groups. Of a compacted topic, one replica may have records that another
+/// one has compacted away, and a group reads from whichever leads: there, `poll-skip` judges what its members miss.
+fn promises(plan: &Plan) -> Vec<GroupPromise> {
+    let is_kept = |name: &&String| !plan.topics.iter().any(|topic| topic.name == **name && topic.cleanup.compacts());
+    let promise = |workload: &Workload| match workload {
+        Workload::Group(group) => Some(GroupPromise {
+            group: Str::from(group.group.as_str()),
+            topics: group.topics.iter().filter(is_kept).map(|topic| Str::from(topic.as_str())).collect(),
+            at_least_once: matches!(group.commit, Commit::After | Commit::Auto) && group.from == From::Earliest,
+            at_most_once: group.commit == Commit::Before,
+        }),
+        _ => None,
+    };
+    plan.workloads.iter().filter_map(promise).collect()
+}
+
+/// The least time for which offsets are kept. One broker's clock stamps a commit, and another one's may let it expire.
+fn least_retention(plan: &Plan) -> Span {
+    // Stamps are whole milliseconds.
+    let mut off = (plan.cluster.clock_skew.times(2) + Span::from_millis(1)).as_nanos();
+    for fault in &plan.faults {
+        if let Action::Clock(clock) = &fault.action {
+            // A drift may last through the end of the run, which takes less than an hour.
+            let drifted =
+                (plan.duration + Span::from_secs(3_600)).as_millis() * u64::from(clock.drift_ppm.unsigned_abs());
+            off = off.saturating_add(clock.offset.0.unsigned_abs()).saturating_add(drifted);
+        }
+    }
+    Span::from_nanos(plan.cluster.offsets_retention.as_nanos().saturating_sub(off))
+}
+
+/// The promises of the plan's listeners. Where records may be lost or replaced, their offsets mean nothing at the end.
+pub(crate) fn listeners(plan: &Plan) -> Vec<ListenerPromise> {
+    let is_weak = |topic: &Topic| topic.unclean_election || topic.cleanup.compacts();
+    if !plan.cluster.fault_atlas || plan.topics.iter().any(is_weak) {
+        return Vec::new();
+    }
+    // A key may move to a partition that is added.
+    let adds = |fault: &Fault| matches!(&fault.action, Action::AlterTopic(alter) if alter.partitions.is_some());
+    let stays = !plan.faults.iter().any(adds);
+    let promise = |workload: &Workload| match workload {
+        Workload::Group(Group { group, listener: Some(listener), .. }) => Some(ListenerPromise {
+            group: Str::from(group.as_str()),
+            in_order: stays
+                && listener.error_handler.as_ref().is_some_and(|handler| handler.in_order && !handler.replay),
+            waits: listener.recovery().retries().waits(),
+            in_topics: listener.retry_topics.is_some(),
+        }),
+        _ => None,
+    };
+    plan.workloads.iter().filter_map(promise).collect()
+}
+
+impl Judge<Node> for Court {
+    type Violation = Ended;
+
+    fn observe(&mut self, at: Time, node: NodeId, report: &Report) {
+        let obs = &report.obs;
+        // The client or process that properties speak of.
+        let speaker = match report.client {
+            None => node,
+            Some(client) => self.speaker(node, client, obs),
+        };
+        self.checks.observe(at, (node, speaker), obs, self.auditor);
+        while !self.checks.found.violations.is_empty() {
+            let first = self.checks.found.violations.remove(0);
+            self.broken(first);
+        }
+        if let Obs::HighWatermark { partition, leader: true, .. }
+        | Obs::LeaderStarted { partition, .. }
+        | Obs::TransactionMarked { partition, .. } = obs
+            && self.checks.transactions.knows(*partition)
+        {
+            self.unsettled.push(*partition);
+        }
+        if let Obs::TransactionMoved { id, .. } = obs {
+            self.transaction_coordinators.insert(id.clone(), node);
+        }
+        if let Obs::CoordinatorLoaded { partition, epoch, .. } = obs {
+            let known = self.coordinators.entry(partition.partition).or_insert((*epoch, node));
+            if known.0 <= *epoch {
+                *known = (*epoch, node);
+            }
+        }
+        if !self.watches.is_empty() {
+            self.watch(at, node, obs);
+        }
+        self.observed += 1;
+        if let Some(record) = &mut self.record {
+            record.push((at, node, obs.clone()));
+        }
+        self.operations += u64::from(
+            self.checks.has_history && matches!(obs, Obs::Client(ClientObs::Send { .. } | ClientObs::Polled { .. })),
+        );
+        let before = match obs {
+            Obs::PartitionCommitted { state, .. } => self.committed(state),
+            Obs::BrokerRegistered { broker, epoch, .. } => {
+                self.eligible.registered(*broker, *epoch);
+                None
+            }
+            Obs::BrokerUnregistered { broker, offset } => {
+                self.eligible.unregistered(*broker, *offset, &self.partitions);
+                None
+            }
+            Obs::TopicRemoved { topic, .. } => {
+                if self.gone.insert(*topic) {
+                    self.partitions.retain(|id, _| id.topic != *topic);
+                }
+                None
+            }
+            _ => None,
+        };
+        // A generation is reported again when a static member gets another id. For `at_most` it has begun only once.
+        let is_again = match obs {
+            Obs::GenerationStarted { group, generation, .. } => {
+                self.generations.insert(group.clone(), *generation) == Some(*generation)
+            }
+            _ => false,
+        };
+        if self.open {
+            if !is_again {
+                self.count(at, obs);
+            }
+            self.note_shrink(at, obs, before.as_ref());
+            if let Some(coverage) = &mut self.coverage {
+                let known = Known {
+                    before: before.as_ref(),
+                    partitions: &self.partitions,
+                    truth: self.checks.invariants.truth(),
+                };
+                coverage.observe(at, node, obs, &known);
+            }
+            let scene = Scene { partitions: &self.partitions, before: before.as_ref() };
+            self.triggers.observe(node, obs, scene);
+        } else {
+            self.warm_up.note(obs);
+        }
+        if let Some(series) = &mut self.series {
+            series.observe(at, node, obs, &self.partitions);
+        }
+    }
+
+    #[inline]
+    fn delivered(&mut self, at: Time, Packet(message): &Packet) {
+        self.counts
+            .note(at, |bound| matches!(**message, Message::Request { .. }) && bound.request == Some(message.api_key()));
+    }
+
+    #[inline]
+    fn intercept(&mut self, conn: ConnId, packet: Packet) -> Option<Packet> {
+        match &mut self.gate {
+            Some(gate) => {
+                gate.intercept(&mut self.requests.borrow_mut(), self.checks.invariants.truth().names(), conn, packet)
+            }
+            None => Some(packet),
+        }
+    }
+
+    fn after_event(&mut self, at: Time, node: NodeId, machines: Machines<'_, Node>) -> Result<(), Ended> {
+        while let Some(id) = self.unsettled.pop() {
+            if let Some(violation) = self.judge_stable(at, node, id, machines) {
+                self.found(violation);
+            }
+        }
+        if self.ended { Err(Ended) } else { Ok(()) }
+    }
+
+    fn interrupts(&mut self) -> bool {
+        self.triggers.has_fired()
+    }
+
+    #[inline]
+    fn before_step(&mut self, step: Step<'_, Node>, event: &Event<Packet, NodeInput>) {
+        let (Node::Broker(_), Some(oracles)) = (step.machine, &mut self.checks.oracles) else { return };
+        match event {
+            Event::Msg { conn, msg: Packet(message), .. } => {
+                if let Message::Request { version, body } = &**message {
+                    self.checks.excuses.arrived(step.at, *conn, message);
+                    self.consult(step, |oracles, view| oracles.request(view, *conn, *version, body));
+                }
+            }
+            Event::Up { conn, inbound: true, .. } => oracles.connected(*conn),
+            Event::Down { conn, .. } if conn.acceptor == step.node => oracles.closed(*conn),
+            Event::Timer(_) => oracles.timer(step.node),
+            _ => {}
+        }
+    }
+
+    #[inline]
+    fn sent(&mut self, at: Time, conn: ConnId, packet: Option<&Packet>) {
+        let Some(oracles) = &mut self.checks.oracles else { return };
+        let Some(Packet(message)) = packet else { return oracles.closed(conn) };
+        oracles.sent(conn, message);
+        self.checks.excuses.sent(at, conn, message);
+    }
+
+    #[inline]
+    fn after_step(&mut self, step: Step<'_, Node>) -> bool {
+        self.consult(step, Oracles::stepped);
+        self.ended
+    }
+
+    fn lifecycle(&mut self, at: Time, node: NodeId, change: Lifecycle) {
+        match (change, &mut self.checks.service) {
+            (Lifecycle::Started(_), _) => return self.checks.on_start(at, node),
+            // An application halts when its function returns.
+            (Lifecycle::Halted(_), Some(_)) if self.auditor.is_some_and(|auditor| node > auditor) => {
+                _ = self.returned.insert(node)
+            }
+            (Lifecycle::Halted(reason), Some(service)) => service.on_halt(at, node, reason),
+            _ => {}
+        }
+        self.eligible.stopped(node, &self.partitions);
+        self.checks.on_stop(at, node, self.clients.ended(at, node), change == Lifecycle::PowerLost);
+    }
+}

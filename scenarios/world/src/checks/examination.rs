@@ -1,0 +1,153 @@
+//! The examination of the brokers after the final reads: their files are read, and they are asked what administrators ask.
+//!
+//! A wrong index or a forgotten producer harms a client only when its replica leads and the right request comes. Here every
+//! replica is looked at. No time passes and nothing enters the trace, so an answer is compared with the files of that moment.
+//!
+//! | property | what is compared | file |
+//! |---|---|---|
+//! | `files-agree` | indexes with the batches of their segments; sizes of batches; files and handles that should be gone | `files.rs` |
+//! | `offset-lookup` | ListOffsets by time with the records | `answers.rs` |
+//! | `answers-agree` | DescribeProducers and DescribeLogDirs with the batches | `answers.rs` |
+//! | `answers-agree` | DescribeConfigs with the plan, DescribeTopicPartitions and DescribeQuorum with ground truth | `descriptions.rs` |
+
+mod answers;
+mod descriptions;
+mod files;
+mod stored;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use tribunal_common::{TopicIdPartition, lanes};
+use tribunal_contract::{ConnId, Event, NodeId};
+use tribunal_core::Broker;
+use tribunal_language::Action;
+use tribunal_language::plan::Plan;
+use tribunal_model::{Names, Property, Violation};
+use tribunal_protocol::{Message, RequestBody, ResponseBody};
+
+use self::answers::Replica;
+use self::stored::{Folder, Stored};
+use crate::build::ADMIN;
+use crate::faults::SimKernel;
+use crate::node::{Node, Packet};
+
+/// About so many replicas of a broker are examined, so that the cost does not grow with the partitions.
+const SAMPLE: usize = 32;
+/// Producers that have written within this time are far from `producer.id.expiration.ms`, in milliseconds.
+const RECENT: i64 = 3_600_000;
+
+/// What is wrong, as the rest of a sentence whose subject is the broker.
+type Finding = Result<(), String>;
+/// Asks a broker in a version of the request's API. Returns the answer, if it comes at once.
+type Ask<'a> = &'a mut dyn FnMut(i16, RequestBody) -> Option<ResponseBody>;
+
+/// Examines the brokers that serve. Returns the first violation of each property.
+pub(crate) fn examine(kernel: &mut SimKernel, plan: &Plan, brokers: &[NodeId], names: &Names) -> Vec<Violation> {
+    let (at, mut found) = (kernel.now(), BTreeMap::new());
+    let controller = kernel.judge().checks.invariants.truth().quorum_leader().map(|(_, node)| node);
+    let clocks_hold = !plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)));
+    let altered = match kernel.machine(ADMIN) {
+        Some(Node::Admin(admin)) => admin.altered().cloned(),
+        _ => None,
+    };
+    for &node in brokers {
+        let Some(broker) = serving(kernel, node) else { continue };
+        let mut note = |property, partition: Option<TopicIdPartition>, finding: Finding| {
+            let Err(wrong) = finding else { return };
+            let place = partition.map_or_else(String::new, |id| format!("{}: ", names.of_partition(id)));
+            let detail = format!("{place}{} {wrong}", names.of_node(node));
+            found.entry(property).or_insert(Violation {
+                property,
+                partition,
+                at,
+                node: Some(node),
+                detail,
+                cause: Vec::new(),
+                subjects: Vec::new(),
+            });
+        };
+        let interval = broker.config().log.index_interval_bytes;
+        let is_controller = controller == Some(node) && broker.is_active_controller();
+        let states = broker
+            .image()
+            .filter(|_| is_controller)
+            .map(|image| descriptions::states(image, &kernel.judge().partitions));
+        let recent = clocks_hold.then(|| kernel.clock(node).as_millis() - RECENT);
+        // A harmed disk may hold anything.
+        let replicas = if kernel.is_harmed(node) { Vec::new() } else { sample(broker, plan.seed) };
+        // A sync round closes its files when it is complete, also those that were removed meanwhile.
+        let syncs = broker.replicas().is_some_and(|all| all.iter().any(|replica| replica.log.is_syncing()));
+        if !kernel.is_harmed(node) && !syncs {
+            note(Property::FilesAgree, None, files::leftovers(kernel.disk(node), &replicas));
+        }
+        let conn = ConnId { initiator: ADMIN, acceptor: node, lane: lanes::CLIENT, attempt: u32::MAX };
+        kernel.ask(conn, Event::Up { conn, peer: ADMIN, inbound: true });
+        for replica in replicas {
+            let folder = Folder::read(kernel.disk(node), &replica.dir);
+            let id = Some(replica.id);
+            match Stored::of(&folder) {
+                Err(wrong) => note(Property::FilesAgree, id, Err(wrong)),
+                Ok(None) => {}
+                Ok(Some(stored)) => {
+                    let ask = &mut |version, body| ask(kernel, conn, version, body);
+                    note(Property::FilesAgree, id, files::indexes(&folder, &stored, interval));
+                    note(Property::FilesAgree, id, files::sizes(&stored, max_message_bytes(plan, &replica.topic)));
+                    note(Property::OffsetLookup, id, answers::lookups(&replica, &stored, ask));
+                    // The fuzzer may expire a producer by an old batch, which compaction then removes.
+                    let recent = recent.filter(|_| !replica.topic.starts_with(tribunal_model::FUZZED));
+                    note(Property::AnswersAgree, id, answers::producers(&replica, &stored, recent, ask));
+                    note(Property::AnswersAgree, id, answers::size(&replica, &stored, ask));
+                }
+            }
+        }
+        if let Some(states) = states {
+            let ask = &mut |version, body| ask(kernel, conn, version, body);
+            note(Property::AnswersAgree, None, descriptions::partitions(&states, ask));
+            note(Property::AnswersAgree, None, descriptions::settings(plan, altered.as_ref(), node, ask));
+            note(Property::AnswersAgree, None, descriptions::quorum(plan, node, ask));
+        }
+    }
+    found.into_values().collect()
+}
+
+/// The highest `max.message.bytes` that the plan gives a topic, if it has one from the start.
+fn max_message_bytes(plan: &Plan, name: &str) -> Option<u64> {
+    let first = plan.topics.iter().find(|topic| topic.name == name)?.max_message_bytes?;
+    let later = plan.faults.iter().filter_map(|fault| match &fault.action {
+        Action::AlterTopic(alter) if alter.topic == name => alter.max_message_bytes,
+        _ => None,
+    });
+    later.chain([first]).max()
+}
+
+fn serving(kernel: &SimKernel, node: NodeId) -> Option<&Broker> {
+    let Node::Broker(broker) = kernel.machine(node)? else { return None };
+    let replicas = broker.replicas()?;
+    (kernel.calm_since(&[node]).is_some() && !replicas.is_offline() && !replicas.is_closing()).then_some(broker)
+}
+
+/// The replicas of a broker that the seed chooses; all of them if they are few.
+fn sample(broker: &Broker, seed: u64) -> Vec<Replica> {
+    let all = || broker.replicas().into_iter().flat_map(|replicas| replicas.iter());
+    let step = all().count().div_ceil(SAMPLE).max(1);
+    let chosen = all().skip((seed % step as u64) as usize).step_by(step);
+    chosen
+        .map(|replica| Replica {
+            id: replica.id,
+            topic: replica.topic.clone(),
+            dir: replica.log.dir().to_owned(),
+            readable: replica.log.start_offset()..replica.high_watermark,
+            leads: replica.leading().is_some_and(|leading| replica.high_watermark >= leading.epoch_start),
+        })
+        .collect()
+}
+
+fn ask(kernel: &mut SimKernel, conn: ConnId, version: i16, body: RequestBody) -> Option<ResponseBody> {
+    let msg = Packet(Box::new(Message::Request { version, body }));
+    match *kernel.ask(conn, Event::Msg { conn, peer: ADMIN, msg })?.0 {
+        Message::Response { body, .. } => Some(body),
+        Message::Request { .. } => None,
+    }
+}

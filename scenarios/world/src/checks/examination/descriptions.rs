@@ -1,0 +1,167 @@
+//! What the controller's broker says about the cluster, compared with the plan and with ground truth.
+
+use std::collections::BTreeMap;
+
+use tribunal_common::{PartitionState, TopicIdPartition};
+use tribunal_contract::NodeId;
+use tribunal_core::MetadataImage;
+use tribunal_language::plan::Plan;
+use tribunal_language::{Action, Topic};
+use tribunal_protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
+use tribunal_protocol::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
+use tribunal_protocol::messages::describe_topic_partitions_request::{Cursor, DescribeTopicPartitionsRequest};
+use tribunal_protocol::{ResponseBody, Str};
+
+use super::{Ask, Finding, SAMPLE};
+use crate::apps::AdminInput;
+use crate::build;
+use crate::faults::topic_actions;
+
+/// The kinds of resources in DescribeConfigs.
+const TOPIC: i8 = 2;
+const BROKER: i8 = 4;
+/// The source of a setting that a topic has itself (KIP-226).
+const OF_THE_TOPIC: i8 = 1;
+
+/// The last value of each altered setting, by topic and name, if that is certain.
+type Altered<'a> = Option<&'a BTreeMap<(Str, Str), Str>>;
+
+/// The partitions that a broker knows, each with its committed state if the broker has that one.
+pub(super) type States = BTreeMap<TopicIdPartition, Option<PartitionState>>;
+
+pub(super) fn states(image: &MetadataImage, committed: &BTreeMap<TopicIdPartition, PartitionState>) -> States {
+    let state = |id, epoch| committed.get(&id).filter(|state| state.partition_epoch == epoch).cloned();
+    image.partitions().map(|(id, known)| (id, state(id, known.partition_epoch))).collect()
+}
+
+/// The pages of DescribeTopicPartitions have every partition once, as it was committed (KIP-966).
+pub(super) fn partitions(states: &States, ask: Ask<'_>) -> Finding {
+    let mut left: BTreeMap<_, _> = states.iter().collect();
+    let (mut cursor, response_partition_limit) = (None, states.len() as i32 / 3 + 1);
+    for _ in 0..=states.len() {
+        let request = DescribeTopicPartitionsRequest { topics: Vec::new(), response_partition_limit, cursor };
+        let Some(ResponseBody::DescribeTopicPartitions(page)) = ask(0, request.into()) else { break };
+        for (topic, said) in page.topics.iter().flat_map(|topic| topic.partitions.iter().map(move |said| (topic, said)))
+        {
+            let called = || format!("{}/{}", topic.name.as_deref().unwrap_or_default(), said.partition_index);
+            let id = TopicIdPartition { topic: topic.topic_id, partition: said.partition_index };
+            let state = left.remove(&id).ok_or_else(|| format!("describes {} once too often", called()))?;
+            let Some(state) = state else { continue };
+            let said = (said.leader_id, said.leader_epoch, &said.replica_nodes, &said.isr_nodes);
+            let right = (state.leader, state.leader_epoch, &state.replicas, &state.isr);
+            if said != right {
+                return Err(format!(
+                    "describes leader, epoch, replicas and ISR of {} as {said:?}, and not {right:?}",
+                    called()
+                ));
+            }
+        }
+        let Some(next) = page.next_cursor else { break };
+        cursor = Some(Cursor { topic_name: next.topic_name, partition_index: next.partition_index });
+    }
+    match left.len() {
+        0 => Ok(()),
+        count => Err(format!("leaves {count} of {} partitions out of DescribeTopicPartitions", states.len())),
+    }
+}
+
+/// A topic has the settings that it was created with or was given later, and each value is of its type (KIP-569). If it is certain
+/// what was `altered`, the topic has the last of those values, and no other setting of its own.
+pub(super) fn settings(plan: &Plan, altered: Altered<'_>, node: NodeId, ask: Ask<'_>) -> Finding {
+    let topics = plan.topics.iter().take(SAMPLE).map(|topic| (TOPIC, topic.name.clone(), given(plan, topic, altered)));
+    let id = BTreeMap::from([(Str::from_static("node.id"), vec![Str::from(node.0.to_string())])]);
+    for (resource_type, name, given) in topics.chain([(BROKER, node.0.to_string(), id)]) {
+        let resource =
+            DescribeConfigsResource { resource_type, resource_name: name.as_str().into(), configuration_keys: None };
+        let said = match ask(4, DescribeConfigsRequest { resources: vec![resource], ..Default::default() }.into()) {
+            Some(ResponseBody::DescribeConfigs(answer)) => {
+                answer.results.into_iter().flat_map(|one| one.configs).collect()
+            }
+            _ => Vec::new(),
+        };
+        let name = if resource_type == TOPIC { name } else { "itself".to_owned() };
+        let foreign = said.iter().find(|said| said.config_source == OF_THE_TOPIC && !given.contains_key(&said.name));
+        if let Some(foreign) = foreign.filter(|_| altered.is_some()) {
+            return Err(format!(
+                "describes {} as a setting of {name}, and nobody has set it since its creation",
+                foreign.name
+            ));
+        }
+        for (key, values) in given {
+            let value = said.iter().find(|said| said.name == key).and_then(|said| said.value.as_deref());
+            // A ratio has more than one spelling.
+            let is_same =
+                |a: &str, b: &str| a == b || a.contains('.') && a.parse::<f64>().is_ok_and(|a| b.parse() == Ok(a));
+            if !values.iter().any(|given| value.is_some_and(|value| is_same(given, value))) {
+                return Err(format!(
+                    "describes {key} of {name} as {}, and it was set to {}",
+                    value.unwrap_or("nothing"),
+                    values[0]
+                ));
+            }
+        }
+        for said in said {
+            if let Some(value) = said.value.filter(|value| !is_of_type(value, said.config_type)) {
+                return Err(format!(
+                    "describes {} of {name} as {value}, which is not of its type {}",
+                    said.name, said.config_type
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// For each setting that a topic was created with: that value, and those that faults may have given it.
+fn given(plan: &Plan, topic: &Topic, altered: Altered<'_>) -> BTreeMap<Str, Vec<Str>> {
+    // Kafka describes no internal setting.
+    let created =
+        build::creatable_topic(topic).configs.into_iter().filter(|config| !config.name.starts_with("internal."));
+    let mut given: BTreeMap<_, _> = created.map(|config| (config.name, Vec::from_iter(config.value))).collect();
+    if let Some(altered) = altered {
+        let own = altered.iter().filter(|((name, _), _)| name.as_str() == topic.name);
+        given.extend(own.map(|((_, key), value)| (key.clone(), vec![value.clone()])));
+        return given;
+    }
+    let commands = plan.faults.iter().enumerate().filter_map(|(index, fault)| match &fault.action {
+        Action::AlterTopic(alter) if alter.topic == topic.name => {
+            Some(topic_actions::alter_topic(alter, plan.annex().min_insync.remove(&index)))
+        }
+        _ => None,
+    });
+    for command in commands.flatten() {
+        let AdminInput::AlterTopic { configs, .. } = command else { continue };
+        for (key, value) in configs {
+            given.entry(key).and_modify(|values| values.push(value));
+        }
+    }
+    given
+}
+
+fn is_of_type(value: &str, config_type: i8) -> bool {
+    match config_type {
+        1 => value.parse::<bool>().is_ok(),
+        3..=5 => value.parse::<i64>().is_ok(),
+        6 => value.parse::<f64>().is_ok(),
+        _ => true,
+    }
+}
+
+/// The quorum's leader names itself and all voters (KIP-595).
+pub(super) fn quorum(plan: &Plan, node: NodeId, ask: Ask<'_>) -> Finding {
+    let topic =
+        TopicData { topic_name: Str::from_static("__cluster_metadata"), partitions: vec![PartitionData::default()] };
+    // A member holds its answers back while it writes its state.
+    let Some(ResponseBody::DescribeQuorum(answer)) = ask(2, DescribeQuorumRequest { topics: vec![topic] }.into())
+    else {
+        return Ok(());
+    };
+    let said = answer.topics.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
+    let voters: Vec<u32> = said.current_voters.iter().map(|voter| voter.replica_id as u32).collect();
+    match said.leader_id == node.0 as i32 && voters.iter().copied().eq(plan.cluster.controller_ids()) {
+        true => Ok(()),
+        false => {
+            Err(format!("leads the quorum, and describes it with leader {} and voters {voters:?}", said.leader_id))
+        }
+    }
+}

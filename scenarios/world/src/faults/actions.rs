@@ -1,0 +1,302 @@
+//! The effect of each fault on the kernel.
+
+use tribunal_contract::{NodeId, Time};
+use tribunal_language::plan::Plan;
+use tribunal_language::{Action, After, Crash, DiskLoss, Election, Power, Target};
+use tribunal_protocol::Str;
+use tribunal_sim::{Fault as KernelFault, stable_hash};
+
+use crate::apps::{AdminInput, MemberInput};
+use crate::build::{ADMIN, latency};
+use crate::faults::atlas::Damage;
+use crate::faults::topic_actions::alter_topic;
+use crate::faults::{Faults, SimKernel, Task, shut_down};
+use crate::node::NodeInput;
+
+/// A process that dies in the middle of a step dies within this many effects.
+const MID_STEP_EFFECTS: u32 = 200;
+
+impl Faults {
+    /// Performs the planned fault `index`. `subject` is the node at which its trigger came true, if it has one.
+    pub(crate) fn act(&mut self, plan: &Plan, kernel: &mut SimKernel, index: usize, subject: Option<NodeId>) {
+        self.renew_topics(kernel);
+        let now = kernel.now();
+        let chance = stable_hash(&(self.seed, index as u64, "target"));
+        if let Action::Request(request) = &plan.faults[index].action {
+            return self.arm(kernel, index, request, (subject, chance));
+        }
+        self.count += 1;
+        let targets = plan.faults[index].action.targets().into_iter();
+        let struck = targets.map(|target| self.resolve(kernel, target, subject, chance)).collect::<Vec<_>>();
+        self.cover(kernel, &plan.faults[index].action, &struck);
+        self.log.begin(now, index, struck);
+        let meant = |faults: &Faults, target: &Target| {
+            let mut nodes = faults.resolve(kernel, target, subject, chance);
+            nodes.retain(|node| !faults.absent.contains(node));
+            nodes
+        };
+        // For actions that the atlas never leaves out.
+        let scene = |faults: &mut Faults, target: &Target| {
+            let nodes = meant(faults, target);
+            faults.log.done_to(&nodes);
+            nodes
+        };
+        match &plan.faults[index].action {
+            Action::AlterTopic(alter) => {
+                for command in alter_topic(alter, plan.annex().min_insync.remove(&index)) {
+                    kernel.input(ADMIN, NodeInput::Admin(command));
+                }
+            }
+            Action::DeleteRecords(delete) => self.delete_records(kernel, delete),
+            Action::RecreateTopic(again) => {
+                if self.has_brokers_for(plan, &again.topic) {
+                    let topic = Str::from(again.topic.as_str());
+                    kernel.input(ADMIN, NodeInput::Admin(AdminInput::Recreate { topic }));
+                } else {
+                    self.log.leave_move_out();
+                }
+            }
+            Action::Clock(clock) => {
+                for node in scene(self, &clock.broker) {
+                    kernel.judge_mut().skew = None;
+                    kernel.judge_mut().checks.outboxes.on_clock_fault(node);
+                    let nanos = self.clocks.entry(node).or_insert(0);
+                    *nanos += clock.offset.0;
+                    let nanos = *nanos;
+                    if clock.offset.0 != 0 {
+                        kernel.apply(KernelFault::ClockOffset { node, nanos });
+                    }
+                    if clock.drift_ppm != 0 {
+                        kernel.apply(KernelFault::ClockDrift { node, ppm: clock.drift_ppm });
+                    }
+                }
+            }
+            Action::Corrupt(corrupt) => {
+                for node in meant(self, &corrupt.broker) {
+                    self.corrupt(kernel, node, corrupt.how, chance);
+                }
+            }
+            Action::Crash { what, restart } => {
+                for node in meant(self, &what.broker) {
+                    if let Some(crate::Node::Producer(producer)) = kernel.machine(node) {
+                        self.crashed.borrow_mut().insert(node, producer.clone());
+                    }
+                    if self.is_member(node) || self.producers.contains(&node) {
+                        self.log.done_to(&[node]);
+                        kernel.apply(KernelFault::Crash { node });
+                        self.restart_after(kernel, node, *restart, now);
+                    } else if self.crash(plan, kernel, node, what, *restart, chance) {
+                        self.restart_after(kernel, node, *restart, now);
+                    }
+                }
+            }
+            Action::Disk(disk) => {
+                for node in meant(self, &disk.broker) {
+                    self.fail_disk(kernel, node, disk);
+                }
+            }
+            Action::Decommission(leaving) => {
+                for node in scene(self, &leaving.broker) {
+                    self.drain(plan, kernel, node, leaving.look);
+                }
+            }
+            Action::Join(join) => {
+                // Every other action skips brokers that have not joined yet.
+                if let Target::Broker(id) = join.broker {
+                    self.log.done_to(&[NodeId(id)]);
+                    self.join(kernel, NodeId(id));
+                }
+            }
+            Action::Reassign(reassign) => self.reassign(kernel, reassign),
+            Action::Unregister(gone) => {
+                for node in meant(self, &gone.broker) {
+                    // An unregistered broker returns as an unknown broker, as after an unclean stop.
+                    if self.may_damage(kernel, node, Damage::Unclean) {
+                        self.atlas.forget(kernel, node);
+                        self.unregister(kernel, node);
+                    }
+                }
+            }
+            Action::Elect(elect) => {
+                let input = AdminInput::Elect {
+                    topic: Str::from(elect.partition.topic.as_str()),
+                    partition: elect.partition.index as i32,
+                    unclean: elect.kind == Election::Unclean,
+                };
+                kernel.input(ADMIN, NodeInput::Admin(input));
+            }
+            Action::FullDisk { what, lasts } => {
+                for node in meant(self, &what.broker) {
+                    if !self.may_damage(kernel, node, Damage::Unclean) {
+                        continue;
+                    }
+                    self.atlas.doom(kernel, node, true);
+                    let bytes = Some(kernel.disk(node).used().saturating_add(what.free));
+                    kernel.apply(KernelFault::DiskCapacity { node, bytes });
+                    let undo = KernelFault::DiskCapacity { node, bytes: None };
+                    self.schedule(kernel, now + *lasts, Task::Undo(vec![undo]));
+                }
+            }
+            Action::Partition { what, heal } => {
+                let links = self.links(kernel, what, subject, chance);
+                let cut_off = match &what.isolate {
+                    Some(target) => self.resolve(kernel, target, subject, chance),
+                    None => links.iter().map(|(from, _)| *from).collect(),
+                };
+                self.log.done_to(&cut_off);
+                let until = match heal {
+                    After::Span(span) => Some(now + *span),
+                    After::Never => None,
+                };
+                match (what.flap, until) {
+                    (Some(every), _) => self.flap(kernel, links, true, every, until),
+                    (None, until) => {
+                        self.cut(kernel, &links);
+                        if let Some(until) = until {
+                            self.schedule(kernel, until, Task::Uncut(links));
+                        }
+                    }
+                }
+            }
+            Action::Pause { what, lasts } => {
+                for node in scene(self, &what.broker) {
+                    kernel.apply(KernelFault::Pause { node });
+                    kernel.judge_mut().checks.outboxes.on_pause(node, now + *lasts);
+                    self.schedule(kernel, now + *lasts, Task::Undo(vec![KernelFault::Resume { node }]));
+                }
+            }
+            // It begins at its first request.
+            Action::Request(_) => {}
+            Action::Reset(reset) => {
+                let [from, to] = [scene(self, &reset.between[0]), scene(self, &reset.between[1])];
+                for &a in &from {
+                    for &b in &to {
+                        kernel.apply(match reset.half_open {
+                            true => KernelFault::HalfOpen { node: a, peer: b },
+                            false => KernelFault::Reset { a, b, lane: None },
+                        });
+                    }
+                }
+            }
+            Action::RestartLoop(restart) => {
+                for node in meant(self, &restart.broker) {
+                    for turn in 0..u64::from(restart.times) {
+                        let at = now + (restart.up + restart.down).times(turn);
+                        let (stop, down) = (restart.stop, restart.down);
+                        self.schedule(
+                            kernel,
+                            at,
+                            Task::Turn(Box::new(Task::Stop { node, stop, down, truncation: None })),
+                        );
+                    }
+                }
+            }
+            Action::RollingRestart(rolling) => {
+                kernel.judge().real.iter().for_each(|real| real.perform(crate::real::Order::Upgrade));
+                let brokers = meant(self, &Target::All);
+                for (turn, node) in brokers.into_iter().enumerate() {
+                    let at = now + rolling.every.times(turn as u64);
+                    let (stop, down, truncation) = (rolling.stop, rolling.down, rolling.truncation);
+                    self.schedule(kernel, at, Task::Turn(Box::new(Task::Stop { node, stop, down, truncation })));
+                }
+            }
+            Action::Shutdown { what, restart } => {
+                for node in meant(self, &what.broker) {
+                    if self.is_member(node) {
+                        self.log.done_to(&[node]);
+                        kernel.input(node, NodeInput::Member(MemberInput::Close));
+                    } else if self.may_shut_down(kernel, node) {
+                        shut_down(kernel, node);
+                    } else {
+                        continue;
+                    }
+                    self.restart_after(kernel, node, *restart, now);
+                }
+            }
+            Action::SlowCpu { what, lasts } => {
+                for node in scene(self, &what.broker) {
+                    kernel.apply(KernelFault::SlowCpu { node, nanos: what.event.as_nanos() });
+                    self.schedule(kernel, now + *lasts, Task::Undo(vec![KernelFault::SlowCpu { node, nanos: 0 }]));
+                }
+            }
+            Action::StallDisk { what, lasts } => {
+                for node in scene(self, &what.broker) {
+                    kernel.apply(KernelFault::DiskStall { node, stalled: true });
+                    let undo = KernelFault::DiskStall { node, stalled: false };
+                    self.schedule(kernel, now + *lasts, Task::Undo(vec![undo]));
+                }
+            }
+            Action::SlowDisk { what, lasts } => {
+                for node in scene(self, &what.broker) {
+                    kernel.apply(KernelFault::SyncLatency { node, percent: what.factor.saturating_mul(100) });
+                    let undo = KernelFault::SyncLatency { node, percent: 100 };
+                    self.schedule(kernel, now + *lasts, Task::Undo(vec![undo]));
+                }
+            }
+            Action::SlowLink { what, lasts } => {
+                let [from, to] = [scene(self, &what.between[0]), scene(self, &what.between[1])];
+                let mut undo = Vec::new();
+                for (&from, &to) in from.iter().flat_map(|from| to.iter().map(move |to| (from, to))) {
+                    if from == to {
+                        continue;
+                    }
+                    let slow = Some(latency(what.latency));
+                    kernel.apply(KernelFault::LinkLatency { from, to, both: true, latency: slow });
+                    undo.push(KernelFault::LinkLatency { from, to, both: true, latency: None });
+                    if let Some(bytes_per_second) = what.bandwidth.map(Some) {
+                        kernel.apply(KernelFault::LinkBandwidth { from, to, both: true, bytes_per_second });
+                        undo.push(KernelFault::LinkBandwidth { from, to, both: true, bytes_per_second: None });
+                    }
+                }
+                self.schedule(kernel, now + *lasts, Task::Undo(undo));
+            }
+        }
+    }
+
+    /// Tells the coverage which nodes the fault strikes.
+    fn cover(&self, kernel: &mut SimKernel, action: &Action, struck: &[Vec<NodeId>]) {
+        let court = kernel.judge_mut();
+        if let Some(coverage) = &mut court.coverage {
+            coverage.fault(action.name(), &struck.concat(), &court.partitions);
+        }
+    }
+
+    fn restart_after(&mut self, kernel: &mut SimKernel, node: NodeId, restart: After, now: Time) {
+        match restart {
+            After::Span(span) => self.schedule(kernel, now + span, Task::Restart(node)),
+            After::Never => self.bury(kernel, node),
+        }
+    }
+
+    /// Kills the process of a broker. Returns false if the atlas does not allow the damage.
+    fn crash(
+        &mut self,
+        plan: &Plan,
+        kernel: &mut SimKernel,
+        node: NodeId,
+        crash: &Crash,
+        restart: After,
+        chance: u64,
+    ) -> bool {
+        let power = crash.power == Power::Lost;
+        let dies = restart == After::Never && !crash.mid_step;
+        let loses_later = power && crash.mid_step && self.brokers.contains(&node);
+        let may = (!loses_later || self.atlas.may_lose_power_later(plan, node))
+            && self.may_lose(kernel, node, crash)
+            && (!dies || self.atlas.allows(kernel, node, Damage::Death));
+        if !self.noted(node, may) {
+            return false;
+        }
+        if crash.mid_step {
+            let effects = (chance >> 32) as u32 % MID_STEP_EFFECTS;
+            self.atlas.strike(node, power || crash.disk != DiskLoss::Kept);
+            return kernel.apply(KernelFault::CrashAfter { node, effects, power });
+        }
+        if crash.zombie {
+            self.freeze(plan, kernel, node);
+        }
+        kernel.apply(if power { KernelFault::PowerLoss { node } } else { KernelFault::Crash { node } });
+        self.lose_disk(kernel, node, crash.disk, crash.metadata);
+        true
+    }
+}

@@ -1,0 +1,182 @@
+//! The log of the faults of a run for its report: which nodes each fault struck, and from when until when. Logging
+//! never changes a run.
+
+use tribunal_contract::{NodeId, Time};
+use tribunal_language::plan::Plan;
+use tribunal_language::{Action, After};
+
+use crate::run::Struck;
+
+/// A fault that happened.
+#[derive(Clone, Debug)]
+pub(crate) struct Happened {
+    /// The index of the fault in the plan.
+    pub(crate) fault: usize,
+    pub(crate) began: Time,
+    /// When its last scheduled task was done, or when the cluster was healed. None if it has no duration or is not
+    /// over.
+    pub(crate) ended: Option<Time>,
+    /// The nodes that each of its targets resolved to.
+    meant: Vec<Vec<NodeId>>,
+    /// The nodes that it struck.
+    pub(crate) nodes: Vec<NodeId>,
+    /// The targeted nodes that the atlas spared.
+    pub(crate) spared: Vec<NodeId>,
+    /// Whether it is a reassignment, or the new creation of a topic, that was left out.
+    pub(crate) moves_nothing: bool,
+    /// The number of its tasks that are still scheduled.
+    due: u32,
+}
+
+impl Happened {
+    /// Whether the atlas left out all of it.
+    fn is_left_out(&self) -> bool {
+        self.moves_nothing || self.nodes.is_empty() && !self.spared.is_empty()
+    }
+}
+
+/// All faults that happened, in order of time.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FaultLog {
+    happened: Vec<Happened>,
+    /// The index of the fault that is being performed or undone.
+    current: Option<usize>,
+}
+
+impl FaultLog {
+    /// Begins a planned fault, whose targets resolved to `meant`. Tasks scheduled until [`FaultLog::pause`] belong to
+    /// it.
+    pub(crate) fn begin(&mut self, now: Time, fault: usize, meant: Vec<Vec<NodeId>>) {
+        self.current = Some(self.happened.len());
+        self.happened.push(Happened {
+            fault,
+            began: now,
+            ended: None,
+            meant,
+            nodes: Vec::new(),
+            spared: Vec::new(),
+            moves_nothing: false,
+            due: 0,
+        });
+    }
+
+    /// When each of the plan's faults began, counted from `zero`, and which nodes it targeted.
+    pub(crate) fn struck(&self, zero: Time) -> Vec<Struck> {
+        let struck = |happened: &Happened| Struck {
+            fault: happened.fault,
+            at: happened.began.since(zero),
+            meant: happened.meant.clone(),
+            is_left_out: happened.is_left_out(),
+        };
+        self.happened.iter().map(struck).collect()
+    }
+
+    /// Begins to perform a scheduled task of a fault.
+    pub(crate) fn resume(&mut self, of: Option<usize>) {
+        self.current = of;
+        if let Some(fault) = of.and_then(|of| self.happened.get_mut(of)) {
+            fault.due -= 1;
+        }
+    }
+
+    /// Continues a fault of the plan that has begun.
+    pub(crate) fn reopen(&mut self, fault: usize) {
+        self.current = self.happened.iter().rposition(|happened| happened.fault == fault);
+    }
+
+    /// Notes that a task of the current fault is scheduled. Returns the fault.
+    pub(crate) fn goes_on(&mut self) -> Option<usize> {
+        let current = self.current?;
+        self.happened[current].due += 1;
+        Some(current)
+    }
+
+    /// Notes that the current fault struck these nodes.
+    pub(crate) fn done_to(&mut self, nodes: &[NodeId]) {
+        if let Some(fault) = self.current() {
+            fault.nodes.extend(nodes);
+            fault.nodes.sort_unstable();
+            fault.nodes.dedup();
+        }
+    }
+
+    /// Notes that the atlas spared this node.
+    pub(crate) fn spare(&mut self, node: NodeId) {
+        if let Some(fault) = self.current()
+            && !fault.spared.contains(&node)
+        {
+            fault.spared.push(node);
+        }
+    }
+
+    /// Notes that the current reassignment, or the new creation of a topic, was left out.
+    pub(crate) fn leave_move_out(&mut self) {
+        if let Some(fault) = self.current() {
+            fault.moves_nothing = true;
+        }
+    }
+
+    fn current(&mut self) -> Option<&mut Happened> {
+        self.happened.get_mut(self.current?)
+    }
+
+    /// Notes that no fault is being performed any more. A fault without further tasks ends here.
+    pub(crate) fn pause(&mut self, now: Time) {
+        let Some(fault) = self.current.take().and_then(|current| self.happened.get_mut(current)) else { return };
+        if fault.due == 0 && fault.began < now {
+            fault.ended = Some(now);
+        }
+    }
+
+    /// Notes that the cluster is healed. Scheduled tasks are done, and lasting faults end, except those that healing
+    /// leaves.
+    pub(crate) fn heal(&mut self, plan: &Plan, now: Time) {
+        for fault in self.happened.iter_mut().filter(|fault| !fault.is_left_out()) {
+            let action = &plan.faults[fault.fault].action;
+            if fault.due > 0 || !(is_momentary(action) || outlasts_healing(action)) {
+                fault.ended.get_or_insert(now);
+            }
+            fault.due = 0;
+        }
+    }
+
+    /// The last of the plan's faults that began by `until`.
+    pub(crate) fn last_before(&self, until: Time) -> Option<usize> {
+        self.happened.iter().rev().find(|fault| fault.began <= until).map(|fault| fault.fault)
+    }
+
+    /// The faults at the end of the run.
+    pub(crate) fn finish(&self, plan: &Plan, end: Time) -> Vec<Happened> {
+        let mut all = self.happened.clone();
+        let lasts = |fault: &Happened| !fault.is_left_out() && !is_momentary(&plan.faults[fault.fault].action);
+        for fault in all.iter_mut().filter(|fault| lasts(fault)) {
+            fault.ended.get_or_insert(end);
+        }
+        all
+    }
+}
+
+/// Whether an action has no duration.
+fn is_momentary(action: &Action) -> bool {
+    match action {
+        Action::Disk(disk) => disk.once,
+        Action::AlterTopic(_)
+        | Action::Clock(_)
+        | Action::Corrupt(_)
+        | Action::DeleteRecords(_)
+        | Action::Elect(_)
+        | Action::Join(_)
+        | Action::Reassign(_)
+        | Action::RecreateTopic(_) => true,
+        Action::Request(_) | Action::Reset(_) | Action::Unregister(_) => true,
+        _ => false,
+    }
+}
+
+/// Whether an action remains in effect after healing.
+fn outlasts_healing(action: &Action) -> bool {
+    match action {
+        Action::Crash { restart, .. } | Action::Shutdown { restart, .. } => *restart == After::Never,
+        _ => false,
+    }
+}

@@ -1,0 +1,77 @@
+//! Ends all faults before the liveness phase.
+
+use tribunal_contract::NodeId;
+use tribunal_language::Action;
+use tribunal_language::plan::Plan;
+use tribunal_sim::{Fault as KernelFault, Mode};
+
+use crate::faults::{Faults, SimKernel};
+
+impl Faults {
+    /// Ends every fault. Brokers that stay down by the plan do not restart.
+    pub(crate) fn heal(&mut self, plan: &Plan, kernel: &mut SimKernel) {
+        self.log.heal(plan, kernel.now());
+        self.tasks.iter_mut().for_each(|task| *task = None);
+        self.release(kernel, None);
+        self.cuts.clear();
+        kernel.apply(KernelFault::HealAll);
+        let apps: Vec<NodeId> = self.apps.iter().map(|(_, node)| *node).collect();
+        let clients: Vec<NodeId> =
+            self.producers.iter().chain(&self.consumers).copied().chain(self.members()).chain(apps.clone()).collect();
+        for (i, &from) in self.brokers.clone().iter().enumerate() {
+            for &to in self.brokers[i + 1..].iter().chain(&clients) {
+                kernel.apply(KernelFault::LinkLatency { from, to, both: true, latency: None });
+                kernel.apply(KernelFault::LinkBandwidth { from, to, both: true, bytes_per_second: None });
+            }
+        }
+        // A fault's subject may be a client.
+        for &node in self.brokers.iter().chain(&clients) {
+            kernel.apply(KernelFault::Resume { node });
+            kernel.apply(KernelFault::SlowCpu { node, nanos: 0 });
+            kernel.apply(KernelFault::ClockDrift { node, ppm: 0 });
+        }
+        for node in self.brokers.iter().copied().chain(apps) {
+            kernel.apply(KernelFault::DiskHeal { node });
+            kernel.apply(KernelFault::SyncLatency { node, percent: 100 });
+            kernel.apply(KernelFault::DiskStall { node, stalled: false });
+            kernel.apply(KernelFault::DiskCapacity { node, bytes: None });
+        }
+        for &node in self.producers.iter().filter(|node| !self.buried.contains(node)) {
+            if kernel.mode(node) == Mode::Down {
+                kernel.apply(KernelFault::Restart { node });
+            }
+        }
+        self.revive_all(kernel);
+    }
+
+    /// Lets brokers that stay down by the plan return, if a deleted topic cannot be made again without them, or a topic cannot
+    /// grow. A broker that was still shutting down when the topic was deleted is such a one, and so is an unregistered one.
+    pub(crate) fn raise_for_topics(&mut self, plan: &Plan) {
+        let lacks = |action: &Action| match action {
+            Action::AlterTopic(what) => what.partitions.is_some() && !self.has_brokers_for(plan, &what.topic),
+            Action::RecreateTopic(what) => !self.has_brokers_for(plan, &what.topic),
+            _ => false,
+        };
+        if plan.faults.iter().any(|fault| lacks(&fault.action)) {
+            self.buried.extract_if(.., |node| self.brokers.contains(node)).for_each(|node| self.atlas.rise(node));
+        }
+    }
+
+    /// Starts every node that has stopped since, as an operator would. That includes a node that stays down by the
+    /// plan, if a partition has no other replica.
+    pub(crate) fn revive_all(&mut self, kernel: &mut SimKernel) {
+        let needed = |node: &NodeId| self.atlas.is_missed(kernel, *node);
+        let missed: Vec<NodeId> = self.buried.iter().copied().filter(needed).collect();
+        for node in missed {
+            self.buried.retain(|buried| *buried != node);
+            self.atlas.rise(node);
+        }
+        let members: Vec<NodeId> = self.members().collect();
+        for node in self.brokers.iter().copied().chain(members).collect::<Vec<_>>() {
+            let comes = !self.buried.contains(&node) && !self.absent.contains(&node);
+            if comes && matches!(kernel.mode(node), Mode::Down | Mode::Off) {
+                kernel.apply(KernelFault::Restart { node });
+            }
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! Admin requests on topics: DeleteRecords, AlterConfigs, CreatePartitions, and topics that are deleted and created again.
+
+use tribunal_language::plan::Plan;
+use tribunal_language::{AlterTopic, Before, DeleteRecords};
+use tribunal_protocol::Str;
+
+use crate::apps::AdminInput;
+use crate::build::ADMIN;
+use crate::faults::{Faults, SimKernel};
+use crate::node::{Node, NodeInput};
+
+/// The offset that means the high watermark in DeleteRecords.
+const HIGH_WATERMARK: i64 = -1;
+
+impl Faults {
+    /// Asks the admin to delete records. A share counts the committed records by ground truth.
+    pub(crate) fn delete_records(&self, kernel: &mut SimKernel, delete: &DeleteRecords) {
+        let Some(partition) = self.partition(&delete.partition) else { return };
+        let truth = kernel.judge().checks.invariants.truth();
+        let before = match delete.before {
+            Before::HighWatermark => HIGH_WATERMARK,
+            Before::Offset(offset) => offset as i64,
+            Before::Share(percent) => {
+                let reported = kernel
+                    .judge()
+                    .real
+                    .as_ref()
+                    .and_then(|real| real.facts().borrow().offsets.get(&partition).copied());
+                let start = reported.map_or(truth.log_start(partition), |offsets| offsets.start);
+                let end = reported.map_or(truth.committed_end(partition), |offsets| offsets.high_watermark);
+                let records = (end - start).max(0);
+                start + (i128::from(records) * i128::from(percent) / 100) as i64
+            }
+        };
+        let topic = Str::from(delete.partition.topic.as_str());
+        let input = AdminInput::DeleteRecords { topic, partition: partition.partition, before };
+        kernel.input(ADMIN, NodeInput::Admin(input));
+    }
+
+    /// Whether as many brokers as a topic has replicas are there to stay. Otherwise it could be deleted, and not created again.
+    pub(crate) fn has_brokers_for(&self, plan: &Plan, topic: &str) -> bool {
+        let gone = self.buried.len() + self.absent.len();
+        let wanted = plan.topics.iter().find(|one| one.name == topic).map_or(0, |one| one.replication);
+        plan.cluster.brokers as usize >= gone + wanted as usize
+    }
+
+    /// Takes over the ids of topics that were recreated.
+    pub(crate) fn renew_topics(&mut self, kernel: &mut SimKernel) {
+        let Some(Node::Admin(admin)) = kernel.machine(ADMIN) else { return };
+        if *admin.topic_ids() == self.ids {
+            return;
+        }
+        let known = std::mem::replace(&mut self.ids, admin.topic_ids().clone());
+        self.atlas.name_topics(&self.ids);
+        for (name, &id) in &self.ids {
+            kernel.judge_mut().checks.invariants.name_topic(id, name);
+            if let Some(&old) = known.get(name).filter(|old| **old != id) {
+                self.renewed.insert(id);
+                kernel.judge_mut().checks.service.iter_mut().for_each(|service| service.renew_topic(old, id));
+            }
+        }
+    }
+}
+
+/// The admin commands for new settings and more partitions of a topic.
+pub(crate) fn alter_topic(alter: &AlterTopic, min_insync: Option<u32>) -> impl Iterator<Item = AdminInput> {
+    let topic = Str::from(alter.topic.as_str());
+    let configs = [
+        ("min.insync.replicas", min_insync.map(u64::from)),
+        ("retention.ms", alter.retention_ms),
+        ("retention.bytes", alter.retention_bytes),
+        ("max.message.bytes", alter.max_message_bytes),
+    ];
+    let configs: Vec<_> = configs
+        .into_iter()
+        .filter_map(|(name, value)| Some((Str::from_static(name), Str::from(value?.to_string()))))
+        .collect();
+    let more = alter.partitions.map(|count| AdminInput::AddPartitions { topic: topic.clone(), count: count as i32 });
+    let set = (!configs.is_empty()).then_some(AdminInput::AlterTopic { topic, configs });
+    more.into_iter().chain(set)
+}

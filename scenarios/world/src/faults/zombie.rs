@@ -1,0 +1,70 @@
+//! A broker's old machine, which runs on after another one has taken its id and its address.
+//!
+//! It was frozen, and wakes once its successor has registered. It still believes what it knew, so it fetches as a follower,
+//! changes ISRs, sends heartbeats and writes markers, all with its old epochs. Properties judge only what the others make of
+//! that: its own observations are dropped.
+//!
+//! | it cannot | because |
+//! |---|---|
+//! | use its old connections, or be connected to | the address is its successor's |
+//! | register again | a Kafka broker does not either. Ours would, and would get the id back while the successor has no session |
+//! | reach the quorum, if it is a voter | two voters with one id break Raft, and there is no KIP-853 here |
+
+use tribunal_common::lanes;
+use tribunal_contract::{ConnId, Lane, NodeId, Span};
+use tribunal_language::plan::Plan;
+use tribunal_protocol::{ApiKey, Message};
+use tribunal_sim::Fault as KernelFault;
+
+use crate::faults::{Faults, SimKernel, Task};
+use crate::node::Node;
+
+/// The interval at which a successor is checked for having registered.
+const POLL: Span = Span::from_millis(50);
+
+/// What a zombie cannot do.
+#[derive(Debug)]
+pub struct Limits {
+    was: NodeId,
+    is_voter: bool,
+}
+
+impl Faults {
+    /// Keeps a frozen copy of a broker that is about to be replaced, if its process is alive.
+    pub(crate) fn freeze(&mut self, plan: &Plan, kernel: &mut SimKernel, was: NodeId) {
+        let Some(Node::Broker(broker)) = kernel.machine(was) else { return };
+        let is_voter = plan.cluster.controller_ids().any(|id| id == was.0);
+        let zombie = kernel.fork(was, Node::Zombie(Box::new(broker.clone()), Limits { was, is_voter }));
+        // A leader that does not know of the successor rightly counts fetches that the model cannot see.
+        kernel.judge_mut().checks.refinement.iter_mut().for_each(|model| model.on_loss(was));
+        kernel.judge_mut().checks.service.iter_mut().for_each(|service| service.on_zombie(was));
+        self.zombies.insert(zombie, was);
+        self.schedule(kernel, kernel.now() + POLL, Task::Wake(zombie));
+    }
+
+    /// Wakes a zombie once its successor has registered. Before that, its heartbeats would keep the successor out.
+    pub(crate) fn wake(&mut self, kernel: &mut SimKernel, zombie: NodeId) {
+        match kernel.machine(self.zombies[&zombie]) {
+            Some(Node::Broker(successor))
+                if successor.replicas().is_some_and(|replicas| replicas.broker_epoch() >= 0) =>
+            {
+                kernel.apply(KernelFault::Resume { node: zombie });
+            }
+            _ => self.schedule(kernel, kernel.now() + POLL, Task::Wake(zombie)),
+        }
+    }
+}
+
+impl Limits {
+    pub(crate) fn has(&self, conn: ConnId) -> bool {
+        conn.initiator != self.was && conn.acceptor != self.was
+    }
+
+    pub(crate) fn may_send(&self, conn: ConnId, message: &Message) -> bool {
+        self.has(conn) && message.api_key() != ApiKey::BrokerRegistration
+    }
+
+    pub(crate) fn may_connect(&self, lane: Lane) -> bool {
+        !self.is_voter || ![lanes::QUORUM, lanes::QUORUM_FETCH].contains(&lane)
+    }
+}

@@ -1,0 +1,36 @@
+//! The specifications' part in a run: their regular look at each broker, and the fuzzer that exercises them.
+
+use tribunal_contract::NodeId;
+use tribunal_model::FUZZED;
+use tribunal_sim::Step;
+
+use super::Run;
+use crate::checks::court::with_view;
+
+impl Run<'_> {
+    pub(super) fn fuzzer(&self) -> Option<NodeId> {
+        self.faults.apps.last().filter(|(name, _)| name == FUZZED).map(|(_, node)| *node)
+    }
+
+    pub(super) fn consult_oracles(&mut self) {
+        // The faults of an embedding test are unknown, so no broker is known to be calm.
+        let is_embedded = self.embedded().is_some();
+        let Some(mut oracles) = self.kernel.judge_mut().checks.oracles.take_if(|_| !is_embedded) else { return };
+        let (kernel, court, at) = (&self.kernel, self.kernel.judge(), self.kernel.now());
+        for &node in &self.faults.brokers {
+            let Some((machine, since)) = kernel.machine(node).zip(kernel.calm_since(&[node])) else { continue };
+            let step = Step {
+                at,
+                clock: kernel.clock(node),
+                node,
+                machine,
+                disk: kernel.disk(node),
+                is_harmed: kernel.is_harmed(node),
+            };
+            with_view(step, court.checks.invariants.truth(), court.skew, |view| oracles.look(view, at.since(since)));
+        }
+        let court = self.kernel.judge_mut();
+        std::iter::from_fn(|| oracles.take()).for_each(|violation| court.found(violation));
+        court.checks.oracles = Some(oracles);
+    }
+}

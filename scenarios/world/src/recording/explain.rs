@@ -1,0 +1,207 @@
+//! Finds what led to a violation in a recorded run.
+
+mod evidence;
+pub(crate) mod snapshots;
+mod words;
+
+use tribunal_common::{ClientObs, Obs};
+use tribunal_contract::{NodeId, Time};
+use tribunal_model::{CauseStep, Entity, Names, Property};
+use tribunal_reports::causal::{ChainStep, Question, Story};
+use tribunal_reports::{ObservationRecord, ReportError, RunFolder};
+use tribunal_sim::trace::{Trace, TraceKind};
+
+use crate::faults::SimKernel;
+use crate::run::Violation;
+
+/// The kind of a step that only its violation makes worth telling.
+const EVIDENCE: &str = "evidence";
+
+/// The trace and the observations of a recorded run. Empty for a run that was not recorded.
+pub(crate) struct Observations<'r> {
+    trace: Option<&'r Trace>,
+    /// The event number of each observation, including those without a record.
+    events: Vec<u64>,
+    record: &'r [(Time, NodeId, Obs)],
+    names: &'r Names,
+    zero: Time,
+}
+
+impl<'r> Observations<'r> {
+    /// The last events of a group or a transactional id before a violation. Of each run of like events, the last one stands for all.
+    fn life_of(&self, entity: &Entity, violation: &tribunal_model::Violation) -> Vec<ChainStep> {
+        const STEPS: usize = 7;
+        let is_own = |node: NodeId, obs: &Obs| match (entity, obs) {
+            (Entity::Transaction(own), Obs::TransactionMoved { id, .. }) => own == id,
+            (
+                Entity::Group(own),
+                Obs::GenerationStarted { group, .. }
+                | Obs::RebalanceStarted { group, .. }
+                | Obs::OffsetCommitted { group, .. }
+                | Obs::OffsetsExpired { group, .. }
+                | Obs::Client(ClientObs::PartitionsLost { group, .. }),
+            ) => own == group,
+            (Entity::Group(_), Obs::CoordinatorLoaded { groups: 1.., .. }) => {
+                violation.node.is_none_or(|own| own == node)
+            }
+            _ => false,
+        };
+        let mut own: Vec<_> = self
+            .events
+            .iter()
+            .zip(self.record)
+            .rev()
+            .filter(|(_, (at, node, obs))| *at <= violation.at && is_own(*node, obs))
+            .collect();
+        own.dedup_by_key(|(_, (.., obs))| obs.kind());
+        own.into_iter()
+            .take(STEPS)
+            .rev()
+            .filter_map(|(event, (at, node, obs))| {
+                Some(self.step(
+                    *event,
+                    EVIDENCE,
+                    &CauseStep { at: *at, node: *node, text: words::told(obs, self.names)?.text },
+                ))
+            })
+            .collect()
+    }
+
+    pub(crate) fn new(kernel: &'r SimKernel, names: &'r Names, zero: Time) -> Observations<'r> {
+        Observations::of(kernel.trace(), kernel.judge().record.as_deref().unwrap_or_default(), names, zero)
+    }
+
+    /// The observations of a recorded trace.
+    pub(crate) fn of(
+        trace: Option<&'r Trace>,
+        record: &'r [(Time, NodeId, Obs)],
+        names: &'r Names,
+        zero: Time,
+    ) -> Observations<'r> {
+        let observed = trace.iter().flat_map(|trace| &trace.events);
+        let observed = observed.filter(|event| matches!(event.kind, TraceKind::Observed { .. }));
+        let events: Vec<u64> = observed.map(|event| event.seq).collect();
+        Observations { trace, events, record, names, zero }
+    }
+
+    /// The lines of `observations.jsonl`.
+    pub(crate) fn records(&self) -> impl Iterator<Item = ObservationRecord> {
+        let (names, zero) = (self.names, self.zero);
+        self.events.iter().zip(self.record).filter_map(move |(&event, (at, node, obs))| {
+            let told = words::told(obs, names)?;
+            Some(ObservationRecord {
+                event,
+                time_s: (at.0 as f64 - zero.0 as f64) / 1e9,
+                node: node.0,
+                name: names.of_node(*node),
+                observation: obs.name().to_owned(),
+                partition: told.partition.map(|id| names.of_partition(id)),
+                epoch: told.epoch,
+                offset: told.offset,
+                text: told.text,
+            })
+        })
+    }
+
+    /// Writes `observations.jsonl`.
+    pub(crate) fn write(&self, folder: &RunFolder) -> Result<(), ReportError> {
+        let mut lines = folder.observations()?;
+        for record in self.records() {
+            lines.push(&record)?;
+        }
+        lines.finish()
+    }
+
+    /// Adds to each violation its event, its causal chain and its signature. `seen_at` has the number of the
+    /// observation that showed each of the first violations.
+    pub(crate) fn explain(&self, violations: &[tribunal_model::Violation], seen_at: &[u64], told: &mut [Violation]) {
+        let Some(trace) = self.trace.filter(|_| !violations.is_empty()) else { return };
+        let records: Vec<_> = self.records().collect();
+        let story = Story::new(trace, &records, self.zero.0);
+        for (n, (violation, told)) in violations.iter().zip(told).enumerate() {
+            let event = seen_at.get(n).and_then(|&nth| self.events.get(nth as usize)).copied();
+            if let Some(entity) = violation
+                .subjects
+                .first()
+                .and_then(|subject| subject.entity.as_ref())
+                .filter(|_| violation.partition.is_none())
+            {
+                (told.event, told.chain) = (event, self.life_of(entity, violation));
+                // No elections tell these failures apart, so the first words of what the broker did must.
+                let words = |step: &CauseStep| {
+                    Vec::from_iter(
+                        step.text
+                            .split([' ', ','])
+                            .filter(|word| !word.is_empty() && !word.contains(char::is_numeric))
+                            .take(4),
+                    )
+                    .join(" ")
+                };
+                told.signature.tuple.extend(violation.cause.last().filter(|_| violation.node.is_some()).map(words));
+                continue;
+            }
+            let partition = violation.partition.map(|id| self.names.of_partition(id));
+            let cause = |step: &CauseStep, kind| Some(self.step(story.event_at(step.at.0, step.node)?, kind, step));
+            let anchor = violation.cause.first().and_then(|step| cause(step, "anchor"));
+            // A cause that is the violation itself does not start a chain.
+            let at = |step: &ChainStep| event.is_none_or(|event| step.event < event) && violation.cause.len() > 1;
+            let anchor = anchor.filter(at);
+            // A violation found at the end of the run has no event, so its last cause ends the chain.
+            let last = violation.cause.last().filter(|_| event.is_none());
+            let node = violation.node.or(last.map(|step| step.node));
+            let until = last.map_or(violation.at, |step| step.at);
+            let evidence = match event {
+                Some(_) => self.evidence(violation, seen_at[n] as usize),
+                None => violation
+                    .cause
+                    .iter()
+                    .skip(usize::from(anchor.is_some()))
+                    .filter_map(|step| cause(step, EVIDENCE))
+                    .collect(),
+            };
+            let question = Question {
+                event,
+                partition: partition.as_deref(),
+                node: node.map(|node| node.0),
+                anchor,
+                evidence,
+                until_s: (until.0 as f64 - self.zero.0 as f64) / 1e9,
+            };
+            told.event = event;
+            told.chain = story.chain(&question);
+            self.name_fetches(&story, violation.property, &mut told.chain);
+            told.signature.tuple = story.tuple(&question);
+        }
+    }
+
+    /// Adds the fetch that was counted to each growth of an ISR, and to a wrong high watermark. It may be a stale one.
+    fn name_fetches(&self, story: &Story<'_>, property: Property, chain: &mut [ChainStep]) {
+        for step in chain.iter_mut().filter(|step| {
+            step.kind == "isr-expanded" || step.kind == "act" && property == Property::ValidHighWatermark
+        }) {
+            if let Some(("Fetch", sender, sent_s)) = story.request_behind(step.event) {
+                step.text += &format!(" on a fetch that {} sent at {sent_s:.3}", self.names.of_node(sender));
+            }
+        }
+    }
+
+    /// The observation at `act` with those that it contradicts. Empty if none of those is known.
+    fn evidence(&self, violation: &tribunal_model::Violation, act: usize) -> Vec<ChainStep> {
+        let mut places = evidence::against(violation, self.record, act);
+        places.extend((!places.is_empty()).then_some(act));
+        let step = |place: usize| {
+            let (at, node, obs) = &self.record[place];
+            let text = match obs {
+                Obs::Client(ClientObs::Polled { offset, .. }) => format!("reads offset {offset}"),
+                other => words::told(other, self.names)?.text,
+            };
+            Some(self.step(*self.events.get(place)?, EVIDENCE, &CauseStep { at: *at, node: *node, text }))
+        };
+        places.into_iter().filter_map(step).collect()
+    }
+
+    fn step(&self, event: u64, kind: &str, cause: &CauseStep) -> ChainStep {
+        let (time_s, node) = ((cause.at.0 as f64 - self.zero.0 as f64) / 1e9, self.names.of_node(cause.node));
+        ChainStep { event, time_s, node, kind: kind.to_owned(), text: cause.text.clone(), follows: false }
+    }
+}

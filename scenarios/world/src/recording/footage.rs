@@ -1,0 +1,96 @@
+//! The observations of a run that follows no plan: a counterexample of the checker, or a recording of real brokers.
+
+use std::collections::BTreeMap;
+
+use tribunal_common::{Obs, PartitionState, TopicIdPartition};
+use tribunal_contract::{NodeId, Time};
+use tribunal_model::{History, Names, Violation};
+use tribunal_reports::{ReportError, RunFolder};
+use tribunal_sim::trace::Trace;
+
+use crate::recording::explain::Observations;
+use crate::recording::group_records;
+use crate::recording::records::{self, Series};
+use crate::run;
+
+/// Collects observations, and writes them into the folder of a run.
+#[derive(Default)]
+pub struct Footage {
+    observed: Vec<(Time, NodeId, Obs)>,
+    /// What members of groups would have reported. The trace has no event for it.
+    inferred: Vec<(Time, NodeId, Obs)>,
+    series: Series,
+    partitions: BTreeMap<TopicIdPartition, PartitionState>,
+}
+
+/// The rest of a run, beside its observations.
+#[derive(Clone, Copy)]
+pub struct Filmed<'a> {
+    /// The operations of clients.
+    pub history: &'a History,
+    /// The trace, with one `Observed` event for each observation.
+    pub trace: Option<&'a Trace>,
+    /// The names of nodes and topics.
+    pub names: &'a Names,
+    /// The time from which the folder counts.
+    pub zero: Time,
+    /// The violations.
+    pub violations: &'a [Violation],
+    /// The number of the observation that showed each of the first violations.
+    pub seen_at: &'a [u64],
+}
+
+impl Footage {
+    /// Takes in an observation. Returns its number, from 0.
+    pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs) -> u64 {
+        if let Obs::PartitionCommitted { state, .. } = obs {
+            let known = self.partitions.get(&state.partition);
+            if known.is_none_or(|known| known.partition_epoch < state.partition_epoch) {
+                self.partitions.insert(state.partition, state.clone());
+            }
+        }
+        self.series.observe(at, node, obs, &self.partitions);
+        self.observed.push((at, node, obs.clone()));
+        self.observed.len() as u64 - 1
+    }
+
+    /// Takes in a change of a member's partitions that only its coordinator has reported.
+    pub fn infer(&mut self, at: Time, member: NodeId, obs: Obs) {
+        self.inferred.push((at, member, obs));
+    }
+
+    /// The number of observations of each kind, by name.
+    pub fn reached(&self) -> BTreeMap<String, u64> {
+        let mut reached = BTreeMap::new();
+        for (.., obs) in &self.observed {
+            *reached.entry(obs.name()).or_insert(0) += 1;
+        }
+        reached.into_iter().map(|(name, count)| (name.to_owned(), count)).collect()
+    }
+
+    /// Writes history, series, groups, observations and trace. Returns the violations, each with the steps that led to it.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn write(&self, folder: &RunFolder, run: Filmed<'_>) -> Result<Vec<run::Violation>, ReportError> {
+        let Filmed { history, trace, names, zero, violations, seen_at } = run;
+        records::write_recorded(folder, (history, &self.series, trace), &BTreeMap::new(), names, zero)?;
+        let mut groups = group_records::GroupLog::default();
+        groups.add(folder, self.observed.iter().chain(&self.inferred), trace, names, zero)?;
+        groups.finish()?;
+        let observations = Observations::of(trace, &self.observed, names, zero);
+        observations.write(folder)?;
+        let mut told: Vec<_> = violations.iter().map(|violation| tell(violation, names, zero)).collect();
+        observations.explain(violations, seen_at, &mut told);
+        Ok(told)
+    }
+}
+
+/// A violation in the terms of a verdict.
+pub(crate) fn tell(violation: &Violation, names: &Names, zero: Time) -> run::Violation {
+    let at = violation.at.0 as i64 - zero.0 as i64;
+    let mut told = run::Violation::new(violation.property, violation.detail.clone(), at);
+    told.topic = violation.partition.and_then(|partition| names.of_topic(partition)).map(str::to_owned);
+    told.cause = violation.cause_line(names);
+    told
+}

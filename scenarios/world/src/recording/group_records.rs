@@ -1,0 +1,97 @@
+//! Writes what happened to consumer groups into a run's folder.
+
+use std::collections::BTreeSet;
+
+use tribunal_common::{ClientObs, Obs};
+use tribunal_contract::{NodeId, Time};
+use tribunal_model::Names;
+use tribunal_protocol::Str;
+use tribunal_reports::{GroupEvent, GroupRecord, JsonLines, ReportError, RunFolder};
+use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
+
+use crate::recording::records::seconds;
+
+/// Writes `groups.jsonl`, if the run has groups.
+#[derive(Default)]
+pub(crate) struct GroupLog {
+    pub(crate) lines: Option<JsonLines>,
+    members: BTreeSet<(NodeId, Str)>,
+}
+
+impl GroupLog {
+    /// Adds the next part of a run. The trace tells when members stopped.
+    pub(crate) fn add<'o>(
+        &mut self,
+        folder: &RunFolder,
+        observed: impl Iterator<Item = &'o (Time, NodeId, Obs)>,
+        trace: Option<&Trace>,
+        names: &Names,
+        zero: Time,
+    ) -> Result<(), ReportError> {
+        let mut records = Vec::new();
+        for (at, node, obs) in observed {
+            let record = record(seconds(*at, zero), String::new(), obs);
+            records.extend(record.map(|record| (*at, GroupRecord { node: names.of_node(*node), ..record })));
+            if let Obs::Client(ClientObs::PartitionsAssigned { group, .. }) = obs {
+                self.members.insert((*node, group.clone()));
+            }
+        }
+        for event in trace.iter().flat_map(|trace| &trace.events).filter(|event| is_stop(event)) {
+            let stopped = self.members.iter().filter(|(node, _)| *node == event.node);
+            records.extend(stopped.map(|(node, group)| {
+                (
+                    event.at,
+                    of(seconds(event.at, zero), group, -1, GroupEvent::Stopped, names.of_node(*node), Vec::new()),
+                )
+            }));
+        }
+        records.sort_by_key(|(at, _)| *at);
+        if self.lines.is_none() && !records.is_empty() {
+            self.lines = Some(folder.groups()?);
+        }
+        self.lines.iter_mut().try_for_each(|lines| records.iter().try_for_each(|(_, record)| lines.push(record)))
+    }
+
+    pub(crate) fn finish(self) -> Result<(), ReportError> {
+        self.lines.map_or(Ok(()), JsonLines::finish)
+    }
+}
+
+fn is_stop(event: &TraceEvent) -> bool {
+    matches!(event.kind, TraceKind::Crashed | TraceKind::Halted | TraceKind::PowerLost)
+}
+
+fn of(
+    time_s: f64,
+    group: &Str,
+    generation: i32,
+    event: GroupEvent,
+    node: String,
+    partitions: Vec<String>,
+) -> GroupRecord {
+    GroupRecord { time_s, group: group.to_string(), generation, event, node, members: None, partitions, offset: None }
+}
+
+fn record(time_s: f64, node: String, obs: &Obs) -> Option<GroupRecord> {
+    let called = |partitions: &[(Str, i32)]| partitions.iter().map(|(topic, n)| format!("{topic}/{n}")).collect();
+    Some(match obs {
+        Obs::GenerationStarted { group, generation, members, .. } => GroupRecord {
+            members: Some(members.len() as u32),
+            ..of(time_s, group, *generation, GroupEvent::Started, node, Vec::new())
+        },
+        Obs::OffsetCommitted { group, topic, partition, offset, generation, .. } => GroupRecord {
+            offset: Some(*offset),
+            ..of(time_s, group, *generation, GroupEvent::Committed, node, vec![format!("{topic}/{partition}")])
+        },
+        Obs::Client(ClientObs::PartitionsAssigned { group, generation, partitions, .. }) => {
+            of(time_s, group, *generation, GroupEvent::Assigned, node, called(partitions))
+        }
+        Obs::Client(ClientObs::PartitionsRevoked { group, generation, partitions, .. }) => {
+            of(time_s, group, *generation, GroupEvent::Revoked, node, called(partitions))
+        }
+        Obs::Client(ClientObs::PartitionsLost { group, generation, partitions, .. }) => {
+            of(time_s, group, *generation, GroupEvent::Lost, node, called(partitions))
+        }
+        _ => return None,
+    })
+}

@@ -1,0 +1,387 @@
+//! Writes history, operations, series and trace of a run into its folder.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use tribunal_common::{Obs, PartitionState, TopicIdPartition, TransactionOutcome};
+use tribunal_contract::{NodeId, Time};
+use tribunal_language::Action;
+use tribunal_language::plan::Plan;
+use tribunal_model::{History, Names, Op, OpKind};
+use tribunal_protocol::{ErrorCode, Uuid};
+use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder, SeriesRow, Table};
+use tribunal_sim::trace::Trace;
+
+use crate::faults::fault_log::Happened;
+
+/// A line of `history.jsonl`: an operation of a client. Lines are in order of time.
+#[derive(Debug, Serialize)]
+struct Line<'a> {
+    time_s: f64,
+    client: &'a str,
+    event: &'static str,
+    partition: String,
+    /// The number of topics of this name that were deleted before, if any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deleted_before: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    record: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    offset: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    timestamp_ms: Option<i64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    error: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    definite: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    truncated: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    transaction: Option<u64>,
+}
+
+/// The state of replicas over time, collected while a run is recorded.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Series {
+    replicas: BTreeMap<(TopicIdPartition, NodeId), Point>,
+    rows: Vec<(Time, TopicIdPartition, NodeId, Point)>,
+}
+
+/// The state of a replica at a moment.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Point {
+    leader: bool,
+    epoch: i32,
+    end: i64,
+    high_watermark: i64,
+    isr: Option<u32>,
+}
+
+impl Series {
+    pub(crate) fn write(&self, rows: &mut Table<SeriesRow>, names: &Names, zero: Time) -> Result<(), ReportError> {
+        for (at, id, node, point) in &self.rows {
+            let (topic, _) = topic_and_partition(names, *id);
+            rows.push(&SeriesRow {
+                time_s: seconds(*at, zero),
+                topic,
+                partition: id.partition as u32,
+                broker: node.0,
+                leader: point.leader,
+                leader_epoch: point.epoch,
+                log_end_offset: point.end,
+                high_watermark: point.high_watermark,
+                isr_size: point.isr,
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Drops the rows so far.
+    pub(crate) fn clear(&mut self) {
+        self.rows.clear();
+    }
+
+    pub(crate) fn observe(
+        &mut self,
+        at: Time,
+        node: NodeId,
+        obs: &Obs,
+        partitions: &BTreeMap<TopicIdPartition, PartitionState>,
+    ) {
+        let (id, change): (_, &dyn Fn(&mut Point)) = match obs {
+            Obs::Appended { log, batch, .. } => (*log, &|point| point.end = batch.last + 1),
+            Obs::Truncated { log, end } => (*log, &|point| point.end = *end),
+            Obs::LeaderStarted { partition, epoch, .. } => (*partition, &|point| {
+                point.leader = true;
+                point.epoch = *epoch;
+            }),
+            Obs::FollowerStarted { partition, epoch, .. } => (*partition, &|point| {
+                point.leader = false;
+                point.epoch = *epoch;
+            }),
+            Obs::HighWatermark { partition, value, .. } => (*partition, &|point| point.high_watermark = *value),
+            Obs::PartitionCommitted { state, .. } => (state.partition, &|_| ()),
+            _ => return,
+        };
+        if id == tribunal_common::METADATA_LOG {
+            return;
+        }
+        let point = self.replicas.entry((id, node)).or_default();
+        let before = *point;
+        change(point);
+        point.isr = partitions.get(&id).filter(|_| point.leader).map(|state| state.isr.len() as u32);
+        if *point != before {
+            self.rows.push((at, id, node, *point));
+        }
+    }
+}
+
+/// Writes the clients' history, the series and the trace. `ends` has the clients whose process has ended, with the time.
+pub(crate) fn write_recorded(
+    folder: &RunFolder,
+    (history, series, trace): (&History, &Series, Option<&Trace>),
+    ends: &BTreeMap<NodeId, Time>,
+    names: &Names,
+    zero: Time,
+) -> Result<(), ReportError> {
+    write_history(folder.history()?, history, names, zero)?;
+    write_operations(folder, history, ends, names, zero)?;
+    let mut rows = folder.series()?;
+    series.write(&mut rows, names, zero)?;
+    rows.finish()?;
+    if let Some(trace) = trace {
+        folder.write_bytes("trace.bin", &trace.encode())?;
+    }
+    Ok(())
+}
+
+/// Simulated seconds since the workload's zero; negative in the warm-up.
+pub(crate) fn seconds(at: Time, zero: Time) -> f64 {
+    if at >= zero { at.since(zero).as_secs_f64() } else { -zero.since(at).as_secs_f64() }
+}
+
+/// Writes `faults.jsonl`.
+pub(crate) fn write_faults(
+    folder: &RunFolder,
+    plan: &Plan,
+    faults: &[Happened],
+    names: &Names,
+    zero: Time,
+) -> Result<(), ReportError> {
+    let mut lines = folder.faults()?;
+    for fault in faults {
+        let planned = &plan.faults[fault.fault];
+        lines.push(&FaultRecord {
+            fault: fault.fault as u32,
+            kind: planned.action.name().to_owned(),
+            began_s: seconds(fault.began, zero),
+            ended_s: fault.ended.map(|ended| seconds(ended, zero)),
+            nodes: fault.nodes.iter().map(|node| names.of_node(*node)).collect(),
+            spared: match &planned.action {
+                Action::Reassign(reassign) if fault.moves_nothing => vec![reassign.partition.to_string()],
+                Action::RecreateTopic(again) if fault.moves_nothing => vec![again.topic.clone()],
+                _ => fault.spared.iter().map(|node| names.of_node(*node)).collect(),
+            },
+            text: planned.text(),
+        })?;
+    }
+    lines.finish()
+}
+
+fn topic_and_partition(names: &Names, id: TopicIdPartition) -> (String, u32) {
+    let called = names.of_partition(id);
+    let topic = called.rsplit_once('/').map_or(called.as_str(), |(topic, _)| topic).to_owned();
+    (topic, id.partition as u32)
+}
+
+pub(crate) fn write_history(
+    mut lines: tribunal_reports::JsonLines,
+    history: &History,
+    names: &Names,
+    zero: Time,
+) -> Result<(), ReportError> {
+    let mut clients: BTreeMap<NodeId, String> = BTreeMap::new();
+    let text = |value| history.values().get(value).map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+    let mut topics: BTreeMap<String, Vec<Uuid>> = BTreeMap::new();
+    let mut partition_of: BTreeMap<(NodeId, u64), String> = BTreeMap::new();
+    for Op { at, node, kind } in history.ops() {
+        let client = clients.entry(*node).or_insert_with(|| names.of_node(*node)).as_str();
+        let place = match *kind {
+            OpKind::Acknowledged { partition, .. }
+            | OpKind::Assigned { partition, .. }
+            | OpKind::Polled { partition, .. }
+            | OpKind::Reset { partition, .. }
+            | OpKind::Retried { partition, .. }
+            | OpKind::Send { partition, .. } => Some(history.partition(partition)),
+            OpKind::Failed { .. } | OpKind::TransactionBegun { .. } | OpKind::TransactionEnded { .. } => None,
+        };
+        let mut line = Line {
+            time_s: seconds(*at, zero),
+            client,
+            event: "",
+            partition: place.map_or_else(String::new, |id| names.of_partition(id)),
+            deleted_before: place.and_then(|id| deleted_before(&mut topics, names, id)),
+            record: None,
+            offset: None,
+            timestamp_ms: None,
+            key: None,
+            value: None,
+            error: None,
+            definite: None,
+            truncated: None,
+            transaction: None,
+        };
+        match *kind {
+            OpKind::Send { id, key, value, .. } => {
+                line.event = "send";
+                partition_of.insert((*node, id), line.partition.clone());
+                (line.record, line.key, line.value) = (Some(id), text(key), text(value));
+            }
+            OpKind::Acknowledged { id, offset, .. } => {
+                line.event = "acknowledged";
+                partition_of.remove(&(*node, id));
+                (line.record, line.offset) = (Some(id), Some(offset));
+            }
+            OpKind::Failed { id, error, definite } => {
+                line.event = "failed";
+                line.partition = partition_of.get(&(*node, id)).cloned().unwrap_or_default();
+                (line.record, line.definite) = (Some(id), Some(definite));
+                line.error = Some(ErrorCode::from_code(error).name());
+            }
+            OpKind::Retried { error, .. } => {
+                line.event = "retried";
+                line.error = Some(ErrorCode::from_code(error).name());
+            }
+            OpKind::Assigned { offset, .. } => {
+                line.event = "assigned";
+                line.offset = Some(offset);
+            }
+            OpKind::Reset { offset, truncated, .. } => {
+                line.event = "reset";
+                (line.offset, line.truncated) = (Some(offset), Some(truncated));
+            }
+            OpKind::TransactionBegun { number } => {
+                line.event = "transaction-begun";
+                line.transaction = Some(number);
+            }
+            OpKind::TransactionEnded { number, outcome } => {
+                line.event = match outcome {
+                    TransactionOutcome::Committed => "transaction-committed",
+                    TransactionOutcome::Aborted => "transaction-aborted",
+                };
+                line.transaction = Some(number);
+            }
+            OpKind::Polled { offset, timestamp, key, value, .. } => {
+                line.event = "polled";
+                (line.offset, line.timestamp_ms) = (Some(offset), Some(timestamp));
+                (line.key, line.value) = (text(key), text(value));
+            }
+        }
+        lines.push(&line)?;
+    }
+    lines.finish()
+}
+
+/// The number of topics with the same name that clients used before this one. `None` if there are none.
+fn deleted_before(topics: &mut BTreeMap<String, Vec<Uuid>>, names: &Names, id: TopicIdPartition) -> Option<usize> {
+    let known = topics.entry(names.of_topic(id)?.to_owned()).or_default();
+    let before = known.iter().position(|topic| *topic == id.topic).unwrap_or_else(|| {
+        known.push(id.topic);
+        known.len() - 1
+    });
+    (before > 0).then_some(before)
+}
+
+/// Writes a row for each send, with its outcome, and a row for each run of consecutive records that a poll returned.
+pub(crate) fn write_operations(
+    folder: &RunFolder,
+    history: &History,
+    ends: &BTreeMap<NodeId, Time>,
+    names: &Names,
+    zero: Time,
+) -> Result<(), ReportError> {
+    let mut table = folder.operations()?;
+    let mut sends: BTreeMap<(NodeId, u64), (Time, TopicIdPartition)> = BTreeMap::new();
+    let row = |node: NodeId, operation: &str, from: Time, id: TopicIdPartition| {
+        let (topic, partition) = topic_and_partition(names, id);
+        // Records that the client rejected have no partition.
+        let partition = (id.partition >= 0).then_some(partition);
+        OperationRow {
+            client: names.of_node(node),
+            operation: operation.to_owned(),
+            invoked_s: seconds(from, zero),
+            completed_s: None,
+            latency_ms: None,
+            outcome: "info".to_owned(),
+            topic,
+            partition,
+            offset: None,
+            records: 1,
+            error: String::new(),
+        }
+    };
+    let completed = |mut row: OperationRow, from: Time, at: Time, outcome: &str| {
+        row.completed_s = Some(seconds(at, zero));
+        row.latency_ms = Some(at.since(from).as_secs_f64() * 1e3);
+        row.outcome = outcome.to_owned();
+        row
+    };
+    let mut poll: Option<(OperationRow, (NodeId, Time, TopicIdPartition))> = None;
+    for Op { at, node, kind } in history.ops() {
+        if let OpKind::Polled { partition, offset, .. } = *kind {
+            let key = (*node, *at, history.partition(partition));
+            match &mut poll {
+                Some((row, of)) if *of == key => row.records += 1,
+                open => {
+                    let mut next = completed(row(*node, "poll", *at, key.2), *at, *at, "ok");
+                    next.offset = Some(offset);
+                    if let Some((done, _)) = open.replace((next, key)) {
+                        table.push(&done)?;
+                    }
+                }
+            }
+            continue;
+        }
+        match *kind {
+            OpKind::Send { id, partition, .. } => {
+                sends.insert((*node, id), (*at, history.partition(partition)));
+            }
+            OpKind::Acknowledged { id, offset, .. } => {
+                if let Some((from, partition)) = sends.remove(&(*node, id)) {
+                    let mut row = completed(row(*node, "send", from, partition), from, *at, "ok");
+                    row.offset = (offset >= 0).then_some(offset);
+                    table.push(&row)?;
+                }
+            }
+            OpKind::Failed { id, error, definite } => {
+                if let Some((from, partition)) = sends.remove(&(*node, id)) {
+                    let outcome = if definite { "fail" } else { "info" };
+                    let mut row = completed(row(*node, "send", from, partition), from, *at, outcome);
+                    row.error = ErrorCode::from_code(error).name().to_owned();
+                    table.push(&row)?;
+                }
+            }
+            OpKind::Assigned { partition, offset } => {
+                let mut row = completed(row(*node, "assign", *at, history.partition(partition)), *at, *at, "ok");
+                row.offset = Some(offset);
+                table.push(&row)?;
+            }
+            _ => {}
+        }
+    }
+    if let Some((row, _)) = poll {
+        table.push(&row)?;
+    }
+    // Sends whose outcome is still unknown at the end. Nobody waits for those of a process that has ended.
+    for ((node, _), (from, partition)) in sends {
+        let open = row(node, "send", from, partition);
+        table.push(&match ends.get(&node) {
+            Some(end) => completed(open, from, *end, "info"),
+            None => open,
+        })?;
+    }
+    table.finish()
+}
+
+pub(crate) fn objective(measured: &tribunal_model::Measured, zero: Time) -> tribunal_reports::ObjectiveRecord {
+    let measure = measured.objective.measure;
+    let (allowed, unit) = measure.shown(measured.objective.allowed);
+    tribunal_reports::ObjectiveRecord {
+        name: measure.name(),
+        unit: unit.to_owned(),
+        allowed,
+        measured: (measured.cases > 0).then(|| measure.shown(measured.value).0),
+        missed: measured.violation.is_some(),
+        series: measured.series.iter().map(|(at, value)| (seconds(*at, zero), measure.shown(*value).0)).collect(),
+    }
+}
+
+pub(crate) fn reader(account: &tribunal_model::Account) -> tribunal_reports::ReaderRecord {
+    let [repeated, missed] = [&account.repeated, &account.missed]
+        .map(|causes| causes.iter().map(|(cause, count)| ((*cause).to_owned(), *count)).collect());
+    tribunal_reports::ReaderRecord { reader: account.reader.clone(), once: account.once, repeated, missed }
+}
