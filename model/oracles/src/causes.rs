@@ -130,3 +130,31 @@ pub(crate) fn look(view: &View<'_>, open: &Open, tally: &mut Tally) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tribunal_contract::{ConnId, Lane, NodeId, Time};
+    use tribunal_protocol::messages::produce::ProduceRequest;
+
+    use super::*;
+
+    #[test]
+    fn a_timeout_needs_its_time_and_a_transaction_error_its_transaction() {
+        crate::view::with_view(|view| {
+            let (mut open, conn) =
+                (Open::default(), ConnId { initiator: NodeId(9), acceptor: view.node, lane: Lane(0), attempt: 0 });
+            open.connect(conn);
+            let is_caused = |timeout_ms, error| {
+                let request = ProduceRequest { acks: -1, timeout_ms, ..Default::default() }.into();
+                has_cause(
+                    view,
+                    &open.begin(Time(0), conn, 9, &request).unwrap(),
+                    view.id(&"t".into(), Default::default(), 0),
+                    error,
+                )
+            };
+            assert_eq!([1_000, 1_002].map(|timeout| is_caused(timeout, E::RequestTimedOut)), [true, false]);
+            assert!(!is_caused(0, E::InvalidTxnState) && !is_caused(0, E::UnknownServerError));
+        });
+    }
+}

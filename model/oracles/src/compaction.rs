@@ -166,3 +166,36 @@ fn compare(
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use tribunal_records::{BatchBuilder, BatchOptions};
+
+    use super::*;
+
+    #[test]
+    fn only_a_replaced_record_of_sufficient_age_may_go() {
+        let mut batch = BatchBuilder::new(BatchOptions::default());
+        for (key, value) in [("a", Some("old")), ("a", Some("new")), ("b", None)] {
+            batch.append(0, Some(key.as_bytes()), value.map(str::as_bytes), &[]);
+        }
+        let segments = vec![batch.finish()];
+        crate::view::with_view(|view| {
+            let may_go = |offset, stable, min_lag_ms| {
+                let mut after = entries(&segments);
+                after.remove(&offset);
+                compare(
+                    view,
+                    &Before { segments: segments.clone(), stable, now_ms: 1_000 },
+                    &after,
+                    0..3,
+                    (min_lag_ms, 0),
+                )
+                .is_ok()
+            };
+            assert_eq!([0, 1, 2].map(|offset| may_go(offset, 3, 1_000)), [true, false, false]);
+            assert!(!may_go(0, 1, 0), "its successor is not committed");
+            assert!(!may_go(0, 3, 1_001), "it is too young");
+        });
+    }
+}

@@ -237,12 +237,16 @@ impl Check for Schemas {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::apps::schemas::Family;
 
     const REGISTRY: NodeId = NodeId(7);
 
+    fn text(version: i32) -> tribunal_protocol::Str {
+        let field = serde_json::json!({ "name": format!("f{version}"), "type": "int", "default": 0 });
+        serde_json::json!({ "type": "record", "name": "Event", "fields": [field] }).to_string().into()
+    }
+
     fn latest(schemas: &mut Schemas, version: i32) -> Option<Property> {
-        let schema = Family::Optional(version as u32).text();
+        let schema = text(version);
         let answer = SchemaObs::Latest { subject: "events".into(), version, id: version, schema };
         schemas.answered(Time(0), REGISTRY, &answer).map(|(property, _)| property)
     }
@@ -261,7 +265,7 @@ mod tests {
         let mut schemas = Schemas::default();
         latest(&mut schemas, 2);
         for (version, is_skipped) in [(2, true), (1, false)] {
-            let schema = Family::Optional(version).text();
+            let schema = text(version);
             let key = serde_json::json!({ "keytype": "SCHEMA", "subject": "events", "version": version, "magic": 1 });
             let value = serde_json::json!({ "subject": "events", "version": version, "id": version, "schema": schema.as_str() });
             schemas.records.insert(key.to_string().into(), (version.into(), 0, Some(value.to_string().into())));

@@ -99,3 +99,20 @@ impl<'a> View<'a> {
         self.skew.is_some() && (self.at.since(since).min(calm) - SLACK).as_millis() as i64 > millis.max(0)
     }
 }
+
+/// Runs a test on a broker that has not started, one second into a run.
+#[cfg(test)]
+pub(crate) fn with_view(test: impl FnOnce(&View<'_>)) {
+    let invariants = tribunal_model::Invariants::new(tribunal_model::ModelConfig::default());
+    let broker = &Broker::new(tribunal_common::BrokerConfig::new(1, vec![1]));
+    test(&View {
+        at: Time(1_000_000_000),
+        now_ms: 1_000,
+        node: NodeId(1),
+        broker,
+        files: &|_, _, _| None,
+        is_harmed: false,
+        skew: Some(Span::ZERO),
+        truth: invariants.truth(),
+    });
+}

@@ -160,7 +160,7 @@ mod tests {
     }
 
     fn found(sends: &[Operation]) -> Vec<(f64, f64)> {
-        let all = windows(sends.iter().collect(), "orders/0", 20.0);
+        let all = windows(sends.iter().collect(), "orders/0", 20.0, &mut 0.0);
         all.iter().map(|window| (window.start_s, window.end_s)).collect()
     }
 

@@ -133,3 +133,19 @@ fn a_verdict_names_the_excuse_and_its_event() {
     let table = fs::read_to_string(folder.join("properties.json")).unwrap();
     assert!(table.contains("× `unreplicated-write`: b") && table.contains("with log end 40"), "{table}");
 }
+
+#[test]
+fn specifications_catch_planted_bugs() {
+    let folder = scratch("specifications");
+    for (bug, scenario, property) in [
+        ("KIP-360", "retried-batches-are-appended-once", "producer-spec"),
+        ("KAFKA-5376", "transactions-amid-failures-are-atomic", "fetch-spec"),
+        ("lost-timeout", "abandoned-transaction-times-out", "transaction-spec"),
+        ("KAFKA-9801", "static-member-returns-amid-rebalance", "membership-spec"),
+        ("KAFKA-10284", "static-members-survive-coordinator-failover", "coordinator-reloads"),
+        ("KAFKA-13636", "offsets-outlive-a-long-rebalance", "offsets-spec"),
+    ] {
+        let text = out(&tribunal(&folder, &["run", scenario, "--bug", bug, "--seed", "0", "--no-report"]));
+        assert!(text.contains(&format!("{property}: ")), "{text}");
+    }
+}
