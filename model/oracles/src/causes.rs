@@ -134,7 +134,7 @@ pub(crate) fn look(view: &View<'_>, open: &Open, tally: &mut Tally) {
 #[cfg(test)]
 mod tests {
     use tribunal_contract::{ConnId, Lane, NodeId, Time};
-    use tribunal_protocol::messages::produce::ProduceRequest;
+    use tribunal_protocol::messages::produce_request::ProduceRequest;
 
     use super::*;
 

@@ -179,7 +179,7 @@ mod tests {
         for (key, value) in [("a", Some("old")), ("a", Some("new")), ("b", None)] {
             batch.append(0, Some(key.as_bytes()), value.map(str::as_bytes), &[]);
         }
-        let segments = vec![batch.finish()];
+        let segments = vec![batch.build()];
         crate::view::with_view(|view| {
             let may_go = |offset, stable, min_lag_ms| {
                 let mut after = entries(&segments);
