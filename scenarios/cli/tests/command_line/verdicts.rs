@@ -149,3 +149,10 @@ fn specifications_catch_planted_bugs() {
         assert!(text.contains(&format!("{property}: ")), "{text}");
     }
 }
+
+#[test]
+fn a_response_is_not_taken_for_the_one_that_a_fault_has_dropped() {
+    let producer = "[[workload]]\nkind='producer'\ntopic='t'\nrate='2000/s'\nfor='1s'\nlinger='0ms'\nacks=1\n";
+    let fault = "[[fault]]\nat='0.1s'\nrequest={api='Produce',close=true,applied=true,times=0,percent=10}";
+    run("dropped-response", &format!("[[topic]]\nname='t'\n{producer}{fault}"), 0);
+}
