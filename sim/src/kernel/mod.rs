@@ -441,6 +441,12 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         self.world.tracer.clear();
     }
 
+    /// Frees the contents of all disks, once the run is over. The trace does not show it.
+    pub fn discard_disks(&mut self) {
+        let config = &self.world.config;
+        self.disks.fill_with(|| NodeDisk::new(config.seed, config.disk.clone()));
+    }
+
     /// The figures of the run so far.
     pub fn stats(&self) -> Stats {
         Stats { simulated: Span(self.world.now), max_queue: self.world.queue.max_len(), ..self.world.stats }

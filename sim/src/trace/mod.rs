@@ -250,7 +250,7 @@ impl Tracer {
     }
 
     pub(crate) fn clear(&mut self) {
-        self.record.iter_mut().for_each(|trace| trace.events.clear());
+        self.record.iter_mut().for_each(|trace| trace.events = Vec::new());
     }
 
     pub(crate) const fn hash(&self) -> u64 {

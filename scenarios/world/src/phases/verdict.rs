@@ -71,6 +71,10 @@ impl Run<'_> {
         clients.name(&mut self.names);
         let topics = service::topics(self.plan, &self.faults.ids);
         promises.kept = topics.into_iter().filter_map(|(id, facts)| Some((id, facts.kept?))).collect();
+        // This makes room for the analysis of the history. Only the text of a broken invariant needs the disks.
+        if self.has_spilled && self.kernel.judge().violations.is_empty() {
+            self.kernel.discard_disks();
+        }
         let court = self.kernel.judge_mut();
         promises.by_age.extend(court.checks.service.iter().flat_map(|service| service.deleted_by_age()));
         let mut violations = std::mem::take(&mut court.violations);

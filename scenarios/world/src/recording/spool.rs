@@ -90,7 +90,7 @@ impl Spool {
 pub(crate) fn forget(kernel: &mut SimKernel) {
     kernel.clear_trace();
     let court = kernel.judge_mut();
-    court.record.iter_mut().for_each(Vec::clear);
+    court.record.iter_mut().for_each(|record| *record = Vec::new());
     court.series.iter_mut().for_each(records::Series::clear);
 }
 
