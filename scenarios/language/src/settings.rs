@@ -163,7 +163,11 @@ pub(crate) fn resolve(
                     all.entry("heartbeat.interval.ms".to_owned()).or_insert(resolver.default("5000"));
                 }
                 all.extend(given);
+                let own = group.commit_interval;
                 resolver.apply(&path, scope, group, all);
+                if group.listener.is_some() {
+                    group.commit_interval = own;
+                }
             }
             Workload::Registry(_) => {}
         }

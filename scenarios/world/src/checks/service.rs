@@ -117,7 +117,9 @@ fn limits(plan: &Plan) -> Limits {
     let in_sync = request_timeout + fetch + heartbeat_interval.times(2) + messages.times(3);
     Limits {
         look: LOOK,
-        acknowledge: client.max().unwrap_or_default().times(5) + request_timeout.times(2) + messages.times(2),
+        // A leader that restarts serves nothing until the session of its former incarnation has ended.
+        acknowledge: (client.max().unwrap_or_default().times(5) + request_timeout.times(2)).max(session_timeout)
+            + messages.times(2),
         elect: fetch_timeout.times(2) + election_timeout.times(10) + request_timeout + messages,
         fence: session_timeout.times(2) + request_timeout + messages,
         high_watermark: request_timeout + fetch + messages.times(2),

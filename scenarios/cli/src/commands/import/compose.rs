@@ -47,7 +47,7 @@ fn settings(place: &str, service: &Yaml) -> Entries {
         None => Vec::new(),
     };
     let setting = |(variable, value): (&str, String)| {
-        let name = variable.strip_prefix("KAFKA_CFG_").or(variable.strip_prefix("KAFKA_"))?.to_lowercase();
+        let name = variable.strip_prefix("KAFKA_CFG_").or(variable.strip_prefix("KAFKA_"))?.trim().to_lowercase();
         let default = value.strip_prefix("${").and_then(|rest| Some(rest.strip_suffix('}')?.split_once('-')?.1));
         Some((
             name.replace('_', ".").replace("...", "-").replace("..", "_"),
