@@ -64,6 +64,15 @@ impl Drop for Free {
     }
 }
 
+/// mimalloc returns memory to the system only after a delay, so the large lists at the end of a long run would pile up.
+#[inline(always)]
+fn make_room(size: usize) {
+    if size >= 16 << 20 {
+        // SAFETY: it takes no pointer, and frees only unused memory.
+        unsafe { libmimalloc_sys::mi_collect(true) }
+    }
+}
+
 /// The index of the size of slots that a block takes. `None` if it fits into none.
 #[inline(always)]
 fn size_of_slot(layout: Layout) -> Option<usize> {
@@ -76,7 +85,10 @@ fn size_of_slot(layout: Layout) -> Option<usize> {
 unsafe impl GlobalAlloc for Heap {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        let Some(size) = size_of_slot(layout) else { return unsafe { MiMalloc.alloc(layout) } };
+        let Some(size) = size_of_slot(layout) else {
+            make_room(layout.size());
+            return unsafe { MiMalloc.alloc(layout) };
+        };
         match FREE.try_with(|free| free[size].take()) {
             Ok(Some(slot)) => slot,
             _ => unsafe { mi_malloc_aligned((size + 1) * STEP, STEP).cast() },
@@ -107,7 +119,10 @@ unsafe impl GlobalAlloc for Heap {
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
         let wanted = unsafe { Layout::from_size_align_unchecked(size, layout.align()) };
         match (size_of_slot(layout), size_of_slot(wanted)) {
-            (None, None) => unsafe { MiMalloc.realloc(block, layout, size) },
+            (None, None) => {
+                make_room(size);
+                unsafe { MiMalloc.realloc(block, layout, size) }
+            }
             (old, new) if old == new => block,
             _ => unsafe {
                 let moved = self.alloc(wanted);

@@ -392,6 +392,7 @@ impl<'p> Run<'p> {
     async fn run_until(&mut self, limit: Time) -> Ran {
         match &self.hub {
             Some(hub) => hub.run_until(&mut self.kernel, limit).await,
+            None if self.has_spilled && self.healed.is_some() => self.run_in_slices(limit),
             None => self.kernel.run_until(limit),
         }
     }

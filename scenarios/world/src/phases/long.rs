@@ -1,5 +1,8 @@
 //! Keeps the record of a long run out of memory.
 
+use tribunal_contract::{Span, Time};
+use tribunal_sim::Ran;
+
 use super::Run;
 use crate::recording::spool::{LONG_RUN, MAX_EXPLAINED, Spool, forget};
 
@@ -20,6 +23,20 @@ impl Run<'_> {
         }
         forget(&mut self.kernel);
         self.has_spilled = true;
+    }
+
+    /// Runs to `limit` and spills often, because the auditor reads the records of the whole run within moments.
+    pub(super) fn run_in_slices(&mut self, limit: Time) -> Ran {
+        loop {
+            let until = limit.min(self.kernel.now() + Span::from_millis(2));
+            let ran = self.kernel.run_until(until);
+            if ran != Ran::Limit || until == limit {
+                return ran;
+            }
+            if self.kernel.judge().record.as_ref().is_some_and(|record| record.len() > 10_000) {
+                self.spill();
+            }
+        }
     }
 
     /// The number of events or of observations, whichever is greater.
