@@ -43,6 +43,18 @@ use self::exchange::{Exchange, Open};
 pub use self::schemas::{DRAFTS, Schemas};
 pub use self::view::View;
 
+/// The properties of [`Oracles`].
+pub const SPECIFICATIONS: [Property; 8] = [
+    Property::CompactionSpec,
+    Property::CoordinatorReloads,
+    Property::ErrorHasCause,
+    Property::FetchSpec,
+    Property::MembershipSpec,
+    Property::OffsetsSpec,
+    Property::ProducerSpec,
+    Property::TransactionSpec,
+];
+
 /// What is wrong, if anything.
 type Finding = Result<(), String>;
 
@@ -241,16 +253,6 @@ impl Check for Oracles {
     }
 
     fn cases(&self, property: Property) -> Option<u64> {
-        let own = [
-            Property::CompactionSpec,
-            Property::CoordinatorReloads,
-            Property::ErrorHasCause,
-            Property::FetchSpec,
-            Property::MembershipSpec,
-            Property::OffsetsSpec,
-            Property::ProducerSpec,
-            Property::TransactionSpec,
-        ];
-        own.contains(&property).then(|| self.tally.cases.get(&property).copied().unwrap_or(0))
+        SPECIFICATIONS.contains(&property).then(|| self.tally.cases.get(&property).copied().unwrap_or(0))
     }
 }

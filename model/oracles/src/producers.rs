@@ -43,6 +43,26 @@ enum Fate {
     Fenced,
 }
 
+impl Fate {
+    fn text(self) -> String {
+        match self {
+            Fate::Appended => "they are the next ones".to_owned(),
+            Fate::Duplicate(base) => format!("its log has them at offset {base}"),
+            Fate::OutOfOrder => "they are out of order".to_owned(),
+            Fate::Fenced => "that epoch is fenced".to_owned(),
+        }
+    }
+}
+
+struct Named(Sequence);
+
+impl std::fmt::Display for Named {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Sequence { producer, epoch, first, last } = self.0;
+        write!(f, "sequence numbers {first} to {last} of producer {producer} in epoch {epoch}")
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Producers {
     /// What any leader has written. The ground truth says which of it a broker has.
@@ -210,7 +230,7 @@ impl Producers {
             let finding = if fate == Fate::Appended {
                 Ok(())
             } else {
-                Err(format!("appends {batch:?} at offset {base}, where the specification says {fate:?}"))
+                Err(format!("appends {} at offset {base}, although {}", Named(batch), fate.text()))
             };
             tally.judge(view, Property::ProducerSpec, || About::Partition(id), finding);
         }
@@ -254,6 +274,7 @@ impl Producers {
             first: header.base_sequence,
             last: header.last_sequence(),
         };
+        let named = Named(batch);
         let (base, error) = (told.base_offset, E::from_code(told.error_code));
         let refusal = match error {
             E::None => {
@@ -268,7 +289,7 @@ impl Producers {
                 };
                 require!(
                     !header.is_idempotent() || base < self.cleaned(id) || is_there(),
-                    "acknowledges {batch:?} at offset {base}, where its log has something else"
+                    "acknowledges {named} at offset {base}, where its log has something else"
                 );
                 return Ok(());
             }
@@ -285,16 +306,16 @@ impl Producers {
         let mut ends = newest().take_while(|one| one.at >= asked).map(|one| one.base).chain([i64::MAX]);
         require!(
             ends.any(|end| self.fate(view, id, batch, end).is_none_or(|fate| fate == refusal)),
-            "responds {} to {batch:?}, where the specification says {:?}",
+            "responds {} to {named}, although {}",
             error.name(),
-            self.fate(view, id, batch, i64::MAX)
+            self.fate(view, id, batch, i64::MAX).map_or_else(String::new, Fate::text)
         );
         let is_unknown = newest().next().is_none()
             && self.cleaned(id) == 0
             && self.logs.get(&(id, batch.producer)).is_none_or(|all| all.len() < KEPT);
         require!(
             !is_unknown || header.attributes.is_transactional() || view.is_harmed,
-            "responds {} to {batch:?}, but its log has nothing of that producer",
+            "responds {} to {named}, but its log has nothing of that producer",
             error.name()
         );
         Ok(())

@@ -287,9 +287,9 @@ impl Transactions {
                 };
                 if is_overdue {
                     let text = format!(
-                        "leaves it in state {:?} for {:?}, although its log can be written",
+                        "leaves it in state {:?} for {} ms, although its log can be written",
                         state.entry.state,
-                        view.at.since(*changed)
+                        view.at.since(*changed).as_millis()
                     );
                     tally.judge(
                         view,

@@ -118,8 +118,8 @@ impl Clocks {
             };
             require!(
                 is_asked || is_silent || is_slow,
-                "evicts member {id} without a cause, {:?} into a session of {} ms",
-                view.at.since(clock.renewed.0),
+                "evicts member {id} without a cause, {} ms into a session of {} ms",
+                view.at.since(clock.renewed.0).as_millis(),
                 clock.renewed.1
             );
         }
@@ -233,16 +233,16 @@ impl Clocks {
         for (id, clock) in &self.members {
             require!(
                 state.waits(id) || !view.is_overdue(calm, clock.touched.0, clock.touched.1.into()),
-                "keeps member {id}, which has been silent for {:?}",
-                view.at.since(clock.touched.0)
+                "keeps member {id}, which has been silent for {} ms",
+                view.at.since(clock.touched.0).as_millis()
             );
             if let Some(((_, since), member)) =
                 clock.revoking.zip(state.consumer.as_ref().and_then(|group| group.members.get(id)))
             {
                 require!(
                     member.epoch <= 0 || !view.is_overdue(calm, since, clock.patience.1.into()),
-                    "keeps member {id}, which has owed partitions for {:?}",
-                    view.at.since(since)
+                    "keeps member {id}, which has owed partitions for {} ms",
+                    view.at.since(since).as_millis()
                 );
             }
         }
@@ -255,8 +255,8 @@ impl Clocks {
         let longest = i64::from(self.phase.2) + i64::from(view.broker.config().groups.initial_rebalance_delay_ms);
         require!(
             !view.is_overdue(calm, self.phase.0, longest),
-            "has waited for {awaited} for {:?}",
-            view.at.since(self.phase.0)
+            "has waited for {awaited} for {} ms",
+            view.at.since(self.phase.0).as_millis()
         );
         Ok(())
     }

@@ -175,6 +175,8 @@ impl Run<'_> {
         } else if !told.is_empty() {
             notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));
         }
+        // A specification fails first, but the harm that follows says more to a user.
+        told.sort_by_key(|one| tribunal_oracles::SPECIFICATIONS.contains(&one.property));
         if self.kernel.judge().coverage.is_some() {
             notes.push(Trial::note_of(&self.outcomes(&told, &promises, &measured)));
         }

@@ -9,10 +9,7 @@ fn targets_of_faults_must_exist() {
         ("broker 0", "20:20 there is no broker 0 | brokers are 1 to 3"),
         ("leader:orders/2", "20:20 `orders` has no partition 2 | it has partitions 0 to 1"),
         ("follower:clicks/0", "20:20 unknown topic `clicks` | known: orders"),
-        (
-            "client producer 0",
-            "20:20 `client producer 0` is not a broker | this fault is for brokers and for members of groups",
-        ),
+        ("clients", "20:20 `clients` is not a broker | this fault is for brokers and for members of groups"),
         ("subject", "20:9 `subject` needs a condition as trigger | a fault `at` a time has no subject; use `when`"),
     ] {
         assert_eq!(one("leader:orders/0", target), expected);
@@ -197,7 +194,7 @@ fn joining_brokers_are_absent_and_replicas_are_on_existing_ones() {
         ),
         (
             "alter_topic = { topic = \"orders\" }",
-            "20:1 an `alter_topic` that changes no setting | needs partitions, retention_ms, retention_bytes or max_message_bytes",
+            "20:1 an `alter_topic` that changes no setting | needs partitions, min_insync, retention_ms, retention_bytes or max_message_bytes",
         ),
         (
             "alter_topic = { topic = \"orders\", partitions = 1 }",
