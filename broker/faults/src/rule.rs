@@ -181,7 +181,11 @@ impl Rule {
         };
         let needs_no_body =
             is_whole && self.group.is_none() && matches!(self.effect, Effect::Close { .. } | Effect::Delay(_));
+        // librdkafka may first ask only for the brokers. That response has no topic to carry an error.
+        let is_immune = matches!((self.effect, request.body), (Effect::Error { .. }, Some(RequestBody::Metadata(body)))
+            if request.version > 0 && body.topics.as_ref().is_some_and(Vec::is_empty));
         self.api == request.api
+            && !is_immune
             && self.version.is_none_or(|wanted| wanted == request.version)
             && self.client_id.as_deref().is_none_or(|wanted| selects(wanted, request.client_id, &known.clients))
             && request.body.map_or(needs_no_body, has_subject)
@@ -228,5 +232,41 @@ impl Rule {
                 Verdict { instead: Some(Instead::Throttle(millis)), ..Verdict::default() }
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tribunal_protocol::messages::MetadataRequest;
+
+    use super::*;
+
+    #[test]
+    fn an_error_is_not_spent_on_a_metadata_request_without_topics() {
+        let matches = |effect, version, topics| {
+            let (api, body) = (ApiKey::Metadata, MetadataRequest { topics, ..Default::default() }.into());
+            let rule = Rule {
+                api,
+                version: None,
+                topic: None,
+                partition: None,
+                group: None,
+                client_id: None,
+                nth: 1,
+                times: 1,
+                effect,
+                partial: false,
+                percent: 100,
+            };
+            rule.matches(
+                Request { client_id: "c", api, version, body: Some(&body), topic_name: &|_| None },
+                &Names::default(),
+            )
+        };
+        let error = Effect::Error { error: ErrorCode::LeaderNotAvailable, applied: false };
+        assert!(!matches(error, 12, Some(Vec::new())));
+        assert!(matches(error, 0, Some(Vec::new())), "in version 0 that means all topics");
+        assert!(matches(error, 12, None) && matches(error, 12, Some(vec![Default::default()])));
+        assert!(matches(Effect::Close { applied: false }, 12, Some(Vec::new())));
     }
 }

@@ -19,6 +19,8 @@ def check(error):
 def produce(config, _):
     errors = []
     producer = Producer({**config, "enable.idempotence": False})
+    # The first Metadata request then names no topic, as it otherwise does only on a busy machine.
+    producer.poll(0.2)
     producer.produce("out", b"x", on_delivery=lambda error, _: errors.append(error))
     producer.flush(TIMEOUT)
     check(errors[0])
