@@ -122,7 +122,7 @@ impl Log {
         Ok(())
     }
 
-    /// Discards all records, and continues at the same end offset in the same epoch. For a follower none of whose
+    /// Discards all records, and continues at the same end offset. For a follower none of whose
     /// records its leader has any more. Returns whether anything was discarded. The end offset survives a power loss,
     /// unless [`Log::is_swapping`].
     ///
@@ -137,7 +137,8 @@ impl Log {
         if self.segments.first().is_none_or(|segment| segment.base_offset >= end) {
             return Ok(false);
         }
-        let latest = self.latest_epoch();
+        // A later leader would take an epoch that has diverged as a reason to truncate below the end.
+        let latest = self.latest_epoch().filter(|_| agreed >= end);
         let mut producers = self.producers.clone();
         // The leader cannot tell any more whether this log has diverged, and it may have a marker where this log has records.
         // A transaction that is really open begins again with its next batch.

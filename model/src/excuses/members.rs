@@ -13,12 +13,16 @@ pub(super) struct Members {
     /// Each static member's newest JoinGroup: its connection, group and instance id.
     joins: BTreeMap<NodeId, (ConnId, Str, Str)>,
     groups: BTreeMap<Str, Group>,
+    /// The leader epoch in which each broker has last loaded a partition of `__consumer_offsets`.
+    loads: BTreeMap<(NodeId, i32), i32>,
 }
 
 #[derive(Debug, Default)]
 struct Group {
     /// The member id that each instance was last given.
     given: BTreeMap<Str, Str>,
+    /// The coordinator that gave it.
+    givers: BTreeMap<Str, NodeId>,
     /// The member ids that a coordinator has last loaded, and that coordinator.
     loaded: Option<(NodeId, Vec<Str>)>,
     superseded: Option<(Time, Str)>,
@@ -52,7 +56,17 @@ impl Members {
             Message::Response { body: ResponseBody::JoinGroup(response), .. } if response.error_code == 0 => {
                 let Some((_, group, instance)) = self.joins.get(&conn.initiator) else { return };
                 let group = self.groups.entry(group.clone()).or_default();
-                group.given.insert(instance.clone(), response.member_id.clone());
+                let before = group.given.insert(instance.clone(), response.member_id.clone());
+                let has_replaced = |other: NodeId| {
+                    self.loads.iter().any(|(&(node, partition), epoch)| {
+                        node == conn.acceptor && self.loads.get(&(other, partition)) > Some(epoch)
+                    })
+                };
+                if group.givers.insert(instance.clone(), conn.acceptor).is_some_and(has_replaced)
+                    && before.as_ref() != Some(&response.member_id)
+                {
+                    group.superseded = Some((at, instance.clone()));
+                }
                 // A coordinator that has been replaced may still hand out ids.
                 if group.loaded.as_ref().is_some_and(|(node, _)| *node != conn.acceptor) {
                     group.compare(at);
@@ -76,7 +90,8 @@ impl Members {
 
     pub(super) fn observe(&mut self, seen: &Seen<'_>) {
         match seen.obs {
-            Obs::CoordinatorLoaded { static_members, .. } => {
+            Obs::CoordinatorLoaded { partition, epoch, static_members, .. } => {
+                self.loads.insert((seen.node, partition.partition), *epoch);
                 for members in static_members.chunk_by(|a, b| a.0 == b.0) {
                     let group = self.groups.entry(members[0].0.clone()).or_default();
                     group.loaded = Some((seen.node, members.iter().map(|(_, id)| id.clone()).collect()));

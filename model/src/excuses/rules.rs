@@ -50,7 +50,7 @@ excuses! {
         "The tombstones between that end and the end of the compaction.", "delete.retention.ms",
         [DeletedKeyReturns];
     SupersededMemberId = "superseded-member-id", false,
-        "A coordinator loads an older id of a static member than it was given, or serves a JoinGroup that the member had given up.",
+        "A coordinator has an older id of a static member than its predecessor gave out, or serves a JoinGroup that the member had given up.",
         "The fencing of a member of that classic group.", "KIP-345",
         [StaticMemberFenced];
     SkippedAssignment = "skipped-assignment", false,

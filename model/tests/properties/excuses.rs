@@ -71,9 +71,13 @@ impl Run {
     }
 
     fn joins(&mut self, member: &str, skip_assignment: bool) {
+        self.joins_on(CONN, member, skip_assignment);
+    }
+
+    fn joins_on(&mut self, conn: ConnId, member: &str, skip_assignment: bool) {
         self.0.excuses.sent(
             self.1,
-            CONN,
+            conn,
             &Message::request(
                 9,
                 JoinGroupRequest { group_id: "g".into(), group_instance_id: Some("i".into()), ..Default::default() },
@@ -81,7 +85,7 @@ impl Run {
         );
         self.0.excuses.sent(
             self.1,
-            CONN,
+            conn,
             &Message::response(
                 9,
                 JoinGroupResponse { member_id: member.into(), generation_id: 1, skip_assignment, ..Default::default() },
@@ -361,5 +365,27 @@ fn offsets_of_real_brokers_go_back_only_after_a_lost_write() {
             ),
             expected
         );
+    }
+}
+
+#[test]
+fn a_second_member_id_supersedes_only_if_a_replaced_coordinator_gives_it() {
+    for (givers, excused) in [([1, 2], false), ([2, 2], false), ([2, 1], true)] {
+        let mut run = Run::new(Excuse::SupersededMemberId);
+        for node in [1, 2] {
+            run.tell(
+                node,
+                [Obs::CoordinatorLoaded {
+                    partition: BILLS,
+                    epoch: node as i32,
+                    groups: 0,
+                    static_members: Vec::new(),
+                }],
+            );
+        }
+        for (node, id) in givers.into_iter().zip(["i-1", "i-2"]) {
+            run.joins_on(ConnId { acceptor: NodeId(node), ..CONN }, id, false);
+        }
+        assert_eq!(run.excuses(Property::StaticMemberFenced, vec![Subject::of(Entity::Group("g".into()))]), excused);
     }
 }

@@ -10,10 +10,19 @@ use tribunal_protocol::{Bytes, ErrorCode as E, RequestBody as R, ResponseBody, S
 use super::Step;
 use crate::Finding;
 
-/// A generation, and what its leader has last assigned.
-pub(super) type Assignment = Option<(i32, BTreeMap<Str, Bytes>)>;
+/// What earlier steps of a group have left open.
+#[derive(Default)]
+pub(super) struct Pending {
+    /// A generation, and what its leader has last assigned.
+    assignment: Option<(i32, BTreeMap<Str, Bytes>)>,
+    /// The generation that came from the consumer protocol. It ends once the downgrade is stored.
+    downgraded: Option<i32>,
+}
 
-pub(super) fn check(step: &Step<'_>, assignment: &mut Assignment) -> Finding {
+pub(super) fn check(step: &Step<'_>, Pending { assignment, downgraded }: &mut Pending) -> Finding {
+    if step.old.classic.is_none() {
+        *downgraded = step.old.consumer.as_ref().and(step.new.classic.as_ref()).map(|group| group.generation);
+    }
     let (Some(old), Some(new), None, None) =
         (&step.old.classic, &step.new.classic, &step.old.consumer, &step.new.consumer)
     else {
@@ -29,7 +38,7 @@ pub(super) fn check(step: &Step<'_>, assignment: &mut Assignment) -> Finding {
         old.generation,
         new.generation
     );
-    rebalance(step, old, new)?;
+    rebalance(step, old, new, *downgraded == Some(old.generation))?;
     if let Some(R::SyncGroup(request)) = step.only().filter(|one| one.takes_effect()).map(|one| &one.request)
         && old.state == Phase::CompletingRebalance
         && old.leader.as_ref() == Some(&request.member_id)
@@ -75,7 +84,7 @@ fn is_same(group: &Group, id: &Str, request: &JoinGroupRequest) -> bool {
     })
 }
 
-fn rebalance(step: &Step<'_>, old: &Group, new: &Group) -> Finding {
+fn rebalance(step: &Step<'_>, old: &Group, new: &Group, is_downgraded: bool) -> Finding {
     let rebalances = new.state == Phase::PreparingRebalance || new.generation != old.generation;
     let mut is_due = Some(!old.members.keys().eq(new.members.keys()));
     match step.only().map(|one| (one, &one.request)) {
@@ -115,7 +124,11 @@ fn rebalance(step: &Step<'_>, old: &Group, new: &Group) -> Finding {
             "does not rebalance generation {}, although its members or their subscriptions have changed",
             old.generation
         );
-        require!(is_due != Some(false) || !rebalances, "rebalances generation {} without a cause", old.generation);
+        require!(
+            is_due != Some(false) || !rebalances || is_downgraded,
+            "rebalances generation {} without a cause",
+            old.generation
+        );
     }
     Ok(())
 }

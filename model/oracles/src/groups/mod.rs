@@ -85,7 +85,7 @@ struct Known {
     /// When the members, the epochs or the phase last changed.
     changed: Time,
     clocks: members::Clocks,
-    assignment: classic::Assignment,
+    pending: classic::Pending,
     order: offsets::Order,
 }
 
@@ -188,7 +188,7 @@ impl Groups {
         ) else {
             return;
         };
-        let Known { state, changed, clocks, assignment, order } = shard.entry(id.clone()).or_default();
+        let Known { state, changed, clocks, pending, order } = shard.entry(id.clone()).or_default();
         let new = (!state.is(all, id)).then(|| State::of(all, id));
         let is_own = |one: &&Exchange| {
             one.entity.as_ref() == Some(&entity)
@@ -222,7 +222,7 @@ impl Groups {
         let mut judge = |property, finding| tally.judge(view, property, || About::Entity(entity.clone()), finding);
         judge(
             Property::MembershipSpec,
-            clocks.check(&step).and_then(|()| classic::check(&step, assignment)).and_then(|()| consumer::check(&step)),
+            clocks.check(&step).and_then(|()| classic::check(&step, pending)).and_then(|()| consumer::check(&step)),
         );
         judge(Property::OffsetsSpec, order.check(&step, new.is_some()));
         clocks.advance(&step, has_changed);

@@ -56,6 +56,7 @@ impl Reads {
         );
         let mut violation = truth.violation(Property::ConsistentRead, p, at, node, detail);
         violation.cause = truth.cause_of_loss(p, offset, at, None);
+        violation.subjects.extend(violation.partition.map(|id| crate::Subject::between(id, offset, offset)));
         Err(Box::new(violation))
     }
 }
