@@ -7,6 +7,7 @@ use tribunal_common::Fx;
 use tribunal_contract::{Event, Lane, NodeId, Span};
 use tribunal_protocol::{Message, RequestBody, ResponseBody};
 
+use crate::io::DynClientIo;
 use crate::links::{Heard, Links, Readiness};
 use crate::{ClientIo, NetConfig};
 
@@ -73,6 +74,7 @@ impl Admin {
 
     /// Sends a request in this version. Returns the number of its answer.
     pub fn request<F: Fx>(&mut self, version: i16, body: RequestBody, io: &mut ClientIo<'_, F>) -> RequestId {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         let id = RequestId(self.next);
         self.next += 1;
         self.waiting.push_back((id, version, body, self.request_timeout));
@@ -91,6 +93,7 @@ impl Admin {
         event: Event<Message, I>,
         io: &mut ClientIo<'_, F>,
     ) -> Option<Event<Message, I>> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         match self.links.hear(event, io.fx) {
             ControlFlow::Break(Heard::Answered(_, id, body)) => self.answers.push_back((id, Ok(body))),
             ControlFlow::Break(Heard::Refused(_)) => self.failed(),
@@ -116,7 +119,7 @@ impl Admin {
         }
     }
 
-    fn pump<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn pump(&mut self, io: &mut DynClientIo<'_>) {
         while !self.waiting.is_empty() && !self.bootstrap.is_empty() {
             let broker = self.bootstrap[self.chosen % self.bootstrap.len()];
             if !self.links.ready(io.fx, broker, MAX_IN_FLIGHT) {

@@ -12,7 +12,7 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Fx, Obs, TopicIdPartition, timers};
-use tribunal_contract::{Event, NodeId, TimerId};
+use tribunal_contract::{Effects, Event, NodeId, TimerId};
 use tribunal_protocol::{ErrorCode, Message, Str};
 use tribunal_records::{Header, TimestampType};
 
@@ -20,6 +20,7 @@ use crate::consumer::answers::{ControlCall, FetchCall};
 use crate::consumer::assigned::{Activity, Announce, Assigned, Stage};
 use crate::consumer::fetched::Next;
 use crate::consumer::session::Session;
+use crate::io::DynClientIo;
 use crate::limits::MAX_PARTITIONS;
 use crate::links::{Heard, Links};
 use crate::metadata::Metadata;
@@ -121,6 +122,7 @@ impl Consumer {
     /// Replaces the assignment by these partitions. Each begins at the position that `auto.offset.reset` determines.
     /// Partitions with an invalid number, or beyond the limit of topics, are assigned as failed.
     pub fn assign<F: Fx>(&mut self, partitions: &[(Str, i32)], io: &mut ClientIo<'_, F>) {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         self.partitions.clear();
         self.paused = 0;
         self.todo.clear();
@@ -153,6 +155,7 @@ impl Consumer {
     /// Moves the position of a partition, named by its index in the assignment. Records that were fetched and not
     /// polled are dropped. A failed partition is read again. An unknown index has no effect.
     pub fn seek<F: Fx>(&mut self, source: u32, to: SeekTo, io: &mut ClientIo<'_, F>) {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         if self
             .partitions
             .get(source as usize)
@@ -183,6 +186,7 @@ impl Consumer {
         event: Event<Message, I>,
         io: &mut ClientIo<'_, F>,
     ) -> Option<Event<Message, I>> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         let event = match self.control.hear(event, io.fx) {
             ControlFlow::Break(heard) => {
                 self.control_heard(heard, io);
@@ -202,6 +206,7 @@ impl Consumer {
 
     /// The next record, in the order of offsets within a partition. `None` until more events have arrived.
     pub fn poll<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Option<ConsumerRecord> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         let mut drained = false;
         while let Some(&source) = self.holding.front() {
             let partition = &mut self.partitions[source as usize];
@@ -291,7 +296,7 @@ impl Consumer {
         self.partitions.len() as u32
     }
 
-    fn control_heard<F: Fx>(&mut self, heard: Heard<ControlCall>, io: &mut ClientIo<'_, F>) {
+    fn control_heard(&mut self, heard: Heard<ControlCall>, io: &mut DynClientIo<'_>) {
         match heard {
             Heard::Answered(peer, call, body) => self.control_answered(peer, call, body, io),
             Heard::Refused(peer) => self.unreachable(peer, io),
@@ -300,7 +305,7 @@ impl Consumer {
         }
     }
 
-    fn fetch_heard<F: Fx>(&mut self, heard: Heard<FetchCall>, io: &mut ClientIo<'_, F>) {
+    fn fetch_heard(&mut self, heard: Heard<FetchCall>, io: &mut DynClientIo<'_>) {
         match heard {
             Heard::Answered(peer, call, body) => self.fetch_answered(peer, call, body, io),
             Heard::Refused(peer) => self.fetch_lost(peer, VecDeque::new()),
@@ -313,7 +318,7 @@ impl Consumer {
         id.class == timers::CONSUMER_FETCH || self.refresh.owns_timer(id)
     }
 
-    fn timer<F: Fx>(&mut self, id: TimerId, io: &mut ClientIo<'_, F>) {
+    fn timer(&mut self, id: TimerId, io: &mut DynClientIo<'_>) {
         match id.class {
             timers::CONSUMER_FETCH => self.end_backoff(id.index),
             _ => self.refresh.timer_fired(&self.config.net, io.fx),

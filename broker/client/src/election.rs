@@ -4,8 +4,8 @@
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
-use tribunal_common::{Fx, timers};
-use tribunal_contract::{Event, Lane, NodeId, Span, TimerId};
+use tribunal_common::{DynFx, Fx, timers};
+use tribunal_contract::{Effects, Event, Lane, NodeId, Span, TimerId};
 use tribunal_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use tribunal_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use tribunal_protocol::messages::{FindCoordinatorRequest, HeartbeatRequest, JoinGroupRequest, SyncGroupRequest};
@@ -135,6 +135,7 @@ impl Election {
 
     /// Handles an event of the machine. Returns it if it does not concern the election.
     pub fn handle<I, F: Fx>(&mut self, event: Event<Message, I>, fx: &mut F) -> Option<Event<Message, I>> {
+        let fx = &mut fx.erased();
         let mut other = None;
         match self.links.hear(event, fx) {
             ControlFlow::Break(Heard::Answered(_, (), body)) => self.answered(body, fx),
@@ -150,7 +151,7 @@ impl Election {
         other
     }
 
-    fn send<F: Fx>(&mut self, fx: &mut F) {
+    fn send(&mut self, fx: &mut DynFx<'_>) {
         let known = &self.known;
         if self.resting || known.is_empty() {
             return;
@@ -205,7 +206,7 @@ impl Election {
         }
     }
 
-    fn answered<F: Fx>(&mut self, body: ResponseBody, fx: &mut F) {
+    fn answered(&mut self, body: ResponseBody, fx: &mut DynFx<'_>) {
         match body {
             ResponseBody::FindCoordinator(response) => {
                 let found = response.coordinators.first().filter(|found| found.error_code == 0);
@@ -243,7 +244,7 @@ impl Election {
         }
     }
 
-    fn refused<F: Fx>(&mut self, error: ErrorCode, fx: &mut F) {
+    fn refused(&mut self, error: ErrorCode, fx: &mut DynFx<'_>) {
         match error {
             ErrorCode::RebalanceInProgress | ErrorCode::IllegalGeneration => self.next = Next::Join,
             ErrorCode::UnknownMemberId if !self.member.is_empty() => {
@@ -253,7 +254,7 @@ impl Election {
         }
     }
 
-    fn confirmed<F: Fx>(&mut self, fx: &mut F) {
+    fn confirmed(&mut self, fx: &mut DynFx<'_>) {
         if std::mem::replace(&mut self.contact, Contact::Confirmed) == Contact::Failing {
             fx.cancel_timer(LAPSE);
         }
@@ -261,7 +262,7 @@ impl Election {
     }
 
     /// Asks for the coordinator again after a while.
-    fn search_later<F: Fx>(&mut self, fx: &mut F) {
+    fn search_later(&mut self, fx: &mut DynFx<'_>) {
         if self.contact == Contact::Confirmed && self.elected.is_some() {
             self.contact = Contact::Failing;
             fx.set_timer(LAPSE, self.config.session_timeout, self.config.session_timeout);
@@ -273,7 +274,7 @@ impl Election {
         self.rest(fx);
     }
 
-    fn rest<F: Fx>(&mut self, fx: &mut F) {
+    fn rest(&mut self, fx: &mut DynFx<'_>) {
         self.resting = true;
         let interval = Span::from_millis((self.config.session_timeout.as_millis() / BEATS).max(1));
         fx.set_timer(DUE, interval, interval);

@@ -16,9 +16,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 
 use tribunal_common::{Fx, timers};
-use tribunal_contract::{Event, Span, TimerId};
+use tribunal_contract::{Effects, Event, Span, TimerId};
 use tribunal_protocol::{ErrorCode, Message, Str};
 
+use crate::io::DynClientIo;
 use crate::links::{Heard, Links};
 use crate::{ClientIo, Consumer, ConsumerRecord, GroupMetadata, SeekTo};
 
@@ -172,6 +173,7 @@ impl GroupConsumer {
         event: Event<Message, I>,
         io: &mut ClientIo<'_, F>,
     ) -> Option<Event<Message, I>> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         match self.links.hear(event, io.fx) {
             ControlFlow::Break(Heard::Answered(node, call, body)) => self.answered(node, call, body, io),
             ControlFlow::Break(Heard::Refused(node)) => self.unreachable(node, VecDeque::new(), io),
@@ -195,6 +197,7 @@ impl GroupConsumer {
     /// Notes that the application asks for records again, so it has processed those it took. Kafka's `poll` begins with
     /// this.
     pub fn begin_poll<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         if std::mem::take(&mut self.overrun) {
             self.rejoin = true;
         }
@@ -207,6 +210,7 @@ impl GroupConsumer {
     /// Notes that the application works on records which it took before its last poll, so that its partitions do not change
     /// until the next one.
     pub fn begin_work<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         if !self.overrun && !self.must_release() {
             self.set_busy(true, io);
         }
@@ -214,6 +218,7 @@ impl GroupConsumer {
 
     /// The next record. `None` until more events have arrived, and while partitions are being revoked.
     pub fn poll<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Option<ConsumerRecord> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         if self.overrun || matches!(self.stage, Stage::GivingUp { .. }) {
             return None;
         }
@@ -229,6 +234,7 @@ impl GroupConsumer {
 
     /// Notes that the application is done with the partitions of [`GroupEvent::Revoked`].
     pub fn release<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         if self.must_release() {
             self.stage.release();
             self.revoked_at.clear();
@@ -241,6 +247,7 @@ impl GroupConsumer {
     /// [`GroupEvent::Committed`]. A commit is retried until it is written or certainly refused. While the member joins, a
     /// commit for a partition that it has given up fails with `REBALANCE_IN_PROGRESS`.
     pub fn commit<F: Fx>(&mut self, offsets: &[(TopicPartition, i64, i32)], io: &mut ClientIo<'_, F>) -> CommitId {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         // It would be sent in the next generation, and could take back what the partition's new owner has committed.
         let is_late = offsets.iter().any(|(partition, ..)| !self.owned.contains_key(partition));
         if is_late && self.generation >= 0 && !self.stage.is_free() {
@@ -257,6 +264,7 @@ impl GroupConsumer {
     /// Commits the positions after the records polled so far, like the auto commit. That includes revoked partitions
     /// until they are released.
     pub fn commit_polled<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> CommitId {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         let id = self.commits.add(self.positions());
         self.go_on(io);
         id
@@ -283,6 +291,7 @@ impl GroupConsumer {
 
     /// Reads the owned partitions again from their committed offsets, as after an aborted transaction.
     pub fn rewind<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         self.revoked_at.clear();
         for source in self.owned.values_mut().filter_map(Option::take) {
             self.consumer.remove(source);
@@ -292,6 +301,7 @@ impl GroupConsumer {
 
     /// Revokes the partitions, as in a rebalance, and leaves the group. A static member keeps its place in the group.
     pub fn close<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         if !std::mem::replace(&mut self.closing, true) && self.stage != Stage::Ended {
             io.fx.set_timer(CLOSE, self.config.close_timeout, self.config.close_timeout);
         }
@@ -323,6 +333,7 @@ impl GroupConsumer {
 
     /// Resumes a paused partition.
     pub fn resume<F: Fx>(&mut self, partition: &TopicPartition, io: &mut ClientIo<'_, F>) {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         if let Some(source) = self.source(partition) {
             self.consumer.resume(source);
             self.consumer.pump(io);
@@ -384,7 +395,7 @@ impl GroupConsumer {
         self.stage.must_release()
     }
 
-    fn set_busy<F: Fx>(&mut self, busy: bool, io: &mut ClientIo<'_, F>) {
+    fn set_busy(&mut self, busy: bool, io: &mut DynClientIo<'_>) {
         match (std::mem::replace(&mut self.busy, busy), busy) {
             (false, true) => {
                 io.fx.set_timer(POLL_INTERVAL, self.config.max_poll_interval, self.config.max_poll_interval)
@@ -394,7 +405,7 @@ impl GroupConsumer {
         }
     }
 
-    fn timer<F: Fx>(&mut self, id: TimerId, io: &mut ClientIo<'_, F>) {
+    fn timer(&mut self, id: TimerId, io: &mut DynClientIo<'_>) {
         match id {
             HEARTBEAT => self.heartbeat_due = true,
             RETRY => self.resting = false,
@@ -406,7 +417,7 @@ impl GroupConsumer {
     }
 
     /// Begins the backoff before the next request.
-    fn rest<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn rest(&mut self, io: &mut DynClientIo<'_>) {
         let net = &self.config.consumer.net;
         if !std::mem::replace(&mut self.resting, true) {
             self.failures = crate::backoff::bump(self.failures, net.retry_backoff, net.retry_backoff_max);
@@ -415,7 +426,7 @@ impl GroupConsumer {
         }
     }
 
-    fn set_heartbeat<F: Fx>(&mut self, after: Span, io: &mut ClientIo<'_, F>) {
+    fn set_heartbeat(&mut self, after: Span, io: &mut DynClientIo<'_>) {
         self.heartbeat_due = false;
         io.fx.set_timer(HEARTBEAT, after, after);
     }

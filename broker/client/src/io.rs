@@ -10,3 +10,6 @@ pub struct ClientIo<'a, F> {
     /// The interface for messages, timers, observations and choices.
     pub fx: &'a mut F,
 }
+
+/// The [`ClientIo`] of any world. Private functions take it, so that they are compiled once.
+pub type DynClientIo<'a> = ClientIo<'a, tribunal_common::DynFx<'a>>;

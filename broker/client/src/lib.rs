@@ -47,6 +47,8 @@ pub use config::{Acks, ConsumerConfig, Isolation, NetConfig, OffsetReset, Produc
 pub use consumer::{Consumer, ConsumerRecord, SeekTo};
 pub use election::{Elected, Election, ElectionConfig};
 pub use io::ClientIo;
+#[doc(hidden)]
+pub use io::DynClientIo;
 pub use partitioner::{Partitioner, partition_for_key};
 pub use pattern::{PatternError, TopicPattern};
 pub use producer::{

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::ControlFlow;
 
-use tribunal_common::{Fx, lanes, timers};
-use tribunal_contract::{ConnId, Event, Lane, NodeId, Span, TimerId};
+use tribunal_common::{DynFx, lanes, timers};
+use tribunal_contract::{ConnId, Effects, Event, Lane, NodeId, Span, TimerId};
 use tribunal_protocol::{Message, RequestBody, ResponseBody};
 
 use crate::{NetConfig, backoff};
@@ -87,10 +87,10 @@ impl<C> Links<C> {
     }
 
     /// Handles an event of the lane's connections or of their timers. Returns any other event.
-    pub(crate) fn hear<I, F: Fx>(
+    pub(crate) fn hear<I>(
         &mut self,
         event: Event<Message, I>,
-        fx: &mut F,
+        fx: &mut DynFx<'_>,
     ) -> ControlFlow<Heard<C>, Event<Message, I>> {
         ControlFlow::Break(match event {
             Event::Up { conn, peer, inbound: false } if self.owns(conn, peer) => {
@@ -140,7 +140,7 @@ impl<C> Links<C> {
     }
 
     /// Whether a request can be sent now with fewer than `max` others before it. Opens a connection if there is none.
-    pub(crate) fn ready<F: Fx>(&mut self, fx: &mut F, peer: NodeId, max: usize) -> bool {
+    pub(crate) fn ready(&mut self, fx: &mut DynFx<'_>, peer: NodeId, max: usize) -> bool {
         match self.readiness(peer) {
             Readiness::Up { calls } => calls < max,
             Readiness::Closed => {
@@ -151,22 +151,22 @@ impl<C> Links<C> {
         }
     }
 
-    fn connect<F: Fx>(&mut self, fx: &mut F, peer: NodeId) {
+    fn connect(&mut self, fx: &mut DynFx<'_>, peer: NodeId) {
         let new = Link { stage: Stage::Closed, failures: 0, is_throttled: false, calls: VecDeque::new() };
         self.links.entry(peer).or_insert(new).stage = Stage::Connecting;
         fx.connect(peer, self.lane);
     }
 
     /// Sends a request on a connection that is up. `call` is returned with its answer or its loss.
-    pub(crate) fn send<F: Fx>(&mut self, fx: &mut F, peer: NodeId, version: i16, body: RequestBody, call: C) {
+    pub(crate) fn send(&mut self, fx: &mut DynFx<'_>, peer: NodeId, version: i16, body: RequestBody, call: C) {
         self.send_within(fx, peer, version, body, call, self.request_timeout);
     }
 
     /// Like [`Links::send`], for a request whose answer may take longer than `request.timeout.ms` because the broker
     /// parks it.
-    pub(crate) fn send_within<F: Fx>(
+    pub(crate) fn send_within(
         &mut self,
-        fx: &mut F,
+        fx: &mut DynFx<'_>,
         peer: NodeId,
         version: i16,
         body: RequestBody,
@@ -183,13 +183,13 @@ impl<C> Links<C> {
     }
 
     /// Sends a request that gets no answer by protocol.
-    pub(crate) fn send_unanswered<F: Fx>(&mut self, fx: &mut F, peer: NodeId, version: i16, body: RequestBody) {
+    pub(crate) fn send_unanswered(&mut self, fx: &mut DynFx<'_>, peer: NodeId, version: i16, body: RequestBody) {
         if let Some((conn, _)) = self.up_mut(peer) {
             fx.send(conn, Message::Request { version, body });
         }
     }
 
-    fn up<F: Fx>(&mut self, fx: &mut F, conn: ConnId, peer: NodeId) {
+    fn up(&mut self, fx: &mut DynFx<'_>, conn: ConnId, peer: NodeId) {
         match self.links.get_mut(&peer) {
             Some(link) if link.stage == Stage::Connecting => {
                 link.stage = Stage::Up(conn);
@@ -199,14 +199,14 @@ impl<C> Links<C> {
         }
     }
 
-    fn refused<F: Fx>(&mut self, fx: &mut F, peer: NodeId) {
+    fn refused(&mut self, fx: &mut DynFx<'_>, peer: NodeId) {
         if self.links.get(&peer).is_some_and(|link| link.stage == Stage::Connecting) {
             self.back_off(fx, peer);
         }
     }
 
     /// The requests that were in flight on a lost connection, oldest first. `None` if the connection is not in use.
-    fn down<F: Fx>(&mut self, fx: &mut F, conn: ConnId, peer: NodeId) -> Option<VecDeque<C>> {
+    fn down(&mut self, fx: &mut DynFx<'_>, conn: ConnId, peer: NodeId) -> Option<VecDeque<C>> {
         let link = self.links.get_mut(&peer)?;
         if link.stage != Stage::Up(conn) {
             return None;
@@ -220,7 +220,7 @@ impl<C> Links<C> {
     }
 
     /// The request that an answer on this connection belongs to.
-    fn answered<F: Fx>(&mut self, fx: &mut F, conn: ConnId, peer: NodeId, throttle: Span) -> Option<C> {
+    fn answered(&mut self, fx: &mut DynFx<'_>, conn: ConnId, peer: NodeId, throttle: Span) -> Option<C> {
         let timer = self.timer(timers::CLIENT_REQUEST, peer);
         let (open, link) = self.up_mut(peer)?;
         if open != conn {
@@ -239,7 +239,7 @@ impl<C> Links<C> {
         Some(call.what)
     }
 
-    fn timer_fired<F: Fx>(&mut self, fx: &mut F, id: TimerId) -> Heard<C> {
+    fn timer_fired(&mut self, fx: &mut DynFx<'_>, id: TimerId) -> Heard<C> {
         let peer = NodeId(id.index / lanes::COUNT);
         let Some(link) = self.links.get_mut(&peer) else { return Heard::Nothing };
         match (id.class, link.stage) {
@@ -262,7 +262,7 @@ impl<C> Links<C> {
     }
 
     /// Closes a connection whose peer violates the protocol. Returns the requests that were in flight on it.
-    pub(crate) fn abandon<F: Fx>(&mut self, fx: &mut F, peer: NodeId) -> VecDeque<C> {
+    pub(crate) fn abandon(&mut self, fx: &mut DynFx<'_>, peer: NodeId) -> VecDeque<C> {
         let Some((conn, link)) = self.up_mut(peer) else { return VecDeque::new() };
         let lost = std::mem::take(&mut link.calls);
         fx.close(conn);
@@ -281,7 +281,7 @@ impl<C> Links<C> {
         self.links.values_mut().flat_map(|link| link.calls.iter_mut().map(|call| &mut call.what))
     }
 
-    fn back_off<F: Fx>(&mut self, fx: &mut F, peer: NodeId) {
+    fn back_off(&mut self, fx: &mut DynFx<'_>, peer: NodeId) {
         let id = self.timer(timers::CLIENT_BACKOFF, peer);
         let Some(link) = self.links.get_mut(&peer) else { return };
         (link.stage, link.is_throttled) = (Stage::BackingOff, false);

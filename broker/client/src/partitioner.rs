@@ -1,6 +1,7 @@
 //! The choice of a partition for a record.
 
-use tribunal_common::Fx;
+use tribunal_common::DynFx;
+use tribunal_contract::Effects;
 use tribunal_records::{murmur2, to_positive};
 
 use crate::metadata::{Metadata, Topic};
@@ -38,13 +39,13 @@ pub(crate) struct Spread {
 impl Spread {
     /// The partition of a record with this key and size, for this partitioner and batch size. `None` if the topic has
     /// no partitions.
-    pub(crate) fn choose<F: Fx>(
+    pub(crate) fn choose(
         &mut self,
         (how, batch_size): (Partitioner, u32),
         (key, size): (Option<&[u8]>, u32),
         metadata: &Metadata,
         topic: &Topic,
-        fx: &mut F,
+        fx: &mut DynFx<'_>,
     ) -> Option<i32> {
         if topic.count == 0 {
             return None;
@@ -70,7 +71,7 @@ impl Spread {
         metadata.available(topic).nth(place as usize).unwrap_or(0)
     }
 
-    fn sticky<F: Fx>(&mut self, size: u32, batch_size: u32, metadata: &Metadata, topic: &Topic, fx: &mut F) -> i32 {
+    fn sticky(&mut self, size: u32, batch_size: u32, metadata: &Metadata, topic: &Topic, fx: &mut DynFx<'_>) -> i32 {
         let valid = |partition: i32| (partition as u32) < topic.count;
         let partition = match self.sticky {
             Some((partition, left)) if left > 0 && valid(partition) => partition,

@@ -15,10 +15,11 @@ use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
 use tribunal_common::{ClientObs, Fx, Obs, TopicIdPartition, rare, timers};
-use tribunal_contract::{Event, NodeId, Span, TimerId};
+use tribunal_contract::{Effects, Event, NodeId, Span, TimerId};
 use tribunal_protocol::{Message, RequestBody, Uuid};
 use tribunal_records::Compression;
 
+use crate::io::DynClientIo;
 use crate::limits::{MAX_PARTITIONS, MAX_WAITING};
 use crate::links::{Heard, Links};
 use crate::metadata::Metadata;
@@ -148,6 +149,7 @@ impl Producer {
     /// See [`SendError`]. The record is then in no log and never will be, and the history contains it as sent and
     /// failed.
     pub fn send<F: Fx>(&mut self, record: ProducerRecord, io: &mut ClientIo<'_, F>) -> Result<RecordId, SendError> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         let taken = self.take(&record, io);
         if let Err(error) = taken {
             let id = RecordId(self.next_id);
@@ -159,7 +161,7 @@ impl Producer {
         taken
     }
 
-    fn take<F: Fx>(&mut self, record: &ProducerRecord, io: &mut ClientIo<'_, F>) -> Result<RecordId, SendError> {
+    fn take(&mut self, record: &ProducerRecord, io: &mut DynClientIo<'_>) -> Result<RecordId, SendError> {
         let charge = charge(record);
         if charge > u64::from(self.config.max_request_size) {
             return Err(SendError::RecordTooLarge);
@@ -197,6 +199,7 @@ impl Producer {
 
     /// Stops lingering until every record accepted so far, and those accepted before that, are delivered.
     pub fn flush<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         if self.undelivered == 0 {
             return;
         }
@@ -215,6 +218,7 @@ impl Producer {
         event: Event<Message, I>,
         io: &mut ClientIo<'_, F>,
     ) -> Option<Event<Message, I>> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         match self.links.hear(event, io.fx) {
             ControlFlow::Break(heard) => self.heard(heard, io),
             ControlFlow::Continue(Event::Timer(id)) if self.owns_timer(id) => self.timer(id, io),
@@ -237,6 +241,7 @@ impl Producer {
     /// Closes this producer, and returns a new one with the same settings to take its place. The numbers of its records and
     /// transactions follow those of this one, whose undelivered records fail.
     pub fn succeed<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Producer {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         for node in self.links.peers() {
             let lost = self.links.abandon(io.fx, node);
             self.lost(node, lost, io);
@@ -255,7 +260,7 @@ impl Producer {
         self.buffered
     }
 
-    fn heard<F: Fx>(&mut self, heard: Heard<Call>, io: &mut ClientIo<'_, F>) {
+    fn heard(&mut self, heard: Heard<Call>, io: &mut DynClientIo<'_>) {
         match heard {
             Heard::Answered(peer, call, body) => self.answered(peer, call, body, io),
             Heard::Refused(peer) => {
@@ -273,7 +278,7 @@ impl Producer {
             || self.identity.owns_timer(id)
     }
 
-    fn timer<F: Fx>(&mut self, id: TimerId, io: &mut ClientIo<'_, F>) {
+    fn timer(&mut self, id: TimerId, io: &mut DynClientIo<'_>) {
         match id.class {
             timers::PRODUCER_BATCH => {
                 let gate = self.queues.get(id.index as usize).map(|queue| queue.gate);
@@ -297,13 +302,13 @@ impl Producer {
     }
 
     /// Puts a record into its partition's queue. Returns false if the partition cannot be chosen yet.
-    fn place<F: Fx>(
+    fn place(
         &mut self,
         number: u32,
         id: RecordId,
         record: &ProducerRecord,
         charge: u64,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) -> bool {
         let topic = self.metadata.topic(number);
         let batch_size = self.config.batch_size;
@@ -343,7 +348,7 @@ impl Producer {
         true
     }
 
-    fn wait<F: Fx>(&mut self, topic: u32, waiting: Waiting, io: &mut ClientIo<'_, F>) {
+    fn wait(&mut self, topic: u32, waiting: Waiting, io: &mut DynClientIo<'_>) {
         let state = &mut self.topics[topic as usize];
         state.waiting.push_back(waiting);
         if !state.ticking {
@@ -353,7 +358,7 @@ impl Producer {
     }
 
     /// Decides when the first batch of a queue may be sent, after the batch before it is gone.
-    fn gate_next<F: Fx>(&mut self, slot: u32, io: &mut ClientIo<'_, F>) {
+    fn gate_next(&mut self, slot: u32, io: &mut DynClientIo<'_>) {
         let queue = &mut self.queues[slot as usize];
         if queue.batches.is_empty() {
             queue.gate = Gate::Empty;
@@ -385,7 +390,7 @@ impl Producer {
         }
     }
 
-    fn pump<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn pump(&mut self, io: &mut DynClientIo<'_>) {
         if self.transactor.as_deref().is_some_and(Transactor::is_giving_up) && self.undelivered > 0 {
             self.give_up_waiting(io);
         }
@@ -403,7 +408,7 @@ impl Producer {
 }
 
 /// Reports a record that never got a partition to the history, with partition -1.
-fn observe_unplaced<F: Fx>(id: RecordId, record: &ProducerRecord, topic: Uuid, io: &mut ClientIo<'_, F>) {
+fn observe_unplaced(id: RecordId, record: &ProducerRecord, topic: Uuid, io: &mut DynClientIo<'_>) {
     io.fx.observe(Obs::Client(ClientObs::Send {
         id: id.0,
         partition: TopicIdPartition { topic, partition: -1 },

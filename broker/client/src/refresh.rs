@@ -3,8 +3,8 @@
 //! A client asks the broker that answers soonest, which is mostly the same one. If that broker is cut off from the controller,
 //! it names a deposed leader for as long as the cut lasts. So when errors go on and answers bring no news, all brokers are asked in turn.
 
-use tribunal_common::{Fx, timers};
-use tribunal_contract::{Lane, NodeId, Span, TimerId};
+use tribunal_common::{DynFx, timers};
+use tribunal_contract::{Effects, Lane, NodeId, Span, TimerId};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::metadata_response::MetadataResponse;
 
@@ -89,12 +89,12 @@ impl Refresh {
     }
 
     /// The broker to which the request must be sent now, if any. The request then counts as sent.
-    pub(crate) fn next<C, F: Fx>(
+    pub(crate) fn next<C>(
         &mut self,
         config: &NetConfig,
         metadata: &Metadata,
         links: &mut Links<C>,
-        fx: &mut F,
+        fx: &mut DynFx<'_>,
     ) -> Option<NodeId> {
         loop {
             match self.stage {
@@ -124,12 +124,12 @@ impl Refresh {
     /// Chooses one of the brokers that would answer soonest: the least loaded connections first, then connecting ones,
     /// then closed ones. Returns `None` if every broker was tried in this round. Brokers whose connection just failed
     /// count as tried.
-    fn choose<C, F: Fx>(
+    fn choose<C>(
         &mut self,
         config: &NetConfig,
         metadata: &Metadata,
         links: &Links<C>,
-        fx: &mut F,
+        fx: &mut DynFx<'_>,
     ) -> Option<NodeId> {
         if self.untried.is_empty() {
             // The bootstrap brokers are always included. They are the last resort if all known brokers are down
@@ -150,7 +150,7 @@ impl Refresh {
     }
 
     /// Notes that the connection to `node` could not be opened or was lost, or that the node answered with an error.
-    pub(crate) fn failed<F: Fx>(&mut self, config: &NetConfig, node: NodeId, fx: &mut F) {
+    pub(crate) fn failed(&mut self, config: &NetConfig, node: NodeId, fx: &mut DynFx<'_>) {
         if !matches!(self.stage, Stage::Chosen(chosen) | Stage::Asked(chosen) if chosen == node) {
             return;
         }
@@ -161,7 +161,7 @@ impl Refresh {
         }
     }
 
-    fn rest<F: Fx>(&mut self, config: &NetConfig, fx: &mut F) {
+    fn rest(&mut self, config: &NetConfig, fx: &mut DynFx<'_>) {
         // Every broker has had its turn.
         if self.doubts == MAX_DOUBTS {
             self.doubts = 0;
@@ -174,13 +174,13 @@ impl Refresh {
     }
 
     /// Handles the answer of `node`. Updates `metadata` unless the answer is an error or blank. Returns whether it did.
-    pub(crate) fn answered<F: Fx>(
+    pub(crate) fn answered(
         &mut self,
         config: &NetConfig,
         node: NodeId,
         response: &MetadataResponse,
         metadata: &mut Metadata,
-        fx: &mut F,
+        fx: &mut DynFx<'_>,
     ) -> bool {
         // A broker that has just started knows no broker and no topic. That does not say that the topics are gone.
         let is_blank = response.brokers.is_empty() && response.topics.iter().all(|topic| topic.error_code != 0);
@@ -198,7 +198,7 @@ impl Refresh {
         true
     }
 
-    fn succeeded<F: Fx>(&mut self, config: &NetConfig, fx: &mut F) {
+    fn succeeded(&mut self, config: &NetConfig, fx: &mut DynFx<'_>) {
         self.failures = 0;
         let asks_all = self.doubts == MAX_DOUBTS;
         if !asks_all {
@@ -214,7 +214,7 @@ impl Refresh {
     }
 
     /// Handles the timer of [`Refresh::owns_timer`].
-    pub(crate) fn timer_fired<F: Fx>(&mut self, config: &NetConfig, fx: &mut F) {
+    pub(crate) fn timer_fired(&mut self, config: &NetConfig, fx: &mut DynFx<'_>) {
         match self.stage {
             Stage::Resting { wanted: false } => {
                 self.stage = Stage::Fresh;

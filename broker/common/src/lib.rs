@@ -43,6 +43,8 @@ pub use config::{
     MigrationPolicy, ServerAssignor, TopicDefaults, TransactionDefaults, TruncationMode,
 };
 pub use guards::Guard;
+#[doc(hidden)]
+pub use io::{DynFx, DynIo};
 pub use io::{Fx, Io};
 pub use member::Member;
 pub use net::{Answer, CallFailed, Local, Net, Received};

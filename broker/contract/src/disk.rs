@@ -104,4 +104,14 @@ pub trait Disk {
 
     /// Makes the names (creations, renames, removals) directly in `dir` durable. It completes as `Event::Synced`.
     fn sync_dir(&mut self, dir: &str, op: SyncOp);
+
+    /// This disk without its type.
+    #[doc(hidden)]
+    #[inline(always)]
+    fn erased(&mut self) -> crate::DynDisk<'_>
+    where
+        Self: Sized,
+    {
+        crate::DynDisk(self)
+    }
 }

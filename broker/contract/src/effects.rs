@@ -63,4 +63,14 @@ pub trait Effects<M, O> {
     /// (all log directories have failed). Nothing is delivered to it until the world starts it again. `reason` is a
     /// text for people.
     fn halt(&mut self, reason: &'static str);
+
+    /// These effects without their type.
+    #[doc(hidden)]
+    #[inline(always)]
+    fn erased(&mut self) -> crate::DynEffects<'_, M, O>
+    where
+        Self: Sized,
+    {
+        crate::DynEffects(self)
+    }
 }

@@ -11,18 +11,22 @@
 //! | the events of a machine: messages, timers, connections, syncs | `event.rs` |
 //! | the effects that a machine may request: send, connect, timers, `choose`, `halt` | `effects.rs` |
 //! | files with a page cache, and the promise of a sync | `disk.rs` |
+//! | how a machine is compiled once for all worlds | `erased.rs` |
 //! | points in time and lengths of time | `time.rs` |
 //!
 //! It knows neither Kafka nor a simulator.
 
 mod disk;
 mod effects;
+mod erased;
 mod event;
 mod machine;
 mod time;
 
 pub use disk::{Disk, DiskError, FileId, SyncOp};
 pub use effects::{Caller, Effects};
+#[doc(hidden)]
+pub use erased::{DynDisk, DynEffects};
 pub use event::{ConnId, Event, Lane, NodeId, TimerId};
 pub use machine::Machine;
 pub use time::{Span, Time};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{Fx, Io};
-use tribunal_contract::{Disk, Span, TimerId};
+use tribunal_common::DynIo;
+use tribunal_contract::{Disk, Effects, Span, TimerId};
 
 use crate::tenant::Tenant;
 
@@ -23,13 +23,7 @@ impl<T: Tenant> Default for Alarms<T> {
 
 impl<T: Tenant> Alarms<T> {
     /// Sets or cancels an alarm of a partition.
-    pub(crate) fn set<D: Disk, F: Fx>(
-        &mut self,
-        partition: i32,
-        alarm: T::Alarm,
-        after: Option<Span>,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn set(&mut self, partition: i32, alarm: T::Alarm, after: Option<Span>, io: &mut DynIo<'_>) {
         let class = T::class(&alarm);
         let key = (partition, alarm);
         let Some(after) = after else {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{BrokerConfig, Fx, Io, Obs, Ticket, TopicIdPartition, timers};
+use tribunal_common::{BrokerConfig, DynIo, Fx, Io, Obs, Ticket, TopicIdPartition, erase, timers};
 use tribunal_contract::{Caller, ConnId, Disk, Span};
 use tribunal_groups::{Alarm, Context, Groups, NO_TIMINGS, Out, Reply, Then, Timings, Topics, Write};
 use tribunal_protocol::{Bytes, ErrorCode, GroupRecord, ResponseBody, Str, Uuid};
@@ -60,7 +60,7 @@ impl Coordinator {
     }
 
     /// Answers a request about several groups once all parts are there.
-    pub(crate) fn finish_gather<D: Disk, F: Fx>(&mut self, conn: ConnId, replicas: &Replicas, io: &mut Io<'_, D, F>) {
+    pub(crate) fn finish_gather(&mut self, conn: ConnId, replicas: &Replicas, io: &mut DynIo<'_>) {
         finish(&mut self.desk.gathers, conn, replicas, io);
     }
 
@@ -83,6 +83,7 @@ impl Coordinator {
         replicas: &mut Replicas,
         io: &mut Io<'_, D, F>,
     ) {
+        erase!(io);
         if &*marker.topic != OFFSETS_TOPIC {
             return;
         }
@@ -213,6 +214,7 @@ impl Tenant for Groups {
         replicas: &Replicas,
         io: &mut Io<'_, D, F>,
     ) {
+        erase!(io);
         let body: ResponseBody = match reply {
             Reply::Join(response) => response.into(),
             Reply::Sync(response) => response.into(),
@@ -232,12 +234,7 @@ impl Tenant for Groups {
     }
 }
 
-fn finish<D: Disk, F: Fx>(
-    gathers: &mut BTreeMap<ConnId, Gather>,
-    conn: ConnId,
-    replicas: &Replicas,
-    io: &mut Io<'_, D, F>,
-) {
+fn finish(gathers: &mut BTreeMap<ConnId, Gather>, conn: ConnId, replicas: &Replicas, io: &mut DynIo<'_>) {
     if gathers.get(&conn).is_some_and(|gather| gather.missing == 0)
         && let Some(gather) = gathers.remove(&conn)
     {

@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
-use tribunal_common::{Fx, Io, lanes, timers};
-use tribunal_contract::{Disk, NodeId, TimerId};
+use tribunal_common::{DynIo, Fx, Io, erase, lanes, timers};
+use tribunal_contract::{Disk, Effects, NodeId, TimerId};
 use tribunal_protocol::messages::WriteTxnMarkersResponse;
 use tribunal_protocol::messages::write_txn_markers_request::{
     WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest,
@@ -98,25 +98,21 @@ impl Sender {
     }
 
     /// Takes back all markers that were sent to a broker, and begins its backoff.
-    fn failed<D: Disk, F: Fx>(&mut self, broker: i32, io: &mut Io<'_, D, F>) {
+    fn failed(&mut self, broker: i32, io: &mut DynIo<'_>) {
         for (key, markers) in self.calls.remove(&broker).into_iter().flatten() {
             self.again(key, markers);
         }
         self.rest(broker, io);
     }
 
-    fn rest<D: Disk, F: Fx>(&mut self, broker: i32, io: &mut Io<'_, D, F>) {
+    fn rest(&mut self, broker: i32, io: &mut DynIo<'_>) {
         self.resting.insert(broker);
         let backoff = io.cfg.retry_backoff;
         io.fx.set_timer(timer(broker), backoff, backoff.times(2));
     }
 
     /// Sends the markers that can be sent. Returns the deleted partitions, by transaction.
-    fn pump<D: Disk, F: Fx>(
-        &mut self,
-        leader: impl Fn(&Str, i32) -> Leader,
-        io: &mut Io<'_, D, F>,
-    ) -> Vec<(Key, Waiting)> {
+    fn pump(&mut self, leader: impl Fn(&Str, i32) -> Leader, io: &mut DynIo<'_>) -> Vec<(Key, Waiting)> {
         let mut to_send: BTreeMap<i32, Vec<(Key, Waiting)>> = BTreeMap::new();
         let mut gone = Vec::new();
         let mut leaderless = false;
@@ -217,6 +213,7 @@ impl Runtime<Transactions> {
         replicas: &mut Replicas,
         io: &mut Io<'_, D, F>,
     ) {
+        erase!(io);
         while mem::take(&mut self.desk.sender.due) {
             for (key, gone) in self.desk.sender.pump(&leader, io) {
                 for partition in gone.partitions.iter() {
@@ -239,6 +236,7 @@ impl Runtime<Transactions> {
         replicas: &mut Replicas,
         io: &mut Io<'_, D, F>,
     ) {
+        erase!(io);
         let ResponseBody::WriteTxnMarkers(response) = body else { return self.on_markers_failed(broker, io) };
         let Some(sent) = self.desk.sender.calls.remove(&broker) else { return };
         io.fx.cancel_timer(timer(broker));
@@ -271,12 +269,14 @@ impl Runtime<Transactions> {
 
     /// Handles a WriteTxnMarkers that will not be answered.
     pub fn on_markers_failed<D: Disk, F: Fx>(&mut self, broker: i32, io: &mut Io<'_, D, F>) {
+        erase!(io);
         self.desk.sender.failed(broker, io);
         self.desk.sender.due = true;
     }
 
     /// Handles timers of class `TRANSACTION_MARKERS`: a broker has not answered in time, or has rested.
     pub fn on_markers_timer<D: Disk, F: Fx>(&mut self, id: TimerId, io: &mut Io<'_, D, F>) {
+        erase!(io);
         let broker = id.index as i32 - 1;
         self.desk.sender.due = true;
         if self.desk.sender.calls.contains_key(&broker) {
@@ -287,13 +287,13 @@ impl Runtime<Transactions> {
         }
     }
 
-    fn marked<D: Disk, F: Fx>(
+    fn marked(
         &mut self,
         (shard, id): &Key,
         markers: &Waiting,
         (topic, partition): &Partition,
         replicas: &mut Replicas,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) {
         let Some(found) = self.shards.get_mut(shard).filter(|found| found.epoch == markers.epoch) else { return };
         let at = found.at();

@@ -1,7 +1,7 @@
 //! Routes requests to the shards of their groups.
 
-use tribunal_common::{Answer, BrokerConfig, Fx, Io, Repeats};
-use tribunal_contract::{ConnId, Disk};
+use tribunal_common::{Answer, BrokerConfig, DynIo, Fx, Io, Repeats, erase};
+use tribunal_contract::{ConnId, Disk, Effects};
 use tribunal_groups::{Groups, Out, Reply, Ticket, refuse_heartbeat};
 use tribunal_protocol::messages::consumer_group_describe_response::{
     ConsumerGroupDescribeResponse, ConsumerGroupDescribeResponseGroup,
@@ -44,6 +44,7 @@ impl Coordinator {
         replicas: &mut Replicas,
         io: &mut Io<'_, D, F>,
     ) -> Answer {
+        erase!(io);
         match body {
             RequestBody::DescribeGroups(request) => Answer::Now(self.describe(request, version, replicas).into()),
             RequestBody::ConsumerGroupDescribe(request) => {
@@ -64,13 +65,13 @@ impl Coordinator {
         }
     }
 
-    fn of_one_group<D: Disk, F: Fx>(
+    fn of_one_group(
         &mut self,
         conn: ConnId,
         version: i16,
         body: RequestBody,
         replicas: &mut Replicas,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         let Some(group) = group_of(&body) else { return Answer::Close };
         let admitted = self.serving(group, replicas).and_then(|partition| {
@@ -130,12 +131,12 @@ impl Coordinator {
 
     /// Ends an empty group of the consumer protocol before a member of the classic protocol joins. If the log refuses the
     /// tombstones, the member must not join: both groups would exist under one id.
-    fn make_classic<D: Disk, F: Fx>(
+    fn make_classic(
         &mut self,
         partition: i32,
         group: &Str,
         replicas: &mut Replicas,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<(), ErrorCode> {
         let shard = self.shards.get_mut(&partition).ok_or(ErrorCode::NotCoordinator)?;
         if !shard.state.is_empty_consumer_group(group) {
@@ -216,13 +217,13 @@ impl Coordinator {
         ListGroupsResponse { groups: groups.collect(), ..Default::default() }
     }
 
-    fn delete<D: Disk, F: Fx>(
+    fn delete(
         &mut self,
         conn: ConnId,
         version: i16,
         request: DeleteGroupsRequest,
         replicas: &mut Replicas,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         let mut names = request.groups_names;
         names.sort();
@@ -247,13 +248,13 @@ impl Coordinator {
         Answer::Later
     }
 
-    fn fetch<D: Disk, F: Fx>(
+    fn fetch(
         &mut self,
         conn: ConnId,
         version: i16,
         request: OffsetFetchRequest,
         replicas: &mut Replicas,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         let require_stable = request.require_stable;
         let mut groups = match version {

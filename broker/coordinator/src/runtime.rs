@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use tribunal_common::{Fx, Io, Obs, planted};
-use tribunal_contract::{Disk, Span, TimerId};
+use tribunal_common::{DynIo, Fx, Io, Obs, erase, planted};
+use tribunal_contract::{Disk, Effects, Span, TimerId};
 use tribunal_protocol::{Bytes, ErrorCode, Str};
 use tribunal_replica::{Notices, Replicas};
 
@@ -64,6 +64,7 @@ impl<T: Tenant> Runtime<T> {
 
     /// Handles the replicas' notices: shards begin, end and advance, and forget deleted topics.
     pub fn follow<D: Disk, F: Fx>(&mut self, notices: &Notices, replicas: &mut Replicas, io: &mut Io<'_, D, F>) {
+        erase!(io);
         for &id in &notices.partitions {
             let mine = replicas.topic_name(id.topic).is_some_and(|name| &**name == T::TOPIC);
             let found =
@@ -108,7 +109,7 @@ impl<T: Tenant> Runtime<T> {
     }
 
     /// Reads a part of a shard's log.
-    fn load<D: Disk, F: Fx>(&mut self, partition: i32, replicas: &mut Replicas, io: &mut Io<'_, D, F>) {
+    fn load(&mut self, partition: i32, replicas: &mut Replicas, io: &mut DynIo<'_>) {
         let Some(shard) = self.shards.get_mut(&partition) else { return };
         let before = shard.phase;
         let (Phase::Loading(from) | Phase::Unread(from)) = before else { return };
@@ -146,7 +147,7 @@ impl<T: Tenant> Runtime<T> {
     }
 
     /// Checks whether the high watermark has moved: loading may be complete, and writes may be committed.
-    fn advance<D: Disk, F: Fx>(&mut self, partition: i32, replicas: &mut Replicas, io: &mut Io<'_, D, F>) {
+    fn advance(&mut self, partition: i32, replicas: &mut Replicas, io: &mut DynIo<'_>) {
         let Some(shard) = self.shards.get_mut(&partition) else { return };
         let mut steps = Steps::default();
         if shard.phase == Phase::Catching && high_watermark(shard, replicas) >= shard.end {
@@ -157,7 +158,7 @@ impl<T: Tenant> Runtime<T> {
             }
             if !self.expires {
                 self.expires = true;
-                arm_expiry::<T, D, F>(io);
+                arm_expiry::<T>(io);
             }
         }
         if shard.phase == Phase::Serving {
@@ -165,7 +166,7 @@ impl<T: Tenant> Runtime<T> {
         }
     }
 
-    fn unload<D: Disk, F: Fx>(&mut self, partition: i32, replicas: &mut Replicas, io: &mut Io<'_, D, F>) {
+    fn unload(&mut self, partition: i32, replicas: &mut Replicas, io: &mut DynIo<'_>) {
         let Some(mut shard) = self.shards.remove(&partition) else { return };
         let mut replies = Vec::new();
         for mut parked in shard.parked.drain(..) {
@@ -190,13 +191,7 @@ impl<T: Tenant> Runtime<T> {
     }
 
     /// Performs the outputs of a step of a shard's state, and of the steps that follow from it.
-    pub(crate) fn perform<D: Disk, F: Fx>(
-        &mut self,
-        partition: i32,
-        steps: Steps<T>,
-        replicas: &mut Replicas,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn perform(&mut self, partition: i32, steps: Steps<T>, replicas: &mut Replicas, io: &mut DynIo<'_>) {
         let mut queue = VecDeque::from([steps]);
         loop {
             while let Some(steps) = queue.pop_front() {
@@ -231,13 +226,13 @@ impl<T: Tenant> Runtime<T> {
     }
 
     /// Appends the records of a write. If they are refused, handles the refusal at once.
-    fn write<D: Disk, F: Fx>(
+    fn write(
         &mut self,
         partition: i32,
         batch: Result<Option<Bytes>, ErrorCode>,
         then: T::Then,
         replicas: &mut Replicas,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Option<Steps<T>> {
         let shard = self.shards.get_mut(&partition)?;
         let appended = match batch {
@@ -255,18 +250,19 @@ impl<T: Tenant> Runtime<T> {
     }
 
     /// Notes that the records of a write are in the log. They are committed when the high watermark is `required`.
-    pub(crate) fn park<D: Disk, F: Fx>(&mut self, partition: i32, required: i64, then: T::Then, io: &mut Io<'_, D, F>) {
+    pub(crate) fn park(&mut self, partition: i32, required: i64, then: T::Then, io: &mut DynIo<'_>) {
         let Some(shard) = self.shards.get_mut(&partition) else { return };
         shard.end = required;
         shard.state.appended(&then);
         if shard.parked.is_empty() {
-            arm_write::<T, D, F>(partition, io);
+            arm_write::<T>(partition, io);
         }
         shard.parked.push_back(Parked { required, then, waited: false });
     }
 
     /// Handles timers of the tenant's classes.
     pub fn on_timer<D: Disk, F: Fx>(&mut self, id: TimerId, replicas: &mut Replicas, io: &mut Io<'_, D, F>) {
+        erase!(io);
         if id.class == T::TIMERS.load {
             return self.load(id.index as i32, replicas, io);
         }
@@ -282,10 +278,10 @@ impl<T: Tenant> Runtime<T> {
         self.perform(partition, steps, replicas, io);
     }
 
-    fn expire<D: Disk, F: Fx>(&mut self, replicas: &mut Replicas, io: &mut Io<'_, D, F>) {
+    fn expire(&mut self, replicas: &mut Replicas, io: &mut DynIo<'_>) {
         self.expires = !self.shards.is_empty();
         if self.expires {
-            arm_expiry::<T, D, F>(io);
+            arm_expiry::<T>(io);
         }
         for partition in self.all_serving() {
             if let Some(shard) = self.shards.get_mut(&partition) {
@@ -296,7 +292,7 @@ impl<T: Tenant> Runtime<T> {
     }
 
     /// Handles slow writes: a client that has waited for a whole period gets an error.
-    fn write_waited<D: Disk, F: Fx>(&mut self, partition: i32, replicas: &Replicas, io: &mut Io<'_, D, F>) {
+    fn write_waited(&mut self, partition: i32, replicas: &Replicas, io: &mut DynIo<'_>) {
         let Some(shard) = self.shards.get_mut(&partition) else { return };
         let mut late = Vec::new();
         for parked in &mut shard.parked {
@@ -306,7 +302,7 @@ impl<T: Tenant> Runtime<T> {
             }
         }
         if !shard.parked.is_empty() {
-            arm_write::<T, D, F>(partition, io);
+            arm_write::<T>(partition, io);
         }
         for (ticket, reply) in late {
             T::deliver(&mut self.desk, ticket, reply, replicas, io);
@@ -341,12 +337,12 @@ pub(crate) fn as_answer(error: ErrorCode) -> ErrorCode {
     }
 }
 
-fn arm_write<T: Tenant, D: Disk, F: Fx>(partition: i32, io: &mut Io<'_, D, F>) {
+fn arm_write<T: Tenant>(partition: i32, io: &mut DynIo<'_>) {
     let timeout = T::patience(io.cfg);
     io.fx.set_timer(TimerId { class: T::TIMERS.write, index: partition as u32 }, timeout, timeout);
 }
 
-fn arm_expiry<T: Tenant, D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
+fn arm_expiry<T: Tenant>(io: &mut DynIo<'_>) {
     let period = T::expiry_period(io.cfg);
     io.fx.set_timer(TimerId { class: T::TIMERS.expiry, index: 0 }, period, period);
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_common::{Answer, Fx, Io, Repeats, Ticket};
+use tribunal_common::{Answer, DynIo, Fx, Io, Repeats, Ticket, erase};
 use tribunal_contract::{ConnId, Disk};
 use tribunal_protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTransaction,
@@ -64,6 +64,7 @@ impl Runtime<Transactions> {
         replicas: &mut Replicas,
         io: &mut Io<'_, D, F>,
     ) -> Answer {
+        erase!(io);
         let ticket = Ticket { conn, part: 0 };
         match body {
             RequestBody::InitProducerId(request) => {
@@ -99,12 +100,12 @@ impl Runtime<Transactions> {
     }
 
     /// Serves a request about one transactional id. `asker` is for the answer if the id has no shard here.
-    fn of_one<D: Disk, F: Fx>(
+    fn of_one(
         &mut self,
         id: &Str,
         asker: Asker,
         replicas: &mut Replicas,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
         act: impl FnOnce(&mut Transactions, &Replicas, tribunal_transactions::Context<'_>, &mut Out),
     ) -> Answer {
         // Kafka looks at the request first, and at partitions before it looks at the id.
@@ -127,13 +128,13 @@ impl Runtime<Transactions> {
         Answer::Later
     }
 
-    fn add_partitions<D: Disk, F: Fx>(
+    fn add_partitions(
         &mut self,
         conn: ConnId,
         version: i16,
         request: AddPartitionsToTxnRequest,
         replicas: &mut Replicas,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         let transactions = match version {
             SEVERAL_SINCE.. => {

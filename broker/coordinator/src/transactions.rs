@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{BrokerConfig, Fx, Io, Obs, Ticket, TopicIdPartition, TransactionState, timers};
+use tribunal_common::{BrokerConfig, Fx, Io, Obs, Ticket, TopicIdPartition, TransactionState, erase, timers};
 use tribunal_contract::{ConnId, Disk, Span};
 use tribunal_protocol::{Bytes, ErrorCode, ResponseBody, Str, TransactionRecord};
 use tribunal_records::{BatchBuilder, BatchHeader, BatchOptions};
@@ -160,6 +160,7 @@ impl Tenant for Transactions {
     }
 
     fn deliver<D: Disk, F: Fx>(desk: &mut Desk, ticket: Ticket, reply: Reply, _: &Replicas, io: &mut Io<'_, D, F>) {
+        erase!(io);
         let body: ResponseBody = match reply {
             Reply::Init(response) => response.into(),
             Reply::Offsets(response) => response.into(),

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use tribunal_common::{BrokerConfig, Io, Member, Net, Obs};
-use tribunal_contract::{Disk, Effects, Event, Machine, Time};
+use tribunal_common::{BrokerConfig, DynFx, Io, Member, Net, Obs};
+use tribunal_contract::{Disk, DynDisk, Effects, Event, Machine, Time};
 use tribunal_controller::MetadataImage;
 use tribunal_coordinator::{Coordinator, TransactionCoordinator};
 use tribunal_protocol::Message;
@@ -88,8 +88,14 @@ impl Machine for Broker {
         disk: &mut D,
         fx: &mut F,
     ) {
+        self.handle(now, event, &mut disk.erased(), &mut fx.erased());
+    }
+}
+
+impl Broker {
+    fn handle(&mut self, now: Time, event: Event<Message, BrokerInput>, disk: &mut DynDisk<'_>, fx: &mut DynFx<'_>) {
         let Broker { cfg, net, parts } = self;
-        let mut io = Io { cfg, now, disk, fx, net };
+        let mut io = Io { cfg, now, disk: &mut disk.erased(), fx: &mut fx.erased(), net };
         match parts {
             _ if matches!(event, Event::Start) => match Parts::open(&mut io) {
                 Ok(opened) => *parts = Some(Box::new(opened)),

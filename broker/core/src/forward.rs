@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use tribunal_common::{Answer, BrokerConfig};
-use tribunal_common::{Fx, Io, lanes, timers};
-use tribunal_contract::{ConnId, Disk, NodeId, TimerId};
+use tribunal_common::{Answer, BrokerConfig, DynIo};
+use tribunal_common::{lanes, timers};
+use tribunal_contract::{ConnId, Disk, Effects, NodeId, TimerId};
 use tribunal_controller::not_controller;
 use tribunal_protocol::messages::DescribeQuorumResponse;
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
@@ -68,13 +68,13 @@ impl Forwarder {
     }
 
     /// Forwards a client's request.
-    pub(crate) fn forward<D: Disk, F: Fx>(
+    pub(crate) fn forward(
         &mut self,
         conn: ConnId,
         version: i16,
         body: RequestBody,
         controller: Option<i32>,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         if self.waiting.len() >= MAX_WAITING {
             return unserved(version, &body).map_or(Answer::Close, Answer::Now);
@@ -85,13 +85,7 @@ impl Forwarder {
     }
 
     /// Sends a request of this broker itself. It needs no limit, because there is at most one of each kind.
-    pub(crate) fn ask<D: Disk, F: Fx>(
-        &mut self,
-        version: i16,
-        body: RequestBody,
-        controller: Option<i32>,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn ask(&mut self, version: i16, body: RequestBody, controller: Option<i32>, io: &mut DynIo<'_>) {
         self.waiting.push_back(Forwarded { from: From::Broker, version, body, attempts: 0 });
         self.send(controller, io);
     }
@@ -102,12 +96,7 @@ impl Forwarder {
     }
 
     /// Requests the creation of topics that a client named and that do not exist (`auto.create.topics.enable`).
-    pub(crate) fn create_automatically<D: Disk, F: Fx>(
-        &mut self,
-        names: Vec<Str>,
-        controller: Option<i32>,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn create_automatically(&mut self, names: Vec<Str>, controller: Option<i32>, io: &mut DynIo<'_>) {
         let asked = |name: &Str| {
             self.waiting.iter().any(|waiting| match &waiting.body {
                 RequestBody::CreateTopics(request) => request.topics.iter().any(|topic| topic.name == *name),
@@ -137,7 +126,7 @@ impl Forwarder {
         self.send(controller, io);
     }
 
-    fn send<D: Disk, F: Fx>(&mut self, controller: Option<i32>, io: &mut Io<'_, D, F>) {
+    fn send(&mut self, controller: Option<i32>, io: &mut DynIo<'_>) {
         let Some(first) = self.waiting.front() else { return };
         if self.sent.is_some() {
             return;
@@ -155,7 +144,7 @@ impl Forwarder {
     }
 
     /// Handles `FORWARD_CALL`: no answer came in time, or the time to retry has come.
-    pub(crate) fn on_timer<D: Disk, F: Fx>(&mut self, controller: Option<i32>, io: &mut Io<'_, D, F>) {
+    pub(crate) fn on_timer(&mut self, controller: Option<i32>, io: &mut DynIo<'_>) {
         if let Some(sent) = self.sent.take() {
             io.net.abandon(io.fx, NodeId(sent as u32), lanes::FORWARD);
         }
@@ -164,7 +153,7 @@ impl Forwarder {
     }
 
     /// Handles a failed call. It is safe to retry: creating or deleting a topic twice gives an error that says so.
-    pub(crate) fn on_call_failed<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn on_call_failed(&mut self, io: &mut DynIo<'_>) {
         self.sent = None;
         self.attempted(io);
         let backoff = io.cfg.retry_backoff.times(5);
@@ -172,7 +161,7 @@ impl Forwarder {
     }
 
     /// Counts an attempt at the first request, and refuses the request after too many.
-    fn attempted<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn attempted(&mut self, io: &mut DynIo<'_>) {
         let Some(first) = self.waiting.front_mut() else { return };
         first.attempts += 1;
         if first.attempts < MAX_ATTEMPTS {
@@ -185,13 +174,13 @@ impl Forwarder {
         }
     }
 
-    pub(crate) fn set_controller<D: Disk, F: Fx>(&mut self, controller: Option<i32>, io: &mut Io<'_, D, F>) {
+    pub(crate) fn set_controller(&mut self, controller: Option<i32>, io: &mut DynIo<'_>) {
         if self.sent.is_none() {
             self.send(controller, io);
         }
     }
 
-    pub(crate) fn on_response<D: Disk, F: Fx>(&mut self, body: ResponseBody, io: &mut Io<'_, D, F>) {
+    pub(crate) fn on_response(&mut self, body: ResponseBody, io: &mut DynIo<'_>) {
         let Some(controller) = self.sent.take() else { return };
         if is_not_controller(&body) {
             return self.on_call_failed(io);
@@ -203,7 +192,7 @@ impl Forwarder {
         self.send(Some(controller), io);
     }
 
-    fn answer<D: Disk, F: Fx>(&mut self, from: From, body: ResponseBody, io: &mut Io<'_, D, F>) {
+    fn answer(&mut self, from: From, body: ResponseBody, io: &mut DynIo<'_>) {
         match from {
             From::Client(Some(conn)) => io.net.reply(io.fx, conn, body),
             From::Broker => self.answers.push_back(body),

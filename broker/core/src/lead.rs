@@ -1,7 +1,7 @@
 //! Who leads the metadata quorum, and the controller of the broker that does.
 
 use bytes::BytesMut;
-use tribunal_common::{Answer, Fx, Io, lanes};
+use tribunal_common::{Answer, DynIo, Fx, Io, lanes};
 use tribunal_contract::{ConnId, Disk};
 use tribunal_controller::{Controller, MetadataWriter, not_controller};
 use tribunal_protocol::{Bytes, MetadataRecord, RequestBody};
@@ -12,12 +12,12 @@ use crate::parts::Parts;
 
 impl Parts {
     /// Serves a request for the active controller: here if this node is it, or by forwarding if a client sent it.
-    pub(crate) fn controller_request<D: Disk, F: Fx>(
+    pub(crate) fn controller_request(
         &mut self,
         conn: ConnId,
         version: i16,
         body: RequestBody,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         if let Some(controller) = &mut self.controller {
             return controller.on_request(conn, version, body, &mut Writer(&mut self.quorum), io);
@@ -31,14 +31,14 @@ impl Parts {
         }
     }
 
-    pub(crate) fn ask_for_producer_ids<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn ask_for_producer_ids(&mut self, io: &mut DynIo<'_>) {
         if let Some(request) = self.producer_ids.request(io.cfg.node_id, self.replicas.broker_epoch()) {
             self.forwarder.ask(0, request.into(), self.leader, io);
         }
     }
 
     /// Tells the parts who leads the quorum, and activates or deactivates this node's controller.
-    pub(crate) fn follow_quorum<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn follow_quorum(&mut self, io: &mut DynIo<'_>) {
         let active = self.quorum.is_active() && self.applied >= self.quorum.high_watermark();
         if self.controller.is_none() && active {
             let epoch = self.quorum.epoch();

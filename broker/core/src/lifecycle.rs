@@ -2,8 +2,8 @@
 
 use std::mem;
 
-use tribunal_common::{Fx, Io, lanes, timers};
-use tribunal_contract::{Disk, NodeId, Span, TimerId};
+use tribunal_common::{DynIo, lanes, timers};
+use tribunal_contract::{Effects, NodeId, Span, TimerId};
 use tribunal_controller::SUPPORTED_FEATURES;
 use tribunal_protocol::messages::broker_registration_request::{BrokerRegistrationRequest, Feature, Listener};
 use tribunal_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationResponse};
@@ -82,7 +82,7 @@ impl Lifecycle {
 
     /// Notes that the log directory is ready to be written to. A broker registers only then: while its disk does not
     /// respond, it should not lead any partition.
-    pub(crate) fn may_register<D: Disk, F: Fx>(&mut self, controller: Option<i32>, io: &mut Io<'_, D, F>) {
+    pub(crate) fn may_register(&mut self, controller: Option<i32>, io: &mut DynIo<'_>) {
         if !mem::replace(&mut self.ready, true) {
             self.tick(controller, io);
         }
@@ -98,7 +98,7 @@ impl Lifecycle {
     }
 
     /// Begins a controlled shutdown, which asks the controller for permission.
-    pub(crate) fn shut_down<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn shut_down(&mut self, io: &mut DynIo<'_>) {
         match self.phase {
             Phase::Registering => self.phase = Phase::Closing,
             Phase::Registered => {
@@ -112,19 +112,19 @@ impl Lifecycle {
     }
 
     /// Closes without permission, because no other broker is left to take over or to decide.
-    pub(crate) fn close<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn close(&mut self, io: &mut DynIo<'_>) {
         self.phase = Phase::Closing;
         io.fx.cancel_timer(GIVE_UP);
     }
 
     /// Handles the failure of the log directory, after which this broker can serve nothing. The controller moves its
     /// leaders, at once if it can be reached, and otherwise when the session ends.
-    pub(crate) fn log_dir_failed<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn log_dir_failed(&mut self, io: &mut DynIo<'_>) {
         self.shut_down(io);
     }
 
     /// Notes another controller, or none.
-    pub(crate) fn set_controller<D: Disk, F: Fx>(&mut self, controller: Option<i32>, io: &mut Io<'_, D, F>) {
+    pub(crate) fn set_controller(&mut self, controller: Option<i32>, io: &mut DynIo<'_>) {
         if self.calling.is_some() && self.calling != controller {
             self.abandon(io);
         }
@@ -133,7 +133,7 @@ impl Lifecycle {
         }
     }
 
-    pub(crate) fn on_timer<D: Disk, F: Fx>(&mut self, id: TimerId, controller: Option<i32>, io: &mut Io<'_, D, F>) {
+    pub(crate) fn on_timer(&mut self, id: TimerId, controller: Option<i32>, io: &mut DynIo<'_>) {
         match id {
             TICK => self.tick(controller, io),
             CALL => {
@@ -144,17 +144,12 @@ impl Lifecycle {
         }
     }
 
-    pub(crate) fn on_call_failed<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn on_call_failed(&mut self, io: &mut DynIo<'_>) {
         self.answered(io);
         retry(io);
     }
 
-    pub(crate) fn on_response<D: Disk, F: Fx>(
-        &mut self,
-        body: ResponseBody,
-        controller: Option<i32>,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn on_response(&mut self, body: ResponseBody, controller: Option<i32>, io: &mut DynIo<'_>) {
         self.answered(io);
         match body {
             ResponseBody::BrokerRegistration(response) => self.registered(&response, controller, io),
@@ -163,12 +158,7 @@ impl Lifecycle {
         }
     }
 
-    fn registered<D: Disk, F: Fx>(
-        &mut self,
-        response: &BrokerRegistrationResponse,
-        controller: Option<i32>,
-        io: &mut Io<'_, D, F>,
-    ) {
+    fn registered(&mut self, response: &BrokerRegistrationResponse, controller: Option<i32>, io: &mut DynIo<'_>) {
         if response.error_code != 0 {
             // The session of another incarnation is still alive, or this node is not the controller any more.
             return retry(io);
@@ -181,7 +171,7 @@ impl Lifecycle {
         self.tick(controller, io);
     }
 
-    fn heartbeat_answered<D: Disk, F: Fx>(&mut self, response: &BrokerHeartbeatResponse, io: &mut Io<'_, D, F>) {
+    fn heartbeat_answered(&mut self, response: &BrokerHeartbeatResponse, io: &mut DynIo<'_>) {
         match ErrorCode::from_code(response.error_code) {
             ErrorCode::None if response.should_shut_down && self.phase == Phase::ShuttingDown => {
                 self.phase = Phase::Closing;
@@ -205,7 +195,7 @@ impl Lifecycle {
         }
     }
 
-    fn tick<D: Disk, F: Fx>(&mut self, controller: Option<i32>, io: &mut Io<'_, D, F>) {
+    fn tick(&mut self, controller: Option<i32>, io: &mut DynIo<'_>) {
         let Some(controller) = controller else { return };
         if self.calling.is_some() || self.phase == Phase::Closing || !self.ready {
             return;
@@ -223,7 +213,7 @@ impl Lifecycle {
         }
     }
 
-    fn heartbeat<D: Disk, F: Fx>(&self, io: &Io<'_, D, F>) -> BrokerHeartbeatRequest {
+    fn heartbeat(&self, io: &DynIo<'_>) -> BrokerHeartbeatRequest {
         BrokerHeartbeatRequest {
             broker_id: io.cfg.node_id,
             broker_epoch: self.epoch,
@@ -234,7 +224,7 @@ impl Lifecycle {
         }
     }
 
-    fn registration<D: Disk, F: Fx>(&self, io: &Io<'_, D, F>) -> BrokerRegistrationRequest {
+    fn registration(&self, io: &DynIo<'_>) -> BrokerRegistrationRequest {
         let (host, port) = io.cfg.advertised.clone();
         BrokerRegistrationRequest {
             broker_id: io.cfg.node_id,
@@ -256,12 +246,12 @@ impl Lifecycle {
         }
     }
 
-    fn answered<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn answered(&mut self, io: &mut DynIo<'_>) {
         self.calling = None;
         io.fx.cancel_timer(CALL);
     }
 
-    fn abandon<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn abandon(&mut self, io: &mut DynIo<'_>) {
         if let Some(controller) = self.calling {
             io.net.abandon(io.fx, NodeId(controller as u32), lanes::LIFECYCLE);
             self.answered(io);
@@ -269,11 +259,11 @@ impl Lifecycle {
     }
 }
 
-fn retry<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
+fn retry(io: &mut DynIo<'_>) {
     let backoff = io.cfg.retry_backoff.times(5);
     io.fx.set_timer(TICK, backoff, backoff.times(2));
 }
 
-fn soon<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
+fn soon(io: &mut DynIo<'_>) {
     io.fx.set_timer(TICK, Span::from_millis(10), Span::from_millis(20));
 }

@@ -1,7 +1,9 @@
 //! The parts of a running broker, and which of them serves what.
 
-use tribunal_common::{Answer, CallFailed, Fx, Io, Local, METADATA_LOG, Member, Obs, lanes, syncs, timers};
-use tribunal_contract::{ConnId, Disk, DiskError, Lane, NodeId, SyncOp, TimerId};
+use tribunal_common::{
+    Answer, CallFailed, DynIo, Fx, Io, Local, METADATA_LOG, Member, Obs, erase, lanes, syncs, timers,
+};
+use tribunal_contract::{ConnId, Disk, DiskError, Effects, Lane, NodeId, SyncOp, TimerId};
 use tribunal_controller::{Controller, MetadataImage};
 use tribunal_coordinator::{Coordinator, TransactionCoordinator};
 use tribunal_protocol::messages::FetchRequest;
@@ -47,7 +49,7 @@ pub(crate) struct Parts {
 }
 
 impl Parts {
-    pub(crate) fn open<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) -> Result<Parts, &'static str> {
+    pub(crate) fn open(io: &mut DynIo<'_>) -> Result<Parts, &'static str> {
         let mut quorum = Quorum::open(io).map_err(|error| {
             io.fx.observe(Obs::StartRefused { why: Str::from(format!("{}/{error}", io.cfg.log_dir)) });
             "the metadata log or the quorum state cannot be read"
@@ -81,6 +83,7 @@ impl Member for Parts {
     type Input = BrokerInput;
 
     fn on_timer<D: Disk, F: Fx>(&mut self, id: TimerId, io: &mut Io<'_, D, F>) {
+        erase!(io);
         match id.class {
             timers::QUORUM_ELECTION..=timers::QUORUM_CALL => self.quorum.on_timer(id, io),
             timers::HEARTBEAT | timers::LIFECYCLE_CALL => self.lifecycle.on_timer(id, self.leader, io),
@@ -103,6 +106,7 @@ impl Member for Parts {
     }
 
     fn on_call_failed<D: Disk, F: Fx>(&mut self, failed: CallFailed, io: &mut Io<'_, D, F>) {
+        erase!(io);
         match failed.lane {
             lanes::QUORUM | lanes::QUORUM_FETCH => self.quorum.on_call_failed(failed, io),
             lanes::LIFECYCLE => self.lifecycle.on_call_failed(io),
@@ -114,6 +118,7 @@ impl Member for Parts {
     }
 
     fn on_response<D: Disk, F: Fx>(&mut self, peer: NodeId, lane: Lane, body: ResponseBody, io: &mut Io<'_, D, F>) {
+        erase!(io);
         match lane {
             lanes::QUORUM | lanes::QUORUM_FETCH => self.quorum.on_response(peer, lane, body, io),
             lanes::LIFECYCLE => self.lifecycle.on_response(body, self.leader, io),
@@ -155,6 +160,7 @@ impl Member for Parts {
     }
 
     fn on_input<D: Disk, F: Fx>(&mut self, input: BrokerInput, io: &mut Io<'_, D, F>) {
+        erase!(io);
         match input {
             BrokerInput::Close => self.lifecycle.close(io),
             BrokerInput::Shutdown => self.lifecycle.shut_down(io),
@@ -168,6 +174,7 @@ impl Member for Parts {
         body: RequestBody,
         io: &mut Io<'_, D, F>,
     ) -> Answer {
+        erase!(io);
         match body {
             RequestBody::Fetch(request) if is_metadata_fetch(&request, version) => {
                 self.quorum.on_request(conn, conn.initiator, version, RequestBody::Fetch(request), io)
@@ -266,6 +273,7 @@ impl Member for Parts {
 
     /// Repeats until nothing more follows from the event.
     fn settle<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+        erase!(io);
         loop {
             let applied = self.applied;
             let behind = applied < self.quorum.high_watermark();

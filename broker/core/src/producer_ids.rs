@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use tribunal_common::{Answer, Fx, Io};
+use tribunal_common::{Answer, DynIo};
 use tribunal_contract::{ConnId, Disk};
 use tribunal_protocol::messages::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, InitProducerIdRequest, InitProducerIdResponse,
@@ -70,11 +70,7 @@ impl ProducerIds {
     }
 
     /// Handles the controller's answer: every waiting producer gets an id, or is told to try again.
-    pub(crate) fn on_response<D: Disk, F: Fx>(
-        &mut self,
-        response: &AllocateProducerIdsResponse,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn on_response(&mut self, response: &AllocateProducerIdsResponse, io: &mut DynIo<'_>) {
         // After a refusal only a producer's next request asks again. This broker's own controller answers within the step,
         // which would otherwise never end.
         (self.asked, self.wanted) = (false, false);

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::mem;
 
-use tribunal_common::{BrokerConfig, Bugs, Fx, Io, Obs, TopicIdPartition, planted, rare};
-use tribunal_contract::Disk;
+use tribunal_common::{BrokerConfig, Bugs, DynIo, Fx, Io, Obs, TopicIdPartition, planted, rare};
+use tribunal_contract::{Disk, Effects};
 use tribunal_controller::{
     Change, ConfigResource, GroupConfig, MetadataImage, TimestampType, TopicConfig, partition_state,
 };
@@ -113,7 +113,7 @@ const UNKNOWN_SNAPSHOT: &str = "the newest snapshot in __cluster_metadata-0 has 
 
 impl Parts {
     /// Applies the records that were committed since the last call.
-    pub(crate) fn publish<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn publish(&mut self, io: &mut DynIo<'_>) {
         while self.applied < self.quorum.high_watermark() {
             match self.quorum.read_committed(self.applied, READ_BYTES, io) {
                 Committed::Records(batches) => {
@@ -141,7 +141,7 @@ impl Parts {
         self.coordinator.set_timings(self.image.configured_groups().map(timing).collect());
     }
 
-    fn apply_batches<D: Disk, F: Fx>(&mut self, batches: Bytes, io: &mut Io<'_, D, F>) {
+    fn apply_batches(&mut self, batches: Bytes, io: &mut DynIo<'_>) {
         for batch in Batches::new(batches) {
             let Ok(batch) = batch else { return };
             let header = batch.header;
@@ -170,7 +170,7 @@ impl Parts {
     }
 
     /// Replaces the image by a snapshot, and tells the replicas the differences.
-    fn apply_snapshot<D: Disk, F: Fx>(&mut self, end: i64, epoch: i32, content: Bytes, io: &mut Io<'_, D, F>) {
+    fn apply_snapshot(&mut self, end: i64, epoch: i32, content: Bytes, io: &mut DynIo<'_>) {
         let Some(image) = read_snapshot(end, epoch, content, io.cfg.bugs) else {
             return io.fx.halt(UNKNOWN_SNAPSHOT);
         };
@@ -182,7 +182,7 @@ impl Parts {
         self.image.changes_since(&old, &mut |change| unpublished.note(change));
     }
 
-    fn take_snapshot<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn take_snapshot(&mut self, io: &mut DynIo<'_>) {
         let every = i64::from(io.cfg.snapshot_every);
         let since = self.applied - self.snapshot_at;
         // A snapshot costs as much as the image is large, so a large one waits for more changes.
@@ -197,7 +197,7 @@ impl Parts {
 
     /// Notes a change. It is published once all available records are applied, so that the replicas see only the latest
     /// state.
-    fn apply_change<D: Disk, F: Fx>(&mut self, offset: i64, change: Change, io: &mut Io<'_, D, F>) {
+    fn apply_change(&mut self, offset: i64, change: Change, io: &mut DynIo<'_>) {
         self.unpublished.note(change);
         // The change is reported before it has effects, so that observers of the effects know their cause.
         observe_change(&self.image, offset, change, io);
@@ -211,7 +211,7 @@ impl Parts {
     }
 
     /// Tells the replicas all changes.
-    pub(crate) fn publish_changes<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn publish_changes(&mut self, io: &mut DynIo<'_>) {
         // The checkpoints of an orderly shutdown would not tell of a log that is created or deleted after them.
         if self.unpublished.is_empty() || self.replicas.is_closing() || !self.knows_this_incarnation(io.cfg) {
             return;

@@ -1,6 +1,6 @@
 //! Transactions in the broker: the coordinator gets its requests, its ids, its markers' leaders and its answers here.
 
-use tribunal_common::{Answer, Fx, Io};
+use tribunal_common::{Answer, DynIo, Fx, Io};
 use tribunal_contract::{ConnId, Disk};
 use tribunal_controller::{MetadataImage, NO_LEADER, TRANSACTION_VERSION};
 use tribunal_coordinator::{Coordinator, Leader, TransactionCoordinator};
@@ -13,12 +13,12 @@ use crate::verify::{Verifier, Verifying};
 
 impl Parts {
     /// A request for the transaction coordinator.
-    pub(crate) fn transaction_request<D: Disk, F: Fx>(
+    pub(crate) fn transaction_request(
         &mut self,
         conn: ConnId,
         version: i16,
         body: RequestBody,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         self.supply_transactions(true);
         let answer = self.transactions.on_request(conn, version, body, &mut self.replicas, io);

@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use tribunal_common::{Answer, Fx, Io, Member, TopicIdPartition, lanes, timers};
-use tribunal_contract::{ConnId, Disk, NodeId, Span, TimerId};
+use tribunal_common::{Answer, Fx, Io, Member, TopicIdPartition, erase, lanes, timers};
+use tribunal_contract::{ConnId, Disk, Effects, NodeId, Span, TimerId};
 use tribunal_controller::{MetadataImage, NO_LEADER};
 use tribunal_coordinator::partition_of;
 use tribunal_protocol::messages::add_partitions_to_txn_request::{
@@ -198,6 +198,7 @@ pub trait Verifying: Member {
 
     /// Asks the coordinator of the transaction of a held request.
     fn ask_for<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) {
+        erase!(io);
         let Desk { image, verifier, .. } = self.desk();
         let Some(held) = verifier.held.get(&conn) else { return };
         match transaction_coordinator(image, &held.transactional_id) {
@@ -252,6 +253,7 @@ pub trait Verifying: Member {
 
     /// Handles the answer of a coordinator.
     fn on_checked<D: Disk, F: Fx>(&mut self, broker: NodeId, body: ResponseBody, io: &mut Io<'_, D, F>) {
+        erase!(io);
         let ResponseBody::AddPartitionsToTxn(response) = body else { return self.on_check_failed(broker, io) };
         io.fx.cancel_timer(timer(broker));
         let whole = ErrorCode::from_code(response.error_code);
@@ -293,6 +295,7 @@ pub trait Verifying: Member {
 
     /// Handles a question that will not be answered.
     fn on_check_failed<D: Disk, F: Fx>(&mut self, broker: NodeId, io: &mut Io<'_, D, F>) {
+        erase!(io);
         io.fx.cancel_timer(timer(broker));
         for conn in self.desk().verifier.asked.remove(&broker).unwrap_or_default() {
             self.unhold(conn, |_, _| ErrorCode::NetworkException, io);
@@ -302,6 +305,7 @@ pub trait Verifying: Member {
 
     /// Handles `TRANSACTION_CHECK`: a coordinator has not answered in time.
     fn on_check_timed_out<D: Disk, F: Fx>(&mut self, broker: u32, io: &mut Io<'_, D, F>) {
+        erase!(io);
         io.net.abandon(io.fx, NodeId(broker), lanes::TRANSACTION_CHECK);
         self.on_check_failed(NodeId(broker), io);
     }

@@ -1,7 +1,7 @@
 //! Appending to the log.
 
 use bytes::Bytes;
-use tribunal_contract::{Disk, DiskError, Time};
+use tribunal_contract::{Disk, DiskError, DynDisk, Time};
 use tribunal_records::{
     Append, Batch, BatchError, BatchHeader, BatchHeaders, NO_TIMESTAMP, TimestampType, assign, validate,
 };
@@ -63,6 +63,7 @@ impl Log {
         now: Time,
         disk: &mut D,
     ) -> Result<AppendInfo, LogError> {
+        let disk = &mut disk.erased();
         self.check()?;
         if batches.len() as u64 > u64::from(self.config.segment_bytes) {
             return Err(LogError::BatchListTooLarge { size: batches.len(), max: self.config.segment_bytes });
@@ -94,6 +95,7 @@ impl Log {
         disk: &mut D,
         mut on_batch: impl FnMut(&BatchHeader),
     ) -> Result<AppendInfo, LogError> {
+        let disk = &mut disk.erased();
         self.check()?;
         let mut info = AppendInfo::new(self.end_offset);
         let mut expected = self.end_offset;
@@ -122,7 +124,7 @@ impl Log {
     }
 
     /// Writes checked batches, and updates the indexes and epochs.
-    fn write<D: Disk>(&mut self, batches: &Bytes, info: &AppendInfo, disk: &mut D) -> Result<(), LogError> {
+    fn write(&mut self, batches: &Bytes, info: &AppendInfo, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         if self.must_roll(info) {
             self.roll(disk)?;
         }
@@ -148,7 +150,7 @@ impl Log {
     }
 
     /// Updates the state for a batch that was written at the end of the active segment.
-    fn note<D: Disk>(&mut self, header: &BatchHeader, disk: &mut D) -> Result<(), DiskError> {
+    fn note(&mut self, header: &BatchHeader, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
         let segment = self.segments.last_mut().expect("a log has a segment");
         let position = segment.size;
         segment.note(header);
@@ -202,6 +204,7 @@ impl Log {
 
     /// Closes the active segment and begins a new one at the log end offset. Does nothing if the active one is empty.
     pub fn roll<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+        let disk = &mut disk.erased();
         self.check()?;
         if self.segments.last().is_some_and(|s| s.size == 0 && s.base_offset == self.end_offset) {
             return Ok(());
@@ -220,7 +223,7 @@ impl Log {
     /// Begins another file after an unsynced truncation. If a truncated file were written again, a power loss could
     /// leave the truncated batches with later ones behind them: whole batches, without a gap between offsets, but a
     /// history that never existed.
-    fn begin_apart<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+    fn begin_apart(&mut self, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         if self.active().size > 0 {
             return self.roll(disk);
         }
@@ -236,7 +239,7 @@ impl Log {
     }
 
     /// Completes the active segment's indexes, so that they can be trusted without a scan.
-    pub(crate) fn add_last_time_entry<D: Disk>(&mut self, disk: &mut D) -> Result<(), DiskError> {
+    pub(crate) fn add_last_time_entry(&mut self, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
         let segment = self.segments.last_mut().expect("a log has a segment");
         segment.index_dirty = true;
         match self.indexes.add_time(segment.newest()) {

@@ -78,6 +78,7 @@ impl OffsetCheckpoint {
 
     /// Reads the file. Empty if there is none.
     pub fn read<D: Disk>(path: &str, disk: &mut D) -> Result<OffsetCheckpoint, LogError> {
+        let disk = &mut disk.erased();
         match read_file(path, disk).map_err(LogError::disk("read a checkpoint"))? {
             None => Ok(OffsetCheckpoint::default()),
             Some(bytes) => {

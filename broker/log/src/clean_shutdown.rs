@@ -33,6 +33,7 @@ impl CleanShutdown {
 
     /// Reads the file at `path`. `None` if there is none, which means an unclean shutdown.
     pub fn read<D: Disk>(path: &str, disk: &mut D) -> Result<Option<CleanShutdown>, DiskError> {
+        let disk = &mut disk.erased();
         Ok(read_file(path, disk)?.map(|bytes| CleanShutdown::decode(&bytes)))
     }
 }

@@ -54,6 +54,7 @@ pub(crate) const TAIL_BATCHES: usize = 64;
 impl Log {
     /// Creates an empty log in `dir` that begins at `start_offset`. Returns `Err(Exists)` if there already is one.
     pub fn create<D: Disk>(dir: &str, config: LogConfig, start_offset: i64, disk: &mut D) -> Result<Log, LogError> {
+        let disk = &mut disk.erased();
         let names = disk.list(dir).map_err(LogError::disk("list the log folder"))?;
         if names.iter().any(|name| matches!(names::classify(name), names::Entry::Log(_))) {
             return Err(LogError::Exists);
@@ -148,6 +149,7 @@ impl Log {
     /// Closes the files without syncing them: see [`Log::prepare_close`]. The caller must ignore the completions of a
     /// sync round in flight.
     pub fn close<D: Disk>(self, disk: &mut D) {
+        let disk = &mut disk.erased();
         self.segments.iter().for_each(|s| s.files.close(disk));
         self.close_cleaned(disk);
         self.sync.close(disk);

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use tribunal_contract::Disk;
+use tribunal_contract::{Disk, DynDisk};
 use tribunal_records::{BatchHeader, HEADER_LEN, walk};
 
 use crate::scan::{Scan, Step};
@@ -25,6 +25,7 @@ impl Log {
         timestamp: i64,
         disk: &mut D,
     ) -> Result<Option<TimestampOffset>, LogError> {
+        let disk = &mut disk.erased();
         for i in 0..self.segments.len() {
             let segment = &self.segments[i];
             if segment.max_timestamp < timestamp || self.segment_end(i) <= self.start_offset {
@@ -55,6 +56,7 @@ impl Log {
 
     /// The first record with the greatest timestamp (ListOffsets -3, KIP-734). `None` if no record has a timestamp.
     pub fn max_timestamp<D: Disk>(&self, disk: &mut D) -> Result<Option<TimestampOffset>, LogError> {
+        let disk = &mut disk.erased();
         let mut best: Option<usize> = None;
         for (i, segment) in self.segments.iter().enumerate() {
             if segment.max_timestamp >= 0 && best.is_none_or(|b| segment.max_timestamp > self.segments[b].max_timestamp)
@@ -73,11 +75,11 @@ impl Log {
     }
 
     /// The first record at or after `position` that is `wanted`. Batches are tested first, with `None` as the record.
-    fn search<D: Disk>(
+    fn search(
         &self,
         i: usize,
         position: u64,
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
         wanted: impl Fn(&BatchHeader, Option<TimestampOffset>) -> bool,
     ) -> Result<Option<TimestampOffset>, LogError> {
         let segment = &self.segments[i];

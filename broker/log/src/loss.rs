@@ -2,7 +2,7 @@
 
 use core::fmt;
 
-use tribunal_contract::{Disk, DiskError, FileId};
+use tribunal_contract::{DiskError, DynDisk, FileId};
 use tribunal_records::BatchError;
 
 use crate::LogConfig;
@@ -73,12 +73,12 @@ impl Loss {
 
 /// The offset after the last batch that a segment's file seems to contain from `position` on, if its batches follow
 /// each other from `expected` on. Their contents are not checked.
-pub(crate) fn claimed_end<D: Disk>(
+pub(crate) fn claimed_end(
     file: FileId,
     (position, size): (u64, u64),
     mut expected: i64,
     config: LogConfig,
-    disk: &mut D,
+    disk: &mut DynDisk<'_>,
 ) -> Result<i64, DiskError> {
     let mut scan = Scan::new(file, position, size);
     while let Step::Batch { header, .. } = scan.next(disk)? {

@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use tribunal_contract::{Disk, DiskError, FileId};
+use tribunal_contract::{Disk, DiskError, DynDisk, FileId};
 use tribunal_records::{BatchHeader, HEADER_LEN, validate, walk};
 
 use crate::clean::holes::Holes;
@@ -60,6 +60,7 @@ impl Log {
         disk: &mut D,
         mut on_batch: impl FnMut(&BatchHeader),
     ) -> Result<(Log, RecoveryReport), LogError> {
+        let disk = &mut disk.erased();
         let epochs = read_epochs(dir, disk)?;
         let epochs_lost = epochs.is_none();
         let epochs = epochs.unwrap_or_default();
@@ -145,7 +146,7 @@ impl Log {
 }
 
 /// Reads the epoch checkpoint. `None` if it is missing or damaged: the epochs can be rebuilt from the records.
-pub(crate) fn read_epochs<D: Disk>(dir: &str, disk: &mut D) -> Result<Option<EpochCache>, LogError> {
+pub(crate) fn read_epochs(dir: &str, disk: &mut DynDisk<'_>) -> Result<Option<EpochCache>, LogError> {
     let file = format!("{dir}/{}", names::EPOCHS);
     let bytes = read_file(&file, disk).map_err(LogError::disk("read the epoch checkpoint"))?;
     match bytes.map(|bytes| EpochCache::decode(&bytes)) {
@@ -157,7 +158,7 @@ pub(crate) fn read_epochs<D: Disk>(dir: &str, disk: &mut D) -> Result<Option<Epo
 
 /// The base offsets of the valid segments, in order. Once every name is understood, removes the files of all other
 /// segments.
-fn segments_on_disk<D: Disk>(dir: &str, log_start: i64, disk: &mut D) -> Result<Vec<i64>, LogError> {
+fn segments_on_disk(dir: &str, log_start: i64, disk: &mut DynDisk<'_>) -> Result<Vec<i64>, LogError> {
     let list = disk.list(dir).map_err(LogError::disk("list the log folder"))?;
     let entries: Vec<_> = list.iter().map(|name| (name, names::classify(name))).collect();
     if let Some((name, _)) = entries.iter().find(|(_, entry)| *entry == Entry::Misnamed) {
@@ -199,11 +200,11 @@ fn segments_on_disk<D: Disk>(dir: &str, log_start: i64, disk: &mut D) -> Result<
 
 /// Completes the swaps of cleaned segments that were interrupted, unless retention has removed the segment since or a
 /// lower segment was not complete (KAFKA-6264). Returns whether there was any.
-fn complete_swaps<D: Disk>(
+fn complete_swaps(
     dir: &str,
     entries: &[(&String, Entry)],
     bases: &[i64],
-    disk: &mut D,
+    disk: &mut DynDisk<'_>,
 ) -> Result<bool, LogError> {
     let deleted = entries.iter().filter_map(|(_, e)| if let Entry::Deleted(base) = e { *base } else { None }).max();
     let unfinished =
@@ -220,7 +221,7 @@ fn complete_swaps<D: Disk>(
 }
 
 /// Refuses a segment whose first batch has a format that this code does not read. Recovery handles torn bytes.
-fn check_format<D: Disk>(dir: &str, base: i64, disk: &mut D) -> Result<(), LogError> {
+fn check_format(dir: &str, base: i64, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
     let path = names::segment_file(dir, base, names::LOG);
     let file = disk.open(&path).map_err(LogError::file("open a segment", &path))?;
     let len = disk.len(file).map_err(LogError::disk("read a segment"))?;
@@ -233,7 +234,7 @@ fn check_format<D: Disk>(dir: &str, base: i64, disk: &mut D) -> Result<(), LogEr
 }
 
 /// The format number of the file, if its first message has another format than 2.
-fn foreign_magic<D: Disk>(file: FileId, base: i64, len: u64, disk: &mut D) -> Result<Option<i8>, DiskError> {
+fn foreign_magic(file: FileId, base: i64, len: u64, disk: &mut DynDisk<'_>) -> Result<Option<i8>, DiskError> {
     let head = disk.read(file, 0, 17)?;
     let Some(&[o0, o1, o2, o3, o4, o5, o6, o7, s0, s1, s2, s3, c0, c1, c2, c3, magic]) = head.first_chunk::<17>()
     else {
@@ -258,13 +259,13 @@ fn foreign_magic<D: Disk>(file: FileId, base: i64, len: u64, disk: &mut D) -> Re
 
 /// Whether a file was written in an unknown format, and is not torn or rotten. That is so if its first batch has a
 /// checksum in the place of format 2, or is followed by another batch of the same format.
-fn is_of_later_format<D: Disk>(
+fn is_of_later_format(
     file: FileId,
     base: i64,
     magic: u8,
     size: u32,
     len: u64,
-    disk: &mut D,
+    disk: &mut DynDisk<'_>,
 ) -> Result<bool, DiskError> {
     let end = u64::from(size) + 12;
     if size < 9 || end > len {
@@ -292,10 +293,10 @@ fn is_format_2_but_for_its_number(batch: &[u8]) -> bool {
 }
 
 /// Opens the files of a segment. Returns whether its indexes existed.
-fn open_segment<D: Disk>(dir: &str, base_offset: i64, disk: &mut D) -> Result<(Segment, bool), LogError> {
+fn open_segment(dir: &str, base_offset: i64, disk: &mut DynDisk<'_>) -> Result<(Segment, bool), LogError> {
     let failed = LogError::disk("open a segment");
     let mut whole = true;
-    let mut open = |kind: &str, disk: &mut D| match disk.open(&names::segment_file(dir, base_offset, kind)) {
+    let mut open = |kind: &str, disk: &mut DynDisk<'_>| match disk.open(&names::segment_file(dir, base_offset, kind)) {
         Err(DiskError::NotFound | DiskError::NotAFile) if kind != names::LOG => {
             whole = false;
             disk.create(&names::segment_file(dir, base_offset, kind))

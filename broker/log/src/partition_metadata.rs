@@ -42,6 +42,7 @@ impl PartitionMetadata {
 
     /// Reads the file at `path`. `None` if there is none.
     pub fn read<D: Disk>(path: &str, disk: &mut D) -> Result<Option<PartitionMetadata>, LogError> {
+        let disk = &mut disk.erased();
         let bytes = read_file(path, disk).map_err(LogError::disk("read partition.metadata"))?;
         let decoded = bytes.map(|bytes| PartitionMetadata::decode(&bytes)).transpose();
         decoded.map_err(|why| LogError::Refused { file: path.to_owned(), why })

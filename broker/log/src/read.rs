@@ -1,7 +1,7 @@
 //! Reading whole batches.
 
 use bytes::Bytes;
-use tribunal_contract::{Disk, FileId};
+use tribunal_contract::{Disk, DynDisk, FileId};
 use tribunal_records::{BatchError, BatchHeader, BatchHeaders, HEADER_LEN};
 
 use crate::scan::{Scan, Step};
@@ -41,6 +41,7 @@ impl Log {
         min_one: bool,
         disk: &mut D,
     ) -> Result<Bytes, LogError> {
+        let disk = &mut disk.erased();
         match self.find(Want { from, max_bytes, up_to, min_one }, disk)? {
             None => Ok(Bytes::new()),
             Some((_, Some(bytes))) => Ok(bytes),
@@ -59,11 +60,12 @@ impl Log {
         min_one: bool,
         disk: &mut D,
     ) -> Result<Option<Slice>, LogError> {
+        let disk = &mut disk.erased();
         Ok(self.find(Want { from, max_bytes, up_to, min_one }, disk)?.map(|(slice, _)| slice))
     }
 
     /// The range of a read, and its bytes if finding it required reading them.
-    fn find<D: Disk>(&self, want: Want, disk: &mut D) -> Result<Option<(Slice, Option<Bytes>)>, LogError> {
+    fn find(&self, want: Want, disk: &mut DynDisk<'_>) -> Result<Option<(Slice, Option<Bytes>)>, LogError> {
         if want.from < self.start_offset || want.from > self.end_offset {
             let (start, end) = (self.start_offset, self.end_offset);
             return Err(LogError::OffsetOutOfRange { offset: want.from, start, end });
@@ -103,7 +105,12 @@ impl Log {
 
     /// Finds the range in one segment. `None` if no batch of the segment ends at or after `from`. The range is empty if
     /// such a batch exists but may not be read.
-    fn find_in_segment<D: Disk>(&self, i: usize, want: Want, disk: &mut D) -> Result<Option<(Slice, Bytes)>, LogError> {
+    fn find_in_segment(
+        &self,
+        i: usize,
+        want: Want,
+        disk: &mut DynDisk<'_>,
+    ) -> Result<Option<(Slice, Bytes)>, LogError> {
         let segment = &self.segments[i];
         let Some((position, header)) = self.first_batch(i, want.from, disk)? else {
             return Ok(None);
@@ -134,11 +141,11 @@ impl Log {
     }
 
     /// The position and header of the first batch of segment `i` that ends at or after `offset`.
-    pub(crate) fn first_batch<D: Disk>(
+    pub(crate) fn first_batch(
         &self,
         i: usize,
         offset: i64,
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<Option<(u64, BatchHeader)>, LogError> {
         let segment = &self.segments[i];
         let mut start = u64::from(self.indexes.floor(segment.relative(offset)));
@@ -162,7 +169,7 @@ impl Log {
         }
     }
 
-    fn header_at<D: Disk>(&self, i: usize, position: u64, disk: &mut D) -> Result<BatchHeader, LogError> {
+    fn header_at(&self, i: usize, position: u64, disk: &mut DynDisk<'_>) -> Result<BatchHeader, LogError> {
         let bytes =
             disk.read(self.segments[i].files.log, position, HEADER_LEN).map_err(LogError::disk("read records"))?;
         Ok(BatchHeader::parse(&bytes)?)

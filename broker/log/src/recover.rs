@@ -1,7 +1,7 @@
 //! Recovery after an unclean shutdown: every batch from the recovery point on is read, a torn tail is truncated, indexes
 //! and epochs are rebuilt.
 
-use tribunal_contract::{Disk, DiskError};
+use tribunal_contract::{Disk, DiskError, DynDisk};
 use tribunal_records::{BatchHeader, validate};
 
 use crate::index::Indexes;
@@ -41,12 +41,12 @@ pub(crate) struct Start {
 
 impl Recovery<'_> {
     /// Decides where the scan begins. `names` are the files of the folder, and `whole` says which segments had indexes.
-    pub(crate) fn start<D: Disk>(
+    pub(crate) fn start(
         &mut self,
         Checkpoints { clean, cleaned, .. }: Checkpoints,
         names: &[String],
         whole: &[bool],
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<Start, DiskError> {
         if self.epochs_lost && self.segments.iter().any(|segment| segment.size > 0) {
             return Ok(Start::default());
@@ -71,12 +71,12 @@ impl Recovery<'_> {
     }
 
     /// The aborted transactions of the first `count` segments, if these are as the point says.
-    fn confirm<D: Disk>(
+    fn confirm(
         &self,
         point: Point,
         count: usize,
         names: &[String],
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<Option<Aborted>, DiskError> {
         let segments = &self.segments[..count];
         let Some(aborted) = Aborted::read(self.dir, names, segments, disk)? else { return Ok(None) };
@@ -86,7 +86,7 @@ impl Recovery<'_> {
 
     /// Adds the epochs of the batches before the checkpoint's first one: the checkpoint begins at the log start offset,
     /// which a crash may have taken back. Returns whether the epochs then fit the first `count` segments.
-    fn complete_epochs<D: Disk>(&mut self, count: usize, disk: &mut D) -> Result<bool, DiskError> {
+    fn complete_epochs(&mut self, count: usize, disk: &mut DynDisk<'_>) -> Result<bool, DiskError> {
         let known = self.epochs.entries().first().map_or(i32::MAX, |entry| entry.epoch);
         let mut epochs = EpochCache::default();
         for segment in &self.segments[..count] {
@@ -117,7 +117,7 @@ impl Recovery<'_> {
     }
 
     /// The index of the first segment before `first` whose files are not usable without a scan, or else `first`.
-    fn first_unusable<D: Disk>(&mut self, first: usize, whole: &[bool], disk: &mut D) -> Result<usize, DiskError> {
+    fn first_unusable(&mut self, first: usize, whole: &[bool], disk: &mut DynDisk<'_>) -> Result<usize, DiskError> {
         let nexts: Vec<_> = self.segments.iter().skip(1).map(|s| Some(s.base_offset)).chain([None]).collect();
         for (i, segment) in self.segments.iter_mut().enumerate().take(first) {
             let indexes = if whole[i] { segment.read_indexes(disk)? } else { None };
@@ -135,10 +135,10 @@ impl Recovery<'_> {
     }
 
     /// Scans all segments from `first` on. Returns the log end offset and the indexes of the last segment.
-    pub(crate) fn scan_from<D: Disk>(
+    pub(crate) fn scan_from(
         &mut self,
         first: usize,
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
         on_batch: &mut impl FnMut(&BatchHeader),
     ) -> Result<(i64, Indexes), DiskError> {
         let Some(from) = self.segments.get(first) else {
@@ -178,12 +178,12 @@ impl Recovery<'_> {
 
     /// Reads one segment, truncates it at the first batch that is not sound, and corrects its indexes. Returns the next
     /// offset, the indexes, and whether the whole segment was sound.
-    fn scan_segment<D: Disk>(
+    fn scan_segment(
         &mut self,
         i: usize,
         closed: bool,
         mut expected: i64,
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
         on_batch: &mut impl FnMut(&BatchHeader),
     ) -> Result<(i64, Indexes, bool), DiskError> {
         let on_disk = self.segments[i].read_indexes(disk)?;
@@ -251,7 +251,7 @@ impl Recovery<'_> {
     }
 
     /// Removes segment `i` and all later ones. They follow a hole or belong to another history.
-    fn remove_from<D: Disk>(&mut self, i: usize, disk: &mut D) -> Result<(), DiskError> {
+    fn remove_from(&mut self, i: usize, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
         while self.segments.len() > i {
             if let Some(segment) = self.segments.pop() {
                 self.report.truncated_bytes += segment.size;
@@ -269,7 +269,7 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    fn drop_segment<D: Disk>(&self, segment: &Segment, disk: &mut D) -> Result<(), DiskError> {
+    fn drop_segment(&self, segment: &Segment, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
         segment.files.close(disk);
         // The records are removed first: a later start removes indexes without records.
         disk.remove(&segment_file(self.dir, segment.base_offset, LOG))?;
@@ -277,7 +277,7 @@ impl Recovery<'_> {
     }
 
     /// The log end offset and the indexes of a log that needs no scan.
-    fn end_of_trusted<D: Disk>(&mut self, disk: &mut D) -> Result<(i64, Indexes), DiskError> {
+    fn end_of_trusted(&mut self, disk: &mut DynDisk<'_>) -> Result<(i64, Indexes), DiskError> {
         let Some(last) = self.segments.last() else {
             return Ok((0, Indexes::default()));
         };

@@ -13,7 +13,7 @@
 //!    incarnations from vouching for them. Linux reports a failure that no process has seen to the next sync.
 
 use bytes::{BufMut, Bytes};
-use tribunal_contract::{Disk, DiskError};
+use tribunal_contract::{Disk, DiskError, DynDisk};
 
 use crate::names::{RECOVERY_POINT, SNAPSHOT, SYNC_FAILED, segment_file};
 use crate::replace::read_file;
@@ -42,7 +42,7 @@ pub(crate) struct PointState {
 
 impl Point {
     /// Reads the point in `dir`. `None` if the file is missing or damaged.
-    pub(crate) fn read<D: Disk>(dir: &str, names: &[String], disk: &mut D) -> Result<Option<Point>, DiskError> {
+    pub(crate) fn read(dir: &str, names: &[String], disk: &mut DynDisk<'_>) -> Result<Option<Point>, DiskError> {
         if !names.iter().any(|name| name == RECOVERY_POINT) {
             return Ok(None);
         }
@@ -57,12 +57,12 @@ impl Point {
     }
 
     /// The point at `offset`, after these segments and their aborted transactions.
-    pub(crate) fn of<D: Disk>(
+    pub(crate) fn of(
         dir: &str,
         offset: i64,
         segments: &[Segment],
         aborted: &[AbortedTransaction],
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<Point, DiskError> {
         let mut facts = Vec::new();
         facts.put_i64(offset);
@@ -88,6 +88,7 @@ impl Log {
     /// Moves the recovery point to the last segment before which everything is durable and below `high_watermark`. It
     /// touches the disk only if the point moves.
     pub fn move_recovery_point<D: Disk>(&mut self, high_watermark: i64, disk: &mut D) -> Result<(), LogError> {
+        let disk = &mut disk.erased();
         self.check()?;
         // A round that covers a record of a segment began after the segment did. So it also covers the indexes of the
         // segment before, the snapshot between them, and their names.
@@ -110,7 +111,7 @@ impl Log {
         self.wrote("write the recovery point", written)
     }
 
-    fn write_point<D: Disk>(&mut self, at: usize, disk: &mut D) -> Result<(), DiskError> {
+    fn write_point(&mut self, at: usize, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
         let offset = self.segments[at].base_offset;
         let point = Point::of(&self.dir, offset, &self.segments[..at], self.aborted.below(offset), disk)?;
         let file = disk.create(&format!("{}/{RECOVERY_POINT}", self.dir))?;
@@ -122,6 +123,7 @@ impl Log {
 
     /// Lets the next recovery read the whole log, because a batch may have rotted. It works in a log that has failed too.
     pub fn drop_recovery_point<D: Disk>(&mut self, disk: &mut D) -> Result<(), DiskError> {
+        let disk = &mut disk.erased();
         if self.point.written.take().is_none() {
             return Ok(());
         }
@@ -130,7 +132,7 @@ impl Log {
     }
 
     /// Removes the point if it vouches for `offset`, because the records from there on are about to change.
-    pub(crate) fn changes_from<D: Disk>(&mut self, offset: i64, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn changes_from(&mut self, offset: i64, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         if self.point.written <= Some(offset) {
             return Ok(());
         }
@@ -140,11 +142,11 @@ impl Log {
 
     /// Takes over the point that opening the log has accepted. Any other one is removed: the log may grow into its
     /// fingerprint again.
-    pub(crate) fn adopt_point<D: Disk>(
+    pub(crate) fn adopt_point(
         &mut self,
         accepted: Option<i64>,
         names: &[String],
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<(), LogError> {
         let has = |wanted: &str| names.iter().any(|name| name == wanted);
         self.point.doubted_below = has(SYNC_FAILED).then_some(self.end_offset);
@@ -153,14 +155,14 @@ impl Log {
     }
 
     /// Leaves the mark of a failed sync. The mark needs no sync: it matters only as long as the page cache lives.
-    pub(crate) fn mark_failed_sync<D: Disk>(&self, disk: &mut D) {
+    pub(crate) fn mark_failed_sync(&self, disk: &mut DynDisk<'_>) {
         // The log fails anyway, and reports the error of the sync.
         if let Ok(mark) = disk.create(&format!("{}/{SYNC_FAILED}", self.dir)) {
             disk.close(mark);
         }
     }
 
-    fn remove_small<D: Disk>(&self, name: &str, disk: &mut D) -> Result<(), DiskError> {
+    fn remove_small(&self, name: &str, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
         match disk.remove(&format!("{}/{name}", self.dir)) {
             Err(DiskError::NotFound | DiskError::NotAFile) => Ok(()),
             removed => removed,

@@ -1,7 +1,7 @@
 //! Replacement of a small file: after a power loss it is either the old file or the new one, complete.
 
 use bytes::Bytes;
-use tribunal_contract::{Disk, DiskError, FileId, SyncOp};
+use tribunal_contract::{Disk, DiskError, DynDisk, FileId, SyncOp};
 
 use crate::names::{TMP, parent};
 
@@ -18,6 +18,7 @@ impl Replace {
     /// Writes the new contents of `path` and begins to sync them. The caller must pass completions of `op` to
     /// [`Replace::synced`].
     pub fn start<D: Disk>(path: &str, contents: Bytes, op: SyncOp, disk: &mut D) -> Result<Replace, DiskError> {
+        let disk = &mut disk.erased();
         let file = disk.create(&format!("{path}.{TMP}"))?;
         disk.append(file, contents)?;
         disk.sync(file, op);
@@ -26,6 +27,7 @@ impl Replace {
 
     /// Handles a completion. There are two. Returns `Ok(true)` once the replacement is durable.
     pub fn synced<D: Disk>(&mut self, result: Result<(), DiskError>, disk: &mut D) -> Result<bool, DiskError> {
+        let disk = &mut disk.erased();
         result?;
         let Some(file) = self.file.take() else {
             return Ok(true);
@@ -43,7 +45,7 @@ impl Replace {
 }
 
 /// Reads a small file. `None` if there is none, or a folder in its place.
-pub(crate) fn read_file<D: Disk>(path: &str, disk: &mut D) -> Result<Option<Bytes>, DiskError> {
+pub(crate) fn read_file(path: &str, disk: &mut DynDisk<'_>) -> Result<Option<Bytes>, DiskError> {
     let file = match disk.open(path) {
         Ok(file) => file,
         Err(DiskError::NotFound | DiskError::NotAFile) => return Ok(None),

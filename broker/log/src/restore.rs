@@ -55,6 +55,7 @@ impl Log {
     /// The first entry of the epoch checkpoint in `dir`. `None` if the file is missing or damaged. The caller must read
     /// it before [`Log::open`], which replaces the file.
     pub fn first_epoch_on_disk<D: Disk>(dir: &str, disk: &mut D) -> Result<Option<EpochEntry>, LogError> {
+        let disk = &mut disk.erased();
         Ok(read_epochs(dir, disk)?.and_then(|epochs| epochs.entries().first().copied()))
     }
 

@@ -1,7 +1,7 @@
 //! A walk over the batches of a segment's file.
 
 use bytes::Bytes;
-use tribunal_contract::{Disk, DiskError, FileId};
+use tribunal_contract::{Disk, DiskError, DynDisk, FileId};
 use tribunal_records::{BatchError, BatchHeader, HEADER_LEN};
 
 /// The number of bytes to read at a time: large enough that the number of calls does not matter, and small enough to
@@ -34,7 +34,7 @@ impl Scan {
         Scan { file, position, size, chunk: Bytes::new(), chunk_at: position }
     }
 
-    pub(crate) fn next<D: Disk>(&mut self, disk: &mut D) -> Result<Step, DiskError> {
+    pub(crate) fn next(&mut self, disk: &mut DynDisk<'_>) -> Result<Step, DiskError> {
         let rest = self.size.saturating_sub(self.position);
         if rest == 0 {
             return Ok(Step::End);
@@ -59,7 +59,7 @@ impl Scan {
     }
 
     /// Reads at least `need` bytes at the position, if the file has that many.
-    fn bytes<D: Disk>(&mut self, need: u64, rest: u64, disk: &mut D) -> Result<Bytes, DiskError> {
+    fn bytes(&mut self, need: u64, rest: u64, disk: &mut DynDisk<'_>) -> Result<Bytes, DiskError> {
         let at = (self.position - self.chunk_at) as usize;
         if self.chunk.len() < at + need as usize {
             self.chunk = disk.read(self.file, self.position, need.max(CHUNK).min(rest) as usize)?;

@@ -1,7 +1,7 @@
 //! A segment: its files, and the knowledge of it that must not require a read.
 
 use bytes::Bytes;
-use tribunal_contract::{Disk, DiskError, FileId};
+use tribunal_contract::{Disk, DiskError, DynDisk, FileId};
 use tribunal_records::{BatchHeader, NO_TIMESTAMP};
 
 use crate::index::{Indexes, OFFSET_ENTRY, OffsetEntry, TIME_ENTRY, TimeEntry};
@@ -47,19 +47,19 @@ pub(crate) struct Files {
 }
 
 impl Files {
-    pub(crate) fn create<D: Disk>(dir: &str, base_offset: i64, disk: &mut D) -> Result<Files, DiskError> {
+    pub(crate) fn create(dir: &str, base_offset: i64, disk: &mut DynDisk<'_>) -> Result<Files, DiskError> {
         let mut create = |kind| disk.create(&segment_file(dir, base_offset, kind));
         Ok(Files { log: create(LOG)?, index: create(INDEX)?, time_index: create(TIME_INDEX)? })
     }
 
-    pub(crate) fn close<D: Disk>(self, disk: &mut D) {
+    pub(crate) fn close(self, disk: &mut DynDisk<'_>) {
         disk.close(self.log);
         disk.close(self.index);
         disk.close(self.time_index);
     }
 
     /// Removes the files named `<base offset>.<kind><suffix>`.
-    pub(crate) fn remove<D: Disk>(dir: &str, base_offset: i64, suffix: &str, disk: &mut D) -> Result<(), DiskError> {
+    pub(crate) fn remove(dir: &str, base_offset: i64, suffix: &str, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
         for kind in [INDEX, TIME_INDEX, LOG] {
             match disk.remove(&(segment_file(dir, base_offset, kind) + suffix)) {
                 Ok(()) | Err(DiskError::NotFound) => {}
@@ -113,14 +113,14 @@ impl Segment {
     }
 
     /// Reads both indexes. `None` if they are not valid.
-    pub(crate) fn read_indexes<D: Disk>(&self, disk: &mut D) -> Result<Option<Indexes>, DiskError> {
+    pub(crate) fn read_indexes(&self, disk: &mut DynDisk<'_>) -> Result<Option<Indexes>, DiskError> {
         let offsets = read_all(self.files.index, disk)?;
         let times = read_all(self.files.time_index, disk)?;
         Ok(Indexes::decode(&offsets, &times, self.size))
     }
 
     /// Writes both indexes anew.
-    pub(crate) fn write_indexes<D: Disk>(&mut self, indexes: &Indexes, disk: &mut D) -> Result<(), DiskError> {
+    pub(crate) fn write_indexes(&mut self, indexes: &Indexes, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
         for (file, bytes) in
             [(self.files.index, indexes.encode_offsets()), (self.files.time_index, indexes.encode_times())]
         {
@@ -134,7 +134,7 @@ impl Segment {
     }
 
     /// Truncates the index files to the entries that `indexes` still has.
-    pub(crate) fn cut_index_files<D: Disk>(&mut self, indexes: &Indexes, disk: &mut D) -> Result<(), DiskError> {
+    pub(crate) fn cut_index_files(&mut self, indexes: &Indexes, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
         disk.truncate(self.files.index, (indexes.offsets.len() * OFFSET_ENTRY) as u64)?;
         disk.truncate(self.files.time_index, (indexes.times.len() * TIME_ENTRY) as u64)?;
         self.index_dirty = true;
@@ -142,7 +142,7 @@ impl Segment {
     }
 
     /// The position from which to search for `offset`, from the index on disk. For closed segments.
-    pub(crate) fn floor_on_disk<D: Disk>(&self, offset: i64, disk: &mut D) -> Result<u64, DiskError> {
+    pub(crate) fn floor_on_disk(&self, offset: i64, disk: &mut DynDisk<'_>) -> Result<u64, DiskError> {
         let relative = self.relative(offset);
         let entry = floor(self.files.index, OFFSET_ENTRY, disk, |bytes| {
             OffsetEntry::decode(bytes).is_some_and(|e| e.relative <= relative)
@@ -152,10 +152,10 @@ impl Segment {
     }
 
     /// The last time entry at or below `timestamp`, from the index on disk. For closed segments.
-    pub(crate) fn time_floor_on_disk<D: Disk>(
+    pub(crate) fn time_floor_on_disk(
         &self,
         timestamp: i64,
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<Option<TimeEntry>, DiskError> {
         let entry = floor(self.files.time_index, TIME_ENTRY, disk, |bytes| {
             TimeEntry::decode(bytes).is_some_and(|e| e.timestamp <= timestamp)
@@ -166,7 +166,7 @@ impl Segment {
     /// Sets the timestamps from the time index and from the batches after the last index entry. Returns the offset
     /// after the last record. `None` if those bytes are not batches, or if the last index entry does not point to a
     /// batch.
-    pub(crate) fn read_end<D: Disk>(&mut self, indexes: &Indexes, disk: &mut D) -> Result<Option<i64>, DiskError> {
+    pub(crate) fn read_end(&mut self, indexes: &Indexes, disk: &mut DynDisk<'_>) -> Result<Option<i64>, DiskError> {
         (self.first_timestamp, self.max_timestamp, self.max_timestamp_offset) = (NO_TIMESTAMP, NO_TIMESTAMP, -1);
         self.last_batch = LastBatch::default();
         if let Step::Batch { header, .. } = Scan::new(self.files.log, 0, self.size).next(disk)? {
@@ -197,16 +197,16 @@ impl Segment {
     }
 }
 
-fn read_all<D: Disk>(file: FileId, disk: &mut D) -> Result<Bytes, DiskError> {
+fn read_all(file: FileId, disk: &mut DynDisk<'_>) -> Result<Bytes, DiskError> {
     let len = disk.len(file)?;
     disk.read(file, 0, len as usize)
 }
 
 /// Binary search in a file of entries of fixed size. Returns the last entry that is `low`, if the first one is.
-fn floor<D: Disk>(
+fn floor(
     file: FileId,
     entry: usize,
-    disk: &mut D,
+    disk: &mut DynDisk<'_>,
     low: impl Fn(&[u8]) -> bool,
 ) -> Result<Option<Bytes>, DiskError> {
     let (mut from, mut to) = (0, disk.len(file)? / entry as u64);

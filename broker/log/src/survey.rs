@@ -20,6 +20,7 @@ pub struct Survey {
 impl Survey {
     /// Looks into `dir`. Nothing is changed. A folder without segments has an empty survey.
     pub fn of<D: Disk>(dir: &str, disk: &mut D) -> Result<Survey, DiskError> {
+        let disk = &mut disk.erased();
         let mut bases: Vec<i64> = Vec::new();
         for name in disk.list(dir)? {
             if let Entry::Log(base) = names::classify(&name) {

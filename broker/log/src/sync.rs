@@ -7,7 +7,7 @@
 //! complete.
 
 use bytes::Bytes;
-use tribunal_contract::{Disk, DiskError, FileId, SyncOp};
+use tribunal_contract::{Disk, DiskError, DynDisk, FileId, SyncOp};
 
 use crate::names::{CUT, DELETED, EPOCHS, TMP, parent, segment_file};
 use crate::segment::{Files, Segment};
@@ -123,7 +123,7 @@ impl SyncState {
         self.cut = Some(self.cut.map_or(offset, |cut| cut.min(offset)));
     }
 
-    pub(crate) fn close<D: Disk>(&self, disk: &mut D) {
+    pub(crate) fn close(&self, disk: &mut DynDisk<'_>) {
         let round = self.round.as_ref();
         let epochs = round.and_then(|r| r.epochs);
         let beside = self.beside.into_iter().chain(round.and_then(|r| r.beside));
@@ -168,6 +168,7 @@ impl Log {
     /// Adds a file in the log's folder to the next sync round. Nothing counts as flushed before it is durable. The log
     /// closes the file.
     pub fn sync_too<D: Disk>(&mut self, file: FileId, disk: &mut D) {
+        let disk = &mut disk.erased();
         if let Some(before) = self.sync.beside.replace(file) {
             disk.close(before);
         }
@@ -182,6 +183,7 @@ impl Log {
     /// caller must pass every completion to [`Log::synced`]. Returns `Ok(false)`, without any sync, if there is nothing
     /// to do.
     pub fn start_sync<D: Disk>(&mut self, op: SyncOp, disk: &mut D) -> Result<bool, LogError> {
+        let disk = &mut disk.erased();
         self.check()?;
         if self.sync.round.is_some() {
             return Err(LogError::SyncUnderWay);
@@ -240,6 +242,7 @@ impl Log {
         result: Result<(), DiskError>,
         disk: &mut D,
     ) -> Result<Option<i64>, LogError> {
+        let disk = &mut disk.erased();
         if result.is_err() {
             self.mark_failed_sync(disk);
         }
@@ -290,6 +293,7 @@ impl Log {
     /// covers them. Once it is complete, and nothing was appended since, the log may be closed and the clean-shutdown
     /// marker written.
     pub fn prepare_close<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+        let disk = &mut disk.erased();
         self.check()?;
         self.give_up_cleaning(disk)?;
         let ended = self.add_last_time_entry(disk);
@@ -299,7 +303,7 @@ impl Log {
 
     /// Puts a segment out of use by renaming its files. They are removed once the new names are durable. Until then a
     /// sync in flight can still use them.
-    pub(crate) fn doom<D: Disk>(&mut self, segment: &Segment, truncated: bool, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn doom(&mut self, segment: &Segment, truncated: bool, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let base_offset = segment.base_offset;
         let reason = if truncated { Reason::Truncation(self.free_number(base_offset)) } else { Reason::Retention };
         let renamed = rename_segment(&self.dir, base_offset, Reason::InUse, reason, disk);
@@ -311,7 +315,7 @@ impl Log {
 
     /// Renames the segments that retention has removed. Under their present names they would also remove all older
     /// segments, and the log is about to begin anew at a lower offset.
-    pub(crate) fn disown_deleted<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn disown_deleted(&mut self, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let mut waiting = core::mem::take(&mut self.sync.doomed);
         if let Some(round) = &mut self.sync.round {
             waiting.append(&mut round.doomed);
@@ -338,7 +342,7 @@ impl Log {
         (0..).find(|&n| !used(n)).unwrap_or(0)
     }
 
-    fn sync_names<D: Disk>(&mut self, round: &mut Round, disk: &mut D) {
+    fn sync_names(&mut self, round: &mut Round, disk: &mut DynDisk<'_>) {
         disk.sync_dir(&self.dir, round.op);
         round.pending += 1;
         if self.sync.folder_dirty {
@@ -350,7 +354,7 @@ impl Log {
         round.doomed.append(&mut self.sync.doomed);
     }
 
-    fn write_epochs<D: Disk>(&self, disk: &mut D) -> Result<FileId, DiskError> {
+    fn write_epochs(&self, disk: &mut DynDisk<'_>) -> Result<FileId, DiskError> {
         let file = disk.create(&format!("{}/{EPOCHS}.{TMP}", self.dir))?;
         disk.append(file, Bytes::from(self.epoch_checkpoint()))?;
         Ok(file)
@@ -367,12 +371,12 @@ impl Reason {
     }
 }
 
-fn rename_segment<D: Disk>(
+fn rename_segment(
     dir: &str,
     base_offset: i64,
     from: Reason,
     to: Reason,
-    disk: &mut D,
+    disk: &mut DynDisk<'_>,
 ) -> Result<(), DiskError> {
     for kind in [names::LOG, names::INDEX, names::TIME_INDEX] {
         let path = segment_file(dir, base_offset, kind);
@@ -387,7 +391,7 @@ fn is_dirty(segment: &Segment) -> bool {
 
 /// Requests the syncs that a segment needs, and returns their number. Recovery rebuilds the active segment's indexes,
 /// so these need no sync until the segment is closed.
-fn sync_segment<D: Disk>(segment: &mut Segment, op: SyncOp, disk: &mut D) -> u32 {
+fn sync_segment(segment: &mut Segment, op: SyncOp, disk: &mut DynDisk<'_>) -> u32 {
     let mut pending = 0;
     if segment.log_dirty {
         disk.sync(segment.files.log, op);

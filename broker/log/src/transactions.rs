@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use tribunal_contract::{Disk, DiskError, FileId, SyncOp};
+use tribunal_contract::{Disk, DiskError, DynDisk, FileId, SyncOp};
 
 use crate::names::{self, TXN_INDEX, segment_file};
 use crate::replace::read_file;
@@ -61,11 +61,11 @@ pub(crate) struct Aborted {
 
 impl Aborted {
     /// Reads the indexes of these segments. `None` if one of them is damaged.
-    pub(crate) fn read<D: Disk>(
+    pub(crate) fn read(
         dir: &str,
         names: &[String],
         segments: &[Segment],
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<Option<Aborted>, DiskError> {
         let mut entries = Vec::new();
         for base in names.iter().filter_map(|name| names::txn_index(name)).filter(|&base| has_segment(segments, base)) {
@@ -85,18 +85,18 @@ impl Aborted {
     }
 
     /// Requests the sync of the written files. Returns them, and the caller closes them once they are durable.
-    pub(crate) fn start_sync<D: Disk>(&mut self, op: SyncOp, disk: &mut D) -> Vec<FileId> {
+    pub(crate) fn start_sync(&mut self, op: SyncOp, disk: &mut DynDisk<'_>) -> Vec<FileId> {
         self.unsynced.drain(..).map(|(_, file)| file).inspect(|&file| disk.sync(file, op)).collect()
     }
 
     /// Closes the files of a segment that are to be synced, because they are opened again or about to lose their name. A sync
     /// of a file without a name would fail.
-    fn forget<D: Disk>(&mut self, base: i64, disk: &mut D) {
+    fn forget(&mut self, base: i64, disk: &mut DynDisk<'_>) {
         self.unsynced.iter().filter(|(of, _)| *of == base).for_each(|&(_, file)| disk.close(file));
         self.unsynced.retain(|(of, _)| *of != base);
     }
 
-    pub(crate) fn close<D: Disk>(&self, disk: &mut D) {
+    pub(crate) fn close(&self, disk: &mut DynDisk<'_>) {
         self.unsynced.iter().for_each(|&(_, file)| disk.close(file));
     }
 }
@@ -138,7 +138,7 @@ impl Log {
     }
 
     /// Notes the end of a transaction. Its marker is the newest batch.
-    pub(crate) fn note_end<D: Disk>(&mut self, ended: Ended, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn note_end(&mut self, ended: Ended, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         if !ended.aborted {
             return Ok(());
         }
@@ -158,7 +158,7 @@ impl Log {
     }
 
     /// Reads the aborted transactions after a clean shutdown.
-    pub(crate) fn read_aborted<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn read_aborted(&mut self, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let names = disk.list(&self.dir).map_err(LogError::disk("list the log folder"))?;
         let read = Aborted::read(&self.dir, &names, &self.segments, disk);
         let Some(read) = read.map_err(LogError::disk("read the index of aborted transactions"))? else {
@@ -175,17 +175,17 @@ impl Log {
     }
 
     /// Finds the aborted transactions in the batches, and writes their index anew.
-    pub(crate) fn rebuild_aborted<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn rebuild_aborted(&mut self, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let ended = self.read_ended(disk)?;
         self.replace_aborted(0, &ended, disk)
     }
 
     /// Writes the indexes of aborted transactions anew, for the segments from offset `from` on.
-    pub(crate) fn replace_aborted<D: Disk>(
+    pub(crate) fn replace_aborted(
         &mut self,
         from: i64,
         ended: &[Ended],
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<(), LogError> {
         let names = disk.list(&self.dir).map_err(LogError::disk("list the log folder"))?;
         for base in names.iter().filter_map(|name| names::txn_index(name)) {
@@ -208,7 +208,7 @@ impl Log {
     }
 
     /// Writes the index of one segment.
-    fn write_aborted<D: Disk>(&mut self, base: i64, end: i64, disk: &mut D) -> Result<(), LogError> {
+    fn write_aborted(&mut self, base: i64, end: i64, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let mut bytes = BytesMut::new();
         let within = |entry: &&AbortedTransaction| (base..end).contains(&entry.last_offset);
         self.aborted.entries.iter().filter(within).for_each(|entry| entry.encode(&mut bytes));
@@ -228,12 +228,12 @@ impl Log {
     /// The segment that begins at `range.0` has taken in the segments `gone`, and ends at `range.1` now: so does its index.
     /// The entries of `vanished`, given by producer id and offset of the marker, go. Their transactions have no batch left,
     /// and soon no marker: a reader that learned of them would skip the producer's next records.
-    pub(crate) fn merge_aborted<D: Disk>(
+    pub(crate) fn merge_aborted(
         &mut self,
         (base, end): (i64, i64),
         gone: &[i64],
         vanished: &BTreeSet<(i64, i64)>,
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<(), LogError> {
         if gone.is_empty() && vanished.is_empty()
             || !self.aborted.entries.iter().any(|e| (base..end).contains(&e.last_offset))
@@ -253,7 +253,7 @@ impl Log {
     }
 
     /// Removes the transactions that were aborted after the log end, because the log was truncated.
-    pub(crate) fn cut_aborted<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn cut_aborted(&mut self, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let (end, had) = (self.end_offset, self.aborted.entries.len());
         let first = self.segments[0].base_offset;
         self.aborted.entries.retain(|entry| (first..end).contains(&entry.last_offset));
@@ -279,7 +279,7 @@ fn has_segment(segments: &[Segment], base: i64) -> bool {
     segments.binary_search_by_key(&base, |segment| segment.base_offset).is_ok()
 }
 
-fn open_or_create<D: Disk>(path: &str, disk: &mut D) -> Result<FileId, DiskError> {
+fn open_or_create(path: &str, disk: &mut DynDisk<'_>) -> Result<FileId, DiskError> {
     match disk.open(path) {
         Err(DiskError::NotFound) => disk.create(path),
         opened => opened,

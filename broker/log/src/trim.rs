@@ -1,6 +1,6 @@
 //! Removal of records: from the end (truncation) and from the start (retention).
 
-use tribunal_contract::{Disk, Time};
+use tribunal_contract::{Disk, DynDisk, Time};
 use tribunal_records::BatchHeader;
 
 use crate::LogError;
@@ -11,6 +11,7 @@ impl Log {
     /// Removes the records from `offset` on, in whole batches, so the new end offset may be lower than `offset`. Leader
     /// epochs that begin there are removed too, even if no record is. Returns the end offset.
     pub fn truncate_to<D: Disk>(&mut self, offset: i64, disk: &mut D) -> Result<i64, LogError> {
+        let disk = &mut disk.erased();
         self.check()?;
         if offset >= self.end_offset {
             self.sync.epochs_dirty |= self.epochs.truncate_from_end(offset);
@@ -76,12 +77,12 @@ impl Log {
 
     /// Whether compaction explains that no batch is before this one of segment `i` at some offset. No checksum covers a base
     /// offset, so one that has rotted is known by reaching into what follows.
-    fn follows_a_gap<D: Disk>(
+    fn follows_a_gap(
         &self,
         i: usize,
         position: u64,
         header: &BatchHeader,
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<bool, LogError> {
         if !self.config.gaps {
             return Ok(false);
@@ -94,6 +95,7 @@ impl Log {
 
     /// Discards the whole log, which then begins at `offset`. For a follower whose log ends before its leader's begins.
     pub fn truncate_fully_and_start_at<D: Disk>(&mut self, offset: i64, disk: &mut D) -> Result<(), LogError> {
+        let disk = &mut disk.erased();
         self.check()?;
         self.give_up_cleaning(disk)?;
         self.changes_from(0, disk)?;
@@ -105,7 +107,7 @@ impl Log {
     }
 
     /// Makes the log an empty one at `offset`. It must have no segment left but an empty one that begins there.
-    fn begin_anew<D: Disk>(&mut self, offset: i64, disk: &mut D) -> Result<(), LogError> {
+    fn begin_anew(&mut self, offset: i64, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         if self.segments.is_empty() {
             let created = Files::create(&self.dir, offset, disk);
             let files = self.wrote("create a segment", created)?;
@@ -132,6 +134,7 @@ impl Log {
     /// The log is known to agree with the leader's below `agreed`. Producers with a later batch are forgotten: the leader may
     /// have another record there, and a batch that is sent again would be acknowledged without being in any log.
     pub fn forget_all<D: Disk>(&mut self, agreed: i64, disk: &mut D) -> Result<bool, LogError> {
+        let disk = &mut disk.erased();
         self.check()?;
         let end = self.end_offset;
         if self.segments.first().is_none_or(|segment| segment.base_offset >= end) {
@@ -180,6 +183,7 @@ impl Log {
     /// Only the snapshot after these segments still knows their producers. While it is not durable, the log start offset
     /// rises but the segments stay. A call after the next sync round counts them again, and removes them.
     pub fn retain<D: Disk>(&mut self, now: Time, high_watermark: i64, disk: &mut D) -> Result<usize, LogError> {
+        let disk = &mut disk.erased();
         self.check()?;
         let old = self.expired(now, high_watermark);
         let large = self.oversized(high_watermark);

@@ -5,8 +5,8 @@ use std::fmt::Debug;
 use std::hash::Hash;
 
 use tribunal_client::group::{GroupConfig, GroupConsumer, GroupEvent};
-use tribunal_client::{ClientIo, Producer, ProducerConfig, RecordId, SendError};
-use tribunal_common::{ClientObs, Fx, Obs, TopicIdPartition, planted, timers};
+use tribunal_client::{ClientIo, DynClientIo, Producer, ProducerConfig, RecordId, SendError};
+use tribunal_common::{ClientObs, Obs, TopicIdPartition, planted, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_protocol::{ErrorCode, Message, Str};
 
@@ -121,19 +121,20 @@ impl<H: Handler> ListenerNode<H> {
 
     /// Leaves the group and ends the process. The next owners of the partitions get the records that are not dealt with.
     pub fn close<F: Effects<Message, Obs>>(&mut self, now: Time, fx: &mut F) {
+        let fx = &mut fx.erased();
         let io = &mut ClientIo { now, fx };
         self.member.close(io);
         self.go_on(io);
     }
 
-    fn begin<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn begin(&mut self, io: &mut DynClientIo<'_>) {
         let letters = self.listener.topics_of_letters(&self.config.topics);
         let topics: Vec<Str> = self.config.topics.iter().cloned().chain(letters).collect();
         self.member.subscribe(&topics, io);
     }
 
     /// Takes what has happened, and goes on as far as that allows.
-    fn go_on<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn go_on(&mut self, io: &mut DynClientIo<'_>) {
         loop {
             while let Some(event) = self.member.next_event() {
                 self.happened(event, io);
@@ -166,7 +167,7 @@ impl<H: Handler> ListenerNode<H> {
         }
     }
 
-    fn happened<F: Fx>(&mut self, event: GroupEvent, io: &mut ClientIo<'_, F>) {
+    fn happened(&mut self, event: GroupEvent, io: &mut DynClientIo<'_>) {
         match event {
             GroupEvent::Assigned(partitions) => self.listener.assigned(&partitions),
             GroupEvent::Revoked(partitions) => {
@@ -185,7 +186,7 @@ impl<H: Handler> ListenerNode<H> {
     }
 
     /// Takes the records of one poll. Returns whether there were any.
-    fn poll<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> bool {
+    fn poll(&mut self, io: &mut DynClientIo<'_>) -> bool {
         self.member.begin_poll(io);
         let mut any = false;
         for _ in 0..self.config.max_poll_records.max(1) {
@@ -200,7 +201,7 @@ impl<H: Handler> ListenerNode<H> {
         any
     }
 
-    fn perform<F: Fx>(&mut self, action: Action, io: &mut ClientIo<'_, F>) {
+    fn perform(&mut self, action: Action, io: &mut DynClientIo<'_>) {
         match action {
             Action::Commit(partition, offset, epoch) => {
                 self.member.commit(&[(partition, offset, epoch)], io);
@@ -247,7 +248,7 @@ impl<H: Handler> ListenerNode<H> {
         }
     }
 
-    fn handle<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn handle(&mut self, io: &mut DynClientIo<'_>) {
         self.is_working = false;
         let Some((record, number)) = self.listener.current() else { return };
         let outcome = self.handler.handle(record, Attempt { number, now: io.now });
@@ -262,11 +263,11 @@ impl<H: Handler> ListenerNode<H> {
         self.listener.handled(outcome, io.now);
     }
 
-    fn published<F: Fx>(
+    fn published(
         &mut self,
         hold: Hold,
         result: Result<(TopicIdPartition, i64), PublishError>,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) {
         if let Ok((to, to_offset)) = result
             && let Some(record) = self.listener.held(hold)
@@ -287,6 +288,7 @@ impl<H: Handler> Machine for ListenerNode<H> {
     type Obs = Obs;
 
     fn step<D: Disk, F: Effects<Message, Obs>>(&mut self, now: Time, event: Event<Message, ()>, _: &mut D, fx: &mut F) {
+        let fx = &mut fx.erased();
         let io = &mut ClientIo { now, fx };
         let event = self.producer.handle(event, io).and_then(|event| self.member.handle(event, io));
         match event {

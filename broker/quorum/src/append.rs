@@ -1,8 +1,8 @@
 //! The controller's use of the log: it appends records, reads committed ones, and takes snapshots.
 
 use bytes::Bytes;
-use tribunal_common::{Fx, Io, Obs};
-use tribunal_contract::Disk;
+use tribunal_common::{DynIo, Fx, Io, Obs, erase};
+use tribunal_contract::{Disk, Effects};
 use tribunal_records::{BatchBuilder, BatchOptions};
 
 use crate::role::Role;
@@ -36,6 +36,7 @@ impl Quorum {
     /// [`Quorum::high_watermark`] has passed it in the same epoch. Returns `None` if this node does not lead, if there
     /// is no record, or if the records are too large for one batch (8 MiB).
     pub fn append<D: Disk, F: Fx>(&mut self, records: &[(Option<Bytes>, Bytes)], io: &mut Io<'_, D, F>) -> Option<i64> {
+        erase!(io);
         if self.role() != QuorumRole::Leader || records.is_empty() || self.failed {
             return None;
         }
@@ -54,7 +55,7 @@ impl Quorum {
 
     /// Appends a batch as leader. Followers may get it before it is durable here. This node's own copy counts only once
     /// it is durable.
-    pub(crate) fn append_batch<D: Disk, F: Fx>(&mut self, batch: Bytes, io: &mut Io<'_, D, F>) -> Option<i64> {
+    pub(crate) fn append_batch(&mut self, batch: Bytes, io: &mut DynIo<'_>) -> Option<i64> {
         let appended = self.log.append_as_leader(batch, self.election.epoch, io);
         let last = self.check(appended, LOG_FAILED, io)?;
         let synced = self.log.sync(io);
@@ -65,7 +66,7 @@ impl Quorum {
     }
 
     /// Updates the high watermark after the flushed offset may have moved.
-    pub(crate) fn log_flushed<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn log_flushed(&mut self, io: &mut DynIo<'_>) {
         let flushed = self.log.flushed();
         match &mut self.role {
             Role::Leader(leading) => {
@@ -84,7 +85,7 @@ impl Quorum {
     }
 
     /// Raises the high watermark, which never goes back. Returns whether it moved.
-    pub(crate) fn advance_hw<D: Disk, F: Fx>(&mut self, to: i64, io: &mut Io<'_, D, F>) -> bool {
+    pub(crate) fn advance_hw(&mut self, to: i64, io: &mut DynIo<'_>) -> bool {
         if to <= self.hw {
             return false;
         }
@@ -95,6 +96,7 @@ impl Quorum {
 
     /// The next committed data after everything below `from`: about `max_bytes` bytes, but at least one batch.
     pub fn read_committed<D: Disk, F: Fx>(&mut self, from: i64, max_bytes: usize, io: &mut Io<'_, D, F>) -> Committed {
+        erase!(io);
         if from >= self.hw || self.failed {
             return Committed::Nothing;
         }
@@ -120,6 +122,7 @@ impl Quorum {
     /// Does nothing if another snapshot is being written, if one that ends as late exists, or if `end` is not
     /// committed.
     pub fn take_snapshot<D: Disk, F: Fx>(&mut self, end: i64, epoch: i32, records: &[Bytes], io: &mut Io<'_, D, F>) {
+        erase!(io);
         let id = SnapshotId { end, epoch };
         let late = self.snapshots.latest().is_some_and(|latest| latest.end >= end);
         if self.failed || late || self.snapshots.is_taking() || end > self.hw || end <= self.log.start() {
@@ -134,7 +137,7 @@ impl Quorum {
     }
 
     /// A snapshot of this node is durable, so the log may drop the records that the previous snapshot covers.
-    pub(crate) fn snapshot_taken<D: Disk, F: Fx>(&mut self, id: SnapshotId, io: &mut Io<'_, D, F>) {
+    pub(crate) fn snapshot_taken(&mut self, id: SnapshotId, io: &mut DynIo<'_>) {
         if id.end < self.log.start() {
             // The leader has sent a later snapshot in the meantime.
             let removed = io.disk.remove(&id.path());

@@ -1,7 +1,7 @@
 //! DescribeQuorum (KIP-595, KIP-836).
 
-use tribunal_common::{Answer, Fx, Io};
-use tribunal_contract::{ConnId, Disk};
+use tribunal_common::{Answer, DynIo};
+use tribunal_contract::ConnId;
 use tribunal_protocol::messages::describe_quorum_response::{PartitionData, ReplicaState, TopicData};
 use tribunal_protocol::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 use tribunal_protocol::{ErrorCode, Str};
@@ -12,12 +12,7 @@ use crate::{Quorum, TOPIC};
 impl Quorum {
     /// Answers DescribeQuorum. All times are -1 (unknown): if each fetch put a clock reading into the state, no two
     /// states would be equal for a model checker.
-    pub(crate) fn on_describe<D: Disk, F: Fx>(
-        &mut self,
-        conn: ConnId,
-        body: &DescribeQuorumRequest,
-        io: &mut Io<'_, D, F>,
-    ) -> Answer {
+    pub(crate) fn on_describe(&mut self, conn: ConnId, body: &DescribeQuorumRequest, io: &mut DynIo<'_>) -> Answer {
         let asks_for_metadata_log = matches!(&body.topics[..], [topic]
             if topic.topic_name == TOPIC && matches!(&topic.partitions[..], [p] if p.partition_index == 0));
         if !asks_for_metadata_log {

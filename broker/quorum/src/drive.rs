@@ -1,7 +1,7 @@
 //! The requests to peers. This module alone decides them, from the current state.
 
-use tribunal_common::{Fx, Io, lanes, timers};
-use tribunal_contract::{Disk, Lane, NodeId, TimerId};
+use tribunal_common::{DynIo, lanes, timers};
+use tribunal_contract::{Disk, Effects, Lane, NodeId, TimerId};
 use tribunal_protocol::RequestBody;
 use tribunal_protocol::messages::{
     BeginQuorumEpochRequest, EndQuorumEpochRequest, FetchRequest, FetchSnapshotRequest, VoteRequest,
@@ -20,7 +20,7 @@ impl Quorum {
     /// Runs after every event: sends answers that can leave now, starts to write new promises, changes role if the
     /// votes decide an election, and calls the peers that have to be asked. While a promise is not on disk, it calls
     /// nobody.
-    pub(crate) fn drive<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn drive(&mut self, io: &mut DynIo<'_>) {
         self.release(io);
         loop {
             let persisted = self.store.persist(&self.promises(), io);
@@ -38,7 +38,7 @@ impl Quorum {
         }
     }
 
-    fn call_peers<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn call_peers(&mut self, io: &mut DynIo<'_>) {
         let all = VoterSet::all(io.cfg.voters.len());
         match &self.role {
             Role::Follower(_) => self.fetch(io),
@@ -70,10 +70,10 @@ impl Quorum {
     }
 
     /// Calls each of the given voters except this node. Skips voters that are being called or are in their backoff.
-    fn call_each<D: Disk, F: Fx>(
+    fn call_each(
         &self,
         which: VoterSet,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
         body: impl Fn(&tribunal_common::BrokerConfig, i32) -> RequestBody,
     ) {
         for (at, id) in io.cfg.voters.iter().enumerate() {
@@ -88,7 +88,7 @@ impl Quorum {
     }
 
     /// Fetches from the leader. A fetch acknowledges everything below its offset, so the log must be durable.
-    fn fetch<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn fetch(&mut self, io: &mut DynIo<'_>) {
         let Some(leader) = self.election.leader else { return };
         let backing_off = Self::voter(io.cfg, leader).is_some_and(|at| self.fetch_backoff.contains(at));
         if backing_off || io.net.is_calling(node(leader), lanes::QUORUM_FETCH) || !self.log.is_durable() {
@@ -109,7 +109,7 @@ impl Quorum {
     }
 
     /// Fetches as an observer from any voter. A voter that does not lead names the leader in its answer.
-    fn look_for_leader<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn look_for_leader(&mut self, io: &mut DynIo<'_>) {
         let voters = &io.cfg.voters;
         if voters.iter().any(|id| io.net.is_calling(node(*id), lanes::QUORUM_FETCH)) || !self.log.is_durable() {
             return;
@@ -125,7 +125,7 @@ impl Quorum {
         }
     }
 
-    fn call_fetch<D: Disk, F: Fx>(&self, from: i32, io: &mut Io<'_, D, F>) {
+    fn call_fetch(&self, from: i32, io: &mut DynIo<'_>) {
         let what = FetchFrom {
             epoch: self.election.epoch,
             end: self.log.end(),
@@ -137,7 +137,7 @@ impl Quorum {
     }
 
     /// Begins the retry backoff of a peer, during which it is not called.
-    pub(crate) fn back_off<D: Disk, F: Fx>(&mut self, peer: NodeId, lane: Lane, io: &mut Io<'_, D, F>) {
+    pub(crate) fn back_off(&mut self, peer: NodeId, lane: Lane, io: &mut DynIo<'_>) {
         if let Some(at) = Self::voter(io.cfg, peer.0 as i32) {
             let set = if lane == lanes::QUORUM { &mut self.backoff } else { &mut self.fetch_backoff };
             set.insert(at);
@@ -147,7 +147,7 @@ impl Quorum {
     }
 
     /// Handles the end of a peer's backoff: it may be called again.
-    pub(crate) fn on_backoff_timer<D: Disk, F: Fx>(&mut self, index: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn on_backoff_timer(&mut self, index: u32, io: &mut DynIo<'_>) {
         let (peer, lane) = peer_and_lane(index);
         if let Some(at) = Self::voter(io.cfg, peer.0 as i32) {
             let set = if lane == lanes::QUORUM { &mut self.backoff } else { &mut self.fetch_backoff };
@@ -157,7 +157,7 @@ impl Quorum {
 }
 
 /// Calls a peer in the newest version. The lane must be free.
-fn call<D: Disk, F: Fx>(io: &mut Io<'_, D, F>, peer: NodeId, lane: Lane, body: RequestBody) {
+fn call(io: &mut DynIo<'_>, peer: NodeId, lane: Lane, body: RequestBody) {
     let version = match &body {
         RequestBody::Vote(_) => VoteRequest::VERSIONS.max,
         RequestBody::BeginQuorumEpoch(_) => BeginQuorumEpochRequest::VERSIONS.max,

@@ -1,7 +1,7 @@
 //! BeginQuorumEpoch and EndQuorumEpoch: a leader announces its epoch, and ends it.
 
-use tribunal_common::{Answer, Fx, Io, lanes};
-use tribunal_contract::{ConnId, Disk, NodeId, Span};
+use tribunal_common::{Answer, DynIo, lanes};
+use tribunal_contract::{ConnId, Disk, Effects, NodeId, Span};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::{
     BeginQuorumEpochRequest, BeginQuorumEpochResponse, EndQuorumEpochRequest, EndQuorumEpochResponse,
@@ -13,11 +13,11 @@ use crate::transitions::FETCH;
 use crate::wire;
 
 impl Quorum {
-    pub(crate) fn on_begin_request<D: Disk, F: Fx>(
+    pub(crate) fn on_begin_request(
         &mut self,
         conn: ConnId,
         body: &BeginQuorumEpochRequest,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         let top_level = |error: ErrorCode| {
             Answer::Now(BeginQuorumEpochResponse { error_code: error.code(), ..Default::default() }.into())
@@ -36,12 +36,7 @@ impl Quorum {
         self.answer(conn, wire::answer_begin(error, &self.election).into())
     }
 
-    pub(crate) fn on_end_request<D: Disk, F: Fx>(
-        &mut self,
-        conn: ConnId,
-        body: &EndQuorumEpochRequest,
-        io: &mut Io<'_, D, F>,
-    ) -> Answer {
+    pub(crate) fn on_end_request(&mut self, conn: ConnId, body: &EndQuorumEpochRequest, io: &mut DynIo<'_>) -> Answer {
         let top_level = |error: ErrorCode| {
             Answer::Now(EndQuorumEpochResponse { error_code: error.code(), ..Default::default() }.into())
         };
@@ -71,7 +66,7 @@ impl Quorum {
     }
 
     /// Handles a request from a node that leads, or led, an epoch.
-    fn hear_from_leader<D: Disk, F: Fx>(&mut self, leader: i32, epoch: i32, io: &mut Io<'_, D, F>) -> ErrorCode {
+    fn hear_from_leader(&mut self, leader: i32, epoch: i32, io: &mut DynIo<'_>) -> ErrorCode {
         if let Some(error) = self.refuse_voter_request(leader, epoch, io) {
             return error;
         }
@@ -85,12 +80,7 @@ impl Quorum {
         ErrorCode::None
     }
 
-    pub(crate) fn on_begin_response<D: Disk, F: Fx>(
-        &mut self,
-        peer: NodeId,
-        body: &BeginQuorumEpochResponse,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn on_begin_response(&mut self, peer: NodeId, body: &BeginQuorumEpochResponse, io: &mut DynIo<'_>) {
         let answer = wire::begin_response(body).filter(|_| body.error_code == ErrorCode::None.code());
         let Some(answer) = answer else { return self.back_off(peer, lanes::QUORUM, io) };
         let acknowledges = self.is_acknowledged(answer.leader_epoch, answer.leader_id, answer.error_code, io);
@@ -102,12 +92,7 @@ impl Quorum {
         }
     }
 
-    pub(crate) fn on_end_response<D: Disk, F: Fx>(
-        &mut self,
-        peer: NodeId,
-        body: &EndQuorumEpochResponse,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn on_end_response(&mut self, peer: NodeId, body: &EndQuorumEpochResponse, io: &mut DynIo<'_>) {
         let answer = wire::end_response(body).filter(|_| body.error_code == ErrorCode::None.code());
         let Some(answer) = answer else { return self.back_off(peer, lanes::QUORUM, io) };
         let acknowledges = self.is_acknowledged(answer.leader_epoch, answer.leader_id, answer.error_code, io);
@@ -120,7 +105,7 @@ impl Quorum {
     }
 
     /// Whether an answer acknowledges the request of this epoch.
-    fn is_acknowledged<D: Disk, F: Fx>(&mut self, epoch: i32, leader: i32, error: i16, io: &mut Io<'_, D, F>) -> bool {
+    fn is_acknowledged(&mut self, epoch: i32, leader: i32, error: i16, io: &mut DynIo<'_>) -> bool {
         let asked = self.election.epoch;
         self.learn(epoch, (leader >= 0).then_some(leader), io);
         epoch == asked && self.election.epoch == asked && error == ErrorCode::None.code()

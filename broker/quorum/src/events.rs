@@ -1,7 +1,7 @@
 //! The events that concern the quorum.
 
-use tribunal_common::{Answer, CallFailed, Fx, Io, lanes, syncs, timers};
-use tribunal_contract::{ConnId, Disk, DiskError, Lane, NodeId, SyncOp, TimerId};
+use tribunal_common::{Answer, CallFailed, DynIo, Fx, Io, erase, lanes, syncs, timers};
+use tribunal_contract::{ConnId, Disk, DiskError, Effects, Lane, NodeId, SyncOp, TimerId};
 use tribunal_protocol::{RequestBody, ResponseBody};
 
 use crate::append::{LOG_FAILED, SNAPSHOT_FAILED};
@@ -15,6 +15,7 @@ impl Quorum {
     /// Handles `Event::Start`, after [`Quorum::open`]: makes durable what was found on disk, and sets the timers of the
     /// role.
     pub fn start<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+        erase!(io);
         let synced = self.log.sync(io);
         self.check(synced, LOG_FAILED, io);
         if self.snapshots.fetching.is_some() {
@@ -32,6 +33,7 @@ impl Quorum {
 
     /// Handles a timer of one of the `QUORUM_*` classes.
     pub fn on_timer<D: Disk, F: Fx>(&mut self, id: TimerId, io: &mut Io<'_, D, F>) {
+        erase!(io);
         if self.failed {
             return;
         }
@@ -50,7 +52,7 @@ impl Quorum {
         self.drive(io);
     }
 
-    fn on_election_timer<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn on_election_timer(&mut self, io: &mut DynIo<'_>) {
         if self.stopping || self.lost_disk && self.log.end().offset > 0 {
             return;
         }
@@ -69,7 +71,7 @@ impl Quorum {
         }
     }
 
-    fn on_fetch_timer<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn on_fetch_timer(&mut self, io: &mut DynIo<'_>) {
         for id in &io.cfg.voters {
             if *id != io.cfg.node_id {
                 io.net.abandon(io.fx, node(*id), lanes::QUORUM_FETCH);
@@ -95,6 +97,7 @@ impl Quorum {
         body: RequestBody,
         io: &mut Io<'_, D, F>,
     ) -> Answer {
+        erase!(io);
         if self.failed {
             return Answer::Close;
         }
@@ -113,6 +116,7 @@ impl Quorum {
 
     /// Handles the answer to a call on [`lanes::QUORUM`] or [`lanes::QUORUM_FETCH`].
     pub fn on_response<D: Disk, F: Fx>(&mut self, peer: NodeId, lane: Lane, body: ResponseBody, io: &mut Io<'_, D, F>) {
+        erase!(io);
         if self.failed {
             return;
         }
@@ -132,6 +136,7 @@ impl Quorum {
 
     /// Handles a call on one of the quorum's lanes that will not be answered.
     pub fn on_call_failed<D: Disk, F: Fx>(&mut self, failed: CallFailed, io: &mut Io<'_, D, F>) {
+        erase!(io);
         if self.failed {
             return;
         }
@@ -155,6 +160,7 @@ impl Quorum {
         result: Result<(), DiskError>,
         io: &mut Io<'_, D, F>,
     ) -> Result<(), Fatal> {
+        erase!(io);
         if self.failed {
             return Ok(());
         }
@@ -174,11 +180,11 @@ impl Quorum {
         Ok(())
     }
 
-    fn snapshot_synced<D: Disk, F: Fx>(
+    fn snapshot_synced(
         &mut self,
         index: u32,
         result: Result<(), DiskError>,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<(), DiskError> {
         match index {
             CONTENT | NAME => {
@@ -195,6 +201,7 @@ impl Quorum {
     /// Begins a controlled shutdown: a leader steps down and names its successors. This node does not stand for
     /// election any more.
     pub fn resign<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+        erase!(io);
         self.stopping = true;
         self.step_down(io);
         self.drive(io);

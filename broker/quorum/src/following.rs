@@ -1,7 +1,7 @@
 //! Follower: handling of the leader's answers to Fetch.
 
 use bytes::Bytes;
-use tribunal_common::{Fx, Io, guard, lanes};
+use tribunal_common::{DynIo, guard, lanes};
 use tribunal_contract::{Disk, NodeId};
 use tribunal_log::LogError;
 use tribunal_protocol::ErrorCode;
@@ -17,12 +17,7 @@ use crate::wire::{self, LogEnd};
 const CUT_BELOW_HW: &str = "the leader asks to truncate the metadata log below the high watermark";
 
 impl Quorum {
-    pub(crate) fn on_fetch_response<D: Disk, F: Fx>(
-        &mut self,
-        peer: NodeId,
-        body: &FetchResponse,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn on_fetch_response(&mut self, peer: NodeId, body: &FetchResponse, io: &mut DynIo<'_>) {
         let answer = wire::fetch_response(body).filter(|_| body.error_code == ErrorCode::None.code());
         let Some(answer) = answer else { return self.back_off(peer, lanes::QUORUM_FETCH, io) };
         let leader = answer.current_leader.leader_id;
@@ -37,13 +32,13 @@ impl Quorum {
 
     /// Whether an answer to a fetch is a successful one from the leader that this node follows. Learns epoch and leader
     /// from any answer, and begins the peer's backoff if the answer is of no use.
-    pub(crate) fn is_from_leader<D: Disk, F: Fx>(
+    pub(crate) fn is_from_leader(
         &mut self,
         peer: NodeId,
         leader: i32,
         epoch: i32,
         error: i16,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> bool {
         let before = self.election;
         if epoch < before.epoch && error == ErrorCode::None.code() && guard!(io.cfg.bugs, OldQuorumAnswer) {
@@ -66,7 +61,7 @@ impl Quorum {
     }
 
     /// Notes an answer of the leader: the fetch timeout begins anew.
-    pub(crate) fn heard_leader<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn heard_leader(&mut self, io: &mut DynIo<'_>) {
         if let Role::Follower(following) = &mut self.role {
             following.heard = true;
             Self::set_fetch_timer(io);
@@ -74,7 +69,7 @@ impl Quorum {
     }
 
     /// Takes over the contents of the leader's answer. Returns false if they make no sense.
-    fn take_in<D: Disk, F: Fx>(&mut self, answer: &PartitionData, io: &mut Io<'_, D, F>) -> bool {
+    fn take_in(&mut self, answer: &PartitionData, io: &mut DynIo<'_>) -> bool {
         let diverging = &answer.diverging_epoch;
         let snapshot = &answer.snapshot_id;
         if diverging.epoch >= 0 {
@@ -97,7 +92,7 @@ impl Quorum {
     }
 
     /// Appends what the leader sent; the next fetch, which acknowledges it, waits until it is durable.
-    fn append_fetched<D: Disk, F: Fx>(&mut self, records: Bytes, io: &mut Io<'_, D, F>) -> bool {
+    fn append_fetched(&mut self, records: Bytes, io: &mut DynIo<'_>) -> bool {
         match self.log.append_as_follower(records, io) {
             Ok(()) => {}
             Err(LogError::Disk { .. } | LogError::Failed) => {
@@ -111,7 +106,7 @@ impl Quorum {
     }
 
     /// Truncates the log at the point where it diverges from the leader's.
-    fn cut<D: Disk, F: Fx>(&mut self, at: LogEnd, io: &mut Io<'_, D, F>) -> bool {
+    fn cut(&mut self, at: LogEnd, io: &mut DynIo<'_>) -> bool {
         let cut = self.log.truncate_to_divergence(at, self.hw, io);
         let cut = self.check(cut, LOG_FAILED, io);
         if cut == Some(false) {

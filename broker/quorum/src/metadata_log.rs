@@ -1,8 +1,8 @@
 //! The log of `__cluster_metadata-0`. Every change to it is reported as an observation.
 
 use bytes::Bytes;
-use tribunal_common::{BatchMark, Fx, Io, METADATA_LOG, Obs, syncs};
-use tribunal_contract::{Disk, DiskError, SyncOp};
+use tribunal_common::{BatchMark, DynIo, METADATA_LOG, Obs, syncs};
+use tribunal_contract::{Disk, DiskError, DynDisk, Effects, SyncOp};
 use tribunal_log::{Checkpoints, Log, LogConfig, LogError};
 use tribunal_protocol::Str;
 use tribunal_records::{BatchHeader, validate};
@@ -39,7 +39,7 @@ impl MetadataLog {
     /// Recovers the log, or creates an empty one. Every batch is read again: the log is short, because snapshots bound
     /// it, and the quorum's promises rest on it. The returned batches are reported later by [`MetadataLog::opened`],
     /// once the snapshots have determined the log start, because the first segment may begin before it.
-    pub(crate) fn open<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) -> Result<(MetadataLog, Vec<BatchMark>), LogError> {
+    pub(crate) fn open(io: &mut DynIo<'_>) -> Result<(MetadataLog, Vec<BatchMark>), LogError> {
         let config = LogConfig {
             segment_bytes: SEGMENT_BYTES,
             max_message_bytes: MAX_BATCH_BYTES,
@@ -59,7 +59,7 @@ impl MetadataLog {
     }
 
     /// Reports the batches that recovery found at and after the log start.
-    pub(crate) fn opened<D: Disk, F: Fx>(&self, found: Vec<BatchMark>, io: &mut Io<'_, D, F>) {
+    pub(crate) fn opened(&self, found: Vec<BatchMark>, io: &mut DynIo<'_>) {
         let start = self.start();
         io.fx.observe(Obs::LogOpened { log: METADATA_LOG, start, kept: start });
         for batch in found.into_iter().filter(|batch| batch.last >= start) {
@@ -100,12 +100,7 @@ impl MetadataLog {
     }
 
     /// Appends one batch as leader. Returns the offset of its last record.
-    pub(crate) fn append_as_leader<D: Disk, F: Fx>(
-        &mut self,
-        batch: Bytes,
-        epoch: i32,
-        io: &mut Io<'_, D, F>,
-    ) -> Result<i64, LogError> {
+    pub(crate) fn append_as_leader(&mut self, batch: Bytes, epoch: i32, io: &mut DynIo<'_>) -> Result<i64, LogError> {
         let crc = BatchHeader::parse(&batch)?.crc;
         let info = self.log.append_as_leader(batch, epoch, io.now, io.disk)?;
         let batch = BatchMark { base: info.first_offset, last: info.last_offset, epoch, crc };
@@ -114,11 +109,7 @@ impl MetadataLog {
     }
 
     /// Appends the leader's records. An error other than a disk failure means that nothing was appended.
-    pub(crate) fn append_as_follower<D: Disk, F: Fx>(
-        &mut self,
-        batches: Bytes,
-        io: &mut Io<'_, D, F>,
-    ) -> Result<(), LogError> {
+    pub(crate) fn append_as_follower(&mut self, batches: Bytes, io: &mut DynIo<'_>) -> Result<(), LogError> {
         let fx = &mut *io.fx;
         let observe = |h: &BatchHeader| fx.observe(Obs::Appended { log: METADATA_LOG, batch: mark(h), sequence: None });
         self.log.append_as_follower(batches, io.disk, observe)?;
@@ -128,11 +119,11 @@ impl MetadataLog {
     /// Truncates the log at the point where it diverges from a log whose epoch `other.epoch` ends at `other.offset`
     /// (KIP-595). `floor` is the high watermark. Returns `Ok(false)` instead if the truncation would go below it
     /// (KAFKA-12460).
-    pub(crate) fn truncate_to_divergence<D: Disk, F: Fx>(
+    pub(crate) fn truncate_to_divergence(
         &mut self,
         other: LogEnd,
         floor: i64,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<bool, LogError> {
         let own = self.end_of_epoch(other.epoch);
         let at = if own.epoch == other.epoch { own.offset.min(other.offset) } else { own.offset };
@@ -147,11 +138,7 @@ impl MetadataLog {
     }
 
     /// Discards the whole log, which then begins after the snapshot.
-    pub(crate) fn restart_after<D: Disk, F: Fx>(
-        &mut self,
-        snapshot: SnapshotId,
-        io: &mut Io<'_, D, F>,
-    ) -> Result<(), LogError> {
+    pub(crate) fn restart_after(&mut self, snapshot: SnapshotId, io: &mut DynIo<'_>) -> Result<(), LogError> {
         self.log.truncate_fully_and_start_at(snapshot.end, io.disk)?;
         self.before_start = snapshot.epoch;
         io.fx.observe(Obs::LogStart { log: METADATA_LOG, start: snapshot.end, emptied: true });
@@ -166,18 +153,14 @@ impl MetadataLog {
     }
 
     /// Moves the log start like [`MetadataLog::begin_after`], and reports it.
-    pub(crate) fn start_after<D: Disk, F: Fx>(&mut self, snapshot: SnapshotId, io: &mut Io<'_, D, F>) {
+    pub(crate) fn start_after(&mut self, snapshot: SnapshotId, io: &mut DynIo<'_>) {
         if self.begin_after(snapshot) {
             io.fx.observe(Obs::LogStart { log: METADATA_LOG, start: snapshot.end, emptied: false });
         }
     }
 
     /// Closes the current segment, and removes the segments that lie wholly below the log start.
-    pub(crate) fn roll_and_remove<D: Disk, F: Fx>(
-        &mut self,
-        high_watermark: i64,
-        io: &mut Io<'_, D, F>,
-    ) -> Result<(), LogError> {
+    pub(crate) fn roll_and_remove(&mut self, high_watermark: i64, io: &mut DynIo<'_>) -> Result<(), LogError> {
         self.log.roll(io.disk)?;
         self.log.retain(io.now, high_watermark, io.disk)?;
         Ok(())
@@ -185,18 +168,18 @@ impl MetadataLog {
 
     /// Reads whole batches below `up_to`, beginning with the one that contains `from`. Returns at least one if there is
     /// any.
-    pub(crate) fn read<D: Disk>(
+    pub(crate) fn read(
         &self,
         from: i64,
         max_bytes: usize,
         up_to: i64,
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<Bytes, LogError> {
         self.log.read(from, max_bytes, up_to, true, disk)
     }
 
     /// The largest timestamp of the batch that contains `offset`, in milliseconds. -1 if there is none.
-    pub(crate) fn timestamp_at<D: Disk>(&self, offset: i64, disk: &mut D) -> Result<i64, LogError> {
+    pub(crate) fn timestamp_at(&self, offset: i64, disk: &mut DynDisk<'_>) -> Result<i64, LogError> {
         if offset < self.start() || offset >= self.log.end_offset() {
             return Ok(-1);
         }
@@ -213,7 +196,7 @@ impl MetadataLog {
     }
 
     /// Begins to sync what is not durable yet. If a sync round is in flight, another one follows it.
-    pub(crate) fn sync<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) -> Result<(), LogError> {
+    pub(crate) fn sync(&mut self, io: &mut DynIo<'_>) -> Result<(), LogError> {
         if !self.log.is_syncing() && self.log.unsynced() {
             self.log.start_sync(SYNC, io.disk)?;
         }
@@ -221,11 +204,11 @@ impl MetadataLog {
     }
 
     /// Handles a completed sync.
-    pub(crate) fn synced<D: Disk, F: Fx>(
+    pub(crate) fn synced(
         &mut self,
         op: SyncOp,
         result: Result<(), DiskError>,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<(), LogError> {
         if self.log.synced(op, result, io.disk)?.is_some() {
             self.sync(io)?;

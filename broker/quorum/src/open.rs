@@ -1,7 +1,7 @@
 //! Recovery: a node's state after a restart, from its disk.
 
-use tribunal_common::{Fx, Io};
-use tribunal_contract::{Disk, DiskError};
+use tribunal_common::{Fx, Io, erase};
+use tribunal_contract::{Disk, DiskError, DynDisk};
 
 use crate::metadata_log::MetadataLog;
 use crate::role::{Following, Resigned, Role};
@@ -15,6 +15,7 @@ impl Quorum {
     /// Recovers the metadata log, its snapshots and `quorum-state` from the folder [`crate::FOLDER`]. Creates what is
     /// missing.
     pub fn open<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) -> Result<Quorum, QuorumError> {
+        erase!(io);
         let voters = &io.cfg.voters;
         if voters.is_empty() || voters.len() > MAX_VOTERS || !voters.is_sorted_by(|a, b| a < b) || voters[0] < 0 {
             return Err(QuorumError::Voters);
@@ -66,10 +67,10 @@ impl Quorum {
 
 /// Moves the log start to where the snapshots say that the log begins. Returns the high watermark that is certain,
 /// since a snapshot covers only committed records.
-fn begin_after_snapshot<D: Disk>(
+fn begin_after_snapshot(
     log: &mut MetadataLog,
     snapshots: &mut Snapshots,
-    disk: &mut D,
+    disk: &mut DynDisk<'_>,
 ) -> Result<i64, QuorumError> {
     let mut fetched = None;
     if let Some(latest) = snapshots.latest()
@@ -101,7 +102,7 @@ fn begin_after_snapshot<D: Disk>(
 }
 
 /// Reads the last promises, and the voters at that time. `None` if there is no file.
-fn read_promises<D: Disk>(disk: &mut D) -> Result<Option<(Promises, Vec<i32>)>, QuorumError> {
+fn read_promises(disk: &mut DynDisk<'_>) -> Result<Option<(Promises, Vec<i32>)>, QuorumError> {
     let file = match disk.open(&vote_store::path()) {
         Ok(file) => file,
         Err(DiskError::NotFound) => return Ok(None),

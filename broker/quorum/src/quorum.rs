@@ -1,7 +1,7 @@
 //! The state of one quorum member, and read access to it.
 
-use tribunal_common::{Answer, BrokerConfig, Fx, Io, Obs, QuorumRole};
-use tribunal_contract::{ConnId, Disk, NodeId};
+use tribunal_common::{Answer, BrokerConfig, DynIo, Obs, QuorumRole};
+use tribunal_contract::{ConnId, Disk, Effects, NodeId};
 use tribunal_protocol::ResponseBody;
 
 use crate::Election;
@@ -182,14 +182,14 @@ impl Quorum {
     }
 
     /// Answers a parked request, like [`Quorum::answer`].
-    pub(crate) fn reply<D: Disk, F: Fx>(&mut self, conn: ConnId, body: ResponseBody, io: &mut Io<'_, D, F>) {
+    pub(crate) fn reply(&mut self, conn: ConnId, body: ResponseBody, io: &mut DynIo<'_>) {
         if let Answer::Now(body) = self.answer(conn, body) {
             io.net.reply(io.fx, conn, body);
         }
     }
 
     /// Sends the held answers whose promises are on disk by now.
-    pub(crate) fn release<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn release(&mut self, io: &mut DynIo<'_>) {
         let mut at = 0;
         while at < self.held.len() {
             if !self.store.keeps(&self.held[at].promise) {
@@ -205,7 +205,7 @@ impl Quorum {
     }
 
     /// Reports role, epoch and leader if one of them has changed.
-    pub(crate) fn report<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn report(&mut self, io: &mut DynIo<'_>) {
         let now = (self.role.kind(), self.election.epoch, self.election.leader);
         if self.reported != Some(now) {
             self.reported = Some(now);
@@ -215,18 +215,13 @@ impl Quorum {
     }
 
     /// Stops this node, because the contents of its disk are unknown. The process must end.
-    pub(crate) fn fail<D: Disk, F: Fx>(&mut self, why: &'static str, io: &mut Io<'_, D, F>) {
+    pub(crate) fn fail(&mut self, why: &'static str, io: &mut DynIo<'_>) {
         self.failed = true;
         io.fx.halt(why);
     }
 
     /// The value of `result`. Stops this node if it is an error.
-    pub(crate) fn check<T, E, D: Disk, F: Fx>(
-        &mut self,
-        result: Result<T, E>,
-        why: &'static str,
-        io: &mut Io<'_, D, F>,
-    ) -> Option<T> {
+    pub(crate) fn check<T, E>(&mut self, result: Result<T, E>, why: &'static str, io: &mut DynIo<'_>) -> Option<T> {
         match result {
             Ok(value) => Some(value),
             Err(_) => {
@@ -238,7 +233,7 @@ impl Quorum {
 }
 
 impl Granted {
-    pub(crate) fn observe<D: Disk, F: Fx>(self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn observe(self, io: &mut DynIo<'_>) {
         let Granted { epoch, candidate, pre_vote } = self;
         io.fx.observe(Obs::VoteGranted { epoch, candidate, pre_vote });
     }

@@ -1,8 +1,8 @@
 //! Leader: serving Fetch of the metadata log, by which followers also acknowledge records.
 
 use bytes::Bytes;
-use tribunal_common::{Answer, Bugs, Fx, Io, guard, lanes, timers};
-use tribunal_contract::{ConnId, Disk, Lane, NodeId, Span, TimerId};
+use tribunal_common::{Answer, Bugs, DynIo, guard, lanes, timers};
+use tribunal_contract::{ConnId, Disk, Effects, Lane, NodeId, Span, TimerId};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::fetch_response::{self, PartitionData};
 use tribunal_protocol::messages::{FetchRequest, FetchResponse};
@@ -44,13 +44,13 @@ enum Relation {
 }
 
 impl Quorum {
-    pub(crate) fn on_fetch<D: Disk, F: Fx>(
+    pub(crate) fn on_fetch(
         &mut self,
         conn: ConnId,
         peer: NodeId,
         version: i16,
         body: &FetchRequest,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         let top_level =
             |error: ErrorCode| Answer::Now(FetchResponse { error_code: error.code(), ..Default::default() }.into());
@@ -104,7 +104,7 @@ impl Quorum {
     }
 
     /// Notes a fetch of a replica in this epoch. Up to `end` its log is durable and a prefix of this one.
-    pub(crate) fn replica_fetched<D: Disk, F: Fx>(&mut self, replica: i32, end: Option<i64>, io: &mut Io<'_, D, F>) {
+    pub(crate) fn replica_fetched(&mut self, replica: i32, end: Option<i64>, io: &mut DynIo<'_>) {
         let Role::Leader(leading) = &mut self.role else { return };
         match Self::voter(io.cfg, replica) {
             Some(voter) => {
@@ -127,7 +127,7 @@ impl Quorum {
     }
 
     /// Raises the high watermark to the offset that a majority has reached, and answers the fetches that wait for it.
-    pub(crate) fn advance_leader_hw<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn advance_leader_hw(&mut self, io: &mut DynIo<'_>) {
         let Role::Leader(leading) = &self.role else { return };
         if let Some(end) = leading.high_watermark(io.cfg.bugs)
             && self.advance_hw(end, io)
@@ -164,12 +164,7 @@ impl Quorum {
         wanted.end.offset < self.log.end().offset || wanted.high_watermark < self.told_hw()
     }
 
-    fn fetch_answer<D: Disk, F: Fx>(
-        &mut self,
-        wanted: Wanted,
-        relation: Relation,
-        io: &mut Io<'_, D, F>,
-    ) -> FetchResponse {
+    fn fetch_answer(&mut self, wanted: Wanted, relation: Relation, io: &mut DynIo<'_>) -> FetchResponse {
         let mut partition = self.fetch_partition(ErrorCode::None);
         partition.high_watermark = self.told_hw();
         match relation {
@@ -211,7 +206,7 @@ impl Quorum {
 
     /// Parks a fetch. A peer has one parked fetch on a lane: the fetch of a newer connection replaces it, and a fetch
     /// of an older connection is answered at once, because its peer no longer waits for it.
-    fn park<D: Disk, F: Fx>(&mut self, peer: NodeId, parked: Parked, wait: Span, io: &mut Io<'_, D, F>) -> Answer {
+    fn park(&mut self, peer: NodeId, parked: Parked, wait: Span, io: &mut DynIo<'_>) -> Answer {
         let lane = parked.conn.lane;
         let Role::Leader(leading) = &mut self.role else { return Answer::Close };
         let replaced = match leading.parked.binary_search_by_key(&(peer, lane), |(p, l, _)| (*p, *l)) {
@@ -238,7 +233,7 @@ impl Quorum {
     }
 
     /// Answers the parked fetches for which there is something new.
-    pub(crate) fn answer_parked<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn answer_parked(&mut self, io: &mut DynIo<'_>) {
         let mut at = 0;
         while let Role::Leader(leading) = &mut self.role
             && let Some((peer, lane, parked)) = leading.parked.get(at).copied()
@@ -256,7 +251,7 @@ impl Quorum {
     }
 
     /// Handles the end of a parked fetch's wait.
-    pub(crate) fn on_parked_timer<D: Disk, F: Fx>(&mut self, index: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn on_parked_timer(&mut self, index: u32, io: &mut DynIo<'_>) {
         let Role::Leader(leading) = &mut self.role else { return };
         if let Some(at) = leading.parked.iter().position(|(peer, lane, _)| lanes::index(*peer, *lane) == index) {
             let (_, _, parked) = leading.parked.remove(at);
@@ -271,7 +266,7 @@ impl Quorum {
         }
     }
 
-    fn answer_one<D: Disk, F: Fx>(&mut self, parked: Parked, io: &mut Io<'_, D, F>) {
+    fn answer_one(&mut self, parked: Parked, io: &mut DynIo<'_>) {
         // The log may have dropped the records that the fetch waited for.
         let relation = self.relation(parked.wanted.end);
         let body = self.fetch_answer(parked.wanted, relation, io);

@@ -1,7 +1,7 @@
 //! Follower: fetching a snapshot piece by piece, and replacing the log with it.
 
-use tribunal_common::{Fx, Io, Obs, guard, lanes, syncs};
-use tribunal_contract::{Disk, DiskError, FileId, NodeId, SyncOp};
+use tribunal_common::{DynIo, Obs, guard, lanes, syncs};
+use tribunal_contract::{Disk, DiskError, Effects, FileId, NodeId, SyncOp};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::FetchSnapshotResponse;
 use tribunal_protocol::messages::fetch_snapshot_response::PartitionSnapshot;
@@ -53,7 +53,7 @@ impl Fetching {
 
 impl Quorum {
     /// Begins to fetch a snapshot, as the leader's answer demands. Returns false if the demand makes no sense.
-    pub(crate) fn begin_snapshot<D: Disk, F: Fx>(&mut self, id: SnapshotId, io: &mut Io<'_, D, F>) -> bool {
+    pub(crate) fn begin_snapshot(&mut self, id: SnapshotId, io: &mut DynIo<'_>) -> bool {
         if id.end < 0 || id.epoch < 0 || id.log_end() <= self.log.end() {
             return false;
         }
@@ -73,7 +73,7 @@ impl Quorum {
     }
 
     /// Gives up an incomplete snapshot.
-    pub(crate) fn drop_fetching<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn drop_fetching(&mut self, io: &mut DynIo<'_>) {
         if let Some(Fetching { id, state: State::Receiving { file, .. }, .. }) = self.snapshots.fetching {
             self.snapshots.fetching = None;
             io.disk.close(file);
@@ -82,12 +82,7 @@ impl Quorum {
         }
     }
 
-    pub(crate) fn on_snapshot_response<D: Disk, F: Fx>(
-        &mut self,
-        peer: NodeId,
-        body: &FetchSnapshotResponse,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn on_snapshot_response(&mut self, peer: NodeId, body: &FetchSnapshotResponse, io: &mut DynIo<'_>) {
         let answer = wire::snapshot_response(body).filter(|_| body.error_code == ErrorCode::None.code());
         let Some(answer) = answer else { return self.back_off(peer, lanes::QUORUM_FETCH, io) };
         let gone = answer.error_code == ErrorCode::SnapshotNotFound.code()
@@ -108,7 +103,7 @@ impl Quorum {
     }
 
     /// Appends a piece. Returns false if it does not continue the received bytes.
-    fn take_piece<D: Disk, F: Fx>(&mut self, piece: &PartitionSnapshot, io: &mut Io<'_, D, F>) -> bool {
+    fn take_piece(&mut self, piece: &PartitionSnapshot, io: &mut DynIo<'_>) -> bool {
         let Some(Fetching { id, epoch, state: State::Receiving { file, position } }) = self.snapshots.fetching else {
             return false;
         };
@@ -140,10 +135,10 @@ impl Quorum {
     }
 
     /// Handles a completed sync of the fetched snapshot.
-    pub(crate) fn snapshot_fetched<D: Disk, F: Fx>(
+    pub(crate) fn snapshot_fetched(
         &mut self,
         result: Result<(), DiskError>,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<(), DiskError> {
         result?;
         let Some(fetching) = self.snapshots.fetching else { return Ok(()) };
@@ -164,7 +159,7 @@ impl Quorum {
     }
 
     /// Replaces the log with a durable snapshot, unless the log has caught up with it in the meantime.
-    fn install<D: Disk, F: Fx>(&mut self, id: SnapshotId, io: &mut Io<'_, D, F>) -> Result<(), DiskError> {
+    fn install(&mut self, id: SnapshotId, io: &mut DynIo<'_>) -> Result<(), DiskError> {
         if id.log_end() <= self.log.end() || id.end < self.hw {
             return io.disk.remove(&id.path());
         }

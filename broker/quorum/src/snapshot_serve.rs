@@ -1,8 +1,8 @@
 //! Leader: serving FetchSnapshot (KIP-630).
 
 use bytes::Bytes;
-use tribunal_common::{Answer, Fx, Io};
-use tribunal_contract::{ConnId, Disk, DiskError};
+use tribunal_common::{Answer, DynIo};
+use tribunal_contract::{ConnId, Disk, DiskError, DynDisk};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::fetch_snapshot_response::{self, PartitionSnapshot};
 use tribunal_protocol::messages::{FetchSnapshotRequest, FetchSnapshotResponse};
@@ -12,11 +12,11 @@ use crate::snapshots::SnapshotId;
 use crate::{Quorum, wire};
 
 impl Quorum {
-    pub(crate) fn on_fetch_snapshot<D: Disk, F: Fx>(
+    pub(crate) fn on_fetch_snapshot(
         &mut self,
         conn: ConnId,
         body: &FetchSnapshotRequest,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         let top_level = |error: ErrorCode| {
             Answer::Now(FetchSnapshotResponse { error_code: error.code(), ..Default::default() }.into())
@@ -69,11 +69,11 @@ impl Quorum {
 }
 
 /// A snapshot's size and a piece of it. There is no piece if the position is outside.
-fn piece<D: Disk>(
+fn piece(
     id: SnapshotId,
     position: i64,
     max_bytes: i32,
-    disk: &mut D,
+    disk: &mut DynDisk<'_>,
 ) -> Result<(i64, Option<Bytes>), DiskError> {
     let file = disk.open(&id.path())?;
     let read = disk.len(file).and_then(|size| {

@@ -4,8 +4,8 @@
 //! none.
 
 use bytes::{Bytes, BytesMut};
-use tribunal_common::{Fx, Io, Obs, syncs};
-use tribunal_contract::{Disk, DiskError, FileId, SyncOp};
+use tribunal_common::{DynIo, Obs, syncs};
+use tribunal_contract::{Disk, DiskError, DynDisk, Effects, FileId, SyncOp};
 use tribunal_records::{BatchBuilder, BatchOptions, Batches, validate};
 
 use crate::metadata_log::MAX_BATCH_BYTES;
@@ -81,7 +81,7 @@ impl Snapshots {
     /// Finds the snapshots on disk, and removes incomplete ones. Reports them: the power may have failed between the
     /// renaming of a file and its report, so the observer may not know of the snapshot yet. Also returns the damaged
     /// snapshots, which are not used.
-    pub(crate) fn open<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) -> Result<(Snapshots, Vec<SnapshotId>), DiskError> {
+    pub(crate) fn open(io: &mut DynIo<'_>) -> Result<(Snapshots, Vec<SnapshotId>), DiskError> {
         let (mut kept, mut damaged) = (Vec::new(), Vec::new());
         let mut names = io.disk.list(FOLDER)?;
         names.retain(|name| name.ends_with(PARTIAL) || SnapshotId::from_name(name).is_some());
@@ -114,12 +114,12 @@ impl Snapshots {
     }
 
     /// Writes a snapshot of `records`. `last_timestamp` is the timestamp of the last record covered, in milliseconds.
-    pub(crate) fn take<D: Disk, F: Fx>(
+    pub(crate) fn take(
         &mut self,
         id: SnapshotId,
         records: &[Bytes],
         last_timestamp: i64,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<(), DiskError> {
         let content = encode(id.epoch, records, last_timestamp);
         let crc = crc_fast::crc32_iscsi(&content);
@@ -131,10 +131,10 @@ impl Snapshots {
     }
 
     /// Handles a completed sync of the snapshot being written. Returns the snapshot once it is durable.
-    pub(crate) fn taken<D: Disk, F: Fx>(
+    pub(crate) fn taken(
         &mut self,
         result: Result<(), DiskError>,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<Option<SnapshotId>, DiskError> {
         result?;
         let Some((id, file, crc)) = self.taking.take() else { return Ok(None) };
@@ -151,7 +151,7 @@ impl Snapshots {
 
     /// Adds a durable snapshot to the kept ones, and removes those no longer needed. Returns the oldest kept one, after
     /// which the log may begin, if more than one is kept.
-    pub(crate) fn keep<D: Disk>(&mut self, id: SnapshotId, disk: &mut D) -> Result<Option<SnapshotId>, DiskError> {
+    pub(crate) fn keep(&mut self, id: SnapshotId, disk: &mut DynDisk<'_>) -> Result<Option<SnapshotId>, DiskError> {
         if let Err(at) = self.kept.binary_search(&id) {
             self.kept.insert(at, id);
         }
@@ -162,7 +162,7 @@ impl Snapshots {
     }
 
     /// Removes the snapshots that end before `start`. Nothing refers to them any more.
-    pub(crate) fn remove_before<D: Disk>(&mut self, start: i64, disk: &mut D) -> Result<(), DiskError> {
+    pub(crate) fn remove_before(&mut self, start: i64, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
         while self.kept.first().is_some_and(|id| id.end < start) {
             disk.remove(&self.kept.remove(0).path())?;
         }
@@ -170,7 +170,7 @@ impl Snapshots {
     }
 
     /// Reads all bytes of a snapshot.
-    pub(crate) fn read<D: Disk>(id: SnapshotId, disk: &mut D) -> Result<Bytes, DiskError> {
+    pub(crate) fn read(id: SnapshotId, disk: &mut DynDisk<'_>) -> Result<Bytes, DiskError> {
         let file = disk.open(&id.path())?;
         let bytes = disk.len(file).and_then(|len| disk.read(file, 0, len as usize));
         disk.close(file);

@@ -1,7 +1,7 @@
 //! Changes of role. The permitted transitions are those of Kafka's `QuorumState`.
 
-use tribunal_common::{Fx, Io, timers};
-use tribunal_contract::{Disk, Span, TimerId};
+use tribunal_common::{DynIo, timers};
+use tribunal_contract::{Disk, Effects, Span, TimerId};
 use tribunal_protocol::ErrorCode;
 
 use crate::leading::Leading;
@@ -19,7 +19,7 @@ impl Quorum {
     ///
     /// # Panics
     /// If the epoch would go back, or a vote would be withdrawn.
-    fn enter<D: Disk, F: Fx>(&mut self, election: Election, role: Role, io: &mut Io<'_, D, F>) {
+    fn enter(&mut self, election: Election, role: Role, io: &mut DynIo<'_>) {
         assert!(election.keeps(&self.election), "{:?} after {:?}", election, self.election);
         let was = std::mem::replace(&mut self.role, role);
         self.election = election;
@@ -34,23 +34,23 @@ impl Quorum {
 
     /// Sets the election timer to between one and two election timeouts, as Kafka does, so that not all nodes stand at
     /// once.
-    pub(crate) fn set_election_timer<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
+    pub(crate) fn set_election_timer(io: &mut DynIo<'_>) {
         io.fx.set_timer(ELECTION, io.cfg.election_timeout, io.cfg.election_timeout.times(2));
     }
 
     /// Sets the fetch timer anew, after the leader has answered.
-    pub(crate) fn set_fetch_timer<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
+    pub(crate) fn set_fetch_timer(io: &mut DynIo<'_>) {
         io.fx.set_timer(FETCH, io.cfg.quorum_fetch_timeout, io.cfg.quorum_fetch_timeout);
     }
 
     /// Sets the check-quorum timer anew, to 1.5 times the fetch timeout.
-    pub(crate) fn set_check_timer<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
+    pub(crate) fn set_check_timer(io: &mut DynIo<'_>) {
         let after = Span(io.cfg.quorum_fetch_timeout.as_nanos() / 2 * 3);
         io.fx.set_timer(CHECK, after, after);
     }
 
     /// Enters an epoch without a known leader. The vote stays if the epoch does.
-    pub(crate) fn unattach<D: Disk, F: Fx>(&mut self, epoch: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn unattach(&mut self, epoch: i32, io: &mut DynIo<'_>) {
         let voted = if epoch == self.election.epoch { self.election.voted } else { None };
         // A node that already waits for an election keeps its timer: a stream of new epochs must not keep it from
         // standing.
@@ -67,7 +67,7 @@ impl Quorum {
     }
 
     /// Becomes follower of the epoch's leader.
-    pub(crate) fn follow<D: Disk, F: Fx>(&mut self, epoch: i32, leader: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn follow(&mut self, epoch: i32, leader: i32, io: &mut DynIo<'_>) {
         let voted = if epoch == self.election.epoch { self.election.voted } else { None };
         io.fx.cancel_timer(ELECTION);
         Self::set_fetch_timer(io);
@@ -76,7 +76,7 @@ impl Quorum {
     }
 
     /// Becomes prospective: asks in the same epoch whether it would be elected, without a promise (KIP-996).
-    pub(crate) fn stand<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn stand(&mut self, io: &mut DynIo<'_>) {
         let Some(me) = Self::voter(io.cfg, io.cfg.node_id) else { return };
         io.fx.cancel_timer(FETCH);
         Self::set_election_timer(io);
@@ -84,7 +84,7 @@ impl Quorum {
     }
 
     /// Becomes candidate: votes for itself in the next epoch.
-    pub(crate) fn campaign<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn campaign(&mut self, io: &mut DynIo<'_>) {
         let Some(me) = Self::voter(io.cfg, io.cfg.node_id) else { return };
         Self::set_election_timer(io);
         let epoch = self.election.epoch + 1;
@@ -95,7 +95,7 @@ impl Quorum {
     }
 
     /// Ends a lost election, or one with too few answers, and returns to the state before it.
-    pub(crate) fn lose<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn lose(&mut self, io: &mut DynIo<'_>) {
         match self.election.leader {
             Some(leader) => self.follow(self.election.epoch, leader, io),
             None => self.unattach(self.election.epoch, io),
@@ -103,7 +103,7 @@ impl Quorum {
     }
 
     /// Becomes leader of the epoch that elected it, and appends a LeaderChange record to the log.
-    pub(crate) fn lead<D: Disk, F: Fx>(&mut self, granted: VoterSet, io: &mut Io<'_, D, F>) {
+    pub(crate) fn lead(&mut self, granted: VoterSet, io: &mut DynIo<'_>) {
         io.fx.cancel_timer(ELECTION);
         let (me, voters) = (io.cfg.node_id, &io.cfg.voters);
         if voters.len() > 1 {
@@ -117,7 +117,7 @@ impl Quorum {
     }
 
     /// Steps down as leader, and asks the others to stand for election, best successor first.
-    pub(crate) fn step_down<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn step_down(&mut self, io: &mut DynIo<'_>) {
         let Role::Leader(leading) = &self.role else { return };
         let mut unacknowledged = VoterSet::all(io.cfg.voters.len());
         if let Some(me) = Self::voter(io.cfg, io.cfg.node_id) {
@@ -130,7 +130,7 @@ impl Quorum {
 
     /// Takes over the epoch and leader that a message names. Returns false if they contradict what this node knows of
     /// the same epoch.
-    pub(crate) fn learn<D: Disk, F: Fx>(&mut self, epoch: i32, leader: Option<i32>, io: &mut Io<'_, D, F>) -> bool {
+    pub(crate) fn learn(&mut self, epoch: i32, leader: Option<i32>, io: &mut DynIo<'_>) -> bool {
         // No other node knows better whether this node leads.
         let leader = leader.filter(|id| *id != io.cfg.node_id && io.cfg.voters.contains(id));
         if epoch > self.election.epoch {
@@ -150,7 +150,7 @@ impl Quorum {
 
     /// Notes the vote for `candidate`. A node that may have lost its disk votes only if no voter has anything, so from
     /// then on it has lost nothing.
-    pub(crate) fn vote_for<D: Disk, F: Fx>(&mut self, candidate: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn vote_for(&mut self, candidate: i32, io: &mut DynIo<'_>) {
         self.lost_disk = false;
         // The candidate has at least as good a chance as this node, so this node waits. If it was standing, it starts
         // over.

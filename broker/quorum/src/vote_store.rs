@@ -1,8 +1,8 @@
 //! Making votes durable: one write at a time, without blocking.
 
 use bytes::Bytes;
-use tribunal_common::{Fx, Io, syncs};
-use tribunal_contract::{Disk, DiskError, SyncOp};
+use tribunal_common::{DynIo, syncs};
+use tribunal_contract::{DiskError, SyncOp};
 use tribunal_log::Replace;
 
 use crate::state_file::{self, QUORUM_STATE};
@@ -33,11 +33,7 @@ impl VoteStore {
 
     /// Starts to write `promises`, unless they are on disk or another write is in flight. In the latter case, call again
     /// once that write is complete.
-    pub(crate) fn persist<D: Disk, F: Fx>(
-        &mut self,
-        promises: &Promises,
-        io: &mut Io<'_, D, F>,
-    ) -> Result<(), DiskError> {
+    pub(crate) fn persist(&mut self, promises: &Promises, io: &mut DynIo<'_>) -> Result<(), DiskError> {
         if self.writing.is_some() || self.durable == Some(*promises) {
             return Ok(());
         }
@@ -48,11 +44,7 @@ impl VoteStore {
     }
 
     /// Handles a completed sync.
-    pub(crate) fn synced<D: Disk, F: Fx>(
-        &mut self,
-        result: Result<(), DiskError>,
-        io: &mut Io<'_, D, F>,
-    ) -> Result<(), DiskError> {
+    pub(crate) fn synced(&mut self, result: Result<(), DiskError>, io: &mut DynIo<'_>) -> Result<(), DiskError> {
         let Some((written, replace)) = &mut self.writing else { return Ok(()) };
         if replace.synced(result, io.disk)? {
             self.durable = Some(*written);

@@ -1,6 +1,6 @@
 //! Vote: requesting votes and granting them (KIP-595, KIP-996).
 
-use tribunal_common::{Answer, Fx, Io, guard, lanes, planted};
+use tribunal_common::{Answer, DynIo, guard, lanes, planted};
 use tribunal_contract::{ConnId, Disk, NodeId};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::{VoteRequest, VoteResponse};
@@ -11,12 +11,7 @@ use crate::role::{Ballot, Role, grants};
 use crate::wire::{self, LogEnd};
 
 impl Quorum {
-    pub(crate) fn on_vote_request<D: Disk, F: Fx>(
-        &mut self,
-        conn: ConnId,
-        body: &VoteRequest,
-        io: &mut Io<'_, D, F>,
-    ) -> Answer {
+    pub(crate) fn on_vote_request(&mut self, conn: ConnId, body: &VoteRequest, io: &mut DynIo<'_>) -> Answer {
         let top_level =
             |error: ErrorCode| Answer::Now(VoteResponse { error_code: error.code(), ..Default::default() }.into());
         if body.cluster_id.as_ref().is_some_and(|id| *id != io.cfg.cluster_id) {
@@ -74,12 +69,7 @@ impl Quorum {
     }
 
     /// The error with which every node refuses a Vote, BeginQuorumEpoch or EndQuorumEpoch, if there is a reason.
-    pub(crate) fn refuse_voter_request<D: Disk, F: Fx>(
-        &self,
-        from: i32,
-        epoch: i32,
-        io: &Io<'_, D, F>,
-    ) -> Option<ErrorCode> {
+    pub(crate) fn refuse_voter_request(&self, from: i32, epoch: i32, io: &DynIo<'_>) -> Option<ErrorCode> {
         if epoch < self.election.epoch && guard!(io.cfg.bugs, OldVoterRequest) {
             Some(ErrorCode::FencedLeaderEpoch)
         } else if from < 0 {
@@ -91,12 +81,7 @@ impl Quorum {
         }
     }
 
-    pub(crate) fn on_vote_response<D: Disk, F: Fx>(
-        &mut self,
-        peer: NodeId,
-        body: &VoteResponse,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn on_vote_response(&mut self, peer: NodeId, body: &VoteResponse, io: &mut DynIo<'_>) {
         if body.error_code == ErrorCode::UnsupportedVersion.code() && matches!(self.role, Role::Prospective(_)) {
             // The voter does not know pre-votes.
             self.campaign(io);

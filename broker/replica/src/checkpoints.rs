@@ -7,8 +7,8 @@ mod forgotten;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tribunal_common::{Fx, Io, Obs, TopicIdPartition, planted, syncs, timers};
-use tribunal_contract::{Disk, DiskError, SyncOp, TimerId};
+use tribunal_common::{DynIo, Obs, TopicIdPartition, planted, syncs, timers};
+use tribunal_contract::{Disk, DiskError, Effects, SyncOp, TimerId};
 use tribunal_log::{
     CLEAN_SHUTDOWN_FILE, CLEANER_CHECKPOINT, CleanShutdown, LOG_START_CHECKPOINT, Log, LogConfig, LogError,
     OffsetCheckpoint, PARTITION_METADATA, RECOVERY_POINT_CHECKPOINT, REPLICATION_CHECKPOINT, RecoveryReport, Refusal,
@@ -76,7 +76,7 @@ impl Checkpoints {
     /// Reads what the last incarnation left. A checkpoint that cannot be read counts as absent: the high watermarks
     /// then begin at the log start, and the leaders restore them. A marker is removed. Its removal must be durable
     /// before any log is written to, see [`Replicas::may_open_logs`].
-    pub(crate) fn open<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) -> Checkpoints {
+    pub(crate) fn open(io: &mut DynIo<'_>) -> Checkpoints {
         let marker = CleanShutdown::read(CLEAN_SHUTDOWN_FILE, io.disk).ok().flatten();
         let mut failed = None;
         if marker.is_some() {
@@ -120,12 +120,12 @@ impl Checkpoints {
     }
 
     /// Opens the partition's log, or creates it.
-    pub(crate) fn open_log<D: Disk, F: Fx>(
+    pub(crate) fn open_log(
         &mut self,
         id: TopicIdPartition,
         topic: &Str,
         config: LogConfig,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<Opened, LogError> {
         let dir = partition_folder(topic, id.partition);
         let mut high_watermark = self.high_watermarks.get(topic, id.partition).unwrap_or(0);
@@ -214,7 +214,7 @@ impl Checkpoints {
         changed
     }
 
-    pub(crate) fn replace<D: Disk, F: Fx>(&mut self, index: u32, path: &str, contents: Bytes, io: &mut Io<'_, D, F>) {
+    pub(crate) fn replace(&mut self, index: u32, path: &str, contents: Bytes, io: &mut DynIo<'_>) {
         let op = SyncOp { class: syncs::CHECKPOINT, index };
         match Replace::start(path, contents, op, io.disk) {
             Ok(replace) => {
@@ -225,7 +225,7 @@ impl Checkpoints {
     }
 
     /// Handles a completed sync of class `CHECKPOINT`. Returns whether the file is now in place.
-    fn synced<D: Disk, F: Fx>(&mut self, op: SyncOp, result: Result<(), DiskError>, io: &mut Io<'_, D, F>) -> bool {
+    fn synced(&mut self, op: SyncOp, result: Result<(), DiskError>, io: &mut DynIo<'_>) -> bool {
         let Some(replace) = self.replacing.get_mut(&op.index) else { return false };
         match replace.synced(result, io.disk) {
             Ok(false) => false,
@@ -261,7 +261,7 @@ impl Replicas {
     }
 
     /// Handles `CHECKPOINT`: writes the high watermarks and the recovery points if they have changed.
-    pub(crate) fn write_checkpoints<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn write_checkpoints(&mut self, io: &mut DynIo<'_>) {
         arm(io);
         if self.offline || self.checkpoints.replacing.contains_key(&HIGH_WATERMARKS) {
             return;
@@ -299,7 +299,7 @@ impl Replicas {
     }
 
     /// Writes the cleaner checkpoint, unless that is under way: the file then is a while behind, which is harmless.
-    fn write_cleaned<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn write_cleaned(&mut self, io: &mut DynIo<'_>) {
         if !self.checkpoints.replacing.contains_key(&CLEANED) {
             let contents = self.checkpoints.cleaned.encode();
             self.checkpoints.replace(CLEANED, CLEANER_CHECKPOINT, contents, io);
@@ -307,12 +307,7 @@ impl Replicas {
         }
     }
 
-    pub(crate) fn on_checkpoint_synced<D: Disk, F: Fx>(
-        &mut self,
-        op: SyncOp,
-        result: Result<(), DiskError>,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(crate) fn on_checkpoint_synced(&mut self, op: SyncOp, result: Result<(), DiskError>, io: &mut DynIo<'_>) {
         if self.checkpoints.synced(op, result, io) && op.index == LOG_STARTS {
             self.log_starts_written(io);
         }
@@ -321,7 +316,7 @@ impl Replicas {
         self.close_on(io);
     }
 
-    pub(crate) fn check_checkpoints<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn check_checkpoints(&mut self, io: &mut DynIo<'_>) {
         if let Some(error) = self.checkpoints.failure() {
             self.fail(&format_args!("replace a checkpoint: {error}"), io);
         }
@@ -329,7 +324,7 @@ impl Replicas {
 
     /// Deletes the old segments of one log. Amid a swap that has to wait, and the cleaner does it afterwards: a busy cleaner
     /// could be amid a swap at every check.
-    pub(crate) fn retain<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn retain(&mut self, at: u32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         partition.retention_waits = partition.log.is_swapping();
         let before = partition.log.start_offset();
@@ -356,13 +351,13 @@ impl Replicas {
 
 /// Reports the losses of the log in `dir`: the part that the recovery has removed, and the missing records below the
 /// high watermark of the checkpoint.
-fn report_loss<D: Disk, F: Fx>(
+fn report_loss(
     log: TopicIdPartition,
     dir: &str,
     report: &RecoveryReport,
     high_watermark: i64,
     end: i64,
-    io: &mut Io<'_, D, F>,
+    io: &mut DynIo<'_>,
 ) {
     let (bytes, until, why) = match &report.loss {
         Some(loss) => (loss.bytes, loss.until, loss.describe(dir)),
@@ -378,7 +373,7 @@ fn failed(doing: &'static str) -> impl Fn(DiskError) -> LogError {
     move |error| LogError::Disk { doing, error }
 }
 
-fn arm<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
+fn arm(io: &mut DynIo<'_>) {
     let id = TimerId { class: timers::CHECKPOINT, index: 0 };
     io.fx.set_timer(id, io.cfg.checkpoint_interval, io.cfg.checkpoint_interval);
 }

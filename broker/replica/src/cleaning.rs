@@ -4,8 +4,8 @@
 //! pays nothing. Each time it does one bounded step of the cleaning under way, or begins one with the log that has the
 //! largest dirty share, as Kafka's `LogCleanerManager`.
 
-use tribunal_common::{Fx, Io, Obs, planted, timers};
-use tribunal_contract::{Disk, Span, TimerId};
+use tribunal_common::{DynIo, Obs, planted, timers};
+use tribunal_contract::{Disk, Effects, Span, TimerId};
 use tribunal_log::{CleanBy, Cleaned, LogError};
 
 use crate::partition::{Partition, Phase, Role};
@@ -17,7 +17,7 @@ const PAUSE: Span = Span::from_millis(1);
 
 impl Replicas {
     /// Sets the cleaner's timer, if it is not set and the log has closed segments that were never compacted.
-    pub(crate) fn watch_dirt<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn watch_dirt(&mut self, at: u32, io: &mut DynIo<'_>) {
         let dirty = self.partitions[at as usize].as_ref().is_some_and(|partition| partition.log.has_dirty_segments());
         // A cleaning that waits for a sync must go on after that, and not after a back-off.
         if dirty && !self.cleaner_timer && !self.iter().any(|partition| partition.log.is_cleaning()) {
@@ -25,13 +25,13 @@ impl Replicas {
         }
     }
 
-    fn set_cleaner<D: Disk, F: Fx>(&mut self, after: Span, io: &mut Io<'_, D, F>) {
+    fn set_cleaner(&mut self, after: Span, io: &mut DynIo<'_>) {
         self.cleaner_timer = true;
         io.fx.set_timer(CLEANER, after, after);
     }
 
     /// Handles `CLEANER`.
-    pub(crate) fn clean<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn clean(&mut self, io: &mut DynIo<'_>) {
         self.cleaner_timer = false;
         if self.is_stopped() {
             return;
@@ -74,7 +74,7 @@ impl Replicas {
 
     /// Only flushed segments are compacted. One that was closed during a sync would wait for the next roll, which may
     /// never come.
-    fn flush_dirty_segments<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn flush_dirty_segments(&mut self, io: &mut DynIo<'_>) {
         for (at, partition) in (0..).zip(&mut self.partitions) {
             if let Some(partition) = partition
                 && partition.log.has_dirty_segments()
@@ -87,7 +87,7 @@ impl Replicas {
     }
 
     /// The log with the largest dirty share among those that are to be compacted now.
-    fn dirtiest<D: Disk, F: Fx>(&self, io: &mut Io<'_, D, F>) -> Option<u32> {
+    fn dirtiest(&self, io: &mut DynIo<'_>) -> Option<u32> {
         let dirt = (0..).zip(&self.partitions).filter_map(|(at, partition)| {
             let partition = partition.as_ref()?;
             let dirt = partition.log.dirt(bound(partition, io), io.now)?;
@@ -97,7 +97,7 @@ impl Replicas {
         dirt.max_by_key(|&(ratio, at)| (ratio, core::cmp::Reverse(at))).map(|(_, at)| at)
     }
 
-    fn clean_step<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    fn clean_step(&mut self, at: u32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let (log, fx) = (partition.id, &mut *io.fx);
         // A crash within the step may come after the swap, so this is said before it.
@@ -134,7 +134,7 @@ impl Replicas {
     }
 
     /// A swap has ended. Retention and a follower that must discard its records may have waited for that.
-    fn swapped<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    fn swapped(&mut self, at: u32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_ref() else { return };
         let rests = matches!(&partition.role, Role::Follower(following) if following.phase == Phase::Backoff);
         let leader = partition.leader;
@@ -147,7 +147,7 @@ impl Replicas {
     }
 
     /// A sync round of a log is complete: a cleaning that waited for it goes on.
-    pub(crate) fn clean_on<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn clean_on(&mut self, at: u32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         if !partition.log.is_cleaning() || self.cleaner_timer || self.is_stopped() {
             return;
@@ -158,6 +158,6 @@ impl Replicas {
 
 /// Nothing is compacted from the last stable offset on: an uncommitted record may be truncated, and what it replaces
 /// would be missing then (KAFKA-13194).
-fn bound<D: Disk, F: Fx>(partition: &Partition, io: &Io<'_, D, F>) -> i64 {
+fn bound(partition: &Partition, io: &DynIo<'_>) -> i64 {
     if planted!(io.cfg.bugs, Kafka13194) { i64::MAX } else { partition.log.cleanable_below(partition.high_watermark) }
 }

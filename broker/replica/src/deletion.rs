@@ -1,8 +1,8 @@
 //! DeleteRecords (KIP-107). The leader's log start offset moves at once. The answer waits until the ISR has it on disk,
 //! so no crash and no clean election brings the records back. Kafka waits until live replicas have it in memory.
 
-use tribunal_common::{Answer, Bugs, Fx, Io, Obs, lanes, timers};
-use tribunal_contract::{ConnId, Disk, Span, TimerId};
+use tribunal_common::{Answer, Bugs, DynIo, Fx, Io, Obs, erase, lanes, timers};
+use tribunal_contract::{ConnId, Disk, Effects, Span, TimerId};
 use tribunal_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsRequest};
 use tribunal_protocol::messages::delete_records_response::{
     DeleteRecordsPartitionResult, DeleteRecordsResponse, DeleteRecordsTopicResult,
@@ -43,6 +43,7 @@ impl Replicas {
         mut request: DeleteRecordsRequest,
         io: &mut Io<'_, D, F>,
     ) -> Answer {
+        erase!(io);
         merge(&mut request.topics);
         let mut parked = ParkedDeletion::default();
         for topic in request.topics {
@@ -70,11 +71,11 @@ impl Replicas {
     }
 
     /// Raises a log start offset. Returns the dense index of the partition, and the offset that was asked for.
-    fn delete_before<D: Disk, F: Fx>(
+    fn delete_before(
         &mut self,
         topic: Option<Uuid>,
         wanted: &DeleteRecordsPartition,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<(u32, i64), ErrorCode> {
         let partition = self.led(topic, wanted.partition_index)?;
         let offset = if wanted.offset == HIGH_WATERMARK { partition.high_watermark } else { wanted.offset };
@@ -94,7 +95,7 @@ impl Replicas {
     }
 
     /// Fills in results until a partition still waits. Returns whether the response is complete.
-    fn settle_deletion<D: Disk, F: Fx>(&mut self, parked: &mut ParkedDeletion, io: &mut Io<'_, D, F>) -> bool {
+    fn settle_deletion(&mut self, parked: &mut ParkedDeletion, io: &mut DynIo<'_>) -> bool {
         while let Some(&wait) = parked.waits.last() {
             let outcome = match self.partitions[wait.at as usize].as_mut() {
                 None => Some((ErrorCode::UnknownTopicOrPartition, -1)),
@@ -111,7 +112,7 @@ impl Replicas {
 
     /// Answers the parked requests that are complete, after a log start offset, an ISR or a leader has changed.
     #[inline]
-    pub(crate) fn recheck_deletions<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn recheck_deletions(&mut self, io: &mut DynIo<'_>) {
         if self.parked_deletions.keys().next().is_some() {
             self.answer_deletions(None, io);
         }
@@ -119,7 +120,7 @@ impl Replicas {
 
     /// Answers what is complete. `fired` is a timer of class `DELETION_PARKED`, if that is the occasion.
     #[cold]
-    pub(crate) fn answer_deletions<D: Disk, F: Fx>(&mut self, fired: Option<TimerId>, io: &mut Io<'_, D, F>) {
+    pub(crate) fn answer_deletions(&mut self, fired: Option<TimerId>, io: &mut DynIo<'_>) {
         for conn in self.parked_deletions.keys().copied().collect::<Vec<_>>() {
             let Some(mut parked) = self.parked_deletions.remove(&conn) else { continue };
             parked.is_late |= fired == Some(timer(conn));
@@ -132,14 +133,14 @@ impl Replicas {
         }
     }
 
-    pub(crate) fn forget_deletion<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) {
+    pub(crate) fn forget_deletion(&mut self, conn: ConnId, io: &mut DynIo<'_>) {
         if self.parked_deletions.remove(&conn).is_some() {
             self.cancel_deletion_timer(conn, io);
         }
     }
 
     /// The connections of a lane share a timer, and a client may have connected again.
-    fn cancel_deletion_timer<D: Disk, F: Fx>(&self, conn: ConnId, io: &mut Io<'_, D, F>) {
+    fn cancel_deletion_timer(&self, conn: ConnId, io: &mut DynIo<'_>) {
         if self.parked_deletions.on_lane(conn).is_none() {
             io.fx.cancel_timer(timer(conn));
         }
@@ -148,12 +149,7 @@ impl Replicas {
 
 impl Partition {
     /// The error and the low watermark with which the deletion of what is before `offset` ends. `None` if it still waits.
-    fn end_deletion<D: Disk, F: Fx>(
-        &mut self,
-        offset: i64,
-        is_late: bool,
-        io: &mut Io<'_, D, F>,
-    ) -> Option<(ErrorCode, i64)> {
+    fn end_deletion(&mut self, offset: i64, is_late: bool, io: &mut DynIo<'_>) -> Option<(ErrorCode, i64)> {
         let start = self.low_watermark(io.cfg.bugs);
         // Replicas that have left a smaller ISR may still be elected (KIP-966), and they know nothing of the deletion.
         let is_safe = self.isr.len() >= self.effective_min_isr();

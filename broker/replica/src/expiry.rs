@@ -3,8 +3,8 @@
 //! A producer's age is that of its last record's timestamp. One that writes old timestamps is forgotten at every search, and
 //! a retry across the search is appended twice. So a short retention interval must not shorten the other one.
 
-use tribunal_common::{Fx, Io, timers};
-use tribunal_contract::{Disk, Span, TimerId};
+use tribunal_common::{DynIo, timers};
+use tribunal_contract::{Disk, Effects, Span, TimerId};
 
 use crate::replicas::Replicas;
 
@@ -13,7 +13,7 @@ pub(crate) const PRODUCER_EXPIRY: TimerId = TimerId { class: timers::RETENTION, 
 
 impl Replicas {
     /// Deletes old segments.
-    pub(crate) fn apply_retention<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn apply_retention(&mut self, io: &mut DynIo<'_>) {
         self.first_expiry = arm_retention(self.first_expiry, io);
         if io.cfg.producer_id_expiration_check == Span::ZERO {
             self.forget_silent_producers(io);
@@ -26,13 +26,13 @@ impl Replicas {
         }
     }
 
-    pub(crate) fn expire_producers<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn expire_producers(&mut self, io: &mut DynIo<'_>) {
         let interval = io.cfg.producer_id_expiration_check;
         io.fx.set_timer(PRODUCER_EXPIRY, interval, interval);
         self.forget_silent_producers(io);
     }
 
-    fn forget_silent_producers<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn forget_silent_producers(&mut self, io: &mut DynIo<'_>) {
         for partition in self.partitions.iter_mut().flatten() {
             partition.log.expire_producers(io.now, io.cfg.producer_id_expiration.as_millis() as i64);
             partition.drop_old_guards();
@@ -42,7 +42,7 @@ impl Replicas {
 
 /// Sets the retention timer. The first search for producers, due in `first_expiry`, gets its timer only in the retention
 /// interval that it falls in, which most runs never reach. Returns the time left after this interval, or zero once it is set.
-pub(crate) fn arm_retention<D: Disk, F: Fx>(first_expiry: Span, io: &mut Io<'_, D, F>) -> Span {
+pub(crate) fn arm_retention(first_expiry: Span, io: &mut DynIo<'_>) -> Span {
     let interval = io.cfg.retention_interval;
     io.fx.set_timer(RETENTION, interval, interval);
     if first_expiry > interval {

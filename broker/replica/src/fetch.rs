@@ -1,7 +1,7 @@
 //! Fetch: the records that a leader serves to followers and consumers, and what it learns from followers' fetches.
 
-use tribunal_common::{Answer, Bugs, Fx, Io, TopicIdPartition, guard, planted, rare};
-use tribunal_contract::{ConnId, Disk};
+use tribunal_common::{Answer, Bugs, DynIo, Fx, Io, TopicIdPartition, erase, guard, planted, rare};
+use tribunal_contract::{ConnId, Disk, Effects};
 use tribunal_log::Log;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use tribunal_protocol::messages::fetch_response::{
@@ -73,6 +73,7 @@ impl Replicas {
         mut request: FetchRequest,
         io: &mut Io<'_, D, F>,
     ) -> Answer {
+        erase!(io);
         if !matches!(request.isolation_level, READ_UNCOMMITTED | READ_COMMITTED) {
             return refuse_all(request, version, ErrorCode::UnknownServerError);
         }
@@ -137,14 +138,14 @@ impl Replicas {
     /// Notes that a follower has every record below `fetch_offset`. The fetch counts only if it carries this leader's
     /// epoch, the follower's log does not diverge, and the fetch comes from the registered incarnation: the records of
     /// an earlier one may be lost (KIP-903).
-    pub(crate) fn learn<D: Disk, F: Fx>(
+    pub(crate) fn learn(
         &mut self,
         at: u32,
         broker: i32,
         broker_epoch: i64,
         wanted: &FetchPartition,
         version: i16,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) {
         let registered = self.brokers.get(&broker).map_or(-1, |known| known.epoch);
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
@@ -206,12 +207,12 @@ impl Replicas {
         }
     }
 
-    pub(crate) fn build<D: Disk, F: Fx>(
+    pub(crate) fn build(
         &mut self,
         request: &FetchRequest,
         places: &[Option<u32>],
         version: i16,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> FetchResponse {
         let fetcher = Fetcher::of(request, version);
         let mut places = places.iter().copied();
@@ -248,7 +249,7 @@ impl Replicas {
     }
 
     #[expect(clippy::too_many_arguments, reason = "one call site; a struct would only rename them")]
-    pub(crate) fn read<D: Disk, F: Fx>(
+    pub(crate) fn read(
         &mut self,
         at: u32,
         wanted: &FetchPartition,
@@ -256,7 +257,7 @@ impl Replicas {
         version: i16,
         budget: usize,
         first: bool,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> PartitionData {
         // Only consumers that skip aborted transactions get a list of them, and only with records.
         let mut data = PartitionData { aborted_transactions: None, ..nothing_of(wanted) };

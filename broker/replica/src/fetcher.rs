@@ -1,7 +1,9 @@
 //! The follower's side: one fetch at a time to each leader, for all partitions that this broker follows there.
 
-use tribunal_common::{BrokerConfig, Bugs, FlushPolicy, Fx, Io, Obs, TopicIdPartition, guard, lanes, rare, timers};
-use tribunal_contract::{Disk, NodeId, TimerId};
+use tribunal_common::{
+    BrokerConfig, Bugs, DynIo, FlushPolicy, Fx, Io, Obs, TopicIdPartition, erase, guard, lanes, rare, timers,
+};
+use tribunal_contract::{Disk, Effects, NodeId, TimerId};
 use tribunal_log::{Derived, LogError};
 use tribunal_protocol::messages::fetch_request::{FetchRequest, FetchTopic, ReplicaState};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
@@ -37,7 +39,7 @@ pub(crate) struct Fetcher {
 
 impl Fetcher {
     /// Notes that a fetch of these partitions is in flight.
-    pub(crate) fn sent<D: Disk, F: Fx>(&mut self, leader: i32, asked: Vec<Asked>, io: &mut Io<'_, D, F>) {
+    pub(crate) fn sent(&mut self, leader: i32, asked: Vec<Asked>, io: &mut DynIo<'_>) {
         self.fetching = Some(asked);
         let timeout = io.cfg.replica_socket_timeout();
         io.fx.set_timer(call_timer(leader), timeout, timeout);
@@ -59,7 +61,7 @@ pub(crate) struct Asked {
 
 impl Replicas {
     /// Begins to follow a partition at `leader`.
-    pub(crate) fn fetcher_add<D: Disk, F: Fx>(&mut self, leader: i32, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn fetcher_add(&mut self, leader: i32, at: u32, io: &mut DynIo<'_>) {
         let id_of = |at: &u32| self.partitions[*at as usize].as_ref().map(|partition| partition.id);
         let fetcher = self.fetchers.entry(leader).or_default();
         if let Err(place) = fetcher.partitions.binary_search_by_key(&id_of(&at), id_of) {
@@ -82,7 +84,7 @@ impl Replicas {
     }
 
     /// Sends to this leader every request that is due, unless one of its kind is already in flight.
-    pub(crate) fn fetcher_run<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn fetcher_run(&mut self, leader: i32, io: &mut DynIo<'_>) {
         let Some(fetcher) = self.fetchers.get(&leader) else { return };
         if fetcher.backoff || self.is_stopped() {
             return;
@@ -112,7 +114,7 @@ impl Replicas {
     ///    log that was recovered, or that this broker led until now, that does not hold yet.
     /// 2. A truncation must be durable before other records follow it. Otherwise a power loss could bring back some of
     ///    the truncated records among those fetched since.
-    pub(crate) fn flush_first<D: Disk, F: Fx>(&mut self, partitions: &[u32], io: &mut Io<'_, D, F>) {
+    pub(crate) fn flush_first(&mut self, partitions: &[u32], io: &mut DynIo<'_>) {
         for &at in partitions {
             let Some(partition) = self.partitions[at as usize].as_mut() else { continue };
             let fetches = matches!(&partition.role, Role::Follower(following) if following.phase == Phase::Fetch);
@@ -127,7 +129,7 @@ impl Replicas {
         }
     }
 
-    fn send_fetch<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
+    fn send_fetch(&mut self, leader: i32, io: &mut DynIo<'_>) {
         let Some(fetcher) = self.fetchers.get(&leader) else { return };
         let mut topics: Vec<FetchTopic> = Vec::with_capacity(1);
         let mut asked = Vec::with_capacity(fetcher.partitions.len());
@@ -169,6 +171,7 @@ impl Replicas {
 
     /// Handles the leader's answer to this follower's fetch.
     pub fn on_fetched<D: Disk, F: Fx>(&mut self, leader: i32, response: FetchResponse, io: &mut Io<'_, D, F>) {
+        erase!(io);
         let is_stopped = self.is_stopped();
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
         let Some(asked) = fetcher.fetching.take() else { return };
@@ -228,7 +231,7 @@ impl Replicas {
         })
     }
 
-    fn fetched<D: Disk, F: Fx>(&mut self, at: u32, data: PartitionData, io: &mut Io<'_, D, F>) -> Result<(), Delayed> {
+    fn fetched(&mut self, at: u32, data: PartitionData, io: &mut DynIo<'_>) -> Result<(), Delayed> {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return Ok(()) };
         match ErrorCode::from_code(data.error_code) {
             ErrorCode::None => {}
@@ -322,7 +325,7 @@ impl Replicas {
         Ok(())
     }
 
-    fn follow_log_start<D: Disk, F: Fx>(&mut self, at: u32, start: i64, io: &mut Io<'_, D, F>) {
+    fn follow_log_start(&mut self, at: u32, start: i64, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let start = start.min(partition.log.end_offset());
         if partition.log.delete_records_before(start) {
@@ -333,6 +336,7 @@ impl Replicas {
 
     /// Handles a failed call to a leader.
     pub fn on_fetch_failed<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
+        erase!(io);
         if let Some(fetcher) = self.fetchers.get_mut(&leader) {
             fetcher.fetching = None;
             fetcher.told.forget();
@@ -341,7 +345,7 @@ impl Replicas {
     }
 
     /// Handles `FETCHER_CALL`: a leader has not answered in time.
-    pub(crate) fn fetcher_timed_out<D: Disk, F: Fx>(&mut self, index: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn fetcher_timed_out(&mut self, index: i32, io: &mut DynIo<'_>) {
         let (leader, lookup) = (index / 2, index % 2 == 1);
         let peer = NodeId(leader as u32);
         if lookup {
@@ -353,7 +357,7 @@ impl Replicas {
         }
     }
 
-    pub(crate) fn fetcher_back_off<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn fetcher_back_off(&mut self, leader: i32, io: &mut DynIo<'_>) {
         if let Some(fetcher) = self.fetchers.get_mut(&leader) {
             fetcher.backoff = true;
             arm_backoff(leader, io);
@@ -361,7 +365,7 @@ impl Replicas {
     }
 
     /// Handles `FETCHER_BACKOFF`: sends again.
-    pub(crate) fn fetcher_backoff_over<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn fetcher_backoff_over(&mut self, leader: i32, io: &mut DynIo<'_>) {
         let Some(fetcher) = self.fetchers.get_mut(&leader) else { return };
         (fetcher.backoff, *fetcher.no_lookups) = (false, false);
         fetcher.told.note_all();
@@ -396,7 +400,7 @@ pub(crate) fn lookup_timer(leader: i32) -> TimerId {
     TimerId { class: timers::FETCHER_CALL, index: leader as u32 * 2 + 1 }
 }
 
-pub(crate) fn arm_backoff<D: Disk, F: Fx>(leader: i32, io: &mut Io<'_, D, F>) {
+pub(crate) fn arm_backoff(leader: i32, io: &mut DynIo<'_>) {
     let backoff = io.cfg.replica_fetch_backoff;
     io.fx.set_timer(TimerId { class: timers::FETCHER_BACKOFF, index: leader as u32 }, backoff, backoff);
 }
@@ -404,7 +408,7 @@ pub(crate) fn arm_backoff<D: Disk, F: Fx>(leader: i32, io: &mut Io<'_, D, F>) {
 /// Discards the whole log if the leader's log begins at or after its end. A leader answers for no epoch below its first
 /// offset, so nobody can tell whether these records agree with the leader's. A crash must not bring back records that
 /// differ. Returns whether anything was discarded.
-fn forget_all<D: Disk, F: Fx>(partition: &mut Partition, io: &mut Io<'_, D, F>) -> Result<bool, LogError> {
+fn forget_all(partition: &mut Partition, io: &mut DynIo<'_>) -> Result<bool, LogError> {
     // A log whose last records are from the present leader agrees with it to the end.
     let is_current = partition.log.latest_epoch() == Some(partition.leader_epoch);
     let agreed = if is_current { partition.log.end_offset() } else { partition.high_watermark };
@@ -420,11 +424,7 @@ fn forget_all<D: Disk, F: Fx>(partition: &mut Partition, io: &mut Io<'_, D, F>) 
 /// Moves the start of an empty log back to the base offset of the first batch that the leader sends. DeleteRecords may
 /// have moved the leader's log start into a batch, and a batch is always sent whole (KIP-107).
 /// [`Replicas::follow_log_start`] then moves the start forward again.
-fn begin_within_batch<D: Disk, F: Fx>(
-    partition: &mut Partition,
-    records: &Bytes,
-    io: &mut Io<'_, D, F>,
-) -> Result<(), LogError> {
+fn begin_within_batch(partition: &mut Partition, records: &Bytes, io: &mut DynIo<'_>) -> Result<(), LogError> {
     let end = partition.log.end_offset();
     if partition.log.start_offset() != end {
         return Ok(());

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{Fx, Io, Obs, TopicIdPartition, syncs, timers};
-use tribunal_contract::{Disk, DiskError, FileId, SyncOp, TimerId};
+use tribunal_common::{DynIo, Fx, Io, Obs, TopicIdPartition, erase, syncs, timers};
+use tribunal_contract::{Disk, DiskError, DynDisk, Effects, FileId, SyncOp, TimerId};
 use tribunal_log::{
     DELETED_FOLDER, LogError, PARTITION_METADATA, PartitionMetadata, Refusal, STRAY_FOLDER, Survey, folder_out_of_use,
     parse_partition_folder, partition_folder,
@@ -43,7 +43,7 @@ pub(crate) enum Found {
 
 impl Folders {
     /// Syncs the directory, so that all names which earlier incarnations and this one have changed become durable.
-    pub(crate) fn open<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) -> Result<Folders, DiskError> {
+    pub(crate) fn open(io: &mut DynIo<'_>) -> Result<Folders, DiskError> {
         let mut folders = Folders::default();
         for folder in io.disk.list("")?.into_iter().filter(|name| name.ends_with(DELETED_FOLDER)) {
             folders.deleted.insert(folders.next, Deleted { folder, durable: false });
@@ -60,12 +60,7 @@ impl Folders {
 
     /// Puts the folder of a partition that is no longer this broker's out of use. It is removed after
     /// `log.segment.delete.delay.ms`.
-    pub(crate) fn delete<D: Disk, F: Fx>(
-        &mut self,
-        topic: &str,
-        partition: i32,
-        io: &mut Io<'_, D, F>,
-    ) -> Result<(), DiskError> {
+    pub(crate) fn delete(&mut self, topic: &str, partition: i32, io: &mut DynIo<'_>) -> Result<(), DiskError> {
         let number = self.next;
         let folder = self.put_out_of_use(topic, partition, DELETED_FOLDER, io)?;
         self.deleted.insert(number, Deleted { folder, durable: false });
@@ -80,11 +75,11 @@ impl Folders {
     ///
     /// Kafka also sets both aside and never removes them: a cluster that has lost its metadata should not lose its
     /// records too.
-    fn set_strays_aside<D: Disk, F: Fx>(
+    fn set_strays_aside(
         &mut self,
         except: &str,
         mine: impl Fn(&str, TopicIdPartition) -> bool,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<Vec<(String, i32, Option<Uuid>)>, DiskError> {
         let mut strays = Vec::new();
         for folder in io.disk.list("")?.into_iter().filter(|name| name != except) {
@@ -111,12 +106,12 @@ impl Folders {
         Ok(strays)
     }
 
-    fn put_out_of_use<D: Disk, F: Fx>(
+    fn put_out_of_use(
         &mut self,
         topic: &str,
         partition: i32,
         suffix: &str,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<String, DiskError> {
         // The incarnation's id keeps the name distinct from those of other incarnations.
         let id = io.cfg.incarnation.0 ^ u128::from(self.next) << 96;
@@ -127,12 +122,12 @@ impl Folders {
         Ok(name)
     }
 
-    fn sync<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn sync(&mut self, io: &mut DynIo<'_>) {
         io.disk.sync_dir("", SyncOp { class: syncs::LOG_DIRECTORY, index: 0 });
         self.syncs += 1;
     }
 
-    fn synced<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn synced(&mut self, io: &mut DynIo<'_>) {
         self.syncs -= 1;
         if self.syncs == 0 {
             for (number, deleted) in self.deleted.iter_mut().filter(|(_, deleted)| !deleted.durable) {
@@ -143,7 +138,7 @@ impl Folders {
         }
     }
 
-    fn remove<D: Disk, F: Fx>(&mut self, number: u32, io: &mut Io<'_, D, F>) -> Result<(), DiskError> {
+    fn remove(&mut self, number: u32, io: &mut DynIo<'_>) -> Result<(), DiskError> {
         let Some(deleted) = self.deleted.remove(&number) else { return Ok(()) };
         match io.disk.remove(&deleted.folder) {
             Err(DiskError::NotFound) => Ok(()),
@@ -162,6 +157,7 @@ impl Replicas {
         mine: impl Fn(&str, TopicIdPartition) -> bool,
         io: &mut Io<'_, D, F>,
     ) {
+        erase!(io);
         if self.is_stopped() {
             return;
         }
@@ -190,7 +186,7 @@ impl Replicas {
     }
 
     /// Handles a completed sync of class `LOG_DIRECTORY`.
-    pub(crate) fn on_directory_synced<D: Disk, F: Fx>(&mut self, result: Result<(), DiskError>, io: &mut Io<'_, D, F>) {
+    pub(crate) fn on_directory_synced(&mut self, result: Result<(), DiskError>, io: &mut DynIo<'_>) {
         if let Err(error) = result {
             self.fail(&format_args!("sync the log directory: {error}"), io);
         }
@@ -198,7 +194,7 @@ impl Replicas {
     }
 
     /// Handles `FOLDER_DELETE`: the delay of a deleted partition's folder is over.
-    pub(crate) fn remove_folder<D: Disk, F: Fx>(&mut self, number: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn remove_folder(&mut self, number: u32, io: &mut DynIo<'_>) {
         if !self.is_stopped()
             && let Err(error) = self.folders.remove(number, io)
         {
@@ -209,7 +205,7 @@ impl Replicas {
 
 /// Looks at the folder of a partition of `topic` before it is opened. A log of another or an unknown topic is refused:
 /// such folders were set aside at the start, so someone has put this one there since.
-pub(crate) fn look_into<D: Disk>(folder: &str, topic: Uuid, disk: &mut D) -> Result<Found, LogError> {
+pub(crate) fn look_into(folder: &str, topic: Uuid, disk: &mut DynDisk<'_>) -> Result<Found, LogError> {
     match topic_of(folder, disk)? {
         Some(id) if id == topic => Ok(Found::Log),
         None if !has_segments(folder, disk).map_err(listing)? => Ok(Found::Nothing),
@@ -219,7 +215,7 @@ pub(crate) fn look_into<D: Disk>(folder: &str, topic: Uuid, disk: &mut D) -> Res
 
 /// Records `topic` as the owner of `folder`, in one step that a crash of the process cannot divide. It becomes durable
 /// with the log's first sync, which must cover the returned file.
-pub(crate) fn claim<D: Disk>(folder: &str, topic: Uuid, disk: &mut D) -> Result<FileId, DiskError> {
+pub(crate) fn claim(folder: &str, topic: Uuid, disk: &mut DynDisk<'_>) -> Result<FileId, DiskError> {
     let path = format!("{folder}/{PARTITION_METADATA}");
     let beside = format!("{path}.tmp");
     let file = disk.create(&beside)?;
@@ -230,7 +226,7 @@ pub(crate) fn claim<D: Disk>(folder: &str, topic: Uuid, disk: &mut D) -> Result<
 
 /// The topic that owns the folder. `None` if the file is missing, or was cut short by a power loss before it was
 /// durable.
-fn topic_of<D: Disk>(folder: &str, disk: &mut D) -> Result<Option<Uuid>, LogError> {
+fn topic_of(folder: &str, disk: &mut DynDisk<'_>) -> Result<Option<Uuid>, LogError> {
     match PartitionMetadata::read(&format!("{folder}/{PARTITION_METADATA}"), disk) {
         Ok(metadata) => Ok(metadata.map(|metadata| Uuid(u128::from_be_bytes(metadata.topic_id)))),
         Err(LogError::Refused { why: Refusal::Line(_), .. }) => Ok(None),
@@ -238,7 +234,7 @@ fn topic_of<D: Disk>(folder: &str, disk: &mut D) -> Result<Option<Uuid>, LogErro
     }
 }
 
-fn has_segments<D: Disk>(folder: &str, disk: &mut D) -> Result<bool, DiskError> {
+fn has_segments(folder: &str, disk: &mut DynDisk<'_>) -> Result<bool, DiskError> {
     Ok(disk.list(folder)?.iter().any(|name| name.ends_with(".log")))
 }
 

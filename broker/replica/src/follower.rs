@@ -1,8 +1,7 @@
 //! The rules by which a follower makes its log agree with its leader's.
 
-use tribunal_common::{Bugs, Obs, planted};
-use tribunal_common::{Fx, Io};
-use tribunal_contract::Disk;
+use tribunal_common::{Bugs, DynIo, Obs, planted};
+use tribunal_contract::Effects;
 use tribunal_log::LogError;
 use tribunal_protocol::Str;
 
@@ -41,7 +40,7 @@ impl Partition {
     }
 
     /// Truncates the log to `offset`.
-    pub(crate) fn truncate<D: Disk, F: Fx>(&mut self, offset: i64, io: &mut Io<'_, D, F>) -> Result<(), LogError> {
+    pub(crate) fn truncate(&mut self, offset: i64, io: &mut DynIo<'_>) -> Result<(), LogError> {
         let (start, before, size) = (self.log.start_offset(), self.log.end_offset(), self.log.size());
         if offset >= before && planted!(io.cfg.bugs, Kafka10706) {
             return Ok(());
@@ -74,7 +73,7 @@ impl Partition {
     }
 
     /// Takes over the leader's high watermark, but no further than the end of this log.
-    pub(crate) fn follow_high_watermark<D: Disk, F: Fx>(&mut self, leaders: i64, io: &mut Io<'_, D, F>) {
+    pub(crate) fn follow_high_watermark(&mut self, leaders: i64, io: &mut DynIo<'_>) {
         let value = leaders.min(self.log.end_offset());
         if value > self.high_watermark {
             self.high_watermark = value;

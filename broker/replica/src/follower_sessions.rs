@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_common::{Answer, Fx, Io, TopicIdPartition};
-use tribunal_contract::{ConnId, Disk};
+use tribunal_common::{Answer, DynIo, TopicIdPartition};
+use tribunal_contract::{ConnId, Disk, Effects};
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
 use tribunal_protocol::{ErrorCode, ResponseBody};
@@ -66,12 +66,12 @@ impl FollowerSession {
 
 impl Replicas {
     /// Opens the session of a connection. Returns false if there is no room.
-    pub(crate) fn open_session<D: Disk, F: Fx>(
+    pub(crate) fn open_session(
         &mut self,
         conn: ConnId,
         version: i16,
         request: &FetchRequest,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> bool {
         if let Some(older) = self.parked_on_lane(conn).filter(|parked| parked.attempt <= conn.attempt) {
             self.forget_fetch(older, io);
@@ -99,7 +99,7 @@ impl Replicas {
     }
 
     /// Ends the session of a connection, and those of its lane that came before.
-    pub(crate) fn close_sessions<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) {
+    pub(crate) fn close_sessions(&mut self, conn: ConnId, io: &mut DynIo<'_>) {
         let lane = ConnId { attempt: 0, ..conn }..=conn;
         while let Some((&older, _)) = self.follower_sessions.range(lane.clone()).next() {
             self.close_session(older, io);
@@ -114,7 +114,7 @@ impl Replicas {
     }
 
     /// Ends the session of a connection, if it has one.
-    pub(crate) fn close_session<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) {
+    pub(crate) fn close_session(&mut self, conn: ConnId, io: &mut DynIo<'_>) {
         let Some(session) = self.follower_sessions.remove(&conn) else { return };
         if session.waits {
             io.fx.cancel_timer(parked_timer(conn));
@@ -127,12 +127,12 @@ impl Replicas {
     }
 
     /// Serves a request of a follower's session.
-    pub(crate) fn fetch_changes<D: Disk, F: Fx>(
+    pub(crate) fn fetch_changes(
         &mut self,
         conn: ConnId,
         version: i16,
         request: FetchRequest,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         let refuse = |error: ErrorCode| {
             Answer::Now(ResponseBody::Fetch(FetchResponse { error_code: error.code(), ..Default::default() }))
@@ -219,11 +219,11 @@ impl Replicas {
     }
 
     /// Makes the answer of a session: the partitions with news, as far as there is room for their records.
-    fn news_of<D: Disk, F: Fx>(
+    fn news_of(
         &mut self,
         conn: ConnId,
         unknown: Vec<(TopicIdPartition, PartitionData)>,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> FetchResponse {
         let mut response = FetchResponse { session_id: ID, ..Default::default() };
         unknown.into_iter().for_each(|(id, data)| push(&mut response, id, data));
@@ -274,7 +274,7 @@ impl Replicas {
     }
 
     /// Notes that a partition may have news for its sessions. Those that wait get an answer, if the news is worth one.
-    pub(crate) fn tell_sessions<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn tell_sessions(&mut self, at: u32, io: &mut DynIo<'_>) {
         self.wake_consumers(at, io);
         let Some(partition) = self.partitions[at as usize].as_ref() else { return };
         // Most partitions have two followers or none.
@@ -284,7 +284,7 @@ impl Replicas {
     }
 
     /// The same for one session, and also for a partition that was deleted.
-    pub(crate) fn tell_session<D: Disk, F: Fx>(&mut self, conn: ConnId, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn tell_session(&mut self, conn: ConnId, at: u32, io: &mut DynIo<'_>) {
         let Some(session) = self.follower_sessions.get_mut(&conn) else { return };
         session.news.insert(at);
         if !session.waits {
@@ -299,7 +299,7 @@ impl Replicas {
     }
 
     /// Answers the waiting request of a session with what there is.
-    pub(crate) fn answer_session<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) {
+    pub(crate) fn answer_session(&mut self, conn: ConnId, io: &mut DynIo<'_>) {
         let Some(session) = self.follower_sessions.get_mut(&conn).filter(|session| session.waits) else { return };
         session.waits = false;
         let response = self.news_of(conn, Vec::new(), io);
@@ -307,7 +307,7 @@ impl Replicas {
     }
 
     /// Tells every session of every partition that the log directory is offline.
-    pub(crate) fn fail_sessions<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn fail_sessions(&mut self, io: &mut DynIo<'_>) {
         (0..self.partitions.len() as u32).for_each(|at| self.wake_consumers(at, io));
         let conns: Vec<ConnId> = self.follower_sessions.keys().copied().collect();
         for conn in conns {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::mem;
 
 use bytes::Bytes;
-use tribunal_common::{Fx, Io, TopicIdPartition};
+use tribunal_common::{DynIo, Fx, Io, TopicIdPartition, erase};
 use tribunal_contract::Disk;
 use tribunal_protocol::messages::produce_request::PartitionProduceData;
 use tribunal_protocol::{ErrorCode, Str, Uuid};
@@ -57,6 +57,7 @@ impl Replicas {
         batch: Bytes,
         io: &mut Io<'_, D, F>,
     ) -> Result<i64, ErrorCode> {
+        erase!(io);
         let leads = |partition: &crate::Partition| partition.leading().is_some() && partition.leader_epoch == epoch;
         if !self.get(id).is_some_and(leads) {
             return Err(ErrorCode::NotLeaderOrFollower);
@@ -82,6 +83,7 @@ impl Replicas {
         max_bytes: usize,
         io: &mut Io<'_, D, F>,
     ) -> Result<Bytes, ErrorCode> {
+        erase!(io);
         let partition = self.get(id).ok_or(ErrorCode::NotLeaderOrFollower)?;
         let why = match partition.log.read(from, max_bytes, to, true, io.disk) {
             read if partition.replicas.len() == 1 => {
@@ -104,12 +106,12 @@ impl Replicas {
 
     /// Appends a coordinator's batch that belongs to a producer's transaction. The batch has no sequence number,
     /// because the coordinator itself recognizes repeated requests.
-    fn append_in_transaction<D: Disk, F: Fx>(
+    fn append_in_transaction(
         &mut self,
         id: TopicIdPartition,
         header: &BatchHeader,
         batch: Bytes,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<i64, ErrorCode> {
         if self.is_stopped() {
             return Err(ErrorCode::KafkaStorageError);

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_common::{Bugs, Fx, Io, Obs, TopicIdPartition, guard, lanes, planted, timers};
-use tribunal_contract::{Disk, NodeId, TimerId};
+use tribunal_common::{Bugs, DynIo, Fx, Io, Obs, TopicIdPartition, erase, guard, lanes, planted, timers};
+use tribunal_contract::{Disk, Effects, NodeId, TimerId};
 use tribunal_protocol::messages::alter_partition_request::{
     AlterPartitionRequest, BrokerState, PartitionData, TopicData,
 };
@@ -35,7 +35,7 @@ impl AlterIsr {
 
 impl Replicas {
     /// Proposes that `broker` joins the ISR, if it has caught up and is eligible.
-    pub(crate) fn maybe_expand<D: Disk, F: Fx>(&mut self, at: u32, broker: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn maybe_expand(&mut self, at: u32, broker: i32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_ref() else { return };
         let Some(leading) = partition.leading() else { return };
         let Some(follower) = leading.follower(broker) else { return };
@@ -55,7 +55,7 @@ impl Replicas {
     }
 
     /// Proposes that followers which have fallen behind leave the ISR.
-    pub(crate) fn maybe_shrink<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn maybe_shrink(&mut self, at: u32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_ref() else { return };
         let Some(leading) = partition.leading() else { return };
         if leading.pending.is_some() {
@@ -79,7 +79,7 @@ impl Replicas {
         })
     }
 
-    fn propose<D: Disk, F: Fx>(&mut self, at: u32, members: Vec<i32>, shrink: bool, io: &mut Io<'_, D, F>) {
+    fn propose(&mut self, at: u32, members: Vec<i32>, shrink: bool, io: &mut DynIo<'_>) {
         let me = self.me;
         let my_epoch = self.broker_epoch;
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
@@ -101,7 +101,7 @@ impl Replicas {
     }
 
     /// Sends the waiting proposals, if no request is in flight and the controller is known.
-    pub(crate) fn alter_send<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn alter_send(&mut self, io: &mut DynIo<'_>) {
         let Some(controller) = self.controller else { return };
         if self.alter.sent.is_some() || self.alter.unsent.is_empty() || self.broker_epoch < 0 {
             return;
@@ -145,6 +145,7 @@ impl Replicas {
 
     /// Handles the answer to AlterPartition.
     pub fn on_alter_partition<D: Disk, F: Fx>(&mut self, response: AlterPartitionResponse, io: &mut Io<'_, D, F>) {
+        erase!(io);
         let Some((_, sent)) = self.alter.sent.take() else { return };
         io.fx.cancel_timer(TIMER);
         if response.error_code != 0 {
@@ -163,12 +164,12 @@ impl Replicas {
         if retry.is_empty() { self.alter_send(io) } else { self.alter_retry(retry, io) }
     }
 
-    fn altered<D: Disk, F: Fx>(
+    fn altered(
         &mut self,
         at: u32,
         data: &alter_partition_response::PartitionData,
         retry: &mut Vec<u32>,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let Role::Leader(leading) = &mut partition.role else { return };
@@ -205,18 +206,19 @@ impl Replicas {
 
     /// Handles a failed call. The change may have been made, so the proposal stays pending and is sent again.
     pub fn on_alter_partition_failed<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+        erase!(io);
         if let Some((_, sent)) = self.alter.sent.take() {
             self.alter_retry(sent, io);
         }
     }
 
-    fn alter_retry<D: Disk, F: Fx>(&mut self, sent: Vec<u32>, io: &mut Io<'_, D, F>) {
+    fn alter_retry(&mut self, sent: Vec<u32>, io: &mut DynIo<'_>) {
         self.alter.unsent.extend(sent);
         alter_later(io);
     }
 
     /// Handles `ALTER_PARTITION`: the answer is overdue, or the time to retry has come.
-    pub(crate) fn alter_timer<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn alter_timer(&mut self, io: &mut DynIo<'_>) {
         if let Some((controller, sent)) = self.alter.sent.take() {
             io.net.abandon(io.fx, NodeId(controller as u32), lanes::CONTROL);
             self.alter.unsent.extend(sent);
@@ -227,7 +229,7 @@ impl Replicas {
 
 const TIMER: TimerId = TimerId { class: timers::ALTER_PARTITION, index: 0 };
 
-fn alter_later<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
+fn alter_later(io: &mut DynIo<'_>) {
     let backoff = io.cfg.retry_backoff.times(5);
     io.fx.set_timer(TIMER, backoff, backoff.times(2));
 }

@@ -1,7 +1,7 @@
 //! The leader's knowledge of its followers, and the high watermark that results from it.
 
-use tribunal_common::{Bugs, Fx, Io, Obs, guard, planted};
-use tribunal_contract::Disk;
+use tribunal_common::{Bugs, DynIo, Obs, guard, planted};
+use tribunal_contract::{Disk, Effects};
 
 use crate::partition::{Partition, Role};
 
@@ -127,7 +127,7 @@ impl Partition {
 
     /// Advances the high watermark to the smallest log end in the maximal ISR, if the ISR has `min.insync.replicas`
     /// members. Returns whether it moved.
-    pub(crate) fn advance_high_watermark<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) -> bool {
+    pub(crate) fn advance_high_watermark(&mut self, io: &mut DynIo<'_>) -> bool {
         let Role::Leader(leading) = &self.role else { return false };
         // Below `min.insync.replicas` no new record may be exposed: too few replicas hold it for it to count as
         // committed (KAFKA-15583, KIP-966).

@@ -4,8 +4,8 @@
 //! is durable once this file has it and a sync round of the log confirms it (`tribunal_log::LogStart`). Both begin at
 //! once. Nobody waits for an offset that retention has raised, so a timer writes it, as Kafka writes all of them.
 
-use tribunal_common::{Fx, Io, Obs, TopicIdPartition, timers};
-use tribunal_contract::{Disk, TimerId};
+use tribunal_common::{DynIo, Obs, TopicIdPartition, timers};
+use tribunal_contract::{Disk, Effects, TimerId};
 use tribunal_log::{EpochEntry, LOG_START_CHECKPOINT, Log, LogError, OffsetCheckpoint};
 
 use crate::checkpoints::LOG_STARTS;
@@ -23,7 +23,7 @@ impl Partition {
 
 impl Replicas {
     /// Begins to make the log start offset of a partition durable, unless it is.
-    pub(crate) fn keep_log_start<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn keep_log_start(&mut self, at: u32, io: &mut DynIo<'_>) {
         let is_stopped = self.is_stopped();
         let Some(partition) = self.partitions[at as usize].as_mut().filter(|_| !is_stopped) else { return };
         let (start, synced) = (partition.log.start_offset(), partition.log.synced_start());
@@ -38,7 +38,7 @@ impl Replicas {
     }
 
     /// Notes that retention has raised a log start offset while the segments below it stay.
-    pub(crate) fn write_log_starts_later<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn write_log_starts_later(&mut self, io: &mut DynIo<'_>) {
         if !self.checkpoints.starts_due {
             self.checkpoints.starts_due = true;
             let id = TimerId { class: timers::LOG_STARTS, index: 0 };
@@ -63,13 +63,13 @@ impl Replicas {
     }
 
     /// Handles `LOG_STARTS`.
-    pub(crate) fn log_starts_due<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn log_starts_due(&mut self, io: &mut DynIo<'_>) {
         self.checkpoints.starts_due = false;
         self.write_log_starts(io);
     }
 
     /// Writes the log start offsets if they have changed: now, or after the replacement that is under way.
-    fn write_log_starts<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn write_log_starts(&mut self, io: &mut DynIo<'_>) {
         self.checkpoints.starts_again = self.checkpoints.replacing.contains_key(&LOG_STARTS);
         if self.checkpoints.starts_again || self.is_stopped() {
             return;
@@ -89,7 +89,7 @@ impl Replicas {
     }
 
     /// Notes that the file is durable as it was last written.
-    pub(crate) fn log_starts_written<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn log_starts_written(&mut self, io: &mut DynIo<'_>) {
         for at in 0..self.partitions.len() as u32 {
             let Some(partition) = self.partitions[at as usize].as_mut() else { continue };
             let written = self.checkpoints.starts.get(&partition.topic, partition.id.partition).unwrap_or(0);
@@ -103,7 +103,7 @@ impl Replicas {
     }
 
     /// Notes that a durable log start offset may have risen: a follower tells its leader, and a leader may answer.
-    pub(crate) fn log_start_kept<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn log_start_kept(&mut self, at: u32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_ref() else { return };
         if let Some(fetcher) = self.fetchers.get_mut(&partition.leader) {
             fetcher.told.note(at);
@@ -114,12 +114,12 @@ impl Replicas {
 
 /// Raises the start offset of a recovered log to the entry of the checkpoint, as far as `first` confirms it. `first` is
 /// the first entry of its epoch checkpoint before the recovery.
-pub(crate) fn restore_start<D: Disk, F: Fx>(
+pub(crate) fn restore_start(
     id: TopicIdPartition,
     log: &mut Log,
     start: i64,
     first: Option<EpochEntry>,
-    io: &mut Io<'_, D, F>,
+    io: &mut DynIo<'_>,
 ) -> Result<(), LogError> {
     let end = log.end_offset();
     if log.restore_start(start, first, io.disk)? {

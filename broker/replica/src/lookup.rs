@@ -1,8 +1,8 @@
 //! A follower's requests other than fetches: for the point where its log diverges, and for the leader's log start
 //! offset.
 
-use tribunal_common::{Bugs, Fx, Io, Obs, TopicIdPartition, lanes, planted};
-use tribunal_contract::{Disk, NodeId};
+use tribunal_common::{Bugs, DynIo, Fx, Io, Obs, TopicIdPartition, erase, lanes, planted};
+use tribunal_contract::{Disk, Effects, NodeId};
 use tribunal_protocol::RequestBody;
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use tribunal_protocol::messages::list_offsets_response::ListOffsetsResponse;
@@ -24,7 +24,7 @@ const LIST_OFFSETS_VERSION: i16 = 9;
 
 impl Replicas {
     /// Asks the leader for points of divergence, or for its log start offset.
-    pub(crate) fn send_lookup<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn send_lookup(&mut self, leader: i32, io: &mut DynIo<'_>) {
         if self.fetchers.get(&leader).is_none_or(|fetcher| *fetcher.no_lookups) {
             return;
         }
@@ -108,6 +108,7 @@ impl Replicas {
         response: OffsetForLeaderEpochResponse,
         io: &mut Io<'_, D, F>,
     ) {
+        erase!(io);
         let Some(asked) = self.lookup_answered(leader, io) else { return };
         let mut delayed = false;
         for topic in &response.topics {
@@ -126,12 +127,7 @@ impl Replicas {
         self.fetcher_run(leader, io);
     }
 
-    fn epoch_end<D: Disk, F: Fx>(
-        &mut self,
-        at: u32,
-        data: &EpochEndOffset,
-        io: &mut Io<'_, D, F>,
-    ) -> Result<(), Delayed> {
+    fn epoch_end(&mut self, at: u32, data: &EpochEndOffset, io: &mut DynIo<'_>) -> Result<(), Delayed> {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return Ok(()) };
         if data.error_code != 0 {
             set_phase(partition, Phase::Backoff);
@@ -154,6 +150,7 @@ impl Replicas {
     /// Handles the leader's answer to ListOffsets, its log start offset. A log that ends before it is emptied and
     /// begins there.
     pub fn on_log_starts<D: Disk, F: Fx>(&mut self, leader: i32, response: ListOffsetsResponse, io: &mut Io<'_, D, F>) {
+        erase!(io);
         let Some(asked) = self.lookup_answered(leader, io) else { return };
         let mut delayed = false;
         for topic in &response.topics {
@@ -201,7 +198,7 @@ impl Replicas {
     }
 
     /// Ends the lookup in flight. Returns its partitions, ordered by dense index.
-    fn lookup_answered<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) -> Option<Vec<Asked>> {
+    fn lookup_answered(&mut self, leader: i32, io: &mut DynIo<'_>) -> Option<Vec<Asked>> {
         let fetcher = self.fetchers.get_mut(&leader)?;
         let mut asked = fetcher.looking_up.take()?;
         asked.sort_unstable_by_key(|asked| asked.at);
@@ -218,6 +215,7 @@ impl Replicas {
 
     /// Handles a failed lookup at a leader.
     pub fn on_lookup_failed<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
+        erase!(io);
         if let Some(fetcher) = self.fetchers.get_mut(&leader) {
             fetcher.looking_up = None;
             io.fx.cancel_timer(lookup_timer(leader));

@@ -1,7 +1,7 @@
 //! WriteTxnMarkers: the transaction coordinator ends transactions at the leaders of their partitions (KIP-98).
 
-use tribunal_common::{Answer, Fx, Io, Obs, TopicIdPartition, planted};
-use tribunal_contract::{ConnId, Disk};
+use tribunal_common::{Answer, DynIo, Fx, Io, Obs, TopicIdPartition, erase, planted};
+use tribunal_contract::{ConnId, Disk, Effects};
 use tribunal_protocol::messages::write_txn_markers_request::WriteTxnMarkersRequest;
 use tribunal_protocol::messages::write_txn_markers_response::{
     WritableTxnMarkerPartitionResult, WritableTxnMarkerResult, WritableTxnMarkerTopicResult, WriteTxnMarkersResponse,
@@ -55,6 +55,7 @@ impl Replicas {
         refuse: impl Fn(&Str, i32) -> Option<ErrorCode>,
         io: &mut Io<'_, D, F>,
     ) -> (Answer, Vec<WrittenMarker>) {
+        erase!(io);
         let (mut waits, mut markers) = (Vec::new(), Vec::with_capacity(request.markers.len()));
         let mut written = Vec::new();
         for (n, wanted) in request.markers.into_iter().enumerate() {
@@ -107,11 +108,11 @@ impl Replicas {
     }
 
     /// Appends the marker that ends a transaction, if this broker leads the partition.
-    pub(crate) fn append_marker<D: Disk, F: Fx>(
+    pub(crate) fn append_marker(
         &mut self,
         id: TopicIdPartition,
         marker: Marker,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<AppendedBatch, ErrorCode> {
         if self.is_stopped() {
             return Err(ErrorCode::KafkaStorageError);

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_common::{FlushPolicy, Fx, Io, Obs, PartitionState, TopicIdPartition, TruncationMode, guard, planted};
-use tribunal_contract::{ConnId, Disk};
+use tribunal_common::{
+    DynIo, FlushPolicy, Fx, Io, Obs, PartitionState, TopicIdPartition, TruncationMode, erase, guard, planted,
+};
+use tribunal_contract::{ConnId, Disk, Effects};
 use tribunal_log::LogConfig;
 use tribunal_protocol::Uuid;
 use tribunal_records::TimestampType;
@@ -16,6 +18,7 @@ use crate::replicas::{Replicas, arm_lag_timer, start_sync};
 impl Replicas {
     /// Sets a topic's name and settings. The caller must do so before it applies the topic's partitions.
     pub fn set_topic<D: Disk, F: Fx>(&mut self, topic: Uuid, settings: TopicSettings, io: &mut Io<'_, D, F>) {
+        erase!(io);
         for partition in self.partitions.iter_mut().flatten().filter(|partition| partition.id.topic == topic) {
             partition.min_insync_replicas = settings.min_insync_replicas;
             partition.flush = settings.flush;
@@ -35,6 +38,7 @@ impl Replicas {
     /// Applies the committed state of a partition. A state older than the known one is ignored: the answer to
     /// AlterPartition may arrive before the record.
     pub fn apply<D: Disk, F: Fx>(&mut self, state: &PartitionState, io: &mut Io<'_, D, F>) {
+        erase!(io);
         let count = self.partition_counts.entry(state.partition.topic).or_default();
         if state.partition.partition >= *count {
             *count = state.partition.partition.saturating_add(1);
@@ -102,6 +106,7 @@ impl Replicas {
 
     /// Removes all replicas of a deleted topic.
     pub fn remove_topic<D: Disk, F: Fx>(&mut self, topic: Uuid, io: &mut Io<'_, D, F>) {
+        erase!(io);
         let ids: Vec<_> = self.index.keys().filter(|id| id.topic == topic).copied().collect();
         for id in ids {
             self.delete(id, io);
@@ -116,7 +121,7 @@ impl Replicas {
         }
     }
 
-    fn lead<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    fn lead(&mut self, at: u32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let start = partition.log.end_offset();
         if planted!(io.cfg.bugs, LostProducers) {
@@ -140,7 +145,7 @@ impl Replicas {
         self.recheck_all(at, io);
     }
 
-    fn follow<D: Disk, F: Fx>(&mut self, at: u32, old_leader: i32, io: &mut Io<'_, D, F>) {
+    fn follow(&mut self, at: u32, old_leader: i32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let leader = partition.leader;
         io.fx.observe(Obs::FollowerStarted { partition: partition.id, epoch: partition.leader_epoch, leader });
@@ -161,7 +166,7 @@ impl Replicas {
         }
     }
 
-    fn create<D: Disk, F: Fx>(&mut self, id: TopicIdPartition, io: &mut Io<'_, D, F>) -> Option<u32> {
+    fn create(&mut self, id: TopicIdPartition, io: &mut DynIo<'_>) -> Option<u32> {
         let settings = self.topics.get(&id.topic)?;
         let config = log_config(settings, io.cfg.log.index_interval_bytes);
         let at = self.partitions.len() as u32;
@@ -207,7 +212,7 @@ impl Replicas {
         Some(at)
     }
 
-    fn delete<D: Disk, F: Fx>(&mut self, id: TopicIdPartition, io: &mut Io<'_, D, F>) {
+    fn delete(&mut self, id: TopicIdPartition, io: &mut DynIo<'_>) {
         let Some(at) = self.index.remove(&id) else { return };
         self.notice(at);
         let Some(leader) = self.partitions[at as usize].as_ref().map(|partition| partition.leader) else { return };

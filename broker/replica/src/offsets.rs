@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_common::{Fx, Io, TopicIdPartition, planted};
+use tribunal_common::{DynIo, Fx, Io, TopicIdPartition, erase, planted};
 use tribunal_contract::Disk;
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use tribunal_protocol::messages::list_offsets_response::{
@@ -57,6 +57,7 @@ impl Replicas {
         request: ListOffsetsRequest,
         io: &mut Io<'_, D, F>,
     ) -> ListOffsetsResponse {
+        erase!(io);
         let known = matches!(request.isolation_level, READ_UNCOMMITTED | READ_COMMITTED);
         let reader = match request.isolation_level {
             _ if request.replica_id >= 0 => Reader::Follower,
@@ -83,14 +84,14 @@ impl Replicas {
         ListOffsetsResponse { topics: topics.collect(), ..Default::default() }
     }
 
-    fn list_offset<D: Disk, F: Fx>(
+    fn list_offset(
         &mut self,
         topic: Option<Uuid>,
         wanted: &ListOffsetsPartition,
         version: i16,
         reader: Reader,
         refused: Option<ErrorCode>,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> ListOffsetsPartitionResponse {
         let mut response =
             ListOffsetsPartitionResponse { partition_index: wanted.partition_index, ..Default::default() };
@@ -120,6 +121,7 @@ impl Replicas {
         request: OffsetForLeaderEpochRequest,
         io: &mut Io<'_, D, F>,
     ) -> OffsetForLeaderEpochResponse {
+        erase!(io);
         let topics = request.topics.into_iter().map(|topic| {
             let id = self.topic_id(&topic.topic);
             let partitions = topic.partitions.iter().map(|wanted| self.epoch_end_offset(id, wanted, io)).collect();
@@ -128,11 +130,11 @@ impl Replicas {
         OffsetForLeaderEpochResponse { topics: topics.collect(), ..Default::default() }
     }
 
-    fn epoch_end_offset<D: Disk, F: Fx>(
+    fn epoch_end_offset(
         &mut self,
         topic: Option<Uuid>,
         wanted: &OffsetForLeaderPartition,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> EpochEndOffset {
         let mut response = EpochEndOffset { partition: wanted.partition, ..Default::default() };
         let answer = self.led(topic, wanted.partition).and_then(|partition| {
@@ -176,12 +178,12 @@ struct Found {
     leader_epoch: i32,
 }
 
-fn find_offset<D: Disk, F: Fx>(
+fn find_offset(
     partition: &mut Partition,
     timestamp: i64,
     version: i16,
     reader: Reader,
-    io: &mut Io<'_, D, F>,
+    io: &mut DynIo<'_>,
 ) -> Result<Found, ErrorCode> {
     let found = look_up(partition, timestamp, version, reader, io);
     if matches!(found, Err(ErrorCode::KafkaStorageError)) {
@@ -190,12 +192,12 @@ fn find_offset<D: Disk, F: Fx>(
     found
 }
 
-fn look_up<D: Disk, F: Fx>(
+fn look_up(
     partition: &Partition,
     timestamp: i64,
     version: i16,
     reader: Reader,
-    io: &mut Io<'_, D, F>,
+    io: &mut DynIo<'_>,
 ) -> Result<Found, ErrorCode> {
     let log = &partition.log;
     let follower = reader == Reader::Follower;

@@ -1,8 +1,8 @@
 //! Parked fetches: a fetch that found too little waits, at the partitions that it names, for records or for the end of
 //! its wait.
 
-use tribunal_common::{Bugs, Fx, Io, lanes, planted, rare, timers};
-use tribunal_contract::{ConnId, Disk, Span, TimerId};
+use tribunal_common::{Bugs, DynIo, lanes, planted, rare, timers};
+use tribunal_contract::{ConnId, Disk, Effects, Span, TimerId};
 use tribunal_protocol::ResponseBody;
 use tribunal_protocol::messages::fetch_request::FetchRequest;
 use tribunal_protocol::messages::fetch_response::FetchResponse;
@@ -23,7 +23,7 @@ pub(crate) struct ParkedFetch {
 }
 
 impl Replicas {
-    pub(crate) fn park<D: Disk, F: Fx>(&mut self, conn: ConnId, parked: Box<ParkedFetch>, io: &mut Io<'_, D, F>) {
+    pub(crate) fn park(&mut self, conn: ConnId, parked: Box<ParkedFetch>, io: &mut DynIo<'_>) {
         let fetcher = Fetcher::of(&parked.request, parked.version);
         for at in parked.places.iter().flatten() {
             let Some(partition) = self.partitions[*at as usize].as_mut() else { continue };
@@ -40,7 +40,7 @@ impl Replicas {
     }
 
     /// Sets the timer at which a parked fetch is answered with what there is.
-    pub(crate) fn arm_wait<D: Disk, F: Fx>(&self, conn: ConnId, max_wait_ms: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn arm_wait(&self, conn: ConnId, max_wait_ms: i32, io: &mut DynIo<'_>) {
         let early = rare!(io, EarlyTimer);
         let wait = if early { Span::ZERO } else { Span::from_millis(max_wait_ms.max(0) as u64) };
         io.fx.set_timer(parked_timer(conn), wait, wait);
@@ -69,7 +69,7 @@ impl Replicas {
     }
 
     /// Checks a parked fetch again, and answers it if it is ready. Returns whether `conn` still has a waiting fetch.
-    pub(crate) fn recheck_fetch<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) -> bool {
+    pub(crate) fn recheck_fetch(&mut self, conn: ConnId, io: &mut DynIo<'_>) -> bool {
         let Some(parked) = self.parked_fetches.get(&conn) else { return false };
         let version = parked.version;
         let fetcher = Fetcher::of(&parked.request, version);
@@ -102,7 +102,7 @@ impl Replicas {
     }
 
     /// Wakes a partition in the sessions of consumers. A fetch of theirs that is parked names it from now on.
-    pub(crate) fn wake_consumers<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn wake_consumers(&mut self, at: u32, io: &mut DynIo<'_>) {
         if !self.sessions.has_sleepers() {
             return;
         }
@@ -123,7 +123,7 @@ impl Replicas {
     }
 
     /// Handles `FETCH_PARKED`: the wait is over, and the fetch is answered with what there is.
-    pub(crate) fn fetch_waited<D: Disk, F: Fx>(&mut self, index: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn fetch_waited(&mut self, index: u32, io: &mut DynIo<'_>) {
         let is_it = |conn: &&ConnId| lanes::index(conn.initiator, conn.lane) == index;
         let session = self.follower_sessions.iter().filter(|(_, session)| session.waits()).map(|(conn, _)| conn);
         if let Some(&conn) = session.clone().find(is_it) {
@@ -136,19 +136,13 @@ impl Replicas {
         self.reply(conn, &parked, response, io);
     }
 
-    fn reply<D: Disk, F: Fx>(
-        &mut self,
-        conn: ConnId,
-        parked: &ParkedFetch,
-        response: FetchResponse,
-        io: &mut Io<'_, D, F>,
-    ) {
+    fn reply(&mut self, conn: ConnId, parked: &ParkedFetch, response: FetchResponse, io: &mut DynIo<'_>) {
         let ParkedFetch { session, version, request, places } = parked;
         let response = self.sessions.answer(*session, *version, (request, places), response, io.cfg.incarnation);
         io.net.reply(io.fx, conn, ResponseBody::Fetch(response));
     }
 
-    pub(crate) fn forget_fetch<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) {
+    pub(crate) fn forget_fetch(&mut self, conn: ConnId, io: &mut DynIo<'_>) {
         if let Some(parked) = self.parked_fetches.remove(&conn) {
             self.unwatch(&parked, conn);
             io.fx.cancel_timer(parked_timer(conn));

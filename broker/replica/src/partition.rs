@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{CleanupPolicy, FlushPolicy, Fx, Io, TopicIdPartition};
+use tribunal_common::{CleanupPolicy, DynIo, FlushPolicy, TopicIdPartition};
 use tribunal_contract::{ConnId, Disk};
 use tribunal_log::Log;
 use tribunal_protocol::Str;
@@ -138,7 +138,7 @@ impl Partition {
     }
 
     /// Notes that records could not be read. The cause may be rot, so the next recovery reads the whole log.
-    pub(crate) fn unreadable<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn unreadable(&mut self, io: &mut DynIo<'_>) {
         // If the point stays because the disk fails, the next process meets the rot again.
         let _ = self.log.drop_recovery_point(io.disk);
     }

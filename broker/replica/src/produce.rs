@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use tribunal_common::{
-    Answer, BatchMark, Bugs, FlushPolicy, Fx, Io, Obs, TopicIdPartition, guard, lanes, planted, rare, timers,
+    Answer, BatchMark, Bugs, DynIo, FlushPolicy, Fx, Io, Obs, TopicIdPartition, erase, guard, lanes, planted, rare,
+    timers,
 };
-use tribunal_contract::{ConnId, Disk, Span, TimerId};
+use tribunal_contract::{ConnId, Disk, Effects, Span, TimerId};
 use tribunal_log::{Duplicate, LogError, SequenceError};
 use tribunal_protocol::messages::produce_request::{PartitionProduceData, ProduceRequest};
 use tribunal_protocol::messages::produce_response::{
@@ -105,6 +106,7 @@ impl Replicas {
         refused: &BTreeMap<TopicIdPartition, ErrorCode>,
         io: &mut Io<'_, D, F>,
     ) -> Answer {
+        erase!(io);
         merge(&mut request.topic_data);
         if let Err(refusal) = check_request(&request) {
             return refuse_all(request, &refusal);
@@ -157,12 +159,12 @@ impl Replicas {
     }
 
     /// Answers at once if no part has to wait.
-    pub(crate) fn park_produce<D: Disk, F: Fx>(
+    pub(crate) fn park_produce(
         &mut self,
         conn: ConnId,
         mut parked: ParkedProduce,
         timeout: Span,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         self.settle(&mut parked, io);
         if parked.waits.is_empty() {
@@ -181,14 +183,14 @@ impl Replicas {
         Answer::Later
     }
 
-    pub(crate) fn append<D: Disk, F: Fx>(
+    pub(crate) fn append(
         &mut self,
         topic: Option<Uuid>,
         version: i16,
         PartitionProduceData { index, records }: PartitionProduceData,
         acks: i16,
         work: &mut Decompression,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Result<AppendedBatch, Refusal> {
         if self.is_stopped() {
             return Err(ErrorCode::KafkaStorageError.into());
@@ -230,12 +232,7 @@ impl Replicas {
     }
 
     /// Appends a batch that was checked.
-    pub(crate) fn write<D: Disk, F: Fx>(
-        &mut self,
-        at: u32,
-        batch: Bytes,
-        io: &mut Io<'_, D, F>,
-    ) -> Result<AppendedBatch, Refusal> {
+    pub(crate) fn write(&mut self, at: u32, batch: Bytes, io: &mut DynIo<'_>) -> Result<AppendedBatch, Refusal> {
         let Some(partition) = self.partitions[at as usize].as_mut() else {
             return Err(ErrorCode::UnknownTopicOrPartition.into());
         };
@@ -310,7 +307,7 @@ impl Replicas {
     }
 
     /// Fills in the results of the batches that wait no longer.
-    fn settle<D: Disk, F: Fx>(&mut self, parked: &mut ParkedProduce, io: &mut Io<'_, D, F>) {
+    fn settle(&mut self, parked: &mut ParkedProduce, io: &mut DynIo<'_>) {
         let ParkedProduce { response, waits, acks } = parked;
         waits.retain(|wait| {
             let error = match self.outcome(wait, *acks, io) {
@@ -323,7 +320,7 @@ impl Replicas {
         });
     }
 
-    fn outcome<D: Disk, F: Fx>(&self, wait: &Wait, acks: i16, io: &mut Io<'_, D, F>) -> Outcome {
+    fn outcome(&self, wait: &Wait, acks: i16, io: &mut DynIo<'_>) -> Outcome {
         let Some(partition) = self.partitions[wait.at as usize].as_ref() else {
             return Outcome::Failed(ErrorCode::UnknownTopicOrPartition);
         };
@@ -350,7 +347,7 @@ impl Replicas {
 
     /// Settles the batch of one partition in a parked produce that waits for many. Returns false if `conn` has no such
     /// produce, and it is to be checked as a whole.
-    pub(crate) fn settle_one<D: Disk, F: Fx>(&mut self, conn: ConnId, at: u32, io: &mut Io<'_, D, F>) -> bool {
+    pub(crate) fn settle_one(&mut self, conn: ConnId, at: u32, io: &mut DynIo<'_>) -> bool {
         let Some(parked) = self.parked_produces.get(&conn).filter(|parked| parked.waits.len() > MANY_WAITS) else {
             return false;
         };
@@ -369,7 +366,7 @@ impl Replicas {
 
     /// Checks a parked produce again, and answers it if it is complete. Returns whether `conn` still has a waiting
     /// produce.
-    pub(crate) fn recheck_produce<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) -> bool {
+    pub(crate) fn recheck_produce(&mut self, conn: ConnId, io: &mut DynIo<'_>) -> bool {
         let Some(mut parked) = self.parked_produces.remove(&conn) else { return false };
         self.settle(&mut parked, io);
         if !parked.waits.is_empty() {
@@ -383,7 +380,7 @@ impl Replicas {
 
     /// Handles `PRODUCE_PARKED`: batches that are not replicated by now are answered with a timeout. They stay in the
     /// log.
-    pub(crate) fn produce_waited<D: Disk, F: Fx>(&mut self, index: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn produce_waited(&mut self, index: u32, io: &mut DynIo<'_>) {
         let Some(&conn) = self.parked_produces.keys().find(|conn| lanes::index(conn.initiator, conn.lane) == index)
         else {
             return;
@@ -396,7 +393,7 @@ impl Replicas {
         io.net.reply(io.fx, conn, parked.response.into_body());
     }
 
-    pub(crate) fn forget_produce<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) {
+    pub(crate) fn forget_produce(&mut self, conn: ConnId, io: &mut DynIo<'_>) {
         if let Some(parked) = self.parked_produces.remove(&conn) {
             for wait in parked.waits {
                 self.unwatch_commit(wait.at, conn);
@@ -479,6 +476,6 @@ fn say_refused(response: &mut PartitionProduceResponse, refusal: Refusal) {
     response.record_errors = refusal.records;
 }
 
-fn cancel_timer<D: Disk, F: Fx>(conn: ConnId, io: &mut Io<'_, D, F>) {
+fn cancel_timer(conn: ConnId, io: &mut DynIo<'_>) {
     io.fx.cancel_timer(TimerId { class: timers::PRODUCE_PARKED, index: lanes::index(conn.initiator, conn.lane) });
 }

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_common::{FlushPolicy, Fx, Io, Obs, TopicIdPartition, planted, syncs, timers};
-use tribunal_contract::{ConnId, Disk, DiskError, Span, SyncOp, TimerId};
+use tribunal_common::{DynIo, FlushPolicy, Fx, Io, Obs, TopicIdPartition, erase, planted, syncs, timers};
+use tribunal_contract::{ConnId, Disk, DiskError, Effects, Span, SyncOp, TimerId};
 use tribunal_log::LogError;
 use tribunal_protocol::{ErrorCode, Str, Uuid};
 
@@ -76,6 +76,7 @@ pub struct Replicas {
 impl Replicas {
     /// Opens the log directory. There is no partition yet: the logs are opened as the metadata names them.
     pub fn open<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) -> Replicas {
+        erase!(io);
         let first_expiry = arm_retention(io.cfg.producer_id_expiration_check, io);
         let checkpoints = Checkpoints::open(io);
         let folders = Folders::open(io);
@@ -150,6 +151,7 @@ impl Replicas {
 
     /// Notes the current controller. `None` if it is unknown.
     pub fn set_controller<D: Disk, F: Fx>(&mut self, controller: Option<i32>, io: &mut Io<'_, D, F>) {
+        erase!(io);
         if self.controller != controller {
             self.controller = controller;
             self.alter_send(io);
@@ -176,7 +178,7 @@ impl Replicas {
 
     /// Handles a change of the ISR, the pending ISR or the assignment: the high watermark may advance, and parked
     /// produces may end.
-    pub(crate) fn after_isr_change<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn after_isr_change(&mut self, at: u32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         partition.advance_high_watermark(io);
         self.recheck_commit(at, io);
@@ -184,7 +186,7 @@ impl Replicas {
 
     /// Takes the log directory offline after a write or sync of a log has failed. It is unknown which of the data is on
     /// disk, so nothing more is written, served or acknowledged from this directory (KAFKA-10778).
-    pub(crate) fn fail<D: Disk, F: Fx>(&mut self, why: &dyn core::fmt::Display, io: &mut Io<'_, D, F>) {
+    pub(crate) fn fail(&mut self, why: &dyn core::fmt::Display, io: &mut DynIo<'_>) {
         if !self.offline && !planted!(io.cfg.bugs, Kafka10778) {
             self.offline = true;
             self.notices.partitions.extend(self.partitions.iter().flatten().filter(|p| p.internal).map(|p| p.id));
@@ -202,6 +204,7 @@ impl Replicas {
 
     /// Handles `Event::Synced` of class `PARTITION_LOG`, `CHECKPOINT` or `LOG_DIRECTORY`.
     pub fn on_synced<D: Disk, F: Fx>(&mut self, op: SyncOp, result: Result<(), DiskError>, io: &mut Io<'_, D, F>) {
+        erase!(io);
         match op.class {
             syncs::CHECKPOINT => return self.on_checkpoint_synced(op, result, io),
             syncs::LOG_DIRECTORY => return self.on_directory_synced(result, io),
@@ -232,7 +235,7 @@ impl Replicas {
         }
     }
 
-    fn flushed<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    fn flushed(&mut self, at: u32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let durable = partition.may_fetch();
         match &mut partition.role {
@@ -250,6 +253,7 @@ impl Replicas {
     /// Handles timers of classes `REPLICA_LAG`, `*_PARKED`, `FETCHER_*`, `ALTER_PARTITION`,
     /// `CHECKPOINT`, `LOG_STARTS`, `FOLDER_DELETE` and `RETENTION`.
     pub fn on_timer<D: Disk, F: Fx>(&mut self, id: TimerId, io: &mut Io<'_, D, F>) {
+        erase!(io);
         match id.class {
             timers::REPLICA_LAG => self.check_lag(io),
             timers::FETCH_PARKED => self.fetch_waited(id.index, io),
@@ -268,7 +272,7 @@ impl Replicas {
         }
     }
 
-    fn check_lag<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    fn check_lag(&mut self, io: &mut DynIo<'_>) {
         self.count_sessions();
         let mut leads = false;
         for at in 0..self.partitions.len() as u32 {
@@ -292,18 +296,14 @@ impl Replicas {
 
 /// Begins a sync round of the partition's log, if none is in flight and there is unsynced data. The leader epochs are
 /// written first. If that fails, the log directory has failed.
-pub(crate) fn start_sync<D: Disk, F: Fx>(
-    partition: &mut Partition,
-    at: u32,
-    io: &mut Io<'_, D, F>,
-) -> Result<(), LogError> {
+pub(crate) fn start_sync(partition: &mut Partition, at: u32, io: &mut DynIo<'_>) -> Result<(), LogError> {
     if !partition.log.is_syncing() && partition.log.unsynced() {
         partition.log.start_sync(SyncOp { class: syncs::PARTITION_LOG, index: at }, io.disk)?;
     }
     Ok(())
 }
 
-pub(crate) fn arm_lag_timer<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
+pub(crate) fn arm_lag_timer(io: &mut DynIo<'_>) {
     let period = tribunal_contract::Span::from_nanos(io.cfg.replica_lag.as_nanos() / 2);
     io.fx.set_timer(TimerId { class: timers::REPLICA_LAG, index: 0 }, period, period);
 }

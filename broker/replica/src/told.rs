@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use tribunal_common::{BrokerConfig, Fx, Io, TopicIdPartition, TruncationMode, lanes};
+use tribunal_common::{BrokerConfig, DynIo, TopicIdPartition, TruncationMode, lanes};
 use tribunal_contract::{Disk, NodeId};
 use tribunal_protocol::RequestBody;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
@@ -78,7 +78,7 @@ impl Told {
 
 impl Replicas {
     /// Asks a leader for what is new, and tells it what has changed.
-    pub(crate) fn send_changes<D: Disk, F: Fx>(&mut self, leader: i32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn send_changes(&mut self, leader: i32, io: &mut DynIo<'_>) {
         let Some(fetcher) = self.fetchers.get(&leader) else { return };
         // After a start thousands of syncs complete one by one, and each of them comes here.
         let awaited = fetcher.told.waits_for.and_then(|at| self.partitions[at as usize].as_ref());

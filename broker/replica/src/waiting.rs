@@ -1,7 +1,7 @@
 //! Requests that wait at a partition. They are checked again when the partition changes, and forgotten with their
 //! connection.
 
-use tribunal_common::{Fx, Io};
+use tribunal_common::{DynIo, Fx, Io, erase};
 use tribunal_contract::{ConnId, Disk};
 
 use crate::partition::Partition;
@@ -10,6 +10,7 @@ use crate::replicas::Replicas;
 impl Replicas {
     /// Forgets the requests that were parked on a closed connection of a client or follower.
     pub fn on_conn_down<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) {
+        erase!(io);
         self.forget_fetch(conn, io);
         self.close_session(conn, io);
         self.forget_produce(conn, io);
@@ -18,13 +19,13 @@ impl Replicas {
     }
 
     /// Checks every request again that is parked on a partition, after its leader has changed.
-    pub(crate) fn recheck_all<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn recheck_all(&mut self, at: u32, io: &mut DynIo<'_>) {
         self.recheck_append(at, io);
         self.recheck_commit(at, io);
     }
 
     /// Checks parked follower fetches again, after the log has grown.
-    pub(crate) fn recheck_append<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn recheck_append(&mut self, at: u32, io: &mut DynIo<'_>) {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let mut watchers = std::mem::take(&mut partition.append_watchers);
         watchers.retain(|&conn| self.sleeps_through(conn, at, io.cfg.bugs) || self.recheck_fetch(conn, io));
@@ -34,7 +35,7 @@ impl Replicas {
 
     /// Checks parked produces, deletions and consumer fetches again, after the high watermark, the flushed offset or the ISR has
     /// changed.
-    pub(crate) fn recheck_commit<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn recheck_commit(&mut self, at: u32, io: &mut DynIo<'_>) {
         self.notice(at);
         self.recheck_deletions(io);
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
@@ -56,7 +57,7 @@ impl Replicas {
     }
 
     /// Checks a connection's parked requests again. Returns whether `conn` still waits.
-    pub(crate) fn recheck<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) -> bool {
+    pub(crate) fn recheck(&mut self, conn: ConnId, io: &mut DynIo<'_>) -> bool {
         self.recheck_fetch(conn, io) || self.recheck_produce(conn, io)
     }
 }

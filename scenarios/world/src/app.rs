@@ -3,12 +3,9 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use tribunal_app::{Application, Observed};
 use tribunal_common::{ClientObs, Obs};
-use tribunal_contract::{
-    ConnId, Disk, DiskError, Effects, Event, FileId, Lane, Machine, NodeId, Span, SyncOp, Time, TimerId,
-};
+use tribunal_contract::{ConnId, Disk, DynDisk, Effects, Event, Lane, Machine, NodeId, Span, Time, TimerId};
 use tribunal_protocol::Message;
 
 use crate::StandIn;
@@ -73,7 +70,7 @@ impl App {
             Kind::Function(application) => application.step(now, event, disk, &mut OfClients(fx)),
             Kind::Machine { machine, incarnation } => {
                 let fx = DynEffects { fx: &mut Inner(fx, None), incarnation: *incarnation };
-                machine.step(now, event, DynDisk(disk), fx);
+                machine.step(now, event, disk.erased(), fx);
             }
         }
     }
@@ -172,50 +169,6 @@ pub struct Extras {
     pub settle: Span,
     /// Functions that perform workloads of the plan.
     pub stand_in: Option<Arc<dyn StandIn>>,
-}
-
-struct DynDisk<'a>(&'a mut dyn Disk);
-
-impl Disk for DynDisk<'_> {
-    fn open(&mut self, path: &str) -> Result<FileId, DiskError> {
-        self.0.open(path)
-    }
-    fn create(&mut self, path: &str) -> Result<FileId, DiskError> {
-        self.0.create(path)
-    }
-    fn len(&mut self, file: FileId) -> Result<u64, DiskError> {
-        self.0.len(file)
-    }
-    fn append(&mut self, file: FileId, data: Bytes) -> Result<u64, DiskError> {
-        self.0.append(file, data)
-    }
-    fn write(&mut self, file: FileId, position: u64, data: Bytes) -> Result<(), DiskError> {
-        self.0.write(file, position, data)
-    }
-    fn read(&mut self, file: FileId, position: u64, len: usize) -> Result<Bytes, DiskError> {
-        self.0.read(file, position, len)
-    }
-    fn truncate(&mut self, file: FileId, len: u64) -> Result<(), DiskError> {
-        self.0.truncate(file, len)
-    }
-    fn rename(&mut self, from: &str, to: &str) -> Result<(), DiskError> {
-        self.0.rename(from, to)
-    }
-    fn remove(&mut self, path: &str) -> Result<(), DiskError> {
-        self.0.remove(path)
-    }
-    fn list(&mut self, dir: &str) -> Result<Vec<String>, DiskError> {
-        self.0.list(dir)
-    }
-    fn close(&mut self, file: FileId) {
-        self.0.close(file);
-    }
-    fn sync(&mut self, file: FileId, op: SyncOp) {
-        self.0.sync(file, op);
-    }
-    fn sync_dir(&mut self, dir: &str, op: SyncOp) {
-        self.0.sync_dir(dir, op);
-    }
 }
 
 pub(super) struct DynEffects<'a> {

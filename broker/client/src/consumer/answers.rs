@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 
-use tribunal_common::Fx;
 use tribunal_contract::{NodeId, Span};
 use tribunal_protocol::messages::fetch_response::PartitionData;
 use tribunal_protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsResponse};
@@ -12,7 +11,8 @@ use tribunal_protocol::{ErrorCode, ResponseBody, Uuid};
 
 use crate::consumer::Consumer;
 use crate::consumer::assigned::{Activity, Announce, Stage};
-use crate::{ClientIo, Isolation, OffsetReset, SeekTo};
+use crate::io::DynClientIo;
+use crate::{Isolation, OffsetReset, SeekTo};
 
 /// The state of a request on the lane for lookups.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -42,12 +42,12 @@ pub(crate) struct Query {
 
 impl Consumer {
     /// Handles the answer to a request on the lane for lookups.
-    pub(super) fn control_answered<F: Fx>(
+    pub(super) fn control_answered(
         &mut self,
         node: NodeId,
         call: ControlCall,
         body: ResponseBody,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) {
         match (call, body) {
             (ControlCall::Metadata, ResponseBody::Metadata(response)) => self.on_metadata(node, &response, io),
@@ -66,12 +66,12 @@ impl Consumer {
     }
 
     /// Handles the answer to a fetch.
-    pub(super) fn fetch_answered<F: Fx>(
+    pub(super) fn fetch_answered(
         &mut self,
         node: NodeId,
         FetchCall(queries): FetchCall,
         body: ResponseBody,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) {
         let ResponseBody::Fetch(response) = body else {
             let mut lost = self.fetches.abandon(io.fx, node);
@@ -104,7 +104,7 @@ impl Consumer {
     }
 
     /// Handles the loss of the connection for lookups to `node`, with the requests in flight on it.
-    pub(super) fn control_lost<F: Fx>(&mut self, node: NodeId, calls: VecDeque<ControlCall>, io: &mut ClientIo<'_, F>) {
+    pub(super) fn control_lost(&mut self, node: NodeId, calls: VecDeque<ControlCall>, io: &mut DynClientIo<'_>) {
         self.unreachable(node, io);
         for call in calls {
             if let ControlCall::Lookup(queries) | ControlCall::Validate(queries) = call {
@@ -123,7 +123,7 @@ impl Consumer {
     }
 
     /// Notes that `node` did not answer, in case it was asked for metadata.
-    pub(super) fn unreachable<F: Fx>(&mut self, node: NodeId, io: &mut ClientIo<'_, F>) {
+    pub(super) fn unreachable(&mut self, node: NodeId, io: &mut DynClientIo<'_>) {
         self.refresh.failed(&self.config.net, node, io.fx);
         self.refresh.want();
     }
@@ -147,7 +147,7 @@ impl Consumer {
         })
     }
 
-    fn on_metadata<F: Fx>(&mut self, node: NodeId, response: &MetadataResponse, io: &mut ClientIo<'_, F>) {
+    fn on_metadata(&mut self, node: NodeId, response: &MetadataResponse, io: &mut DynClientIo<'_>) {
         if !self.refresh.answered(&self.config.net, node, response, &mut self.metadata, io.fx) {
             return;
         }
@@ -166,12 +166,12 @@ impl Consumer {
         self.leaders_changed();
     }
 
-    fn on_lookup<F: Fx>(
+    fn on_lookup(
         &mut self,
         node: NodeId,
         queries: Vec<Query>,
         response: &ListOffsetsResponse,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) {
         let mut queries = VecDeque::from(queries);
         for topic in &response.topics {
@@ -189,7 +189,7 @@ impl Consumer {
         self.unanswered(node, queries, io);
     }
 
-    fn on_offset<F: Fx>(&mut self, query: &Query, answer: &ListOffsetsPartitionResponse, io: &mut ClientIo<'_, F>) {
+    fn on_offset(&mut self, query: &Query, answer: &ListOffsetsPartitionResponse, io: &mut DynClientIo<'_>) {
         let error = ErrorCode::from_code(answer.error_code);
         let may_find_none = matches!(query.stage, Stage::Lookup(SeekTo::Time(_) | SeekTo::MaxTimestamp));
         if !error.is_error() && answer.offset < 0 && may_find_none {
@@ -208,12 +208,12 @@ impl Consumer {
         self.enlist(query.source);
     }
 
-    fn on_validate<F: Fx>(
+    fn on_validate(
         &mut self,
         node: NodeId,
         queries: Vec<Query>,
         response: &OffsetForLeaderEpochResponse,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) {
         let mut queries = VecDeque::from(queries);
         for topic in &response.topics {
@@ -230,7 +230,7 @@ impl Consumer {
         self.unanswered(node, queries, io);
     }
 
-    fn on_epoch_end<F: Fx>(&mut self, query: &Query, answer: &EpochEndOffset, io: &mut ClientIo<'_, F>) {
+    fn on_epoch_end(&mut self, query: &Query, answer: &EpochEndOffset, io: &mut DynClientIo<'_>) {
         let error = ErrorCode::from_code(answer.error_code);
         if error.is_error() {
             return self.try_later(query.source, error, io);
@@ -249,7 +249,7 @@ impl Consumer {
 
     /// Handles a divergence: the leader's log differs from the records read so far, from `offset` on, and ends there in
     /// `epoch` (KIP-320).
-    fn truncated<F: Fx>(&mut self, source: u32, offset: i64, epoch: i32, io: &mut ClientIo<'_, F>) {
+    fn truncated(&mut self, source: u32, offset: i64, epoch: i32, io: &mut DynClientIo<'_>) {
         if self.config.offset_reset == OffsetReset::None {
             return self.fail(source, ErrorCode::OffsetOutOfRange);
         }
@@ -261,13 +261,7 @@ impl Consumer {
         self.enlist(source);
     }
 
-    pub(super) fn on_fetched<F: Fx>(
-        &mut self,
-        node: NodeId,
-        query: &Query,
-        answer: PartitionData,
-        io: &mut ClientIo<'_, F>,
-    ) {
+    pub(super) fn on_fetched(&mut self, node: NodeId, query: &Query, answer: PartitionData, io: &mut DynClientIo<'_>) {
         let error = ErrorCode::from_code(answer.error_code);
         let is_current = self.is_current(node, query);
         if error.is_error() {
@@ -313,7 +307,7 @@ impl Consumer {
         }
     }
 
-    fn unanswered<F: Fx>(&mut self, node: NodeId, queries: VecDeque<Query>, io: &mut ClientIo<'_, F>) {
+    fn unanswered(&mut self, node: NodeId, queries: VecDeque<Query>, io: &mut DynClientIo<'_>) {
         for query in queries {
             if self.is_current(node, &query) {
                 self.try_later(query.source, ErrorCode::UnknownServerError, io);
@@ -322,7 +316,7 @@ impl Consumer {
     }
 
     /// Retries after a backoff, and refreshes the metadata if that may help. The partition fails if nothing can help.
-    pub(super) fn try_later<F: Fx>(&mut self, source: u32, error: ErrorCode, io: &mut ClientIo<'_, F>) {
+    pub(super) fn try_later(&mut self, source: u32, error: ErrorCode, io: &mut DynClientIo<'_>) {
         match error {
             // Only Fetch has topic ids. Otherwise the epoch may be one of a deleted topic, which its successor never reaches.
             ErrorCode::UnknownLeaderEpoch if self.partitions[source as usize].stage != Stage::Read => {

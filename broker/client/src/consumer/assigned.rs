@@ -1,12 +1,13 @@
 //! An assigned partition and the transitions between its states.
 
-use tribunal_common::{ClientObs, Fx, Obs, timers};
-use tribunal_contract::{NodeId, Time, TimerId};
+use tribunal_common::{ClientObs, Obs, timers};
+use tribunal_contract::{Effects, NodeId, Time, TimerId};
 use tribunal_protocol::{ErrorCode, Uuid};
 
 use crate::consumer::Consumer;
 use crate::consumer::fetched::Fetched;
-use crate::{ClientIo, SeekTo, backoff};
+use crate::io::DynClientIo;
+use crate::{SeekTo, backoff};
 
 /// An assigned partition.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -113,7 +114,7 @@ impl Consumer {
     }
 
     /// Begins the backoff of this partition, after which a request is due again.
-    pub(super) fn back_off<F: Fx>(&mut self, source: u32, io: &mut ClientIo<'_, F>) {
+    pub(super) fn back_off(&mut self, source: u32, io: &mut DynClientIo<'_>) {
         let partition = &mut self.partitions[source as usize];
         let Some(leader) = self.metadata.slot(partition.slot).leader else {
             partition.activity = Activity::NoLeader;
@@ -172,7 +173,7 @@ impl Consumer {
     }
 
     /// Reports the position if a report is due.
-    pub(super) fn announce<F: Fx>(&mut self, source: u32, io: &mut ClientIo<'_, F>) {
+    pub(super) fn announce(&mut self, source: u32, io: &mut DynClientIo<'_>) {
         let partition = &mut self.partitions[source as usize];
         let id = self.metadata.id_partition(partition.slot);
         let offset = partition.offset;

@@ -1,12 +1,11 @@
 //! Adding and removing single partitions, as a member of a group does.
 
-use tribunal_common::Fx;
 use tribunal_contract::NodeId;
 use tribunal_protocol::{ErrorCode, Str, Uuid};
 
-use crate::ClientIo;
 use crate::consumer::Consumer;
 use crate::consumer::assigned::{Activity, Assigned, Stage};
+use crate::io::DynClientIo;
 use crate::limits::MAX_PARTITIONS;
 use crate::metadata::Search;
 
@@ -14,12 +13,12 @@ impl Consumer {
     /// Adds a partition. It begins at this offset, which was read in this leader epoch (-1 if unknown), or at the
     /// position that `auto.offset.reset` determines. Returns the number of the partition in this consumer. `None` for
     /// an invalid partition, and beyond the limit of topics. The caller must call [`Consumer::pump`] afterwards.
-    pub(crate) fn add<F: Fx>(
+    pub(crate) fn add(
         &mut self,
         topic: &Str,
         partition: i32,
         from: Option<(i64, i32)>,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) -> Option<u32> {
         if !(0..MAX_PARTITIONS).contains(&partition) {
             return None;

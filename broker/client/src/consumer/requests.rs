@@ -1,6 +1,5 @@
 //! The consumer's requests.
 
-use tribunal_common::Fx;
 use tribunal_contract::{NodeId, Span};
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
@@ -12,7 +11,8 @@ use tribunal_protocol::{ErrorCode, RequestBody, Str};
 use crate::consumer::Consumer;
 use crate::consumer::answers::{ControlCall, FetchCall, Query};
 use crate::consumer::assigned::{Activity, Announce, Stage};
-use crate::{ClientIo, SeekTo, versions};
+use crate::io::DynClientIo;
+use crate::{SeekTo, versions};
 
 /// The maximum number of requests in flight to one broker on the lane for lookups.
 const MAX_LOOKUPS: usize = 5;
@@ -35,7 +35,7 @@ enum Kind {
 }
 
 impl Consumer {
-    pub(crate) fn pump<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(crate) fn pump(&mut self, io: &mut DynClientIo<'_>) {
         while let Some((kind, node)) = self.next_destination(io) {
             self.send_to(kind, node, io);
         }
@@ -47,7 +47,7 @@ impl Consumer {
     }
 
     /// A request that can be sent now, with its broker. Opens connections to brokers that it needs.
-    fn next_destination<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Option<(Kind, NodeId)> {
+    fn next_destination(&mut self, io: &mut DynClientIo<'_>) -> Option<(Kind, NodeId)> {
         let mut index = 0;
         while let Some(&source) = self.todo.get(index) {
             let Some((kind, node)) = self.prepare(source, io) else {
@@ -70,7 +70,7 @@ impl Consumer {
 
     /// The request that is due for a partition, and its broker. Returns `None`, and the partition leaves the list, if
     /// the partition has to wait.
-    fn prepare<F: Fx>(&mut self, source: u32, io: &mut ClientIo<'_, F>) -> Option<(Kind, NodeId)> {
+    fn prepare(&mut self, source: u32, io: &mut DynClientIo<'_>) -> Option<(Kind, NodeId)> {
         let partition = &mut self.partitions[source as usize];
         if partition.activity != Activity::Todo {
             return None;
@@ -143,7 +143,7 @@ impl Consumer {
     }
 
     /// Sends one request for all listed partitions that need the same kind of request to the same broker.
-    fn send_to<F: Fx>(&mut self, kind: Kind, node: NodeId, io: &mut ClientIo<'_, F>) {
+    fn send_to(&mut self, kind: Kind, node: NodeId, io: &mut DynClientIo<'_>) {
         let mut queries = Vec::new();
         for _ in 0..self.todo.len() {
             let Some(source) = self.todo.pop_front() else { break };

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::Fx;
 use tribunal_contract::{NodeId, Span};
 use tribunal_protocol::messages::fetch_request::{FetchRequest, ForgottenTopic};
 use tribunal_protocol::messages::fetch_response::FetchResponse;
@@ -13,7 +12,8 @@ use tribunal_protocol::{ErrorCode, Uuid};
 
 use crate::consumer::Consumer;
 use crate::consumer::answers::{FetchCall, Query};
-use crate::{ClientIo, versions};
+use crate::io::DynClientIo;
+use crate::versions;
 
 /// The session at one broker.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -50,7 +50,7 @@ impl Consumer {
     }
 
     /// Fetches again in the sessions in which no position has moved.
-    pub(super) fn continue_sessions<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(super) fn continue_sessions(&mut self, io: &mut DynClientIo<'_>) {
         let idle = self.sessions.iter().filter(|(_, session)| session.is_open() && !session.is_asked);
         for node in idle.map(|(node, _)| *node).collect::<Vec<_>>() {
             if !self.holds_of(node) && self.fetches.ready(io.fx, node, 1) {
@@ -59,7 +59,7 @@ impl Consumer {
         }
     }
 
-    pub(super) fn fetch_in_session<F: Fx>(&mut self, node: NodeId, queries: Vec<Query>, io: &mut ClientIo<'_, F>) {
+    pub(super) fn fetch_in_session(&mut self, node: NodeId, queries: Vec<Query>, io: &mut DynClientIo<'_>) {
         let mut session = std::mem::take(self.sessions.entry(node).or_default());
         let mut request =
             FetchRequest { session_id: session.id, session_epoch: session.epoch, ..self.fetch_request(&queries) };
@@ -88,7 +88,7 @@ impl Consumer {
         self.sessions.insert(node, session);
     }
 
-    pub(super) fn session_answered<F: Fx>(&mut self, node: NodeId, response: FetchResponse, io: &mut ClientIo<'_, F>) {
+    pub(super) fn session_answered(&mut self, node: NodeId, response: FetchResponse, io: &mut DynClientIo<'_>) {
         let error = ErrorCode::from_code(response.error_code);
         if error.is_error() || response.session_id == 0 && response.responses.is_empty() {
             return self.end_session(node).into_iter().for_each(|source| self.try_later(source, error, io));

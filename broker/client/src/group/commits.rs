@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{ClientObs, Fx, Obs};
-use tribunal_contract::NodeId;
+use tribunal_common::{ClientObs, Obs};
+use tribunal_contract::{Effects, NodeId};
 use tribunal_protocol::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -11,7 +11,8 @@ use tribunal_protocol::messages::offset_commit_response::OffsetCommitResponse;
 use tribunal_protocol::{ErrorCode, Str};
 
 use crate::group::{AUTO_COMMIT, GroupConsumer, GroupEvent, TopicPartition};
-use crate::{ClientIo, versions};
+use crate::io::DynClientIo;
+use crate::versions;
 
 /// The number of a commit within its member, from 0. It wraps around.
 pub type CommitId = u32;
@@ -89,13 +90,13 @@ impl GroupConsumer {
     }
 
     /// Handles the end of the auto commit's interval.
-    pub(super) fn auto_commit_due<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(super) fn auto_commit_due(&mut self, io: &mut DynClientIo<'_>) {
         self.commits.auto_due = false;
         self.auto_commit();
         self.set_auto_commit(io);
     }
 
-    pub(super) fn set_auto_commit<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(super) fn set_auto_commit(&mut self, io: &mut DynClientIo<'_>) {
         if let Some(interval) = self.config.auto_commit {
             io.fx.set_timer(AUTO_COMMIT, interval, interval);
         }
@@ -108,7 +109,7 @@ impl GroupConsumer {
         }
     }
 
-    pub(super) fn send_commit<F: Fx>(&mut self, node: NodeId, io: &mut ClientIo<'_, F>) {
+    pub(super) fn send_commit(&mut self, node: NodeId, io: &mut DynClientIo<'_>) {
         let Some(mut batch) = self.commits.waiting.take() else { return };
         if self.generation < 0 {
             return self.commit_done(&batch, Err(ErrorCode::UnknownMemberId), io);
@@ -147,7 +148,7 @@ impl GroupConsumer {
         self.links.send(io.fx, node, versions::OFFSET_COMMIT, request.into(), call);
     }
 
-    pub(super) fn on_commit<F: Fx>(&mut self, batch: Batch, response: &OffsetCommitResponse, io: &mut ClientIo<'_, F>) {
+    pub(super) fn on_commit(&mut self, batch: Batch, response: &OffsetCommitResponse, io: &mut DynClientIo<'_>) {
         self.commits.in_flight = false;
         let errors = response.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
         let error = errors.map(ErrorCode::from_code).find(|error| error.is_error()).unwrap_or(ErrorCode::None);
@@ -191,7 +192,7 @@ impl GroupConsumer {
     }
 
     /// Handles the loss of a commit's connection.
-    pub(super) fn commit_lost<F: Fx>(&mut self, batch: Batch, io: &mut ClientIo<'_, F>) {
+    pub(super) fn commit_lost(&mut self, batch: Batch, io: &mut DynClientIo<'_>) {
         for ((topic, partition), (offset, _)) in batch.offsets.clone() {
             let group = self.config.group.clone();
             io.fx.observe(Obs::Client(ClientObs::CommitAbandoned { group, topic, partition, offset }));
@@ -200,7 +201,7 @@ impl GroupConsumer {
     }
 
     /// Retries a commit, if the member is still in the generation in which the commit was requested.
-    fn commit_again<F: Fx>(&mut self, batch: Batch, io: &mut ClientIo<'_, F>) {
+    fn commit_again(&mut self, batch: Batch, io: &mut DynClientIo<'_>) {
         self.commits.in_flight = false;
         if !self.counts(&batch) {
             return self.commit_done(&batch, Err(ErrorCode::IllegalGeneration), io);
@@ -214,13 +215,13 @@ impl GroupConsumer {
     }
 
     /// Fails the commits that wait to be sent.
-    pub(super) fn drop_commits<F: Fx>(&mut self, error: ErrorCode, io: &mut ClientIo<'_, F>) {
+    pub(super) fn drop_commits(&mut self, error: ErrorCode, io: &mut DynClientIo<'_>) {
         if let Some(batch) = self.commits.waiting.take() {
             self.commit_done(&batch, Err(error), io);
         }
     }
 
-    fn commit_done<F: Fx>(&mut self, batch: &Batch, result: Result<(), ErrorCode>, io: &mut ClientIo<'_, F>) {
+    fn commit_done(&mut self, batch: &Batch, result: Result<(), ErrorCode>, io: &mut DynClientIo<'_>) {
         match result {
             Ok(()) => {
                 for ((topic, partition), (offset, _)) in &batch.offsets {

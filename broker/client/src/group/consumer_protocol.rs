@@ -5,8 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::Fx;
-use tribunal_contract::{NodeId, Span};
+use tribunal_contract::{Effects, NodeId, Span};
 use tribunal_protocol::messages::consumer_group_heartbeat_request::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatRequestTopicPartitions,
 };
@@ -18,7 +17,8 @@ use tribunal_protocol::{ErrorCode, Str, Uuid};
 use crate::group::membership::{Given, Stage};
 use crate::group::requests::{GroupCall, millis};
 use crate::group::{GroupConsumer, TopicPartition};
-use crate::{ClientIo, versions};
+use crate::io::DynClientIo;
+use crate::versions;
 
 /// The member epoch of a member that leaves.
 const LEAVES: i32 = -1;
@@ -36,11 +36,11 @@ pub(crate) struct Assigned {
 
 impl GroupConsumer {
     /// Sends a heartbeat. It joins the group if the member is in no epoch.
-    pub(super) fn send_consumer_heartbeat<F: Fx>(&mut self, node: NodeId, io: &mut ClientIo<'_, F>) {
+    pub(super) fn send_consumer_heartbeat(&mut self, node: NodeId, io: &mut DynClientIo<'_>) {
         let joins = self.generation < 0;
         if self.member.is_empty() {
             // Clients choose their member ids, and keep them until they end (KIP-1082).
-            let part = |io: &mut ClientIo<'_, F>| u128::from(io.fx.choose(u32::MAX));
+            let part = |io: &mut DynClientIo<'_>| u128::from(io.fx.choose(u32::MAX));
             let id = (0..4).fold(0, |id, _| id << 32 | part(io));
             self.member = Str::from(Uuid(id).to_string());
         }
@@ -82,7 +82,7 @@ impl GroupConsumer {
     }
 
     /// Tells the coordinator that the member leaves.
-    pub(super) fn send_consumer_leave<F: Fx>(&mut self, node: NodeId, member: Str, io: &mut ClientIo<'_, F>) {
+    pub(super) fn send_consumer_leave(&mut self, node: NodeId, member: Str, io: &mut DynClientIo<'_>) {
         let request = ConsumerGroupHeartbeatRequest {
             group_id: self.config.group.clone(),
             member_id: member,
@@ -93,11 +93,11 @@ impl GroupConsumer {
         self.links.send(io.fx, node, versions::CONSUMER_GROUP_HEARTBEAT, request.into(), GroupCall::Leave);
     }
 
-    pub(super) fn on_consumer_heartbeat<F: Fx>(
+    pub(super) fn on_consumer_heartbeat(
         &mut self,
         generation: i32,
         response: ConsumerGroupHeartbeatResponse,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) {
         self.heartbeat_out = false;
         if generation != self.generation || matches!(self.stage, Stage::Leaving | Stage::Ended) {
@@ -142,7 +142,7 @@ impl GroupConsumer {
     }
 
     /// Handles a heartbeat that has failed. Its answer may have had an assignment, so the next one asks for it.
-    pub(super) fn consumer_heartbeat_lost<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(super) fn consumer_heartbeat_lost(&mut self, io: &mut DynClientIo<'_>) {
         self.heartbeat_out = false;
         self.heartbeat_due = true;
         self.assigned.full = true;

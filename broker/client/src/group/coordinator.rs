@@ -1,12 +1,11 @@
 //! Finding the group's coordinator.
 
-use tribunal_common::Fx;
-use tribunal_contract::NodeId;
+use tribunal_contract::{Effects, NodeId};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::FindCoordinatorResponse;
 
-use crate::ClientIo;
 use crate::group::GroupConsumer;
+use crate::io::DynClientIo;
 use crate::links::Readiness;
 
 /// The member's knowledge of the coordinator.
@@ -24,7 +23,7 @@ pub(crate) enum Coordinator {
 
 impl GroupConsumer {
     /// The coordinator, if a request can be sent to it now with fewer than `max` others before it.
-    pub(super) fn coordinator_ready<F: Fx>(&mut self, max: usize, io: &mut ClientIo<'_, F>) -> Option<NodeId> {
+    pub(super) fn coordinator_ready(&mut self, max: usize, io: &mut DynClientIo<'_>) -> Option<NodeId> {
         loop {
             match self.coordinator {
                 Coordinator::Known(node) => return self.links.ready(io.fx, node, max).then_some(node),
@@ -49,7 +48,7 @@ impl GroupConsumer {
     }
 
     /// Chooses a broker whose connection has not just failed. Begins a backoff if there is none.
-    fn choose<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Option<NodeId> {
+    fn choose(&mut self, io: &mut DynClientIo<'_>) -> Option<NodeId> {
         let known = self.consumer.brokers().iter().chain(&self.config.consumer.net.bootstrap);
         let mut nodes: Vec<NodeId> =
             known.copied().filter(|&node| self.links.readiness(node) != Readiness::BackingOff).collect();
@@ -65,7 +64,7 @@ impl GroupConsumer {
         }
     }
 
-    pub(super) fn coordinator_found<F: Fx>(&mut self, response: &FindCoordinatorResponse, io: &mut ClientIo<'_, F>) {
+    pub(super) fn coordinator_found(&mut self, response: &FindCoordinatorResponse, io: &mut DynClientIo<'_>) {
         self.coordinator = Coordinator::Unknown;
         let found = response.coordinators.iter().find(|found| found.key == self.config.group);
         let Some(found) = found else { return self.rest(io) };

@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use tribunal_common::Fx;
+use tribunal_contract::Effects;
 use tribunal_protocol::messages::{HeartbeatResponse, JoinGroupResponse, SyncGroupResponse};
 use tribunal_protocol::{ErrorCode, Str};
 
-use crate::ClientIo;
 use crate::group::coordinator::Coordinator;
 use crate::group::owned::Change;
 use crate::group::requests::MAX_CALLS;
 use crate::group::wire::{Subscription, decode_assignment, encode_assignment};
 use crate::group::{Assignor, GroupConsumer, GroupEvent, HEARTBEAT, RETRY, Subscriber, TopicPartition};
+use crate::io::DynClientIo;
 
 /// The stage of the membership.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -73,7 +73,7 @@ impl Stage {
 
 impl GroupConsumer {
     /// Takes all steps that are possible now.
-    pub(super) fn go_on<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(super) fn go_on(&mut self, io: &mut DynClientIo<'_>) {
         if self.stage == Stage::Ended {
             return;
         }
@@ -114,7 +114,7 @@ impl GroupConsumer {
         self.stage = Stage::GivingUp { what, step: Step::Committing };
     }
 
-    fn give_up_further<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn give_up_further(&mut self, io: &mut DynClientIo<'_>) {
         let Stage::GivingUp { what, step } = &mut self.stage else { return };
         if *step == Step::Committing && (self.generation < 0 || self.commits.is_idle()) {
             let what = std::mem::take(what);
@@ -163,7 +163,7 @@ impl GroupConsumer {
         (tells && !self.member.is_empty()).then(|| self.member.clone())
     }
 
-    fn send_what_is_due<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn send_what_is_due(&mut self, io: &mut DynClientIo<'_>) {
         if self.leaving.is_some()
             && (!self.resting || matches!(self.coordinator, Coordinator::Known(_)))
             && let Some(node) = self.coordinator_ready(MAX_CALLS, io)
@@ -216,7 +216,7 @@ impl GroupConsumer {
         }
     }
 
-    pub(super) fn on_join<F: Fx>(&mut self, response: JoinGroupResponse, io: &mut ClientIo<'_, F>) {
+    pub(super) fn on_join(&mut self, response: JoinGroupResponse, io: &mut DynClientIo<'_>) {
         if self.stage != Stage::Joining {
             return;
         }
@@ -237,7 +237,7 @@ impl GroupConsumer {
         }
     }
 
-    fn joined<F: Fx>(&mut self, response: JoinGroupResponse, io: &mut ClientIo<'_, F>) {
+    fn joined(&mut self, response: JoinGroupResponse, io: &mut DynClientIo<'_>) {
         self.failures = 0;
         self.member = response.member_id.clone();
         // A static member stays in its group through a generation that it misses, in which others may get its partitions.
@@ -290,7 +290,7 @@ impl GroupConsumer {
         self.counts = counts;
     }
 
-    pub(super) fn on_sync<F: Fx>(&mut self, generation: i32, response: &SyncGroupResponse, io: &mut ClientIo<'_, F>) {
+    pub(super) fn on_sync(&mut self, generation: i32, response: &SyncGroupResponse, io: &mut DynClientIo<'_>) {
         if generation != self.generation || !matches!(self.stage, Stage::Syncing { .. }) {
             return;
         }
@@ -313,7 +313,7 @@ impl GroupConsumer {
         }
     }
 
-    fn take_assignment<F: Fx>(&mut self, Given(assigned): Given, io: &mut ClientIo<'_, F>) {
+    fn take_assignment(&mut self, Given(assigned): Given, io: &mut DynClientIo<'_>) {
         (self.last_generation, self.last_member) = (self.generation, self.member.clone());
         self.given_up.clear();
         let gone: Vec<TopicPartition> =
@@ -330,12 +330,7 @@ impl GroupConsumer {
         }
     }
 
-    pub(super) fn on_heartbeat<F: Fx>(
-        &mut self,
-        generation: i32,
-        response: &HeartbeatResponse,
-        io: &mut ClientIo<'_, F>,
-    ) {
+    pub(super) fn on_heartbeat(&mut self, generation: i32, response: &HeartbeatResponse, io: &mut DynClientIo<'_>) {
         self.heartbeat_out = false;
         if generation != self.generation {
             return;
@@ -355,7 +350,7 @@ impl GroupConsumer {
     }
 
     /// Handles the loss of the generation: the member's partitions are lost, and it joins again.
-    pub(super) fn lose_generation<F: Fx>(&mut self, error: ErrorCode, io: &mut ClientIo<'_, F>) {
+    pub(super) fn lose_generation(&mut self, error: ErrorCode, io: &mut DynClientIo<'_>) {
         io.fx.cancel_timer(HEARTBEAT);
         self.heartbeat_due = false;
         self.generation = -1;
@@ -374,7 +369,7 @@ impl GroupConsumer {
 
     /// Handles an application that has not polled for `max.poll.interval.ms`. A static member keeps its place until its
     /// session ends.
-    pub(super) fn poll_overrun<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(super) fn poll_overrun(&mut self, io: &mut DynClientIo<'_>) {
         self.abandon_rebalance(io);
         self.leaving = self.leaver().or(self.leaving.take());
         self.lose_generation(ErrorCode::UnknownMemberId, io);
@@ -383,7 +378,7 @@ impl GroupConsumer {
     }
 
     /// Abandons a request that the coordinator has parked, so that others can be sent.
-    pub(super) fn abandon_rebalance<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(super) fn abandon_rebalance(&mut self, io: &mut DynClientIo<'_>) {
         if matches!(self.stage, Stage::Joining | Stage::Syncing { .. })
             && let Coordinator::Known(node) = self.coordinator
         {
@@ -395,7 +390,7 @@ impl GroupConsumer {
         }
     }
 
-    pub(super) fn metadata_renewed<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(super) fn metadata_renewed(&mut self, io: &mut DynClientIo<'_>) {
         self.follow_pattern();
         if let Stage::Leading { renewed, .. } = &mut self.stage {
             *renewed = true;
@@ -417,12 +412,12 @@ impl GroupConsumer {
     }
 
     /// Ends a member that cannot continue.
-    pub(super) fn fail<F: Fx>(&mut self, error: ErrorCode, io: &mut ClientIo<'_, F>) {
+    pub(super) fn fail(&mut self, error: ErrorCode, io: &mut DynClientIo<'_>) {
         self.abandon(error, GroupEvent::Failed(error), io);
     }
 
     /// Ends the member without a word to its coordinator. Its partitions are lost, and waiting commits fail with `error`.
-    pub(super) fn abandon<F: Fx>(&mut self, error: ErrorCode, last: GroupEvent, io: &mut ClientIo<'_, F>) {
+    pub(super) fn abandon(&mut self, error: ErrorCode, last: GroupEvent, io: &mut DynClientIo<'_>) {
         let lost = self.owned.keys().cloned().collect();
         self.give_up(lost, Change::Lost, io);
         self.generation = -1;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_common::{ClientObs, Fx, Obs};
-use tribunal_contract::NodeId;
+use tribunal_common::{ClientObs, Obs};
+use tribunal_contract::{Effects, NodeId};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::offset_fetch_request::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
@@ -12,7 +12,8 @@ use tribunal_protocol::messages::offset_fetch_response::OffsetFetchResponse;
 
 use crate::group::requests::GroupCall;
 use crate::group::{GroupConsumer, GroupEvent, TopicPartition};
-use crate::{ClientIo, Isolation, SeekTo, versions};
+use crate::io::DynClientIo;
+use crate::{Isolation, SeekTo, versions};
 
 /// The kind of a change of ownership, for reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,14 +37,14 @@ impl GroupConsumer {
     }
 
     /// Adds partitions, which begin at their committed offsets.
-    pub(super) fn take<F: Fx>(&mut self, new: Vec<TopicPartition>, io: &mut ClientIo<'_, F>) {
+    pub(super) fn take(&mut self, new: Vec<TopicPartition>, io: &mut DynClientIo<'_>) {
         self.owned.extend(new.iter().map(|partition| (partition.clone(), None)));
         self.report(Change::Assigned, &new, io);
         self.events.push_back(GroupEvent::Assigned(new));
     }
 
     /// Removes partitions.
-    pub(super) fn give_up<F: Fx>(&mut self, gone: Vec<TopicPartition>, change: Change, io: &mut ClientIo<'_, F>) {
+    pub(super) fn give_up(&mut self, gone: Vec<TopicPartition>, change: Change, io: &mut DynClientIo<'_>) {
         for partition in &gone {
             self.wishes.remove(partition);
             if let Some(source) = self.owned.remove(partition).flatten() {
@@ -63,7 +64,7 @@ impl GroupConsumer {
         });
     }
 
-    fn report<F: Fx>(&mut self, change: Change, partitions: &[TopicPartition], io: &mut ClientIo<'_, F>) {
+    fn report(&mut self, change: Change, partitions: &[TopicPartition], io: &mut DynClientIo<'_>) {
         let (group, member) = (self.config.group.clone(), self.last_member.clone());
         let (generation, partitions) = (self.last_generation, partitions.to_vec());
         io.fx.observe(Obs::Client(match change {
@@ -78,7 +79,7 @@ impl GroupConsumer {
         !self.placing && self.owned.values().any(Option::is_none)
     }
 
-    pub(super) fn send_offset_fetch<F: Fx>(&mut self, node: NodeId, io: &mut ClientIo<'_, F>) {
+    pub(super) fn send_offset_fetch(&mut self, node: NodeId, io: &mut DynClientIo<'_>) {
         let unplaced = self.owned.iter().filter(|(_, source)| source.is_none()).map(|(partition, _)| partition);
         let partitions: Vec<TopicPartition> = unplaced.cloned().collect();
         let mut topics: Vec<OffsetFetchRequestTopics> = Vec::new();
@@ -106,12 +107,12 @@ impl GroupConsumer {
         self.links.send(io.fx, node, versions::OFFSET_FETCH, request.into(), call);
     }
 
-    pub(super) fn on_offsets<F: Fx>(
+    pub(super) fn on_offsets(
         &mut self,
         generation: i32,
         partitions: Vec<TopicPartition>,
         response: &OffsetFetchResponse,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) {
         self.placing = false;
         let answer = response.groups.iter().find(|group| group.group_id == self.config.group);

@@ -3,7 +3,6 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use tribunal_common::Fx;
 use tribunal_contract::{NodeId, Span};
 use tribunal_protocol::messages::join_group_request::JoinGroupRequestProtocol;
 use tribunal_protocol::messages::leave_group_request::MemberIdentity;
@@ -18,7 +17,8 @@ use crate::group::coordinator::Coordinator;
 use crate::group::membership::Stage;
 use crate::group::wire::Subscription;
 use crate::group::{Assignor, GroupConsumer, TopicPartition};
-use crate::{ClientIo, versions};
+use crate::io::DynClientIo;
+use crate::versions;
 
 /// The time beyond the rebalance timeout that the answer to a JoinGroup or SyncGroup may take. It is that of Kafka's
 /// client.
@@ -40,7 +40,7 @@ pub(crate) enum GroupCall {
 }
 
 impl GroupConsumer {
-    pub(super) fn find_coordinator<F: Fx>(&mut self, node: NodeId, io: &mut ClientIo<'_, F>) {
+    pub(super) fn find_coordinator(&mut self, node: NodeId, io: &mut DynClientIo<'_>) {
         let request = FindCoordinatorRequest {
             key_type: 0,
             coordinator_keys: vec![self.config.group.clone()],
@@ -54,7 +54,7 @@ impl GroupConsumer {
         (self.config.max_poll_interval + JOIN_GRACE).max(self.config.consumer.net.request_timeout)
     }
 
-    pub(super) fn send_join<F: Fx>(&mut self, node: NodeId, io: &mut ClientIo<'_, F>) {
+    pub(super) fn send_join(&mut self, node: NodeId, io: &mut DynClientIo<'_>) {
         // Both kinds of assignors may be mixed. The user data of a sticky assignor contains the partitions that an
         // eager member has owned.
         let owned: Vec<TopicPartition> = self.owned.keys().cloned().collect();
@@ -83,12 +83,12 @@ impl GroupConsumer {
         self.links.send_within(io.fx, node, versions::JOIN_GROUP, request.into(), GroupCall::Join, limit);
     }
 
-    pub(super) fn send_sync<F: Fx>(
+    pub(super) fn send_sync(
         &mut self,
         node: NodeId,
         protocol: &Str,
         assignments: Vec<(Str, Bytes)>,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) {
         let assignments =
             assignments.into_iter().map(|(member_id, assignment)| SyncGroupRequestAssignment { member_id, assignment });
@@ -105,7 +105,7 @@ impl GroupConsumer {
         self.links.send_within(io.fx, node, versions::SYNC_GROUP, request.into(), call, limit);
     }
 
-    pub(super) fn send_heartbeat<F: Fx>(&mut self, node: NodeId, io: &mut ClientIo<'_, F>) {
+    pub(super) fn send_heartbeat(&mut self, node: NodeId, io: &mut DynClientIo<'_>) {
         let request = HeartbeatRequest {
             group_id: self.config.group.clone(),
             generation_id: self.generation,
@@ -118,7 +118,7 @@ impl GroupConsumer {
         self.set_heartbeat(self.config.heartbeat_interval, io);
     }
 
-    pub(super) fn send_leave<F: Fx>(&mut self, node: NodeId, member: Str, io: &mut ClientIo<'_, F>) {
+    pub(super) fn send_leave(&mut self, node: NodeId, member: Str, io: &mut DynClientIo<'_>) {
         let reason = if self.closing { "the consumer is being closed" } else { "max.poll.interval.ms is exceeded" };
         let member =
             MemberIdentity { member_id: member, group_instance_id: None, reason: Some(Str::from_static(reason)) };
@@ -131,13 +131,7 @@ impl GroupConsumer {
     }
 
     /// Handles an answer of the coordinator, or of a broker that was asked for it.
-    pub(super) fn answered<F: Fx>(
-        &mut self,
-        node: NodeId,
-        call: GroupCall,
-        body: ResponseBody,
-        io: &mut ClientIo<'_, F>,
-    ) {
+    pub(super) fn answered(&mut self, node: NodeId, call: GroupCall, body: ResponseBody, io: &mut DynClientIo<'_>) {
         match (call, body) {
             (GroupCall::Find, ResponseBody::FindCoordinator(response)) => self.coordinator_found(&response, io),
             (GroupCall::Join, ResponseBody::JoinGroup(response)) => self.on_join(*response, io),
@@ -164,7 +158,7 @@ impl GroupConsumer {
     }
 
     /// Handles the loss of the connection to a broker, with these requests in flight, or the failure to open it.
-    pub(super) fn unreachable<F: Fx>(&mut self, node: NodeId, calls: VecDeque<GroupCall>, io: &mut ClientIo<'_, F>) {
+    pub(super) fn unreachable(&mut self, node: NodeId, calls: VecDeque<GroupCall>, io: &mut DynClientIo<'_>) {
         let (Coordinator::Chosen(asked) | Coordinator::Asked(asked) | Coordinator::Known(asked)) = self.coordinator
         else {
             return self.lost(calls, io);
@@ -176,7 +170,7 @@ impl GroupConsumer {
         self.lost(calls, io);
     }
 
-    fn lost<F: Fx>(&mut self, calls: VecDeque<GroupCall>, io: &mut ClientIo<'_, F>) {
+    fn lost(&mut self, calls: VecDeque<GroupCall>, io: &mut DynClientIo<'_>) {
         for call in calls {
             match call {
                 GroupCall::Find => self.rest(io),

@@ -12,6 +12,7 @@ use crate::{ClientIo, TopicPattern};
 impl GroupConsumer {
     /// Replaces the subscription by these topics, and joins the group.
     pub fn subscribe<F: Fx>(&mut self, topics: &[Str], io: &mut ClientIo<'_, F>) {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         self.consumer.set_search(None);
         self.topics = topics.iter().cloned().collect();
         for topic in topics {
@@ -26,6 +27,7 @@ impl GroupConsumer {
     /// With the classic protocol the member does the matching, without internal topics. It joins once a topic matches, and
     /// notices others within `metadata.max.age.ms`. With the consumer protocol the coordinator does the matching.
     pub fn subscribe_matching<F: Fx>(&mut self, pattern: TopicPattern, io: &mut ClientIo<'_, F>) {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         let (regex, before) = (pattern.compile(), self.topics.len());
         self.topics.retain(|name| regex.is_match(name));
         self.rejoin |= self.is_reconciled() || self.topics.len() != before;

@@ -2,12 +2,13 @@
 
 use std::collections::VecDeque;
 
-use tribunal_common::{ClientObs, Fx, Obs, timers};
-use tribunal_contract::{NodeId, TimerId};
+use tribunal_common::{ClientObs, Obs, timers};
+use tribunal_contract::{Effects, NodeId, TimerId};
 use tribunal_protocol::messages::metadata_response::MetadataResponse;
 use tribunal_protocol::messages::produce_response::{PartitionProduceResponse, ProduceResponse};
 use tribunal_protocol::{ErrorCode, ResponseBody, Uuid};
 
+use crate::io::DynClientIo;
 use crate::producer::batch::Batch;
 use crate::producer::identity::ProducerId;
 use crate::producer::queue::{Gate, Queue};
@@ -15,11 +16,11 @@ use crate::producer::sequence::OutOfOrder;
 use crate::producer::transaction::Transactor;
 use crate::producer::verdict::{self, Verdict};
 use crate::producer::{Call, Delivery, DeliveryError, Flying, Producer, RecordMetadata, Waiting, observe_unplaced};
-use crate::{ClientIo, RecordId, backoff, limits};
+use crate::{RecordId, backoff, limits};
 
 impl Producer {
     /// Handles the answer to `call`.
-    pub(super) fn answered<F: Fx>(&mut self, node: NodeId, call: Call, body: ResponseBody, io: &mut ClientIo<'_, F>) {
+    pub(super) fn answered(&mut self, node: NodeId, call: Call, body: ResponseBody, io: &mut DynClientIo<'_>) {
         match (call, body) {
             (Call::Metadata, ResponseBody::Metadata(response)) => self.on_metadata(node, &response, io),
             (Call::Produce(flying), ResponseBody::Produce(response)) => self.on_produce(flying, &response, io),
@@ -45,7 +46,7 @@ impl Producer {
     }
 
     /// Handles the loss of the connection to `node`, with the requests in flight on it, oldest first.
-    pub(super) fn lost<F: Fx>(&mut self, node: NodeId, calls: VecDeque<Call>, io: &mut ClientIo<'_, F>) {
+    pub(super) fn lost(&mut self, node: NodeId, calls: VecDeque<Call>, io: &mut DynClientIo<'_>) {
         self.refresh.failed(&self.config.net, node, io.fx);
         self.refresh.want();
         self.identity.failed(&self.config.net, node, io.fx);
@@ -68,7 +69,7 @@ impl Producer {
         }
     }
 
-    fn on_metadata<F: Fx>(&mut self, node: NodeId, response: &MetadataResponse, io: &mut ClientIo<'_, F>) {
+    fn on_metadata(&mut self, node: NodeId, response: &MetadataResponse, io: &mut DynClientIo<'_>) {
         if !self.refresh.answered(&self.config.net, node, response, &mut self.metadata, io.fx) {
             return;
         }
@@ -95,7 +96,7 @@ impl Producer {
     }
 
     /// Chooses partitions for the records of a topic that waited for metadata.
-    fn place_waiting<F: Fx>(&mut self, topic: u32, io: &mut ClientIo<'_, F>) {
+    fn place_waiting(&mut self, topic: u32, io: &mut DynClientIo<'_>) {
         let error = self.metadata.topic(topic).error;
         for _ in 0..self.topics[topic as usize].waiting.len() {
             let Some(waiting) = self.topics[topic as usize].waiting.pop_front() else { break };
@@ -108,7 +109,7 @@ impl Producer {
         }
     }
 
-    fn on_produce<F: Fx>(&mut self, flying: Vec<Flying>, response: &ProduceResponse, io: &mut ClientIo<'_, F>) {
+    fn on_produce(&mut self, flying: Vec<Flying>, response: &ProduceResponse, io: &mut DynClientIo<'_>) {
         let mut flying = VecDeque::from(flying);
         for topic in &response.responses {
             for partition in &topic.partition_responses {
@@ -135,7 +136,7 @@ impl Producer {
         }
     }
 
-    fn on_partition<F: Fx>(&mut self, flying: Flying, answer: &PartitionProduceResponse, io: &mut ClientIo<'_, F>) {
+    fn on_partition(&mut self, flying: Flying, answer: &PartitionProduceResponse, io: &mut DynClientIo<'_>) {
         let slot = flying.slot;
         let partition = flying.sent_to;
         let error = ErrorCode::from_code(answer.error_code);
@@ -174,13 +175,13 @@ impl Producer {
     }
 
     /// Handles a broker's error for a batch.
-    fn refused<F: Fx>(
+    fn refused(
         &mut self,
         slot: u32,
         mut batch: Batch,
         answer: &PartitionProduceResponse,
         moved: bool,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) {
         let error = ErrorCode::from_code(answer.error_code);
         batch.maybe_appended |= !verdict::proves_absence(error);
@@ -242,7 +243,7 @@ impl Producer {
     }
 
     /// Delivers a batch that was sent with `acks=0`.
-    pub(super) fn sent_for_good<F: Fx>(&mut self, flying: Flying, io: &mut ClientIo<'_, F>) {
+    pub(super) fn sent_for_good(&mut self, flying: Flying, io: &mut DynClientIo<'_>) {
         let partition = flying.sent_to;
         let Some((_, batch)) = self.landed(flying) else { return };
         for &(id, timestamp) in &batch.records {
@@ -253,7 +254,7 @@ impl Producer {
     }
 
     /// Retries a batch. The retry is immediate if the batch's leader is known to have moved.
-    fn retry<F: Fx>(&mut self, slot: u32, mut batch: Batch, error: ErrorCode, moved: bool, io: &mut ClientIo<'_, F>) {
+    fn retry(&mut self, slot: u32, mut batch: Batch, error: ErrorCode, moved: bool, io: &mut DynClientIo<'_>) {
         let is_lost = error == ErrorCode::NetworkException;
         batch.maybe_appended |= is_lost;
         if self.transactor.as_deref().is_some_and(Transactor::is_giving_up) {
@@ -285,13 +286,13 @@ impl Producer {
         backoff::bump(batch.attempts, net.retry_backoff, net.retry_backoff_max) == batch.attempts
     }
 
-    fn observe_retry<F: Fx>(&mut self, slot: u32, error: ErrorCode, io: &mut ClientIo<'_, F>) {
+    fn observe_retry(&mut self, slot: u32, error: ErrorCode, io: &mut DynClientIo<'_>) {
         let partition = self.metadata.id_partition(slot);
         io.fx.observe(Obs::Client(ClientObs::Retried { partition, error: error.code() }));
     }
 
     /// Fails a batch. If it was numbered, its partition's sequence numbers then have a hole.
-    pub(super) fn give_up<F: Fx>(&mut self, slot: u32, batch: Batch, code: ErrorCode, io: &mut ClientIo<'_, F>) {
+    pub(super) fn give_up(&mut self, slot: u32, batch: Batch, code: ErrorCode, io: &mut DynClientIo<'_>) {
         if batch.sequence.is_some() {
             self.queues[slot as usize].sequences.gave_up(batch.first(), batch.maybe_appended);
         }
@@ -302,7 +303,7 @@ impl Producer {
     }
 
     /// Fails the records that are not in flight, because their transaction will not commit.
-    pub(super) fn give_up_waiting<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(super) fn give_up_waiting(&mut self, io: &mut DynClientIo<'_>) {
         for slot in 0..self.queues.len() as u32 {
             for batch in std::mem::take(&mut self.queues[slot as usize].batches) {
                 self.give_up(slot, batch, ErrorCode::TransactionAbortable, io);
@@ -345,7 +346,7 @@ impl Producer {
     }
 
     /// Fails all records of a batch.
-    fn fail<F: Fx>(&mut self, batch: Batch, code: ErrorCode, io: &mut ClientIo<'_, F>) {
+    fn fail(&mut self, batch: Batch, code: ErrorCode, io: &mut DynClientIo<'_>) {
         let error = DeliveryError { code, definite: !batch.maybe_appended };
         for &(id, _) in &batch.records {
             self.report_failure(id, error, io);
@@ -354,7 +355,7 @@ impl Producer {
     }
 
     /// Fails a record that has no partition, and its transaction with it.
-    pub(super) fn fail_waiting<F: Fx>(&mut self, waiting: Waiting, code: ErrorCode, io: &mut ClientIo<'_, F>) {
+    pub(super) fn fail_waiting(&mut self, waiting: Waiting, code: ErrorCode, io: &mut DynClientIo<'_>) {
         if let Some(transactor) = &mut self.transactor {
             transactor.fail_transaction(code);
         }
@@ -364,7 +365,7 @@ impl Producer {
         self.release(waiting.charge);
     }
 
-    fn report_failure<F: Fx>(&mut self, id: RecordId, error: DeliveryError, io: &mut ClientIo<'_, F>) {
+    fn report_failure(&mut self, id: RecordId, error: DeliveryError, io: &mut DynClientIo<'_>) {
         let DeliveryError { code, definite } = error;
         io.fx.observe(Obs::Client(ClientObs::Failed { id: id.0, error: code.code(), definite }));
         self.deliver(id, Err(error));

@@ -1,18 +1,18 @@
 //! Timeouts of records: `delivery.timeout.ms`, and `max.block.ms` while their topic is unknown.
 
-use tribunal_common::{Fx, timers};
-use tribunal_contract::{Span, TimerId};
+use tribunal_common::timers;
+use tribunal_contract::{Effects, Span, TimerId};
 use tribunal_protocol::ErrorCode;
 
 use super::{Call, Producer};
-use crate::ClientIo;
+use crate::io::DynClientIo;
 use crate::limits::DELIVERY_TICKS;
 use crate::producer::batch::Batch;
 use crate::producer::queue::Gate;
 
 impl Producer {
     /// Ages the batches of a partition by a quarter of the delivery timeout.
-    pub(super) fn tick<F: Fx>(&mut self, slot: u32, io: &mut ClientIo<'_, F>) {
+    pub(super) fn tick(&mut self, slot: u32, io: &mut DynClientIo<'_>) {
         let queue = &mut self.queues[slot as usize];
         let mut expired = Vec::new();
         if queue.in_flight > 0 {
@@ -51,7 +51,7 @@ impl Producer {
     }
 
     /// Ages the records of an unknown topic by a quarter of `max.block.ms`.
-    pub(super) fn tick_waiting<F: Fx>(&mut self, topic: u32, io: &mut ClientIo<'_, F>) {
+    pub(super) fn tick_waiting(&mut self, topic: u32, io: &mut DynClientIo<'_>) {
         let state = &mut self.topics[topic as usize];
         for waiting in &mut state.waiting {
             waiting.age += 1;
@@ -72,7 +72,7 @@ fn is_expired(batch: &mut Batch) -> bool {
     batch.age >= DELIVERY_TICKS
 }
 
-pub(super) fn set_tick<F: Fx>(timeout: Span, slot: u32, io: &mut ClientIo<'_, F>) {
+pub(super) fn set_tick(timeout: Span, slot: u32, io: &mut DynClientIo<'_>) {
     let part = Span::from_nanos(timeout.as_nanos() / u64::from(DELIVERY_TICKS));
     io.fx.set_timer(TimerId { class: timers::PRODUCER_DELIVERY, index: slot }, part, part);
 }

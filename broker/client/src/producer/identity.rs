@@ -1,7 +1,7 @@
 //! The producer id with which a producer numbers its batches (KIP-98), and its epochs (KIP-360).
 
-use tribunal_common::{Fx, timers};
-use tribunal_contract::{Lane, NodeId, TimerId};
+use tribunal_common::{DynFx, timers};
+use tribunal_contract::{Effects, Lane, NodeId, TimerId};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 
@@ -76,12 +76,12 @@ impl Identity {
     }
 
     /// The broker to which the request must be sent now, if any. The request then counts as sent.
-    pub(crate) fn next<C, F: Fx>(
+    pub(crate) fn next<C>(
         &mut self,
         config: &NetConfig,
         metadata: &Metadata,
         links: &mut Links<C>,
-        fx: &mut F,
+        fx: &mut DynFx<'_>,
     ) -> Option<NodeId> {
         if self.stage != Stage::Wanted {
             return None;
@@ -103,12 +103,12 @@ impl Identity {
     }
 
     /// Handles the answer of `node`. Returns whether there is a producer id now.
-    pub(crate) fn answered<F: Fx>(
+    pub(crate) fn answered(
         &mut self,
         config: &NetConfig,
         node: NodeId,
         response: &InitProducerIdResponse,
-        fx: &mut F,
+        fx: &mut DynFx<'_>,
     ) -> bool {
         if self.stage != Stage::Asked(node) {
             return false;
@@ -123,7 +123,7 @@ impl Identity {
     }
 
     /// Notes that the connection to `node` is lost.
-    pub(crate) fn failed<F: Fx>(&mut self, config: &NetConfig, node: NodeId, fx: &mut F) {
+    pub(crate) fn failed(&mut self, config: &NetConfig, node: NodeId, fx: &mut DynFx<'_>) {
         if self.stage == Stage::Asked(node) {
             self.back_off(config, fx);
         }
@@ -135,7 +135,7 @@ impl Identity {
         }
     }
 
-    fn back_off<F: Fx>(&mut self, config: &NetConfig, fx: &mut F) {
+    fn back_off(&mut self, config: &NetConfig, fx: &mut DynFx<'_>) {
         let (base, max) = (config.retry_backoff, config.retry_backoff_max);
         self.failures = backoff::bump(self.failures, base, max);
         let (min, max) = backoff::range(base, max, self.failures);
@@ -146,12 +146,12 @@ impl Identity {
 
 /// A broker that is connected. Without one, opens a connection to the next broker: they are tried in turn, because the
 /// last one may be down.
-pub(crate) fn reach_any<C, F: Fx>(
+pub(crate) fn reach_any<C>(
     config: &NetConfig,
     metadata: &Metadata,
     links: &mut Links<C>,
     next: &mut u32,
-    fx: &mut F,
+    fx: &mut DynFx<'_>,
 ) -> Option<NodeId> {
     let brokers: &[NodeId] = if metadata.brokers.is_empty() { &config.bootstrap } else { &metadata.brokers };
     let up = brokers.iter().copied().find(|&node| matches!(links.readiness(node), Readiness::Up { .. }));

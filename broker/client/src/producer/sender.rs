@@ -1,17 +1,17 @@
 //! Sending of batches.
 
 use bytes::Bytes;
-use tribunal_common::Fx;
 use tribunal_contract::NodeId;
 use tribunal_protocol::Uuid;
 use tribunal_protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use tribunal_records::{Batch, Compression};
 
+use crate::io::DynClientIo;
 use crate::producer::identity::Identity;
 use crate::producer::queue::{Gate, Queue};
 use crate::producer::transaction::Transactor;
 use crate::producer::{Call, Flying, Producer};
-use crate::{Acks, ClientIo, ProducerConfig, versions};
+use crate::{Acks, ProducerConfig, versions};
 
 /// The number of batches of a partition that a leader recognizes when they are sent again.
 const MAX_IN_FLIGHT: u16 = 5;
@@ -21,14 +21,14 @@ const MANY_READY: usize = 64;
 
 impl Producer {
     /// Sends all batches that may be sent to brokers that are connected and have room.
-    pub(super) fn send_batches<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(super) fn send_batches(&mut self, io: &mut DynClientIo<'_>) {
         while let Some(node) = self.next_destination(io) {
             self.send_to(node, io);
         }
     }
 
     /// A broker to which a batch can be sent now. Opens connections that are missing, and asks for missing leaders.
-    fn next_destination<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Option<NodeId> {
+    fn next_destination(&mut self, io: &mut DynClientIo<'_>) -> Option<NodeId> {
         let (mut index, mut busy) = (0, None);
         while let Some(&slot) = self.ready.get(index) {
             if busy.is_some() && busy == self.metadata.slot(slot).leader {
@@ -57,7 +57,7 @@ impl Producer {
     }
 
     /// Sends one request to `node`, with at most one batch of each ready partition that it leads.
-    fn send_to<F: Fx>(&mut self, node: NodeId, io: &mut ClientIo<'_, F>) {
+    fn send_to(&mut self, node: NodeId, io: &mut DynClientIo<'_>) {
         // A newer version would add the partitions to the transaction.
         let by_name = self.transactor.as_ref().is_some_and(|transactor| !transactor.is_implicit());
         let version = if by_name { versions::PRODUCE_IN_ANNOUNCED } else { versions::PRODUCE };

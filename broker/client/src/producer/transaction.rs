@@ -17,10 +17,11 @@ mod verdict;
 use std::collections::{BTreeSet, VecDeque};
 
 use tribunal_common::{ClientObs, Fx, Obs, TransactionOutcome};
-use tribunal_contract::{NodeId, Span};
+use tribunal_contract::{Effects, NodeId, Span};
 use tribunal_protocol::{ErrorCode, Str};
 
 use crate::ClientIo;
+use crate::io::DynClientIo;
 use crate::producer::Producer;
 
 pub use offsets::GroupMetadata;
@@ -241,6 +242,7 @@ impl Producer {
     /// # Errors
     /// If the producer has no transactional id, or was initialized before.
     pub fn init_transactions<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Result<(), TransactionError> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         match &mut self.transactor {
             Some(transactor) if transactor.stage == Stage::New => {
                 transactor.stage = Stage::Initializing { after_abort: false };
@@ -256,6 +258,7 @@ impl Producer {
     /// # Errors
     /// If the producer is not ready.
     pub fn begin_transaction<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Result<(), TransactionError> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         let transactor = self.transactor.as_mut().ok_or(TransactionError::NotNow)?;
         match transactor.stage {
             Stage::Ready => transactor.stage = Stage::Open,
@@ -278,6 +281,7 @@ impl Producer {
         offsets: &[((Str, i32), i64, i32)],
         io: &mut ClientIo<'_, F>,
     ) -> Result<(), TransactionError> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         let transactor = self.transactor.as_mut().ok_or(TransactionError::NotNow)?;
         transactor.may_accept()?;
         if !offsets.is_empty() {
@@ -293,6 +297,7 @@ impl Producer {
     /// # Errors
     /// If no transaction is open, or it must be aborted.
     pub fn commit_transaction<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Result<(), TransactionError> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         let transactor = self.transactor.as_mut().ok_or(TransactionError::NotNow)?;
         transactor.may_accept()?;
         transactor.stage = Stage::Committing;
@@ -306,6 +311,7 @@ impl Producer {
     /// # Errors
     /// If no transaction is open, or the producer cannot continue.
     pub fn abort_transaction<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Result<(), TransactionError> {
+        let io = &mut ClientIo { now: io.now, fx: &mut io.fx.erased() };
         let transactor = self.transactor.as_mut().ok_or(TransactionError::NotNow)?;
         match transactor.stage {
             Stage::Open | Stage::Failed(_) => transactor.stage = Stage::Aborting,
@@ -325,7 +331,7 @@ impl Producer {
     }
 
     /// Ends the transaction, and reports that.
-    fn transaction_ended<F: Fx>(&mut self, committed: bool, io: &mut ClientIo<'_, F>) {
+    fn transaction_ended(&mut self, committed: bool, io: &mut DynClientIo<'_>) {
         let Some(transactor) = &mut self.transactor else { return };
         let number = transactor.number;
         let outcome = if committed { TransactionOutcome::Committed } else { TransactionOutcome::Aborted };

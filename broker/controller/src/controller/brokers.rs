@@ -1,8 +1,7 @@
 //! The changes of partitions when a broker leaves or returns.
 
-use tribunal_common::{BrokerConfig, TopicIdPartition};
-use tribunal_common::{Fx, Io};
-use tribunal_contract::Disk;
+use tribunal_common::{BrokerConfig, DynIo, TopicIdPartition};
+use tribunal_contract::{Disk, Effects};
 use tribunal_protocol::messages::BrokerRegistrationChangeRecord;
 use tribunal_protocol::{ErrorCode, MetadataRecord, Uuid};
 
@@ -105,12 +104,7 @@ impl Controller {
     }
 
     /// Fences `broker`, from which nothing was heard for a whole session.
-    pub(super) fn session_expired<W: MetadataWriter, D: Disk, F: Fx>(
-        &mut self,
-        broker: i32,
-        log: &mut W,
-        io: &mut Io<'_, D, F>,
-    ) {
+    pub(super) fn session_expired<W: MetadataWriter>(&mut self, broker: i32, log: &mut W, io: &mut DynIo<'_>) {
         let Some(registration) = self.image.broker(broker).filter(|registration| !registration.fenced) else { return };
         let records = self.fencing(registration, io.cfg);
         if self.write(&records, log, io) {
@@ -119,7 +113,7 @@ impl Controller {
     }
 
     /// Ends the session of a fenced broker, and its controlled shutdown.
-    pub(super) fn end_session<D: Disk, F: Fx>(&mut self, broker: i32, io: &mut Io<'_, D, F>) {
+    pub(super) fn end_session(&mut self, broker: i32, io: &mut DynIo<'_>) {
         if let Some(contact) = self.contacts.get_mut(&broker) {
             contact.shutdown_offset = None;
         }

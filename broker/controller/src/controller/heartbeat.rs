@@ -1,6 +1,6 @@
 //! Heartbeats: fencing, unfencing and controlled shutdown (KIP-631, KIP-841).
 
-use tribunal_common::{Answer, BrokerConfig, Fx, Io, guard};
+use tribunal_common::{Answer, BrokerConfig, DynIo, guard};
 use tribunal_contract::Disk;
 use tribunal_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationChangeRecord};
 use tribunal_protocol::{ErrorCode, MetadataRecord, Uuid};
@@ -20,12 +20,12 @@ enum State {
 
 impl Controller {
     /// Serves a heartbeat. In the steady state this is two lookups and one timer, and nothing is appended.
-    pub(super) fn heartbeat<W: MetadataWriter, D: Disk, F: Fx>(
+    pub(super) fn heartbeat<W: MetadataWriter>(
         &mut self,
         caller: Caller,
         request: &BrokerHeartbeatRequest,
         log: &mut W,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         let id = request.broker_id;
         let unchecked = self.image.broker(id).filter(|_| !guard!(io.cfg.bugs, HeartbeatOfOldBroker));

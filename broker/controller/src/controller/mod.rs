@@ -15,8 +15,8 @@ mod unregistration;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use tribunal_common::{Answer, Fx, Io, Obs, timers};
-use tribunal_contract::{ConnId, Disk, TimerId};
+use tribunal_common::{Answer, DynIo, Fx, Io, Obs, erase, timers};
+use tribunal_contract::{ConnId, Disk, Effects, TimerId};
 use tribunal_protocol::{MetadataRecord, RequestBody, ResponseBody};
 
 use crate::MetadataImage;
@@ -96,6 +96,7 @@ impl Controller {
         log: &mut W,
         io: &mut Io<'_, D, F>,
     ) -> Controller {
+        erase!(io);
         let mut controller = Controller {
             epoch: quorum_epoch,
             image: image.clone(),
@@ -132,6 +133,7 @@ impl Controller {
         log: &mut W,
         io: &mut Io<'_, D, F>,
     ) -> Answer {
+        erase!(io);
         let caller = Caller { conn, version };
         match body {
             RequestBody::BrokerHeartbeat(request) => self.heartbeat(caller, &request, log, io),
@@ -184,6 +186,7 @@ impl Controller {
 
     /// Handles [`timers::SESSION`], which fences the broker, and [`timers::REBALANCE`], which elects preferred leaders.
     pub fn on_timer<W: MetadataWriter, D: Disk, F: Fx>(&mut self, id: TimerId, log: &mut W, io: &mut Io<'_, D, F>) {
+        erase!(io);
         match id.class {
             timers::SESSION => self.session_expired(id.index as i32, log, io),
             timers::REBALANCE => {
@@ -221,13 +224,13 @@ impl Controller {
     }
 
     /// Appends `records`, and answers once they are committed.
-    fn decide<W: MetadataWriter, D: Disk, F: Fx>(
+    fn decide<W: MetadataWriter>(
         &mut self,
         caller: Caller,
         records: Vec<MetadataRecord>,
         reply: ResponseBody,
         log: &mut W,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         if self.write(&records, log, io) {
             self.answer(caller, reply)
@@ -247,12 +250,7 @@ impl Controller {
     }
 
     /// Appends `records` and applies them to the image. Returns false, without any change, if this node leads no more.
-    fn write<W: MetadataWriter, D: Disk, F: Fx>(
-        &mut self,
-        records: &[MetadataRecord],
-        log: &mut W,
-        io: &mut Io<'_, D, F>,
-    ) -> bool {
+    fn write<W: MetadataWriter>(&mut self, records: &[MetadataRecord], log: &mut W, io: &mut DynIo<'_>) -> bool {
         if records.is_empty() {
             return true;
         }
@@ -275,11 +273,11 @@ fn session(broker: i32) -> TimerId {
 }
 
 /// Starts a broker's session anew.
-fn start_session<D: Disk, F: Fx>(broker: i32, io: &mut Io<'_, D, F>) {
+fn start_session(broker: i32, io: &mut DynIo<'_>) {
     io.fx.set_timer(session(broker), io.cfg.session_timeout, io.cfg.session_timeout);
 }
 
-fn start_rebalance<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) {
+fn start_rebalance(io: &mut DynIo<'_>) {
     let interval = io.cfg.rebalance_interval;
     if interval.as_nanos() > 0 {
         io.fx.set_timer(REBALANCE, interval, interval);

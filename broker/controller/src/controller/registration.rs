@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_common::{Answer, Fx, Io, guard, planted};
+use tribunal_common::{Answer, DynIo, guard, planted};
 use tribunal_contract::Disk;
 use tribunal_protocol::messages::register_broker_record::{BrokerEndpoint, BrokerFeature};
 use tribunal_protocol::messages::{
@@ -19,12 +19,12 @@ use crate::broker::{BrokerRegistration, RESERVED_DIRECTORIES};
 const OLDEST_METADATA: (i16, i16) = (7, 7);
 
 impl Controller {
-    pub(super) fn register<W: MetadataWriter, D: Disk, F: Fx>(
+    pub(super) fn register<W: MetadataWriter>(
         &mut self,
         caller: Caller,
         request: &BrokerRegistrationRequest,
         log: &mut W,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         if let Err(error) = self.check_registration(request, io) {
             let error_code = error.code();
@@ -95,11 +95,7 @@ impl Controller {
         assigned.collect()
     }
 
-    fn check_registration<D: Disk, F: Fx>(
-        &self,
-        request: &BrokerRegistrationRequest,
-        io: &Io<'_, D, F>,
-    ) -> Result<(), ErrorCode> {
+    fn check_registration(&self, request: &BrokerRegistrationRequest, io: &DynIo<'_>) -> Result<(), ErrorCode> {
         let id = request.broker_id;
         if request.cluster_id != io.cfg.cluster_id {
             return Err(ErrorCode::InconsistentClusterId);

@@ -1,7 +1,7 @@
 //! UnregisterBroker removes a broker that will not return (KIP-631).
 
-use tribunal_common::{Answer, Fx, Io};
-use tribunal_contract::Disk;
+use tribunal_common::{Answer, DynIo};
+use tribunal_contract::{Disk, Effects};
 use tribunal_protocol::messages::{UnregisterBrokerRecord, UnregisterBrokerRequest, UnregisterBrokerResponse};
 use tribunal_protocol::{ErrorCode, Str};
 
@@ -11,12 +11,12 @@ use super::{Caller, Controller, MetadataWriter, session};
 impl Controller {
     /// Serves UnregisterBroker. The broker then leads no partition and is in no ISR. It stays in assignments until they
     /// are changed. If it is running after all, it registers again as a new broker.
-    pub(super) fn unregister<W: MetadataWriter, D: Disk, F: Fx>(
+    pub(super) fn unregister<W: MetadataWriter>(
         &mut self,
         caller: Caller,
         request: &UnregisterBrokerRequest,
         log: &mut W,
-        io: &mut Io<'_, D, F>,
+        io: &mut DynIo<'_>,
     ) -> Answer {
         let broker_id = request.broker_id;
         let Some(broker) = self.image.broker(broker_id) else {

@@ -5,7 +5,7 @@
 //! marks a log that has no hole, before the cleaner checkpoint first moves. Recovery accepts no hole in a marked log. Kafka
 //! ignores the mark.
 
-use tribunal_contract::{Disk, DiskError};
+use tribunal_contract::{Disk, DiskError, DynDisk};
 
 use crate::names::CONTIGUOUS;
 use crate::{Checkpoints, Log, LogError};
@@ -35,7 +35,7 @@ impl Holes {
     }
 
     /// The state after recovery has accepted a hole. A mark is no longer true, and is removed.
-    pub(crate) fn inherit<D: Disk>(self, dir: &str, disk: &mut D) -> Result<Holes, DiskError> {
+    pub(crate) fn inherit(self, dir: &str, disk: &mut DynDisk<'_>) -> Result<Holes, DiskError> {
         if self == Holes::Marked {
             disk.remove(&format!("{dir}/{CONTIGUOUS}"))?;
         }
@@ -45,7 +45,7 @@ impl Holes {
 
 impl Log {
     /// Marks the log if it has no hole and no mark. The next sync makes the mark durable.
-    pub(super) fn mark_contiguous<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+    pub(super) fn mark_contiguous(&mut self, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         if self.cleaner.holes == Holes::Unmarked {
             let created = disk.create(&format!("{}/{CONTIGUOUS}", self.dir));
             let mark = self.wrote("mark the segments as contiguous", created)?;

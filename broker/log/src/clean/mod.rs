@@ -26,7 +26,7 @@ use std::collections::BTreeSet;
 
 pub use select::Dirt;
 pub(crate) use swap::{CLEANED, SWAP, complete};
-use tribunal_contract::{Disk, Time};
+use tribunal_contract::{Disk, DynDisk, Time};
 use tribunal_records::BatchHeader;
 
 use crate::clean::filter::{Filter, Place};
@@ -185,6 +185,7 @@ impl Log {
         disk: &mut D,
         on_batch: impl FnMut(&BatchHeader),
     ) -> Result<Cleaned, LogError> {
+        let disk = &mut disk.erased();
         self.check()?;
         if !self.config.compact {
             self.give_up_cleaning(disk)?;
@@ -210,7 +211,7 @@ impl Log {
     }
 
     /// Reads part of the dirty segments into the map.
-    fn map<D: Disk>(&mut self, work: &mut Work, budget: u64, disk: &mut D) -> Result<Cleaned, LogError> {
+    fn map(&mut self, work: &mut Work, budget: u64, disk: &mut DynDisk<'_>) -> Result<Cleaned, LogError> {
         let Stage::Map { base, position } = &mut work.stage else { return Ok(Cleaned::More) };
         let i = self.segment_of(*base);
         let (first_dirty, size, file) = (self.first_dirty(), self.segments[i].size, self.segments[i].files.log);
@@ -250,7 +251,7 @@ impl Log {
     }
 
     /// Begins the next group, or ends the cleaning.
-    fn next_group<D: Disk>(&mut self, work: &mut Work, from: i64, disk: &mut D) -> Result<Cleaned, LogError> {
+    fn next_group(&mut self, work: &mut Work, from: i64, disk: &mut DynDisk<'_>) -> Result<Cleaned, LogError> {
         if from >= work.to {
             self.cleaner.cleaned_to = work.to;
             return Ok(Cleaned::Done);
@@ -280,11 +281,11 @@ impl Log {
     }
 
     /// Reads part of the group and writes what stays.
-    fn write_group<D: Disk>(
+    fn write_group(
         &mut self,
         work: &mut Work,
         budget: u64,
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
         mut on_batch: impl FnMut(&BatchHeader),
     ) -> Result<Cleaned, LogError> {
         let Stage::Write(writing) = &mut work.stage else { return Ok(Cleaned::More) };
@@ -345,11 +346,11 @@ impl Log {
 
     /// The next batch of a closed segment, checked: what has rotted is not written anew with a good checksum.
     /// Checksums do not cover the offset of a batch, so it must not be less than `least`, the end of the batch before.
-    fn sound<D: Disk>(
+    fn sound(
         &self,
         scan: &mut Scan,
         least: &mut i64,
-        disk: &mut D,
+        disk: &mut DynDisk<'_>,
     ) -> Result<Option<(BatchHeader, bytes::Bytes)>, LogError> {
         match scan.next(disk).map_err(LogError::disk("read records"))? {
             Step::End => Ok(None),

@@ -1,6 +1,6 @@
 //! Chooses the part of a log to be cleaned, if it is worth the work.
 
-use tribunal_contract::{Disk, Time};
+use tribunal_contract::{Disk, DynDisk, Time};
 
 use crate::{Log, LogError};
 
@@ -52,7 +52,7 @@ impl Log {
 
     /// The segments, from the first one at or after `from`, that fit one segment: by bytes, by the size of its indexes
     /// and by the range of its offsets. None of them begins at or after `to`.
-    pub(super) fn group<D: Disk>(&self, from: i64, to: i64, disk: &mut D) -> Result<(usize, usize), LogError> {
+    pub(super) fn group(&self, from: i64, to: i64, disk: &mut DynDisk<'_>) -> Result<(usize, usize), LogError> {
         let first = self.segments.partition_point(|segment| segment.base_offset < from);
         let mut total = self.sizes(first, disk)?;
         let mut last = first;
@@ -72,7 +72,7 @@ impl Log {
     }
 
     /// Bytes of a segment's records and of its two indexes.
-    fn sizes<D: Disk>(&self, i: usize, disk: &mut D) -> Result<[u64; 3], LogError> {
+    fn sizes(&self, i: usize, disk: &mut DynDisk<'_>) -> Result<[u64; 3], LogError> {
         let segment = &self.segments[i];
         let mut len = |file| disk.len(file).map_err(LogError::disk("read an index"));
         Ok([segment.size, len(segment.files.index)?, len(segment.files.time_index)?])

@@ -14,7 +14,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_contract::{Disk, DiskError, FileId};
+use tribunal_contract::{Disk, DiskError, DynDisk, FileId};
 
 use crate::clean::{Cleaned, Stage, Work};
 use crate::derived::Derived;
@@ -124,7 +124,7 @@ impl Log {
     }
 
     /// Does the next step of a swap, once the last one is durable.
-    pub(super) fn swap_group<D: Disk>(&mut self, work: &mut Work, disk: &mut D) -> Result<Cleaned, LogError> {
+    pub(super) fn swap_group(&mut self, work: &mut Work, disk: &mut DynDisk<'_>) -> Result<Cleaned, LogError> {
         let Stage::Swap(swap) = &mut work.stage else { return Ok(Cleaned::More) };
         if !swap.synced {
             return Ok(Cleaned::AwaitsSync);
@@ -154,7 +154,7 @@ impl Log {
         }
     }
 
-    fn rename_swap<D: Disk>(&mut self, base: i64, from: &str, to: &str, disk: &mut D) -> Result<(), LogError> {
+    fn rename_swap(&mut self, base: i64, from: &str, to: &str, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let place = segment_file(&self.dir, base, LOG);
         let to = if to.is_empty() { place.clone() } else { format!("{place}.{to}") };
         let renamed = disk.rename(&format!("{place}.{from}"), &to);
@@ -164,7 +164,7 @@ impl Log {
     }
 
     /// From now on reads find the cleaned segment. The other segments of its group go.
-    fn serve_cleaned<D: Disk>(&mut self, swap: &Swap, disk: &mut D) -> Result<(), LogError> {
+    fn serve_cleaned(&mut self, swap: &Swap, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let first = self.segment_of(swap.from);
         let last = self.segments.partition_point(|segment| segment.base_offset < swap.to);
         let others: Vec<Segment> = self.segments.drain(first + 1..last).collect();
@@ -185,7 +185,7 @@ impl Log {
     }
 
     /// Ends a cleaning that does not go on. A file that serves gets its name at once.
-    pub(crate) fn give_up_cleaning<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn give_up_cleaning(&mut self, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let Some(work) = self.cleaner.work.take() else { return Ok(()) };
         match work.stage {
             Stage::Map { .. } | Stage::Next { .. } => Ok(()),
@@ -204,7 +204,7 @@ impl Log {
         }
     }
 
-    pub(super) fn drop_cleaned<D: Disk>(&mut self, file: FileId, path: &str, disk: &mut D) -> Result<(), LogError> {
+    pub(super) fn drop_cleaned(&mut self, file: FileId, path: &str, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         disk.close(file);
         let removed = disk.remove(path);
         self.wrote("remove a cleaned segment", removed)?;
@@ -213,7 +213,7 @@ impl Log {
     }
 
     /// Closes what a cleaning has open.
-    pub(crate) fn close_cleaned<D: Disk>(&self, disk: &mut D) {
+    pub(crate) fn close_cleaned(&self, disk: &mut DynDisk<'_>) {
         match self.cleaner.work.as_deref().map(|work| &work.stage) {
             Some(Stage::Write(writing)) => disk.close(writing.out.files.log),
             Some(Stage::Swap(swap)) if matches!(swap.stage, SwapStage::Written | SwapStage::Named) => {
@@ -228,7 +228,7 @@ impl Log {
 /// are the base offsets of the segments in the folder.
 ///
 /// A file that is not whole was not written by this code; it goes, and the group stays.
-pub(crate) fn complete<D: Disk>(dir: &str, base: i64, segments: &[i64], disk: &mut D) -> Result<(), DiskError> {
+pub(crate) fn complete(dir: &str, base: i64, segments: &[i64], disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
     let from = path(dir, base, SWAP);
     let Some(end) = end_of(&from, base, disk)? else { return disk.remove(&from) };
     for &other in segments.iter().filter(|&&other| other > base && other < end) {
@@ -240,7 +240,7 @@ pub(crate) fn complete<D: Disk>(dir: &str, base: i64, segments: &[i64], disk: &m
 }
 
 /// The offset after the last batch of a file; none if not all of it is sound.
-fn end_of<D: Disk>(path: &str, base: i64, disk: &mut D) -> Result<Option<i64>, DiskError> {
+fn end_of(path: &str, base: i64, disk: &mut DynDisk<'_>) -> Result<Option<i64>, DiskError> {
     let file = disk.open(path)?;
     let size = disk.len(file)?;
     let mut scan = Scan::new(file, 0, size);
@@ -261,7 +261,7 @@ fn end_of<D: Disk>(path: &str, base: i64, disk: &mut D) -> Result<Option<i64>, D
     Ok(sound.then_some(end))
 }
 
-fn remove_indexes<D: Disk>(dir: &str, base: i64, disk: &mut D) -> Result<(), DiskError> {
+fn remove_indexes(dir: &str, base: i64, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
     for kind in [INDEX, TIME_INDEX] {
         match disk.remove(&segment_file(dir, base, kind)) {
             Ok(()) | Err(DiskError::NotFound) => {}

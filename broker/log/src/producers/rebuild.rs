@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_contract::{Disk, DiskError, FileId, SyncOp, Time};
+use tribunal_contract::{Disk, DiskError, DynDisk, FileId, SyncOp, Time};
 use tribunal_records::{Batch, BatchError, validate};
 
 use super::{Producers, decode_snapshot, encode_snapshot};
@@ -51,7 +51,7 @@ impl Snapshots {
         self.syncing.contains(&offset) || self.unsynced.iter().any(|&(other, _)| other == offset)
     }
 
-    fn remove<D: Disk>(&mut self, dir: &str, offset: i64, disk: &mut D) -> Result<(), DiskError> {
+    fn remove(&mut self, dir: &str, offset: i64, disk: &mut DynDisk<'_>) -> Result<(), DiskError> {
         if let Some(at) = self.unsynced.iter().position(|&(other, _)| other == offset) {
             disk.close(self.unsynced.swap_remove(at).1);
         }
@@ -62,14 +62,14 @@ impl Snapshots {
         }
     }
 
-    fn remove_if<D: Disk>(&mut self, goes: impl Fn(i64) -> bool, dir: &str, disk: &mut D) -> Result<bool, DiskError> {
+    fn remove_if(&mut self, goes: impl Fn(i64) -> bool, dir: &str, disk: &mut DynDisk<'_>) -> Result<bool, DiskError> {
         let gone: Vec<i64> = self.offsets.iter().copied().filter(|&offset| goes(offset)).collect();
         gone.iter().try_for_each(|&offset| self.remove(dir, offset, disk))?;
         Ok(!gone.is_empty())
     }
 
     /// Requests the sync of the written files. Returns them, and the caller closes them once they are durable.
-    pub(crate) fn start_sync<D: Disk>(&mut self, op: SyncOp, disk: &mut D) -> Vec<FileId> {
+    pub(crate) fn start_sync(&mut self, op: SyncOp, disk: &mut DynDisk<'_>) -> Vec<FileId> {
         self.syncing.extend(self.unsynced.iter().map(|&(offset, _)| offset));
         let files = self.unsynced.drain(..).map(|(_, file)| file);
         files.inspect(|&file| disk.sync(file, op)).collect()
@@ -80,7 +80,7 @@ impl Snapshots {
         self.syncing.clear();
     }
 
-    pub(crate) fn close<D: Disk>(&self, disk: &mut D) {
+    pub(crate) fn close(&self, disk: &mut DynDisk<'_>) {
         self.unsynced.iter().for_each(|&(_, file)| disk.close(file));
     }
 }
@@ -111,7 +111,7 @@ impl Log {
     }
 
     /// Writes the state of the producers at the log end, unless the log has never had a producer.
-    pub(crate) fn take_snapshot<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn take_snapshot(&mut self, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let needless = self.producers.is_empty() && self.snapshots.offsets.is_empty();
         if needless || self.snapshots.offsets.contains(&self.end_offset) {
             return Ok(());
@@ -120,7 +120,7 @@ impl Log {
     }
 
     /// Writes the state of the producers as that at `offset`.
-    fn write_snapshot<D: Disk>(&mut self, offset: i64, disk: &mut D) -> Result<(), LogError> {
+    fn write_snapshot(&mut self, offset: i64, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let written = disk.create(&segment_file(&self.dir, offset, SNAPSHOT)).and_then(|file| {
             disk.append(file, encode_snapshot(&self.producers))?;
             Ok(file)
@@ -134,7 +134,7 @@ impl Log {
 
     /// Removes the snapshots of segments that were removed at the start. The one at the first segment stays, because it
     /// replaces all removed batches.
-    pub(crate) fn remove_old_snapshots<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn remove_old_snapshots(&mut self, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let first = self.segments[0].base_offset;
         let removed = self.snapshots.remove_if(|offset| offset < first, &self.dir, disk);
         self.wrote("remove a snapshot of the producers", removed)?;
@@ -143,7 +143,7 @@ impl Log {
 
     /// The segments from offset `from` to below `to` are one now, from which markers may have gone. The snapshots between
     /// them go.
-    pub(crate) fn merge_snapshots<D: Disk>(&mut self, (from, to): (i64, i64), disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn merge_snapshots(&mut self, (from, to): (i64, i64), disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         self.snapshots.stale_below = self.snapshots.stale_below.max(to);
         let removed = self.snapshots.remove_if(|offset| from < offset && offset < to, &self.dir, disk);
         self.sync.names_dirty |= self.wrote("remove a snapshot of the producers", removed)?;
@@ -151,7 +151,7 @@ impl Log {
     }
 
     /// Forgets all producers, because the log begins anew.
-    pub(crate) fn forget_producers<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn forget_producers(&mut self, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         self.producers.clear();
         self.snapshots.markers_below = 0;
         self.cut_aborted(disk)?;
@@ -160,14 +160,14 @@ impl Log {
     }
 
     /// Keeps the producers, although the log begins anew at its end.
-    pub(crate) fn keep_producers<D: Disk>(&mut self, producers: Producers, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn keep_producers(&mut self, producers: Producers, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         self.producers = producers;
         self.take_snapshot(disk)
     }
 
     /// Restores the producers after a truncation, without the truncated batches. Fails at a rotten batch: without a marker, a
     /// transaction would get the outcome of the next one. The recovery after that failure cuts the rot off.
-    pub(crate) fn cut_producers<D: Disk>(&mut self, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn cut_producers(&mut self, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         if self.producers.is_empty() && self.snapshots.offsets.is_empty() {
             return Ok(());
         }
@@ -182,7 +182,7 @@ impl Log {
     /// Restores the producers when the log is opened. After an unclean shutdown only the snapshots up to the recovery
     /// point count, or else the one at the first segment: the others may include records that a truncation has replaced,
     /// and the batches contain their information.
-    pub(crate) fn recover_producers<D: Disk>(&mut self, clean: bool, disk: &mut D) -> Result<(), LogError> {
+    pub(crate) fn recover_producers(&mut self, clean: bool, disk: &mut DynDisk<'_>) -> Result<(), LogError> {
         let (first, end) = (self.segments[0].base_offset, self.end_offset);
         let limit = if clean { end } else { self.recovery_point().unwrap_or(first) };
         // A power loss may bring back a snapshot that retention has removed. The batches after it are gone, and with them
@@ -208,7 +208,7 @@ impl Log {
     ///
     /// The snapshot at the first segment replaces batches that retention has removed. Of a compacted log it counts without
     /// its open transactions: their markers may be gone, and their records are.
-    fn load_producers<D: Disk>(&mut self, from: i64, disk: &mut D) -> Result<Found, LogError> {
+    fn load_producers(&mut self, from: i64, disk: &mut DynDisk<'_>) -> Result<Found, LogError> {
         let mut from = from;
         self.producers.clear();
         self.snapshots.markers_below = 0;
@@ -251,7 +251,7 @@ impl Log {
     }
 
     /// The transactions that end in the log's batches, as far as the batches alone tell it.
-    pub(crate) fn read_ended<D: Disk>(&self, disk: &mut D) -> Result<Vec<Ended>, LogError> {
+    pub(crate) fn read_ended(&self, disk: &mut DynDisk<'_>) -> Result<Vec<Ended>, LogError> {
         let (mut producers, mut found) = (Producers::default(), Found::default());
         for segment in &self.segments {
             read_producers(segment, segment.base_offset, &mut producers, &mut found, disk)
@@ -271,12 +271,12 @@ struct Found {
 }
 
 /// Applies the batches of a segment from offset `from` on, except rotten ones.
-fn read_producers<D: Disk>(
+fn read_producers(
     segment: &Segment,
     from: i64,
     producers: &mut Producers,
     found: &mut Found,
-    disk: &mut D,
+    disk: &mut DynDisk<'_>,
 ) -> Result<(), DiskError> {
     let mut start = if from > segment.base_offset { segment.floor_on_disk(from, disk)? } else { 0 };
     if start > 0 && matches!(Scan::new(segment.files.log, start, segment.size).next(disk)?, Step::Broken(_)) {

@@ -25,7 +25,8 @@ mod waiting;
 use std::collections::VecDeque;
 
 use tribunal_client::{
-    ClientIo, Consumer, ConsumerConfig, Delivery, OffsetReset, Producer, ProducerConfig, RecordId, SeekTo, SendError,
+    ClientIo, Consumer, ConsumerConfig, Delivery, DynClientIo, OffsetReset, Producer, ProducerConfig, RecordId, SeekTo,
+    SendError,
 };
 use tribunal_common::{Bugs, Fx, Obs, lanes, planted, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Span, Time, TimerId};
@@ -213,6 +214,7 @@ impl Registry {
 
     /// Handles one event.
     pub fn handle<F: Fx>(&mut self, now: Time, event: Event<Message, Input>, fx: &mut F) {
+        let fx = &mut fx.erased();
         let io = &mut ClientIo { now, fx };
         match event {
             Event::Start => {
@@ -268,21 +270,21 @@ impl Registry {
     }
 
     /// Writes the marker up to which the topic has to be read.
-    fn mark<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn mark(&mut self, io: &mut DynClientIo<'_>) {
         match self.producer.send(record(&Change::Noop, Basis::Unknown), io) {
             Ok(id) => self.stage = Stage::Marking(Some(id)),
             Err(error) => self.mark_later(error.code(), io),
         }
     }
 
-    fn mark_later<F: Fx>(&mut self, error: ErrorCode, io: &mut ClientIo<'_, F>) {
+    fn mark_later(&mut self, error: ErrorCode, io: &mut DynClientIo<'_>) {
         self.remark(Remark::NotWritable { error });
         self.stage = Stage::Marking(None);
         io.fx.set_timer(MARKER_TIMER, Span::from_millis(100), Span::from_secs(1));
     }
 
     /// Proceeds as far as possible.
-    fn advance<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn advance(&mut self, io: &mut DynClientIo<'_>) {
         self.read(io);
         while let Some(delivery) = self.producer.next_delivery() {
             self.delivered(&delivery, io);
@@ -320,7 +322,7 @@ impl Registry {
     }
 
     /// Applies the records that have arrived.
-    fn read<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn read(&mut self, io: &mut DynClientIo<'_>) {
         while let Some(record) = self.consumer.poll(io) {
             if record.offset < self.next {
                 return self.rewind(record.offset, io);
@@ -349,14 +351,14 @@ impl Registry {
     }
 
     /// Leaves a registry that has lost a race the time to write the repair with its next change.
-    fn repair_later<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn repair_later(&mut self, io: &mut DynClientIo<'_>) {
         if !self.repairs_later && self.state.needs_repairs() {
             self.repairs_later = true;
             io.fx.set_timer(REPAIR_TIMER, Span::from_millis(200), Span::from_secs(1));
         }
     }
 
-    fn repair<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn repair(&mut self, io: &mut DynClientIo<'_>) {
         self.repairs_later = false;
         match self.stage {
             Stage::Ready if self.state.needs_repairs() && !self.is_overtaken => self.write_unasked(Vec::new(), io),
@@ -364,13 +366,13 @@ impl Registry {
         }
     }
 
-    fn write_unasked<F: Fx>(&mut self, changes: Vec<Change>, io: &mut ClientIo<'_, F>) {
+    fn write_unasked(&mut self, changes: Vec<Change>, io: &mut DynClientIo<'_>) {
         let nothing = Answer { status: 204, body: String::new() };
         self.write(None, Written { changes, afterwards: Vec::new(), answer: nothing }, 0, io);
     }
 
     /// Reads the topic again, after it has lost records that the state has.
-    fn rewind<F: Fx>(&mut self, offset: i64, io: &mut ClientIo<'_, F>) {
+    fn rewind(&mut self, offset: i64, io: &mut DynClientIo<'_>) {
         self.remark(Remark::Rewound { offset });
         self.state = State::with_bugs(self.bugs);
         self.next = 0;
@@ -386,7 +388,7 @@ impl Registry {
         self.served.extend(input.map(|input| Served { ticket: input.ticket, answer }));
     }
 
-    fn delivered<F: Fx>(&mut self, delivery: &Delivery, io: &mut ClientIo<'_, F>) {
+    fn delivered(&mut self, delivery: &Delivery, io: &mut DynClientIo<'_>) {
         match (&mut self.stage, &delivery.result) {
             (Stage::Marking(marker), result) if *marker == Some(delivery.id) => match result {
                 Ok(placed) => self.stage = Stage::Loading(placed.offset),
@@ -413,7 +415,7 @@ impl Registry {
         }
     }
 
-    fn decide<F: Fx>(&mut self, input: Input, attempts: u8, io: &mut ClientIo<'_, F>) {
+    fn decide(&mut self, input: Input, attempts: u8, io: &mut DynClientIo<'_>) {
         match self.state.decide(&input.request) {
             Decision::Answer(answer) => self.serve(Some(&input), answer),
             Decision::Write(written) => self.write(Some(input), written, attempts, io),
@@ -421,7 +423,7 @@ impl Registry {
     }
 
     /// Writes the repairs that are due, and then the changes of a request.
-    fn write<F: Fx>(&mut self, input: Option<Input>, written: Written, attempts: u8, io: &mut ClientIo<'_, F>) {
+    fn write(&mut self, input: Option<Input>, written: Written, attempts: u8, io: &mut DynClientIo<'_>) {
         let (mut first, mut pending, mut failure) = (None, 0, None);
         let repairs = self.state.repairs();
         let (repairs, changes) = (repairs.iter(), written.changes.iter());
@@ -457,7 +459,7 @@ impl Registry {
     }
 
     /// Answers a change that is written and read back.
-    fn finish<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn finish(&mut self, io: &mut DynClientIo<'_>) {
         let Stage::Writing(writing) = std::mem::replace(&mut self.stage, Stage::Ready) else { return };
         let Writing { input, written, decided_at, offsets, failure, attempts, led, .. } = *writing;
         if offsets.is_some_and(|(first, _)| first > decided_at) {

@@ -6,8 +6,8 @@
 use std::collections::VecDeque;
 
 use tribunal_client::{Elected, Election, ElectionConfig};
-use tribunal_common::{Bugs, Fx, lanes, timers};
-use tribunal_contract::{Event, NodeId, Span, Time, TimerId};
+use tribunal_common::{Bugs, DynFx, Fx, lanes, timers};
+use tribunal_contract::{Effects, Event, NodeId, Span, Time, TimerId};
 use tribunal_protocol::{Message, Str};
 use tribunal_registry::{Answer, Refusal};
 
@@ -91,6 +91,7 @@ impl Peer {
 
     /// Serves the leader's answer under this ticket, once this registry has read what it tells of.
     pub fn relay<F: Fx>(&mut self, ticket: u64, relayed: Relayed, fx: &mut F) {
+        let fx = &mut fx.erased();
         if self.relayed.is_empty() {
             fx.set_timer(READ_TIMER, READ_WITHIN, READ_WITHIN);
         }
@@ -100,6 +101,7 @@ impl Peer {
 
     /// Handles one event. A request is decided here.
     pub fn handle<F: Fx>(&mut self, now: Time, event: Event<Message, Input>, fx: &mut F) {
+        let fx = &mut fx.erased();
         self.is_candidate |= self.registry.is_ready();
         self.election.learn(&event);
         let event = if self.is_candidate { self.election.handle(event, fx) } else { Some(event) };
@@ -118,7 +120,7 @@ impl Peer {
         self.serve_relayed(fx);
     }
 
-    fn serve_relayed<F: Fx>(&mut self, fx: &mut F) {
+    fn serve_relayed(&mut self, fx: &mut DynFx<'_>) {
         let position = self.registry.position();
         while let Some((ticket, relayed)) = self.relayed.pop_front_if(|(_, relayed)| relayed.position <= position) {
             self.registry.served.push_back(Served { ticket, answer: relayed.answer });

@@ -2,8 +2,8 @@
 
 use std::collections::VecDeque;
 
-use tribunal_common::{Fx, timers};
-use tribunal_contract::{Span, TimerId};
+use tribunal_common::{DynFx, timers};
+use tribunal_contract::{Effects, Span, TimerId};
 
 use crate::Input;
 
@@ -65,7 +65,7 @@ impl Waiting {
     }
 
     /// Keeps the timer set while a request waits.
-    pub(crate) fn keep_time<F: Fx>(&mut self, fx: &mut F) {
+    pub(crate) fn keep_time(&mut self, fx: &mut DynFx<'_>) {
         match (self.is_timed, self.is_empty()) {
             (true, true) => fx.cancel_timer(WAIT_TIMER),
             (false, false) => {

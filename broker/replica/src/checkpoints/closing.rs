@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_common::{Fx, Io};
+use tribunal_common::{DynIo, Fx, Io, erase};
 use tribunal_contract::Disk;
 use tribunal_log::{
     CLEAN_SHUTDOWN_FILE, LOG_START_CHECKPOINT, OffsetCheckpoint, RECOVERY_POINT_CHECKPOINT, REPLICATION_CHECKPOINT,
@@ -26,6 +26,7 @@ pub(super) enum Closing {
 impl Replicas {
     /// Begins an orderly shutdown: syncs everything, then writes the marker. From now on no request is served.
     pub fn close<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+        erase!(io);
         if self.offline || self.checkpoints.closing.is_some() {
             return;
         }
@@ -54,7 +55,7 @@ impl Replicas {
     }
 
     /// Continues the shutdown after a log's sync round has ended, or after the log was removed.
-    pub(crate) fn close_log<D: Disk, F: Fx>(&mut self, at: u32, io: &mut Io<'_, D, F>) {
+    pub(crate) fn close_log(&mut self, at: u32, io: &mut DynIo<'_>) {
         let Some(Closing::Logs(waiting)) = &mut self.checkpoints.closing else { return };
         if let Some(partition) = self.partitions[at as usize].as_mut() {
             if let Err(error) = start_sync(partition, at, io) {
@@ -70,7 +71,7 @@ impl Replicas {
         self.close_on(io);
     }
 
-    pub(super) fn close_on<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(super) fn close_on(&mut self, io: &mut DynIo<'_>) {
         match &self.checkpoints.closing {
             // That file may have to be written once more.
             Some(Closing::Logs(_)) if self.checkpoints.replacing.contains_key(&LOG_STARTS) => {}

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_common::{Fx, Io};
+use tribunal_common::DynIo;
 use tribunal_contract::Disk;
 use tribunal_log::{CLEANER_CHECKPOINT, REPLICATION_CHECKPOINT, partition_folder};
 
@@ -54,7 +54,7 @@ impl Checkpoints {
 impl Replicas {
     /// Writes the checkpoints that name forgotten partitions. A file that is being replaced right now is written again
     /// after that. What is forgotten during a shutdown is left to the next start, which finds no folder for it.
-    pub(crate) fn write_forgotten<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
+    pub(crate) fn write_forgotten(&mut self, io: &mut DynIo<'_>) {
         if self.is_stopped() {
             return;
         }

@@ -6,7 +6,7 @@ mod creation;
 
 use std::collections::{BTreeMap, VecDeque};
 
-use tribunal_common::{Obs, lanes, timers};
+use tribunal_common::{DynFx, Obs, lanes, timers};
 use tribunal_contract::{ConnId, Disk, Effects, Event, Lane, Machine, NodeId, Span, Time, TimerId};
 use tribunal_protocol::messages::UnregisterBrokerRequest;
 use tribunal_protocol::messages::alter_partition_reassignments_request::{
@@ -331,7 +331,7 @@ impl AdminApp {
         self.commands.front().cloned()
     }
 
-    fn ask<F: Effects<Message, Obs>>(&mut self, fx: &mut F) {
+    fn ask(&mut self, fx: &mut DynFx<'_>) {
         let Some(conn) = self.conn else { return };
         if !self.awaiting
             && let Some((version, body)) = self.next_request()
@@ -414,7 +414,7 @@ impl AdminApp {
     }
 
     /// Switches to the next broker.
-    fn turn_on<F: Effects<Message, Obs>>(&mut self, fx: &mut F) {
+    fn turn_on(&mut self, fx: &mut DynFx<'_>) {
         self.doubt();
         if let Some(conn) = self.conn.take() {
             fx.close(conn);
@@ -438,6 +438,7 @@ impl Machine for AdminApp {
         _: &mut D,
         fx: &mut F,
     ) {
+        let fx = &mut fx.erased();
         match event {
             Event::Start => {
                 fx.connect(self.broker(), LANE);

@@ -1,7 +1,7 @@
 //! The consumer application.
 
-use tribunal_client::{ClientIo, Consumer, ConsumerConfig, SeekTo};
-use tribunal_common::{ClientObs, Fx, Obs, timers};
+use tribunal_client::{ClientIo, Consumer, ConsumerConfig, DynClientIo, SeekTo};
+use tribunal_common::{ClientObs, Obs, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_protocol::{Message, Str};
 
@@ -90,13 +90,13 @@ impl ConsumerApp {
         &self.consumer
     }
 
-    fn seek<F: Fx>(&mut self, to: SeekTo, io: &mut ClientIo<'_, F>) {
+    fn seek(&mut self, to: SeekTo, io: &mut DynClientIo<'_>) {
         for source in 0..self.consumer.assigned() {
             self.consumer.seek(source, to, io);
         }
     }
 
-    fn begin<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn begin(&mut self, io: &mut DynClientIo<'_>) {
         let partitions = std::mem::take(&mut self.config.partitions);
         self.consumer.assign(&partitions, io);
         self.config.partitions = partitions;
@@ -105,7 +105,7 @@ impl ConsumerApp {
         }
     }
 
-    fn poll<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn poll(&mut self, io: &mut DynClientIo<'_>) {
         for _ in 0..self.config.max_poll_records.max(1) {
             let Some(record) = self.consumer.poll(io) else { return };
             self.polled[record.source as usize] += 1;
@@ -131,6 +131,7 @@ impl Machine for ConsumerApp {
         _: &mut D,
         fx: &mut F,
     ) {
+        let fx = &mut fx.erased();
         let io = &mut ClientIo { now, fx };
         match self.consumer.handle(event, io) {
             Some(Event::Start) if self.config.start_after > Span::ZERO => {

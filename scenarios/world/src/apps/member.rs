@@ -1,8 +1,8 @@
 //! The application of a group's member: it polls, works on the records, and commits.
 
 use tribunal_client::group::{CommitId, GroupConfig, GroupConsumer, GroupEvent, GroupProtocol, TopicPartition};
-use tribunal_client::{ClientIo, TopicPattern};
-use tribunal_common::{ClientObs, Fx, Obs, TopicIdPartition, timers};
+use tribunal_client::{ClientIo, DynClientIo, TopicPattern};
+use tribunal_common::{ClientObs, Obs, TopicIdPartition, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_protocol::{Bytes, ErrorCode, Message, Str};
 
@@ -112,7 +112,7 @@ impl MemberApp {
         self.failed
     }
 
-    fn close<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn close(&mut self, io: &mut DynClientIo<'_>) {
         self.closing = true;
         if self.stage == Stage::Polling {
             self.member.close(io);
@@ -120,7 +120,7 @@ impl MemberApp {
     }
 
     /// Takes what has happened, and goes on as far as that allows.
-    fn go_on<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn go_on(&mut self, io: &mut DynClientIo<'_>) {
         loop {
             while let Some(event) = self.member.next_event() {
                 self.happened(event, io);
@@ -137,7 +137,7 @@ impl MemberApp {
         }
     }
 
-    fn happened<F: Fx>(&mut self, event: GroupEvent, io: &mut ClientIo<'_, F>) {
+    fn happened(&mut self, event: GroupEvent, io: &mut DynClientIo<'_>) {
         match event {
             // The processed records are committed, because only then does a poll return.
             GroupEvent::Revoked(_) => self.member.release(io),
@@ -162,7 +162,7 @@ impl MemberApp {
     }
 
     /// Takes the records of one poll; whether there were any.
-    fn take<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> bool {
+    fn take(&mut self, io: &mut DynClientIo<'_>) -> bool {
         if self.writer.as_ref().is_some_and(|writer| !writer.is_idle()) {
             return false;
         }
@@ -185,12 +185,12 @@ impl MemberApp {
         true
     }
 
-    fn commit<F: Fx>(&mut self, worked: bool, io: &mut ClientIo<'_, F>) {
+    fn commit(&mut self, worked: bool, io: &mut DynClientIo<'_>) {
         let commit = self.member.commit_polled(io);
         self.stage = Stage::Committing { commit, worked };
     }
 
-    fn work<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn work(&mut self, io: &mut DynClientIo<'_>) {
         let (min, max) = self.config.processing;
         self.stage = Stage::Working;
         if max == Span::ZERO {
@@ -200,7 +200,7 @@ impl MemberApp {
         io.fx.set_timer(WORKED, min.times(records), max.times(records));
     }
 
-    fn worked<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn worked(&mut self, io: &mut DynClientIo<'_>) {
         if let Some(writer) = &mut self.writer {
             let inputs: Vec<_> = self.batch.iter_mut().filter_map(|taken| taken.content.take()).collect();
             self.stage = Stage::Writing;
@@ -213,7 +213,7 @@ impl MemberApp {
         }
     }
 
-    fn processed<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn processed(&mut self, io: &mut DynClientIo<'_>) {
         for Taken { partition, offset, leader_epoch, .. } in std::mem::take(&mut self.batch) {
             let group = self.config.client.group.clone();
             io.fx.observe(Obs::Client(ClientObs::Processed { group, partition, offset, leader_epoch }));
@@ -221,7 +221,7 @@ impl MemberApp {
     }
 
     /// The transaction with the records at hand is over. If it is not committed, they are read again.
-    fn written<F: Fx>(&mut self, ended: Ended, io: &mut ClientIo<'_, F>) {
+    fn written(&mut self, ended: Ended, io: &mut DynClientIo<'_>) {
         match ended {
             Ended::Committed => self.processed(io),
             Ended::NotCommitted => {
@@ -232,7 +232,7 @@ impl MemberApp {
         self.poll_again(io);
     }
 
-    fn poll_again<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn poll_again(&mut self, io: &mut DynClientIo<'_>) {
         self.stage = Stage::Polling;
         self.member.begin_poll(io);
         if self.closing {
@@ -253,6 +253,7 @@ impl Machine for MemberApp {
         _: &mut D,
         fx: &mut F,
     ) {
+        let fx = &mut fx.erased();
         let io = &mut ClientIo { now, fx };
         let event = match &mut self.writer {
             Some(writer) => {

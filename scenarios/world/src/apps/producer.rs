@@ -1,7 +1,7 @@
 //! The producer application.
 
-use tribunal_client::{ClientIo, Producer, ProducerConfig, ProducerRecord};
-use tribunal_common::{Fx, Obs, timers};
+use tribunal_client::{ClientIo, DynClientIo, Producer, ProducerConfig, ProducerRecord};
+use tribunal_common::{DynFx, Obs, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_protocol::Message;
 
@@ -103,7 +103,7 @@ impl ProducerApp {
 
     /// Starts a process, and returns the time until its first record. After a crash, buffered records are lost, and those that were due
     /// meanwhile are never made.
-    fn begin<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Span {
+    fn begin(&mut self, io: &mut DynClientIo<'_>) -> Span {
         if self.origin.is_some() {
             self.producer = self.producer.succeed(io);
         }
@@ -115,13 +115,13 @@ impl ProducerApp {
         (origin + self.config.source.due(self.next)).since(io.now)
     }
 
-    fn set_timer<F: Fx>(&mut self, after: Span, fx: &mut F) {
+    fn set_timer(&mut self, after: Span, fx: &mut DynFx<'_>) {
         if !self.is_finished() {
             fx.set_timer(DUE, after, after);
         }
     }
 
-    fn send_due<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn send_due(&mut self, io: &mut DynClientIo<'_>) {
         if self.config.transactions.is_some() {
             return self.note_due(io.fx);
         }
@@ -139,7 +139,7 @@ impl ProducerApp {
     }
 
     /// Notes the records that are due. They are sent as transactions allow.
-    fn note_due<F: Fx>(&mut self, fx: &mut F) {
+    fn note_due(&mut self, fx: &mut DynFx<'_>) {
         let now = self.config.source.due(self.due);
         while self.due < self.config.source.count() && self.config.source.due(self.due) <= now {
             self.due += 1;
@@ -151,7 +151,7 @@ impl ProducerApp {
     }
 
     /// Begins, continues and ends transactions.
-    fn go_on<F: Fx>(&mut self, plan: TransactionPlan, io: &mut ClientIo<'_, F>) {
+    fn go_on(&mut self, plan: TransactionPlan, io: &mut DynClientIo<'_>) {
         transactions::follow(&mut self.producer, &mut self.stage, io);
         loop {
             let is_over = self.stopped || self.next >= self.config.source.count();
@@ -185,7 +185,7 @@ impl ProducerApp {
         }
     }
 
-    fn send_too<F: Fx>(&mut self, more: Vec<DueRecord>, fx: &mut F) {
+    fn send_too(&mut self, more: Vec<DueRecord>, fx: &mut DynFx<'_>) {
         let idle = self.is_finished();
         if let Source::Given(records) = &mut self.config.source {
             *records = records.iter().cloned().chain(more).collect();
@@ -195,7 +195,7 @@ impl ProducerApp {
         }
     }
 
-    fn record<F: Fx>(&self, n: u64, fx: &mut F) -> ProducerRecord {
+    fn record(&self, n: u64, fx: &mut DynFx<'_>) -> ProducerRecord {
         self.config.source.record(n, |below| fx.choose(below))
     }
 }
@@ -212,6 +212,7 @@ impl Machine for ProducerApp {
         _: &mut D,
         fx: &mut F,
     ) {
+        let fx = &mut fx.erased();
         self.handle(now, event, fx);
     }
 }
@@ -219,6 +220,7 @@ impl Machine for ProducerApp {
 impl ProducerApp {
     /// One step, for a world without a disk.
     pub fn handle<F: Effects<Message, Obs>>(&mut self, now: Time, event: Event<Message, ProducerInput>, fx: &mut F) {
+        let fx = &mut fx.erased();
         let io = &mut ClientIo { now, fx };
         let wait = if matches!(event, Event::Start) { self.begin(io) } else { Span::ZERO };
         match self.producer.handle(event, io) {

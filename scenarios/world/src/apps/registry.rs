@@ -8,7 +8,7 @@ mod post;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
-use tribunal_common::{Bugs, ClientObs, Fx, Obs, SchemaObs, timers};
+use tribunal_common::{Bugs, ClientObs, DynFx, Obs, SchemaObs, timers};
 use tribunal_contract::{ConnId, Disk, Effects, Event, Machine, NodeId, Span, Time, TimerId};
 use tribunal_protocol::{Message, Str};
 use tribunal_registry::{Answer, Request};
@@ -108,7 +108,7 @@ impl RegistryApp {
             && !self.registry().state().needs_repairs()
     }
 
-    fn ask<F: Effects<Message, Obs>>(&mut self, now: Time, fx: &mut F) {
+    fn ask(&mut self, now: Time, fx: &mut DynFx<'_>) {
         fx.set_timer(DUE, self.config.interval, self.config.interval);
         if self.asked.len() >= MAX_ASKED {
             return;
@@ -124,11 +124,11 @@ impl RegistryApp {
         }
     }
 
-    fn decide<F: Fx>(&mut self, now: Time, ticket: u64, request: Request, fx: &mut F) {
+    fn decide(&mut self, now: Time, ticket: u64, request: Request, fx: &mut DynFx<'_>) {
         self.peer.handle(now, Event::Input(Input { ticket, request }), fx);
     }
 
-    fn take_news<F: Fx>(&mut self, now: Time, news: News, fx: &mut F) {
+    fn take_news(&mut self, now: Time, news: News, fx: &mut DynFx<'_>) {
         match news {
             News::Arrived(conn, member, _) if member != *self.peer.member() => Post::reply(conn, None, fx),
             News::Arrived(conn, _, text) => {
@@ -145,7 +145,7 @@ impl RegistryApp {
         }
     }
 
-    fn question<F: Fx>(&self, fx: &mut F) -> Question {
+    fn question(&self, fx: &mut DynFx<'_>) -> Question {
         if !self.is_strict {
             return if fx.choose(2) == 0 { Question::SetLevel } else { Question::Read { id: self.last_id.max(1) } };
         }
@@ -157,7 +157,7 @@ impl RegistryApp {
         }
     }
 
-    fn registration<F: Fx>(&self, fx: &mut F) -> Question {
+    fn registration(&self, fx: &mut DynFx<'_>) -> Question {
         let (subject, family) = match fx.choose(8) {
             0 => (schemas::STRICT.into(), Family::Chain(fx.choose(3))),
             1 | 2 => (schemas::DRAFTS.into(), Family::Optional(fx.choose(8))),
@@ -173,7 +173,7 @@ impl RegistryApp {
     }
 
     /// Passes changes on, and takes the answers of the registry.
-    fn go_on<F: Fx>(&mut self, now: Time, fx: &mut F) {
+    fn go_on(&mut self, now: Time, fx: &mut DynFx<'_>) {
         while let Some(news) = self.post.go_on(self.peer.leader(), self.node, fx) {
             self.take_news(now, news, fx);
         }
@@ -257,6 +257,7 @@ impl Machine for RegistryApp {
         _: &mut D,
         fx: &mut F,
     ) {
+        let fx = &mut fx.erased();
         if Post::owns(&event) {
             if let Some(news) = self.post.handle(event, fx) {
                 self.take_news(now, news, fx);

@@ -1,9 +1,8 @@
 //! Transactions of applications: those of a producer, and those in which a member writes what it has read.
 
 use tribunal_client::{
-    ClientIo, GroupMetadata, Producer, ProducerConfig, ProducerRecord, TransactionError, TransactionEvent,
+    DynClientIo, GroupMetadata, Producer, ProducerConfig, ProducerRecord, TransactionError, TransactionEvent,
 };
-use tribunal_common::Fx;
 use tribunal_contract::Event;
 use tribunal_protocol::{Bytes, Message, Str};
 
@@ -50,7 +49,7 @@ pub(super) enum Ended {
 
 /// Takes the events of a transactional producer. An error makes the application abort, or begin anew with another producer,
 /// as Kafka asks for. Returns how a transaction ended, if one did.
-pub(super) fn follow<F: Fx>(producer: &mut Producer, stage: &mut Stage, io: &mut ClientIo<'_, F>) -> Option<Ended> {
+pub(super) fn follow(producer: &mut Producer, stage: &mut Stage, io: &mut DynClientIo<'_>) -> Option<Ended> {
     let mut ended = None;
     while let Some(event) = producer.next_transaction_event() {
         match event {
@@ -69,13 +68,13 @@ pub(super) fn follow<F: Fx>(producer: &mut Producer, stage: &mut Stage, io: &mut
 }
 
 /// Fences earlier producers with the same transactional id.
-pub(super) fn start<F: Fx>(producer: &mut Producer, stage: &mut Stage, io: &mut ClientIo<'_, F>) {
+pub(super) fn start(producer: &mut Producer, stage: &mut Stage, io: &mut DynClientIo<'_>) {
     *stage = Stage::Starting;
     // It fails only for a producer that was started before.
     let _ = producer.init_transactions(io);
 }
 
-pub(super) fn abort<F: Fx>(producer: &mut Producer, stage: &mut Stage, io: &mut ClientIo<'_, F>) {
+pub(super) fn abort(producer: &mut Producer, stage: &mut Stage, io: &mut DynClientIo<'_>) {
     *stage = Stage::Ending;
     // A producer that cannot continue reports that as an event.
     let _ = producer.abort_transaction(io);
@@ -94,15 +93,15 @@ impl Writer {
         Writer { producer: Producer::new(output.client.clone()), output, stage: Stage::Starting }
     }
 
-    pub(super) fn start<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(super) fn start(&mut self, io: &mut DynClientIo<'_>) {
         start(&mut self.producer, &mut self.stage, io);
     }
 
     /// Passes an event to the producer. Returns it if it does not concern the producer.
-    pub(super) fn handle<I, F: Fx>(
+    pub(super) fn handle<I>(
         &mut self,
         event: Event<Message, I>,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) -> Option<Event<Message, I>> {
         self.producer.handle(event, io)
     }
@@ -113,12 +112,12 @@ impl Writer {
     }
 
     /// Writes a record for each of `inputs`, and commits them with the offsets of the group, in one transaction.
-    pub(super) fn write<F: Fx>(
+    pub(super) fn write(
         &mut self,
         inputs: &[(Option<Bytes>, Option<Bytes>)],
         group: GroupMetadata,
         offsets: &[((Str, i32), i64, i32)],
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) {
         self.stage = Stage::Ending;
         let written = self.try_write(inputs, group, offsets, io);
@@ -128,12 +127,12 @@ impl Writer {
         }
     }
 
-    fn try_write<F: Fx>(
+    fn try_write(
         &mut self,
         inputs: &[(Option<Bytes>, Option<Bytes>)],
         group: GroupMetadata,
         offsets: &[((Str, i32), i64, i32)],
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) -> Result<(), TransactionError> {
         self.producer.begin_transaction(io)?;
         for (key, value) in inputs {
@@ -156,7 +155,7 @@ impl Writer {
     }
 
     /// How a transaction ended, if one did.
-    pub(super) fn follow<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) -> Option<Ended> {
+    pub(super) fn follow(&mut self, io: &mut DynClientIo<'_>) -> Option<Ended> {
         while self.producer.next_delivery().is_some() {}
         follow(&mut self.producer, &mut self.stage, io)
     }

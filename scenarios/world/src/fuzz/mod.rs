@@ -10,7 +10,7 @@ mod writes;
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{Obs, timers};
+use tribunal_common::{DynFx, Obs, timers};
 use tribunal_contract::{ConnId, Disk, Effects, Event, Lane, Machine, NodeId, Span, Time, TimerId};
 use tribunal_core::partition_of;
 use tribunal_language::plan::{Plan, Stream};
@@ -170,7 +170,7 @@ impl Fuzzer {
         }
     }
 
-    fn call(&mut self, lane: Lane, fx: &mut impl Effects<Message, Obs>) {
+    fn call(&mut self, lane: Lane, fx: &mut DynFx<'_>) {
         let (known, client) = (&mut self.known, &mut self.clients[usize::from(lane.0)]);
         if let Some((node, None)) = client.call {
             client.connections.remove(&node).flatten().into_iter().for_each(|conn| fx.close(conn));
@@ -193,7 +193,7 @@ impl Fuzzer {
         fx.set_timer(timer(lane), patience, patience);
     }
 
-    fn rest(&mut self, lane: Lane, fx: &mut impl Effects<Message, Obs>) {
+    fn rest(&mut self, lane: Lane, fx: &mut DynFx<'_>) {
         self.clients[usize::from(lane.0)].call = None;
         let longest = if lane.0 > 0 && self.known.percent(1) { 2_000 } else { self.known.pick(&[2, 20, 80]) };
         fx.set_timer(timer(lane), Span::from_micros(100), Span::from_millis(longest));
@@ -205,7 +205,7 @@ fn timer(lane: Lane) -> TimerId {
 }
 
 impl Client {
-    fn send(&mut self, conn: ConnId, fx: &mut impl Effects<Message, Obs>) {
+    fn send(&mut self, conn: ConnId, fx: &mut DynFx<'_>) {
         let message =
             self.call.as_mut().filter(|(node, _)| *node == conn.acceptor).and_then(|(_, message)| message.take());
         message.into_iter().for_each(|message| fx.send(conn, message));
@@ -218,6 +218,7 @@ impl Machine for Fuzzer {
     type Obs = Obs;
 
     fn step<D: Disk, F: Effects<Message, Obs>>(&mut self, now: Time, event: Event<Message, ()>, _: &mut D, fx: &mut F) {
+        let fx = &mut fx.erased();
         self.known.now_ms = now.as_millis();
         match event {
             Event::Start => (0..self.clients.len()).for_each(|lane| self.rest(Lane(lane as u8), fx)),

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::{ClientObs, Fx, Obs};
+use tribunal_common::{ClientObs, Obs};
+use tribunal_contract::Effects;
 use tribunal_protocol::Str;
 use tribunal_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
 };
 
-use crate::ClientIo;
+use crate::io::DynClientIo;
 use crate::producer::transaction::{TransactionError, Transactor};
 
 /// The member on whose behalf offsets are committed. A coordinator refuses the offsets of a member that is no longer in
@@ -69,7 +70,7 @@ impl Offsets {
     }
 
     /// Reports the offsets as committed.
-    pub(crate) fn observe<F: Fx>(self, io: &mut ClientIo<'_, F>) {
+    pub(crate) fn observe(self, io: &mut DynClientIo<'_>) {
         for ((topic, partition), (offset, _)) in self.next {
             io.fx.observe(Obs::Client(ClientObs::OffsetCommitted {
                 group: self.group.group.clone(),

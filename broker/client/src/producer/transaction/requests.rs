@@ -1,7 +1,7 @@
 //! The requests about a transaction: to its coordinator, and to that of a group.
 
-use tribunal_common::{Fx, timers};
-use tribunal_contract::{NodeId, TimerId};
+use tribunal_common::timers;
+use tribunal_contract::{Effects, NodeId, TimerId};
 use tribunal_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use tribunal_protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, ApiVersionsRequest, EndTxnRequest, FindCoordinatorRequest,
@@ -9,12 +9,13 @@ use tribunal_protocol::messages::{
 };
 use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody, Str};
 
+use crate::io::DynClientIo;
 use crate::links::Readiness;
 use crate::producer::identity::{ProducerId, reach_any};
 use crate::producer::transaction::verdict::{self, Verdict};
 use crate::producer::transaction::{Coordinator, Stage, Step};
 use crate::producer::{Call, Producer};
-use crate::{ClientIo, backoff, versions};
+use crate::{backoff, versions};
 
 /// The feature whose level decides how transactions work (KIP-890).
 const FEATURE: &str = "transaction.version";
@@ -67,7 +68,7 @@ impl Producer {
     }
 
     /// Sends the request about the transaction that is due.
-    pub(in crate::producer) fn pump_transaction<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    pub(in crate::producer) fn pump_transaction(&mut self, io: &mut DynClientIo<'_>) {
         let Some(transactor) = self.transactor.as_ref().filter(|one| !one.is_asking && !one.is_resting) else { return };
         let has_nothing_to_end = !transactor.started;
         let Some(due) = self.transaction_due() else { return };
@@ -199,11 +200,11 @@ impl Producer {
     }
 
     /// Handles the answer to a request about the transaction. Returns false if it is none.
-    pub(in crate::producer) fn transaction_answered<F: Fx>(
+    pub(in crate::producer) fn transaction_answered(
         &mut self,
         call: TransactionCall,
         body: &ResponseBody,
-        io: &mut ClientIo<'_, F>,
+        io: &mut DynClientIo<'_>,
     ) -> bool {
         let Some(transactor) = &mut self.transactor else { return false };
         transactor.is_asking = false;
@@ -287,7 +288,7 @@ impl Producer {
         }
     }
 
-    fn transaction_refused<F: Fx>(&mut self, call: TransactionCall, error: ErrorCode, io: &mut ClientIo<'_, F>) {
+    fn transaction_refused(&mut self, call: TransactionCall, error: ErrorCode, io: &mut DynClientIo<'_>) {
         let Some(transactor) = &mut self.transactor else { return };
         let (base, max) = (self.config.net.retry_backoff, self.config.net.retry_backoff_max);
         let has_waited_longest = backoff::bump(transactor.failures, base, max) == transactor.failures;
@@ -334,14 +335,14 @@ impl Producer {
     }
 
     /// Handles the loss of a request about the transaction.
-    pub(in crate::producer) fn transaction_lost<F: Fx>(&mut self, call: TransactionCall, io: &mut ClientIo<'_, F>) {
+    pub(in crate::producer) fn transaction_lost(&mut self, call: TransactionCall, io: &mut DynClientIo<'_>) {
         if let Some(transactor) = &mut self.transactor {
             transactor.is_asking = false;
         }
         self.transaction_refused(call, ErrorCode::NetworkException, io);
     }
 
-    fn rest_transaction<F: Fx>(&mut self, io: &mut ClientIo<'_, F>) {
+    fn rest_transaction(&mut self, io: &mut DynClientIo<'_>) {
         let Some(transactor) = &mut self.transactor else { return };
         let (base, max) = (self.config.net.retry_backoff, self.config.net.retry_backoff_max);
         transactor.is_resting = true;
@@ -359,7 +360,7 @@ impl Producer {
     }
 
     /// The producer has its id and epoch. All sequence numbers begin anew.
-    fn initialized<F: Fx>(&mut self, producer: ProducerId, io: &mut ClientIo<'_, F>) {
+    fn initialized(&mut self, producer: ProducerId, io: &mut DynClientIo<'_>) {
         self.begin_epoch(producer);
         let Some(transactor) = &mut self.transactor else { return };
         transactor.failures = 0;
@@ -372,7 +373,7 @@ impl Producer {
     }
 
     /// The coordinator has ended the transaction. Since `transaction.version` 2 it has also begun another epoch.
-    fn ended<F: Fx>(&mut self, commit: bool, next: ProducerId, io: &mut ClientIo<'_, F>) {
+    fn ended(&mut self, commit: bool, next: ProducerId, io: &mut DynClientIo<'_>) {
         if next.id >= 0 {
             self.begin_epoch(next);
         }

@@ -5,8 +5,8 @@
 
 use std::collections::VecDeque;
 
-use tribunal_common::{Fx, lanes, timers};
-use tribunal_contract::{ConnId, Event, Lane, NodeId, Span, TimerId};
+use tribunal_common::{DynFx, lanes, timers};
+use tribunal_contract::{ConnId, Effects, Event, Lane, NodeId, Span, TimerId};
 use tribunal_protocol::messages::sync_group_request::SyncGroupRequestAssignment;
 use tribunal_protocol::messages::{SyncGroupRequest, SyncGroupResponse};
 use tribunal_protocol::{Message, RequestBody, ResponseBody, Str};
@@ -44,7 +44,7 @@ impl Post {
     }
 
     /// Begins with the next change, or returns it if there is no leader.
-    pub(super) fn go_on<F: Fx>(&mut self, leader: Option<&Elected>, me: NodeId, fx: &mut F) -> Option<News> {
+    pub(super) fn go_on(&mut self, leader: Option<&Elected>, me: NodeId, fx: &mut DynFx<'_>) -> Option<News> {
         if self.current.is_some() || self.waiting.is_empty() {
             return None;
         }
@@ -64,7 +64,7 @@ impl Post {
         }
     }
 
-    pub(super) fn handle<I, F: Fx>(&mut self, event: Event<Message, I>, fx: &mut F) -> Option<News> {
+    pub(super) fn handle<I>(&mut self, event: Event<Message, I>, fx: &mut DynFx<'_>) -> Option<News> {
         match (event, &mut self.current) {
             (Event::Msg { conn, msg: Message::Request { body: RequestBody::SyncGroup(request), .. }, .. }, _) => {
                 let change = request.assignments.first()?;
@@ -95,13 +95,13 @@ impl Post {
     }
 
     /// Answers a change that has arrived. `None` refuses it.
-    pub(super) fn reply<F: Fx>(conn: ConnId, relayed: Option<Relayed>, fx: &mut F) {
+    pub(super) fn reply(conn: ConnId, relayed: Option<Relayed>, fx: &mut DynFx<'_>) {
         let assignment = relayed.map(|relayed| relayed.encode()).unwrap_or_default().into();
         fx.send(conn, Message::response(VERSION, SyncGroupResponse { assignment, ..Default::default() }));
     }
 
     /// Ends the way of the first change. Returns its ticket.
-    fn end<F: Fx>(&mut self, fx: &mut F) -> Option<u64> {
+    fn end(&mut self, fx: &mut DynFx<'_>) -> Option<u64> {
         if let Some((.., conn)) = self.current.take() {
             fx.cancel_timer(LATE);
             conn.into_iter().for_each(|conn| fx.close(conn));
