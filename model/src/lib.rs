@@ -46,7 +46,7 @@ mod violation;
 
 pub use check::{Check, Checks, End, Findings, Seen};
 pub use cycle::CycleStep;
-pub use excuses::{Excuse, Excused, Excuses};
+pub use excuses::{Excuse, Excused, Excuses, Gap};
 pub use groups::{Deliveries, FUZZED, GroupPromise, Groups};
 pub use history::{
     Account, Acknowledgements, Begin, History, Judgement, Op, OpKind, PartitionRef, Pipeline, Promises, ValueRef,

@@ -3,11 +3,13 @@
 mod late;
 mod losses;
 mod members;
+mod preconditions;
 mod rules;
 
 use tribunal_contract::{ConnId, NodeId, Time};
 use tribunal_protocol::Message;
 
+pub use self::preconditions::Gap;
 pub use self::rules::{Excuse, Excused};
 use crate::{Check, Findings, Seen, Subject, Truth, Violation};
 

@@ -218,6 +218,18 @@ impl Truth {
         self.get(partition).is_some_and(|p| p.committed.has_void() || p.awaits_unclean_leader)
     }
 
+    /// Whether the logs show this event.
+    pub fn shows(&self, gap: crate::Gap) -> bool {
+        match gap {
+            crate::Gap::LostRecords => self.has_lost_records() || self.partitions.iter().any(Partition::may_have_lost),
+            crate::Gap::FuzzedTopics => self
+                .ids
+                .iter()
+                .any(|(id, _)| self.names.of_topic(*id).is_some_and(|name| name.starts_with(crate::FUZZED))),
+            _ => false,
+        }
+    }
+
     /// Whether committed records of any partition were lost.
     pub fn has_lost_records(&self) -> bool {
         self.ids.iter().any(|(id, _)| self.is_rebased(*id))

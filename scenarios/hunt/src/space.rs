@@ -28,6 +28,7 @@ mod settings;
 mod shape;
 mod static_members;
 mod transactions;
+mod tuning;
 mod unrest;
 mod zombies;
 
@@ -102,6 +103,7 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     zombies::add(seed, &mut scenario);
     deletions::interrupt(seed, &mut scenario);
     incidents::add(seed, &mut scenario);
+    tuning::draw(seed, &mut scenario);
     keep_topics(&mut scenario);
     scenario
 }

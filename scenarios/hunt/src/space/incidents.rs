@@ -24,11 +24,13 @@ const OF_BROKERS: Choices = &[
     ("log.segment.delete.delay.ms", &["1", "500"]),
     ("offset.metadata.max.bytes", &["1024", "8192"]),
     ("offsets.commit.timeout.ms", &["300", "1500"]),
+    ("offsets.retention.check.interval.ms", &["200", "1000"]),
     ("producer.id.expiration.check.interval.ms", &["300", "2000"]),
     ("producer.id.expiration.ms", &["3600000"]),
     ("replica.fetch.backoff.ms", &["20", "300"]),
     ("replica.fetch.max.bytes", &["16384", "131072"]),
     ("replica.high.watermark.checkpoint.interval.ms", &["200", "20000"]),
+    ("replica.socket.timeout.ms", &["1500", "4000"]),
     ("transaction.abort.timed.out.transaction.cleanup.interval.ms", &["200", "2000"]),
     ("transaction.max.timeout.ms", &["60000"]),
     ("transaction.state.log.num.partitions", &["1", "4"]),
@@ -45,13 +47,21 @@ const OF_GROUPS: Choices = &[
     ("group.min.session.timeout.ms", &["700"]),
 ];
 
+const OF_INTERNAL_TOPICS: Choices = &[
+    ("offsets.topic.replication.factor", &["2", "3"]),
+    ("transaction.state.log.min.isr", &["1", "2"]),
+    ("transaction.state.log.replication.factor", &["2", "3"]),
+];
 const OF_CLIENTS: Choices = &[
     ("reconnect.backoff.max.ms", &["100", "500"]),
     ("reconnect.backoff.ms", &["10", "100"]),
     ("retry.backoff.max.ms", &["300"]),
 ];
 const OF_PRODUCERS: Choices = &[("buffer.memory", &["65536"]), ("max.block.ms", &["200", "2000"])];
-const OF_READERS: Choices = &[("fetch.max.bytes", &["8192", "65536"])];
+const OF_READERS: Choices = &[("fetch.max.bytes", &["8192", "65536"]), ("retry.backoff.ms", &["20", "200"])];
+const OF_MEMBERS: Choices = &[("fetch.min.bytes", &["500"]), ("max.partition.fetch.bytes", &["8192", "65536"])];
+const OF_PIPELINES: Choices =
+    &[("batch.size", &["1024"]), ("delivery.timeout.ms", &["10000"]), ("linger.ms", &["0", "20"])];
 
 /// Errors that a broker may send at any time, and after which a client tries again.
 const OF_LEADERS: &[ErrorCode] =
@@ -76,7 +86,8 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
         _ => false,
     });
     draw(&mut settings, OF_BROKERS, dice);
-    if dice.percent(FUZZED) {
+    let is_fuzzed = dice.percent(FUZZED);
+    if is_fuzzed {
         scenario.set_annexed("cluster", "fuzz_clients", Some(dice.pick(&[3, 4, 6]).to_string()));
         scenario.cluster.cleaner_backoff = scenario.cluster.cleaner_backoff.min(Span::from_millis(300));
         if !has_group {
@@ -91,17 +102,26 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
             settings.set("transaction.remove.expired.transaction.cleanup.interval.ms", 200);
         }
     }
+    let more = &mut Dice::new(seed, "replication of internal topics");
+    if scenario.cluster.first_brokers() >= 3 {
+        draw(&mut settings, OF_INTERNAL_TOPICS, more);
+    }
+    // Without verification a late write opens a transaction that nobody ends (KIP-890).
+    scenario.cluster.verify_transactions =
+        has_transactions && scenario.cluster.transaction_version == 0 || is_fuzzed || more.percent(85);
     scenario.set_annexed("cluster", "settings", settings.to_toml());
     for index in 0..scenario.workloads.len() {
         let (mut settings, own) = (
             Settings::default(),
             match &scenario.workloads[index] {
-                Workload::Producer(producer) if producer.outbox.is_none() => OF_PRODUCERS,
-                Workload::Consumer(_) | Workload::Group(_) => OF_READERS,
+                Workload::Producer(producer) if producer.outbox.is_none() => &[OF_PRODUCERS][..],
+                Workload::Consumer(_) => &[OF_READERS],
+                Workload::Group(group) if group.to.is_some() => &[OF_READERS, OF_MEMBERS, OF_PRODUCERS, OF_PIPELINES],
+                Workload::Group(_) => &[OF_READERS, OF_MEMBERS],
                 _ => continue,
             },
         );
-        [OF_CLIENTS, own].into_iter().for_each(|choices| draw(&mut settings, choices, dice));
+        [OF_CLIENTS].iter().chain(own).for_each(|choices| draw(&mut settings, choices, dice));
         scenario.set_annexed(&format!("workload[{index}]"), "settings", settings.to_toml());
     }
     let mut actions = Vec::new();

@@ -36,7 +36,17 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     topics.extend(next[..next.len() - 1].iter().cloned());
     let partitions = if listener.recovery().is_in_order() { main.partitions } else { 1 };
     let (replication, min_insync) = (main.replication, main.min_insync);
-    let next = next.into_iter().map(|name| Topic { name, partitions, replication, min_insync, ..Topic::default() });
+    // A failed record that does not fit is shortened.
+    let limit = Dice::new(seed, "size of dead letters").percent(25).then_some(super::SMALL_LIMIT);
+    let max_message_bytes = limit.filter(|_| listener.retry_topics.is_none());
+    let next = next.into_iter().map(|name| Topic {
+        name,
+        partitions,
+        replication,
+        min_insync,
+        max_message_bytes,
+        ..Topic::default()
+    });
     scenario.topics.extend(next.collect::<Vec<_>>());
     let millis = Span::from_millis;
     scenario.workloads.push(Workload::Group(Group {

@@ -113,6 +113,10 @@ impl Actor for Admin {
             8 | 9 => (To::Group(id), 5, ListGroupsRequest::default().into()),
             10 | 11 => (To::Transaction(id), 0, DescribeTransactionsRequest { transactional_ids: all }.into()),
             12 | 13 => (To::Transaction(id), 1, ListTransactionsRequest::default().into()),
+            14..26 => {
+                let (version, body) = super::configs::request(known);
+                (To::Any, version, body)
+            }
             _ => {
                 let api = known.pick(SAMPLED);
                 let version = known.pick(&Vec::from_iter(versions(api).iter()));

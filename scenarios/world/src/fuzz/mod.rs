@@ -4,6 +4,7 @@
 //! topics and groups of their own, so the workload's promises hold.
 
 mod admin;
+mod configs;
 mod groups;
 mod reads;
 mod writes;

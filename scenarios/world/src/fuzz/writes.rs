@@ -72,6 +72,15 @@ impl Writer {
             damaged[16 + known.below(records.len() - 16)] ^= 1;
             records = damaged.into();
         }
+        if known.errs() && known.percent(20) {
+            // A batch that is cut short, none, or two.
+            records = known.pick(&[
+                records.slice(..records.len() - 1),
+                records.slice(..20),
+                records.slice(..0),
+                records.repeat(2).into(),
+            ]);
+        }
         self.sent = Some((place.clone(), base_sequence + count));
         let topic_data = vec![TopicProduceData {
             name: place.0.clone(),
@@ -83,7 +92,7 @@ impl Writer {
             if self.is_old { 11 } else { 12 },
             ProduceRequest {
                 transactional_id: self.id.clone(),
-                acks: -1,
+                acks: if known.errs() && known.percent(10) { 2 } else { -1 },
                 timeout_ms: known.pick(&[50, 1_000]),
                 topic_data,
             }

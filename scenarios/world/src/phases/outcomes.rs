@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use tribunal_common::ObsKind;
 use tribunal_language::{Commit, Expect, From, Workload};
-use tribunal_model::{Check, Measured, Promises, Property, PropertyKind};
+use tribunal_model::{Check, Gap, Measured, Promises, Property, PropertyKind};
 use tribunal_reports::{Outcome, PropertyRecord, thousands};
 
 use super::Run;
@@ -22,6 +22,7 @@ impl Run<'_> {
         let (expect, court) = (&self.plan.expect, self.kernel.judge());
         let mut seen = court.warm_up.clone();
         seen.add(&court.reached);
+        let gaps = self.gaps();
         let record = |&property: &Property| {
             let (mut subject, mut cases) = property.cases(&seen);
             let by_cluster = self.real().and_then(|real| real.facts().borrow().checked.get(&property).copied());
@@ -46,7 +47,7 @@ impl Run<'_> {
             let cases = by_cluster.map_or(if self.applies(property, promises) { cases } else { 0 }, |(cases, _)| cases);
             let own = || found.iter().filter(|violation| violation.property == property);
             let failing = own().find(|violation| counts(expect, property, violation.topic.as_deref()));
-            let (outcome, detail) = match (failing, own().next(), self.why_off(property)) {
+            let (outcome, mut detail) = match (failing, own().next(), self.why_off(property)) {
                 (Some(violation), ..) => (Outcome::Violated, violation.detail.clone()),
                 (_, Some(violation), rule) => {
                     (Outcome::Excused, format!("{}: {}", rule.unwrap_or("in `allow_on`"), violation.detail))
@@ -67,16 +68,33 @@ impl Run<'_> {
                     (Outcome::NotExercised, "the run did not finish its final reads".to_owned())
                 }
                 _ if cases == 0 => (Outcome::NotExercised, String::new()),
+                _ if property == Property::ExactlyOnce && gaps.contains(&Gap::LostRecords) => {
+                    (Outcome::NotChecked, "committed records were lost".to_owned())
+                }
                 _ if matches!(property, Property::AtMost | Property::OwnProperty | Property::Panic) => {
                     (Outcome::Held, "throughout the run".to_owned())
                 }
                 _ => (Outcome::Held, format!("{} × {}", thousands(cases), subject.name())),
             };
+            for cases in gaps.iter().filter_map(|gap| gap.leaves_out(property)) {
+                if matches!(outcome, Outcome::Held | Outcome::Excused) {
+                    detail += &format!("; left out: {cases}");
+                }
+            }
             PropertyRecord { property: property.name().to_owned(), outcome, cases, detail }
         };
         let mut records: Vec<PropertyRecord> = Property::ALL.iter().map(record).collect();
         records.sort_by_key(|record| record.outcome);
         records
+    }
+
+    fn gaps(&self) -> Vec<Gap> {
+        let court = self.kernel.judge();
+        let mut gaps = vec![Gap::LostRecords, Gap::FuzzedTopics];
+        gaps.retain(|gap| court.checks.invariants.truth().shows(*gap));
+        gaps.extend(self.faults.brokers.iter().any(|node| self.kernel.is_harmed(*node)).then_some(Gap::HarmedDisk));
+        gaps.extend(court.skew.is_none().then_some(Gap::MovedClock));
+        gaps
     }
 
     fn why_off(&self, property: Property) -> Option<&'static str> {

@@ -1,0 +1,108 @@
+//! The settings that most scenarios leave at their defaults.
+
+use tribunal_contract::Span;
+use tribunal_language::{Acks, Cluster, Consumer, From, Group, Isolation, Producer, Scenario, Serializer, Workload};
+
+use super::dice::Dice;
+
+/// The percentage of scenarios in which each of them is drawn.
+const TUNED: u64 = 10;
+
+fn tune<T: Copy>(dice: &mut Dice, setting: &mut T, values: &[T]) {
+    if dice.percent(TUNED) {
+        *setting = dice.pick(values);
+    }
+}
+
+pub(super) fn draw(seed: u64, scenario: &mut Scenario) {
+    let dice = &mut Dice::new(seed, "tuning");
+    tune(dice, &mut scenario.topics[0].log_append_time, &[true]);
+    if scenario.cluster.flush == Cluster::default().flush {
+        tune(dice, &mut scenario.topics[0].flush, &[Some(tribunal_common::FlushPolicy::EveryWrite)]);
+    }
+    for index in 0..scenario.workloads.len() {
+        let table = format!("workload[{index}]");
+        let annexed = match &mut scenario.workloads[index] {
+            Workload::Producer(one) => {
+                producer(one, dice);
+                "metadata_max_age"
+            }
+            Workload::Consumer(one) => {
+                consumer(one, dice);
+                "metadata_max_age"
+            }
+            Workload::Group(one) => {
+                group(one, dice);
+                if one.to.is_none() {
+                    continue;
+                }
+                "transaction_timeout"
+            }
+            Workload::Registry(_) => continue,
+        };
+        scenario.set_annexed(&table, annexed, dice.percent(TUNED).then(|| format!("\"{}s\"", dice.pick(&[2, 6]))));
+    }
+    scenario.set_annexed("cluster", "machine_bandwidth", dice.percent(TUNED).then(|| "100000000".to_owned()));
+    let are_apart = !scenario.cluster.racks.is_empty() && dice.percent(TUNED);
+    scenario.set_annexed("cluster", "rack_latency", are_apart.then(|| "\"1ms..3ms\"".to_owned()));
+}
+
+fn producer(one: &mut Producer, dice: &mut Dice) {
+    tune(dice, &mut one.headers, &[1, 3]);
+    if one.outbox.is_some() {
+        return;
+    }
+    tune(dice, &mut one.serializer, &[Serializer::Integer, Serializer::Json, Serializer::String]);
+    tune(dice, &mut one.retry_backoff, &[10, 250].map(Span::from_millis));
+    tune(dice, &mut one.delivery_timeout, &[2_500, 6_000].map(Span::from_millis));
+    tune(dice, &mut one.max_request_size, &[4_096, 65_536]);
+    tune(dice, &mut one.retries, &[1, 5]);
+    if one.acks == Acks::Leader {
+        tune(dice, &mut one.acks, &[Acks::None]);
+    }
+}
+
+fn consumer(one: &mut Consumer, dice: &mut Dice) {
+    tune(dice, &mut one.fetch_min_bytes, &[500, 100_000]);
+    tune(dice, &mut one.max_partition_fetch_bytes, &[8_192, 65_536]);
+}
+
+fn group(one: &mut Group, dice: &mut Dice) {
+    tune(dice, &mut one.heartbeat_interval, &[100, 200].map(Span::from_millis));
+    tune(dice, &mut one.fetch_max_wait, &[50, 200].map(Span::from_millis));
+    tune(dice, &mut one.metadata_max_age, &[500, 2_000].map(Span::from_millis));
+    tune(dice, &mut one.request_timeout, &[1_000, 4_000].map(Span::from_millis));
+    if one.to.is_none() && one.listener.is_none() {
+        tune(dice, &mut one.from, &[From::Latest]);
+        tune(dice, &mut one.isolation, &[Some(Isolation::ReadCommitted)]);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use tribunal_language::settings::Scope;
+
+    #[test]
+    fn hunts_draw_the_settings_that_a_scenario_accepts() {
+        let files = Vec::from_iter((0..1_000).map(|seed| crate::space::draw(seed, "drawn").to_toml()));
+        let mut constant = Vec::new();
+        for (scope, mark) in [
+            (Scope::Broker, "[cluster]"),
+            (Scope::Topic, "[[topic]]"),
+            (Scope::Producer, "kind = \"producer"),
+            (Scope::Consumer, "kind = \"consumer"),
+            (Scope::Pipeline, "kind = \"group"),
+        ] {
+            let tables =
+                Vec::from_iter(files.iter().flat_map(|file| file.split("\n\n")).filter(|table| table.contains(mark)));
+            for (name, key) in scope.keys() {
+                let start = key.map_or(format!("\"{name}\" = "), |key| format!("\n{key} = "));
+                let values = tables.iter().map(|table| table.split_once(&start)?.1.split([',', '\n']).next());
+                constant.extend((BTreeSet::from_iter(values).len() < 2).then_some(name));
+            }
+        }
+        assert_eq!(constant, [""; 0]);
+    }
+}
