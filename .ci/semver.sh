@@ -19,7 +19,12 @@ semver() {
     local scratch crate status=0
     scratch=$(mktemp -d)
     git archive --prefix=release/ "$LATEST_RELEASE" | tar -x -C "$scratch"
-    api_of . "$scratch/new" && touch_sources "$scratch/release" && api_of "$scratch/release" "$scratch/old" || return 1
+    git ls-files -z | tar --null -c -T - | tar -x --one-top-level="$scratch/checkout"
+    # The release has `testing` as a module, so its crate is compared as one.
+    sed -i '/^#\[doc(inline)]$/d; s|^pub use tribunal_testing as testing;|#[path = "../../testing/src/lib.rs"] pub mod testing;|' \
+        "$scratch/checkout/scenarios/cli/src/lib.rs"
+    sed -i 's/^\[dependencies]$/&\ntribunal-app.workspace = true/' "$scratch/checkout/scenarios/cli/Cargo.toml"
+    api_of "$scratch/checkout" "$scratch/new" && touch_sources "$scratch/release" && api_of "$scratch/release" "$scratch/old" || return 1
     for crate in "${PUBLIC_CRATES[@]//-/_}"; do
         echo "$crate"
         # Additions pass and breaking changes fail, whatever the version numbers say.

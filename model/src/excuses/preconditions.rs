@@ -24,7 +24,7 @@ impl Gap {
                 "partitions that have lost committed records"
             }
 
-            (Gap::LostRecords, TransactionAtomicity | TransactionEpochs | TransactionMarkers) => {
+            (Gap::LostRecords, TransactionAtomicity | TransactionEpochs) => {
                 "coordinators' decisions after committed records were lost"
             }
             (

@@ -50,11 +50,18 @@ pub fn svg(panel: &Panel, scene: &Scene) -> Result<String, String> {
 ///
 /// # Errors
 /// If it cannot be drawn, which is a bug in this module.
+#[cfg(feature = "png")]
 pub fn png(panel: &Panel, scene: &Scene, path: &std::path::Path) -> Result<(), String> {
     fonts();
     let layout = Layout::of(panel, scene);
     let root = BitMapBackend::new(path, (WIDTH, layout.height as u32)).into_drawing_area();
     picture(&root, panel, scene, &layout).map_err(|error| error.to_string())
+}
+
+/// Fails: this build cannot write PNG files.
+#[cfg(not(feature = "png"))]
+pub fn png(_: &Panel, _: &Scene, _: &std::path::Path) -> Result<(), String> {
+    Err("this build has no PNG output; enable the feature `png` of tribunal-reports".to_owned())
 }
 
 fn fonts() {

@@ -43,7 +43,6 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | trials from a test, with applications and properties of the test | `testing.rs` |
 //! | arguments and their help | `commands/args.rs`, `commands/hunt_args.rs`, `commands/lookup_args.rs`, `commands/serve_args.rs` |
 //! | `tribunal explain` | `commands/explain` |
 //! | tests of README and the manual against the command line | `commands/guide.rs` |
@@ -65,7 +64,6 @@ mod pages {
 
 mod allocator;
 pub mod commands;
-pub mod testing;
 
 /// The id of this build, as `--version` prints it: `VERSION+COMMIT.DIGEST`.
 pub const BUILD: &str = env!("TRIBUNAL_BUILD");
@@ -80,4 +78,6 @@ pub use commands as cli;
 pub use tribunal_bench as bench;
 pub use tribunal_hunt::{self as hunt, shrink, sweep};
 pub use tribunal_language::{self as language, files};
+#[doc(inline)]
+pub use tribunal_testing as testing;
 pub use tribunal_world::{self as world, apps, run};

@@ -1,0 +1,5 @@
+//! Tests of the retry patterns.
+
+mod headers;
+mod listener;
+mod world;

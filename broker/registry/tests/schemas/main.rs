@@ -1,0 +1,5 @@
+//! Tests of the schema registry.
+
+mod hostile;
+mod races;
+mod registry;

@@ -1,0 +1,5 @@
+//! Tests of the transaction coordinator.
+
+mod common;
+mod machine;
+mod transactions;

@@ -1,0 +1,4 @@
+//! Tests of the model checker.
+
+mod configurations;
+mod kip320;

@@ -1,0 +1,6 @@
+//! Tests of run folders, reports and exports.
+
+mod edn;
+mod folder;
+mod hunt;
+mod report;

@@ -1,0 +1,8 @@
+//! Tests of the kernel.
+
+mod common;
+mod determinism;
+mod disk;
+mod network;
+mod process;
+mod survival;

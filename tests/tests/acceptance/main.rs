@@ -1,0 +1,11 @@
+//! Acceptance tests. They share one executable, because each links the whole simulator.
+
+mod async_application;
+mod catalog;
+mod determinism;
+mod flush;
+mod map;
+mod own_application;
+mod registry;
+mod round_trip;
+mod serializers;
