@@ -29,8 +29,10 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use tribunal_common::Bug;
+use tribunal_contract::Span;
 use tribunal_language::plan::{Found, Plan};
 use tribunal_language::{Source, Workload};
+use tribunal_model::PropertyKind;
 use tribunal_reports::hunt::ShrinkRecord;
 use tribunal_sim::stable_hash;
 use tribunal_world::run::{EndsAt, How, RunError, Signature, Trial, Violation, World, judge, run_caught};
@@ -48,6 +50,8 @@ const MOST_EVENTS_ONCE_SMALL: u64 = 3_000_000;
 /// The additional cost of recording a run, as a multiple of the run.
 const RECORDING: u64 = 4;
 
+/// How much later than the best plan a candidate may break an invariant.
+const PATIENCE: Span = Span::from_secs(1);
 /// The number of seeds of an attempt to remove much: at first, and when the plan is not small after that.
 const SEEDS: [u64; 2] = [6, 24];
 /// A plan with more faults than this is not small.
@@ -90,22 +94,29 @@ pub struct Shrunk {
 pub fn shrink(plan: &Plan, bugs: &[Bug], max_runs: u64, world: &dyn World) -> Result<Option<Shrunk>, RunError> {
     let started = Instant::now();
     let (Some(violation), _) = explained(plan, bugs, EndsAt::First, world)? else { return Ok(None) };
-    let mut search = Search {
+    let begin = |is_strict| Search {
         world,
         bugs,
+        is_strict,
         signature: violation.signature.clone(),
         whole: plan,
         seeds: SEEDS[0],
         is_steady: false,
         best: Plan { found: None, ..plan.clone() },
-        violation,
+        violation: violation.clone(),
         runs: 1,
         events: 0,
         most_events: MOST_EVENTS,
         refused: BTreeSet::new(),
         max_runs,
     };
+    let mut search = begin(bugs.is_empty() || world.is_real());
     if world.is_real() { real::all(&mut search) } else { passes::all(&mut search) }?;
+    if !search.is_strict && !holds(&search.best, world)? {
+        search = begin(true);
+        passes::all(&mut search)?;
+    }
+    search.explain()?;
     let Search { mut best, violation, runs, .. } = search;
     // The faults refer to the lines of the plan now, not to those of the scenario.
     for fault in &mut best.faults {
@@ -120,10 +131,18 @@ pub fn shrink(plan: &Plan, bugs: &[Bug], max_runs: u64, world: &dyn World) -> Re
     Ok(Some(Shrunk { plan: best, violation, before, after, runs, wall: started.elapsed() }))
 }
 
+/// Whether a plan holds without planted bugs.
+fn holds(plan: &Plan, world: &dyn World) -> Result<bool, RunError> {
+    Ok(judge(&plan.expect, run_caught(world, plan, &How::default())?.violations)[0].is_empty())
+}
+
 /// A search for a smaller plan.
 struct Search<'s> {
     world: &'s dyn World,
     bugs: &'s [Bug],
+    /// Whether each failing candidate is explained, and run without the planted bugs. A planted bug is nearly always the cause,
+    /// so the first search checks only its result.
+    is_strict: bool,
     signature: Signature,
     /// The original plan.
     whole: &'s Plan,
@@ -216,16 +235,38 @@ impl Search<'_> {
     fn fails(&mut self, plan: &Plan) -> Result<Option<Violation>, RunError> {
         // The causal chain is found out only for candidates that break the same property, because most do not and it
         // needs a recorded run.
-        let how = How { bugs: self.bugs, ends_at: self.ends_at(), ..How::default() };
+        let how = How { bugs: self.bugs, ends_at: self.ends_at(), until: self.horizon(plan), ..How::default() };
         let trial = self.run(plan, &how)?;
         let [violations, ..] = judge(&plan.expect, trial.violations);
-        let breaks = violations.iter().any(|violation| violation.property == self.signature.property);
-        if !breaks || !self.holds_without_bugs(plan)? {
+        // What the end of a shortened run shows, the whole run may not.
+        let is_early = |at: i64| how.until.is_none_or(|until| at < until.0 as i64);
+        let broken = violations.into_iter().find(|one| one.property == self.signature.property && is_early(one.at));
+        if !self.is_strict || broken.is_none() {
+            return Ok(broken);
+        }
+        if !self.holds_without_bugs(plan)? {
             return Ok(None);
         }
         self.events += RECORDING * trial.events;
         let (violation, _) = explained(plan, self.bugs, self.ends_at(), self.world)?;
         Ok(violation.filter(|violation| self.is_same(violation)))
+    }
+
+    /// When to give up on a candidate. An invariant that breaks is seen at once, so recovery and the final reads add little.
+    fn horizon(&self, plan: &Plan) -> Option<Span> {
+        let is_prompt = self.signature.property.kind() == PropertyKind::Invariant && !self.world.is_real();
+        is_prompt.then(|| plan.duration.max(Span(self.violation.at.max(0) as u64)) + PATIENCE)
+    }
+
+    /// Gives the best plan's violation its event and its causal chain.
+    fn explain(&mut self) -> Result<(), RunError> {
+        if !self.is_strict
+            && self.violation.chain.is_empty()
+            && let (Some(violation), _) = explained(&self.best, self.bugs, self.ends_at(), self.world)?
+        {
+            self.violation = violation;
+        }
+        Ok(())
     }
 
     /// Runs the best plan up to its failure, to find out when things happened.

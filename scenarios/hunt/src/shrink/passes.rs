@@ -108,6 +108,7 @@ const MARGIN: Span = Span::from_millis(50);
 
 /// Shortens the run to the time of its failure.
 fn end(search: &mut Search<'_>) -> Result<(), RunError> {
+    search.explain()?;
     let whole = search.best.duration;
     let seen = Span::from_millis((search.violation.at.max(0) as u64).div_ceil(1_000_000)) + MARGIN;
     let shorter = if search.violation.event.is_some() { vec![seen] } else { Vec::new() };
