@@ -11,11 +11,11 @@ tools() {
     rustc --version
 }
 
-# Nothing here is built again after a change, so a crate is one unit without lines of source, which saves two fifths of the compiler's work.
+# Nothing here is built again after a change, so the compiler keeps no state for that.
 # INCREMENTAL=true uses the builds that a contributor's checkout has.
 build_once() {
     [[ ${INCREMENTAL:-false} == true ]] ||
-        export CARGO_PROFILE_DEV_INCREMENTAL=false CARGO_PROFILE_DEV_CODEGEN_UNITS=1 CARGO_PROFILE_DEV_DEBUG=false
+        export CARGO_PROFILE_DEV_INCREMENTAL=false
 }
 
 # Fetches clients and Apache Kafka, Chromium and a Python environment. It waits for the network while the compiler works.

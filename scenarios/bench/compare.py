@@ -1,0 +1,144 @@
+#!/usr/bin/env python3
+"""Measures the CPU time of builds, tests, runs and shrinking at HEAD, as ratios to an earlier commit.
+
+Both commits run the earlier one's scenarios and plans. It takes over an hour on two cores, and about 20 GB.
+"""
+
+import argparse
+import json
+import os
+import re
+import shutil
+import statistics
+import subprocess
+import sys
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+ROUNDS = 3
+VIOLATED = 100
+QUIET = ["--no-report", "--message-format", "json"]
+# With an example among its targets, Cargo picks the features of `cargo test`, and so reuses that build.
+DEBUG_BUILD = ["cargo", "build", "--workspace", "--locked", "--bin", "tribunal", "--example", "speed"]
+
+
+def timed(folder: Path, *command: str | Path, codes: tuple[int, ...] = (0,)) -> tuple[float, str]:
+    """The CPU seconds of a command with its children, and its output."""
+    env = {name: value for name, value in os.environ.items() if not name.startswith(("CARGO_PROFILE", "CARGO_TARGET_DIR"))}
+    log = folder.with_suffix(".log")
+    with log.open("w") as output:
+        child = subprocess.Popen(command, cwd=folder, env=env, stdout=output, stderr=subprocess.STDOUT)
+        _, status, usage = os.wait4(child.pid, 0)
+    if (code := os.waitstatus_to_exitcode(status)) not in codes:
+        sys.exit(f"error: {' '.join(map(str, command[:6]))} exited with {code}; see {log}, then continue with --resume")
+    return usage.ru_utime + usage.ru_stime, log.read_text()
+
+
+@dataclass
+class Side:
+    """A checkout of one commit."""
+
+    folder: Path
+
+    @property
+    def binary(self) -> Path:
+        return self.folder / "target/release/tribunal"
+
+    def kept(self, name: str, measure: Callable[[], float]) -> float:
+        """A figure that --resume does not measure again."""
+        file = self.folder.with_suffix(f".{name}")
+        if not file.exists():
+            file.write_text(f"{measure():.1f}")
+        print(f"{self.folder.name}: {name}: {file.read_text()} s", file=sys.stderr, flush=True)
+        return float(file.read_text())
+
+    def cold(self, profile: str, *command: str) -> float:
+        shutil.rmtree(self.folder / "target" / profile, ignore_errors=True)
+        return timed(self.folder, *command)[0]
+
+    def edit(self) -> float:
+        timed(self.folder, *DEBUG_BUILD)
+        file = self.folder / "broker/replica/src/isr.rs"
+        text = file.read_text()
+        edited = re.sub(r"fn maybe_expand\b[^{]*\{", r"\g<0> std::hint::black_box(1);", text)
+        if edited == text:
+            sys.exit(f"error: {file} has no maybe_expand; name another function in {__file__}")
+        file.write_text(edited)
+        try:
+            run = ["target/debug/tribunal", "run", "leader-crash-keeps-acknowledged-records", "--seed", "0"]
+            return timed(self.folder, *DEBUG_BUILD)[0] + timed(self.folder, *run)[0]
+        finally:
+            file.write_text(text)
+
+    def builds(self, commit: str) -> dict[str, float]:
+        if not self.folder.exists():
+            subprocess.run(["git", "clone", "--quiet", "--no-checkout", ROOT, self.folder], check=True)
+            timed(self.folder, "git", "checkout", commit)
+        timed(self.folder, "cargo", "fetch", "--locked")
+        test = ["cargo", "test", "--workspace", "--locked"]
+        figures = {
+            "cold release build": self.kept("release", lambda: self.cold("release", "cargo", "build", "--release", "--locked")),
+            "cold test command": self.kept("test-build", lambda: self.cold("debug", *test, "--no-run"))
+            + self.kept("test-run", lambda: timed(self.folder, *test, "--no-fail-fast")[0]),
+            "edit, debug build and run": self.kept("edit", self.edit),
+        }
+        shutil.rmtree(self.folder / "target/debug", ignore_errors=True)
+        return figures
+
+
+def show(name: str, before: float, after: float) -> None:
+    print(f"| {name} | {before:.1f} | {after:.1f} | {after / before:.2f} |", flush=True)
+
+
+def compare_runs(old: Side, builds: dict[str, Path]) -> None:
+    catalog = sorted(old.folder.glob("scenarios/catalog/*.toml"))
+    for name, files, seeds in [("standard scenario", [old.folder / "scenarios/bench/standard.toml"], 50), ("catalog", catalog, 3)]:
+        times: dict[Path, list[float]] = {}
+        for binary in [old.binary, *builds.values()] * ROUNDS:
+            # A few seeds may miss what a scenario must sometimes reach.
+            seconds, output = timed(old.folder, binary, "run", *files, "--seeds", f"0..{seeds}", "-j", "1", "--no-fail-fast", *QUIET,
+                                    codes=(0, VIOLATED))
+            if output.count('"type":"run"') != seeds * len(files):
+                sys.exit(f"error: {binary} did not make every run of the {name}")
+            times.setdefault(binary, []).append(seconds)
+        for build, binary in builds.items():
+            show(f"{name}, {build}", statistics.median(times[old.binary]), statistics.median(times[binary]))
+
+
+def compare_shrinking(old: Side, new: Side, every: int) -> None:
+    known = re.findall(r'\[(\S+)]="(\S+) (\S+)"', (old.folder / ".ci/bugs.sh").read_text())[::every]
+    pairs = []
+    for bug, seeds, scenario in known:
+        _, output = timed(old.folder, old.binary, "run", scenario, "--bug", bug, "--seeds", seeds, "-j", "1", *QUIET, codes=(VIOLATED,))
+        found = json.loads(next(line for line in output.splitlines() if '"verdict":"violated"' in line))
+        plan = shutil.copy(old.folder / found["folder"] / "plan.toml", old.folder.with_name(f"{bug}.toml"))
+        if '"verdict":"violated"' not in timed(old.folder, new.binary, "run", plan, "--bug", bug, *QUIET, codes=(0, VIOLATED))[1]:
+            print(f"{bug}: left out, because its plan holds at HEAD", file=sys.stderr)
+            continue
+        pairs.append([timed(old.folder, side.binary, "shrink", plan, "--bug", bug, codes=(0, VIOLATED))[0] for side in (old, new)])
+    show(f"shrinking {len(pairs)} findings", sum(pair[0] for pair in pairs), sum(pair[1] for pair in pairs))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("folder", type=Path, help="a new folder outside the checkout, for two clones and their builds")
+    parser.add_argument("--base", default="846490e0", help="the earlier commit (default: %(default)s)")
+    parser.add_argument("--packaged", type=Path, help="also measure this result of packaging/optimise.sh")
+    parser.add_argument("--every", type=int, default=1, choices=range(1, 11), metavar="N", help="shrink only every Nth planted bug")
+    parser.add_argument("--resume", action="store_true", help="keep the builds that an interrupted run has measured")
+    args = parser.parse_args()
+    if args.folder.exists() and not args.resume:
+        parser.error(f"{args.folder} exists; name a new folder, or give --resume")
+    old, new = Side(args.folder.resolve() / "base"), Side(args.folder.resolve() / "head")
+    before, after = old.builds(args.base), new.builds("HEAD")
+    print(f"| CPU seconds | {args.base} | HEAD | Ratio |\n|---|---|---|---|")
+    for name, seconds in before.items():
+        show(name, seconds, after[name])
+    compare_runs(old, {"release build": new.binary} | ({"packaged build": args.packaged.resolve()} if args.packaged else {}))
+    compare_shrinking(old, new, args.every)
+
+
+if __name__ == "__main__":
+    main()
