@@ -3,12 +3,12 @@
 mod attempts;
 mod letters;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_protocol::Str;
+use tribunal_protocol::{ErrorCode, Str};
 
 use self::attempts::Attempts;
 use self::letters::Content;
@@ -40,6 +40,10 @@ pub struct Listeners {
     assignments: u64,
     contents: BTreeMap<Place, Content>,
     attempts: Attempts,
+    /// The values that members have sent and that have no outcome yet.
+    sent: BTreeMap<(NodeId, u64), Bytes>,
+    /// The values that a broker has refused for their size.
+    oversized: BTreeSet<Bytes>,
 }
 
 type Place = (TopicIdPartition, i64);
@@ -75,6 +79,15 @@ impl Listeners {
                     content.headers.clone_from(headers);
                 }
             }
+            ClientObs::Send { id, value: Some(value), .. } if self.assigned.contains_key(&node) => {
+                _ = self.sent.insert((node, *id), value.clone())
+            }
+            ClientObs::Acknowledged { id, .. } => _ = self.sent.remove(&(node, *id)),
+            ClientObs::Failed { id, error, .. } => {
+                let is_oversized =
+                    matches!(ErrorCode::from_code(*error), ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge);
+                self.oversized.extend(self.sent.remove(&(node, *id)).filter(|_| is_oversized));
+            }
             ClientObs::PartitionsAssigned { .. } => {
                 self.assignments += 1;
                 self.assigned.insert(node, self.assignments);
@@ -99,7 +112,15 @@ impl Listeners {
         let mut violations = Vec::new();
         for promise in &self.promises {
             let steps = self.steps.get(&promise.group).map_or(&[][..], Vec::as_slice);
-            violations.extend(steps.iter().find_map(|step| self.damaged(&promise.group, step, names)));
+            let (shortened, damaged): (Vec<_>, Vec<_>) = steps
+                .iter()
+                .filter_map(|step| self.damaged(&promise.group, step, names))
+                .partition(|one| !one.subjects.is_empty());
+            let shortened = shortened.into_iter().reduce(|mut all, one| {
+                all.subjects.extend(one.subjects);
+                all
+            });
+            violations.extend(damaged.into_iter().next().or(shortened));
             violations.extend(self.attempts.finish(promise, names));
             if promise.in_order {
                 violations.extend(self.overtaken(&promise.group, steps, names));
@@ -108,19 +129,24 @@ impl Listeners {
         violations
     }
 
-    /// The violation of a record that is not the same in its next topic.
+    /// The violation of a record that is not the same in its next topic. It has a subject only if a size limit explains that.
     fn damaged(&self, group: &Str, step: &Step, names: &Names) -> Option<Violation> {
         let to = step.to?;
         let (before, after) = (self.contents.get(&step.from)?, self.contents.get(&to)?);
         let (partition, offset) = step.from;
-        let what = before.damage_in(after, (names.of_topic(partition)?, partition.partition, offset))?;
+        let place = (names.of_topic(partition)?, partition.partition, offset);
+        let what = before.damage_in(after, place)?;
+        let is_shortened = before.value.as_ref().is_some_and(|value| self.oversized.contains(value))
+            && before.is_shortened_to(after, place);
+        let what = if is_shortened { "lost its value to max.message.bytes" } else { &what };
         let (from_name, to_name) = (names.of_partition(step.from.0), names.of_partition(to.0));
         let detail = format!(
             "{group}: the record at offset {} of {from_name} has {what} at offset {} of {to_name}, where it was \
              written after it had failed",
             step.from.1, to.1
         );
-        Some(violation(Property::DeadLetterIntact, step, detail))
+        let subjects = Vec::from_iter(is_shortened.then(|| crate::Subject::read_by(group, partition, offset)));
+        Some(Violation { subjects, ..violation(Property::DeadLetterIntact, step, detail) })
     }
 
     /// The violation of a record that was processed after an earlier one with its key had become a dead letter.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tribunal_common::DynIo;
-use tribunal_contract::{Disk, Effects, Span, TimerId};
+use tribunal_contract::{Effects, Span, TimerId};
 
 use crate::tenant::Tenant;
 

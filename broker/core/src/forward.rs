@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use tribunal_common::{Answer, BrokerConfig, DynIo};
 use tribunal_common::{lanes, timers};
-use tribunal_contract::{ConnId, Disk, Effects, NodeId, TimerId};
+use tribunal_contract::{ConnId, Effects, NodeId, TimerId};
 use tribunal_controller::not_controller;
 use tribunal_protocol::messages::DescribeQuorumResponse;
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use tribunal_common::{Answer, DynIo};
-use tribunal_contract::{ConnId, Disk};
+use tribunal_contract::ConnId;
 use tribunal_protocol::messages::{
     AllocateProducerIdsRequest, AllocateProducerIdsResponse, InitProducerIdRequest, InitProducerIdResponse,
 };

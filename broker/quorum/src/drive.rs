@@ -1,7 +1,7 @@
 //! The requests to peers. This module alone decides them, from the current state.
 
 use tribunal_common::{DynIo, lanes, timers};
-use tribunal_contract::{Disk, Effects, Lane, NodeId, TimerId};
+use tribunal_contract::{Effects, Lane, NodeId, TimerId};
 use tribunal_protocol::RequestBody;
 use tribunal_protocol::messages::{
     BeginQuorumEpochRequest, EndQuorumEpochRequest, FetchRequest, FetchSnapshotRequest, VoteRequest,

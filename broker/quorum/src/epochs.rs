@@ -1,7 +1,7 @@
 //! BeginQuorumEpoch and EndQuorumEpoch: a leader announces its epoch, and ends it.
 
 use tribunal_common::{Answer, DynIo, lanes};
-use tribunal_contract::{ConnId, Disk, Effects, NodeId, Span};
+use tribunal_contract::{ConnId, Effects, NodeId, Span};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::{
     BeginQuorumEpochRequest, BeginQuorumEpochResponse, EndQuorumEpochRequest, EndQuorumEpochResponse,

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use tribunal_common::{DynIo, guard, lanes};
-use tribunal_contract::{Disk, NodeId};
+use tribunal_contract::NodeId;
 use tribunal_log::LogError;
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::FetchResponse;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use tribunal_common::{BatchMark, DynIo, METADATA_LOG, Obs, syncs};
-use tribunal_contract::{Disk, DiskError, DynDisk, Effects, SyncOp};
+use tribunal_contract::{DiskError, DynDisk, Effects, SyncOp};
 use tribunal_log::{Checkpoints, Log, LogConfig, LogError};
 use tribunal_protocol::Str;
 use tribunal_records::{BatchHeader, validate};

@@ -1,7 +1,7 @@
 //! The state of one quorum member, and read access to it.
 
 use tribunal_common::{Answer, BrokerConfig, DynIo, Obs, QuorumRole};
-use tribunal_contract::{ConnId, Disk, Effects, NodeId};
+use tribunal_contract::{ConnId, Effects, NodeId};
 use tribunal_protocol::ResponseBody;
 
 use crate::Election;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use tribunal_common::{Answer, Bugs, DynIo, guard, lanes, timers};
-use tribunal_contract::{ConnId, Disk, Effects, Lane, NodeId, Span, TimerId};
+use tribunal_contract::{ConnId, Effects, Lane, NodeId, Span, TimerId};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::fetch_response::{self, PartitionData};
 use tribunal_protocol::messages::{FetchRequest, FetchResponse};

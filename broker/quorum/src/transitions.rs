@@ -1,7 +1,7 @@
 //! Changes of role. The permitted transitions are those of Kafka's `QuorumState`.
 
 use tribunal_common::{DynIo, timers};
-use tribunal_contract::{Disk, Effects, Span, TimerId};
+use tribunal_contract::{Effects, Span, TimerId};
 use tribunal_protocol::ErrorCode;
 
 use crate::leading::Leading;

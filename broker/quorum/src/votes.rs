@@ -1,7 +1,7 @@
 //! Vote: requesting votes and granting them (KIP-595, KIP-996).
 
 use tribunal_common::{Answer, DynIo, guard, lanes, planted};
-use tribunal_contract::{ConnId, Disk, NodeId};
+use tribunal_contract::{ConnId, NodeId};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::{VoteRequest, VoteResponse};
 

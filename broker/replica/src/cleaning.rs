@@ -5,7 +5,7 @@
 //! largest dirty share, as Kafka's `LogCleanerManager`.
 
 use tribunal_common::{DynIo, Obs, planted, timers};
-use tribunal_contract::{Disk, Effects, Span, TimerId};
+use tribunal_contract::{Effects, Span, TimerId};
 use tribunal_log::{CleanBy, Cleaned, LogError};
 
 use crate::partition::{Partition, Phase, Role};

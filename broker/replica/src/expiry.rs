@@ -4,7 +4,7 @@
 //! a retry across the search is appended twice. So a short retention interval must not shorten the other one.
 
 use tribunal_common::{DynIo, timers};
-use tribunal_contract::{Disk, Effects, Span, TimerId};
+use tribunal_contract::{Effects, Span, TimerId};
 
 use crate::replicas::Replicas;
 

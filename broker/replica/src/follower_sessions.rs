@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{Answer, DynIo, TopicIdPartition};
-use tribunal_contract::{ConnId, Disk, Effects};
+use tribunal_contract::{ConnId, Effects};
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
 use tribunal_protocol::{ErrorCode, ResponseBody};

@@ -1,7 +1,7 @@
 //! The leader's knowledge of its followers, and the high watermark that results from it.
 
 use tribunal_common::{Bugs, DynIo, Obs, guard, planted};
-use tribunal_contract::{Disk, Effects};
+use tribunal_contract::Effects;
 
 use crate::partition::{Partition, Role};
 

@@ -5,7 +5,7 @@
 //! once. Nobody waits for an offset that retention has raised, so a timer writes it, as Kafka writes all of them.
 
 use tribunal_common::{DynIo, Obs, TopicIdPartition, timers};
-use tribunal_contract::{Disk, Effects, TimerId};
+use tribunal_contract::{Effects, TimerId};
 use tribunal_log::{EpochEntry, LOG_START_CHECKPOINT, Log, LogError, OffsetCheckpoint};
 
 use crate::checkpoints::LOG_STARTS;

@@ -2,7 +2,7 @@
 //! its wait.
 
 use tribunal_common::{Bugs, DynIo, lanes, planted, rare, timers};
-use tribunal_contract::{ConnId, Disk, Effects, Span, TimerId};
+use tribunal_contract::{ConnId, Effects, Span, TimerId};
 use tribunal_protocol::ResponseBody;
 use tribunal_protocol::messages::fetch_request::FetchRequest;
 use tribunal_protocol::messages::fetch_response::FetchResponse;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tribunal_common::{CleanupPolicy, DynIo, FlushPolicy, TopicIdPartition};
-use tribunal_contract::{ConnId, Disk};
+use tribunal_contract::ConnId;
 use tribunal_log::Log;
 use tribunal_protocol::Str;
 use tribunal_records::Compression;

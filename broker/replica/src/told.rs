@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{BrokerConfig, DynIo, TopicIdPartition, TruncationMode, lanes};
-use tribunal_contract::{Disk, NodeId};
+use tribunal_contract::NodeId;
 use tribunal_protocol::RequestBody;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 

@@ -68,6 +68,7 @@ fn has_cause(view: &View<'_>, exchange: &Exchange, id: TopicIdPartition, error: 
     // The leader passes on what the transaction coordinator says, or that it cannot be reached.
     let is_verified = produce.is_some_and(|request| request.transactional_id.is_some());
     match error {
+        E::UnknownTopicOrPartition if is_verified => true,
         E::NotLeaderOrFollower | E::UnknownTopicOrPartition | E::UnknownTopicId | E::InconsistentTopicId => {
             exchange.is_disturbed || view.led(id).is_none()
         }

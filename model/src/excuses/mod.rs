@@ -60,6 +60,12 @@ impl Excuses {
                     Excuse::UncleanElection => self.losses.unclean(records?, violation.property, names),
                     Excuse::MissedTombstone => self.losses.compacted_away(records?, names),
                     Excuse::LateRequest => self.late.covers(records?, names),
+                    Excuse::OversizedDeadLetter => records.map(|(id, offset, _)| {
+                        format!(
+                            "the dead letter of offset {offset} of {} is refused for its size",
+                            names.of_partition(id)
+                        )
+                    }),
                     Excuse::SupersededMemberId => self.members.superseded(subject?, names),
                     Excuse::SkippedAssignment => self.members.skipped(subject?, names),
                     _ => None,

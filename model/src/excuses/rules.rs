@@ -57,6 +57,10 @@ excuses! {
         "A static leader returns without a rebalance.",
         "The partitions that the group's last generation leaves out.", "KIP-814",
         [GroupStuck];
+    OversizedDeadLetter = "oversized-dead-letter", false,
+        "A broker refuses a dead letter for its size.",
+        "That record's value, if the dead letter has everything else and the value's size.",
+        "max.message.bytes", [DeadLetterIntact];
     AbandonedCommit = "abandoned-commit", true,
         "A commit that its member had given up is written after a newer one.",
         "The offsets between the two, for that group.", "OffsetCommit has no sequence number",

@@ -29,6 +29,16 @@ impl Content {
         self.headers.iter().rev().find(|(name, _)| is_it(name))?.1.as_deref()
     }
 
+    /// Whether `letter` has the size of this record's value in place of the value, and lacks nothing else.
+    pub(super) fn is_shortened_to(&self, letter: &Content, place: (&str, i32, i64)) -> bool {
+        let size = (self.value.as_ref().map_or(0, Bytes::len) as i64).to_be_bytes();
+        letter
+            .headers
+            .iter()
+            .any(|(name, value)| name == "tribunal_omitted-value-size" && value.as_deref() == Some(&size))
+            && Content { value: None, ..self.clone() }.damage_in(letter, place).is_none()
+    }
+
     /// What `letter` lacks of this record, which is at this topic, partition and offset.
     pub(super) fn damage_in(&self, letter: &Content, (topic, partition, offset): (&str, i32, i64)) -> Option<String> {
         let differs = [

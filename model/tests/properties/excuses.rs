@@ -284,7 +284,7 @@ fn an_unconfirmed_commit_covers_only_the_records_of_its_transaction() {
     assert!(run.0.found.violations.pop().unwrap().detail.contains("never processed 1 record"));
 }
 
-fn sent(id: u64, value: &'static str) -> Obs {
+pub(crate) fn sent(id: u64, value: &'static str) -> Obs {
     Obs::Client(ClientObs::Send { id, partition: ORDERS, key: None, value: Some(value.into()) })
 }
 

@@ -171,3 +171,33 @@ fn a_member_that_has_lost_its_partition_may_end_its_work_late() {
     told.holds(ORDERS, 1, "k", "w");
     assert_eq!(told.end(), []);
 }
+
+#[test]
+fn only_a_value_that_was_refused_for_its_size_can_be_excused() {
+    use tribunal_protocol::ErrorCode::{MessageTooLarge, RequestTimedOut};
+    for (refused, error, key, size, subjects) in [
+        ("v", MessageTooLarge, "k", 1_i64, 1),
+        ("w", MessageTooLarge, "k", 1, 0),
+        ("v", RequestTimedOut, "k", 1, 0),
+        ("v", MessageTooLarge, "other", 1, 0),
+        ("v", MessageTooLarge, "k", 2, 0),
+    ] {
+        let (mut told, mut names) = (Told::new(), Names::default());
+        names.topic(ORDERS.topic, "orders");
+        told.assigned(A);
+        told.0.observe(Time(0), A, &crate::excuses::sent(0, refused), None);
+        told.add(A, ClientObs::Failed { id: 0, error: error.code(), definite: true });
+        told.given_up(A, 0, 5);
+        told.holds(ORDERS, 0, "k", "v");
+        told.add(
+            AUDITOR,
+            ClientObs::Polled { partition: LETTERS, offset: 5, timestamp: 0, key: Some(key.into()), value: None },
+        );
+        told.has_headers(
+            LETTERS,
+            5,
+            [origin(), vec![header("tribunal_omitted-value-size", &size.to_be_bytes())]].concat(),
+        );
+        assert_eq!(told.0.finish(&names)[0].subjects.len(), subjects, "{refused} {error:?} {key} {size}");
+    }
+}

@@ -518,6 +518,14 @@ fn sequence_numbers_of_a_producer_have_no_gap_in_any_log() {
     begun().breaks(1, numbered(7, 0, 1), Property::SequencesContiguous);
     begun().breaks(1, numbered(7, 1, 2), Property::SequencesContiguous);
     begun().holds(1, numbered(7, 1, 0));
+    // Only the fuzzer's own topics are left to producer-spec.
+    let named = |name| {
+        let mut trial = begun();
+        trial.invariants.name_topic(ORDERS.topic, name);
+        trial
+    };
+    named("tribunal-fuzz-a").holds(1, numbered(7, 0, 3));
+    named("tribunal-orders").breaks(1, numbered(7, 0, 3), Property::SequencesContiguous);
     // Each log is judged alone, and one that does not know the producer takes any first number.
     begun().holds(2, numbered(5, 0, 1));
     let mut cut = begun();

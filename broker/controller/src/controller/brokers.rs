@@ -1,7 +1,7 @@
 //! The changes of partitions when a broker leaves or returns.
 
 use tribunal_common::{BrokerConfig, DynIo, TopicIdPartition};
-use tribunal_contract::{Disk, Effects};
+use tribunal_contract::Effects;
 use tribunal_protocol::messages::BrokerRegistrationChangeRecord;
 use tribunal_protocol::{ErrorCode, MetadataRecord, Uuid};
 

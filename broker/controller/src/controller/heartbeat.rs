@@ -1,7 +1,6 @@
 //! Heartbeats: fencing, unfencing and controlled shutdown (KIP-631, KIP-841).
 
 use tribunal_common::{Answer, BrokerConfig, DynIo, guard};
-use tribunal_contract::Disk;
 use tribunal_protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationChangeRecord};
 use tribunal_protocol::{ErrorCode, MetadataRecord, Uuid};
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use tribunal_common::{Answer, DynIo, guard, planted};
-use tribunal_contract::Disk;
 use tribunal_protocol::messages::register_broker_record::{BrokerEndpoint, BrokerFeature};
 use tribunal_protocol::messages::{
     BrokerRegistrationRequest, BrokerRegistrationResponse, PartitionChangeRecord, RegisterBrokerRecord,

@@ -1,7 +1,7 @@
 //! UnregisterBroker removes a broker that will not return (KIP-631).
 
 use tribunal_common::{Answer, DynIo};
-use tribunal_contract::{Disk, Effects};
+use tribunal_contract::Effects;
 use tribunal_protocol::messages::{UnregisterBrokerRecord, UnregisterBrokerRequest, UnregisterBrokerResponse};
 use tribunal_protocol::{ErrorCode, Str};
 

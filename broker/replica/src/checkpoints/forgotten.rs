@@ -7,7 +7,6 @@
 use std::collections::BTreeSet;
 
 use tribunal_common::DynIo;
-use tribunal_contract::Disk;
 use tribunal_log::{CLEANER_CHECKPOINT, REPLICATION_CHECKPOINT, partition_folder};
 
 use super::{CLEANED, Checkpoints, HIGH_WATERMARKS};

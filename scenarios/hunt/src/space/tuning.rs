@@ -53,6 +53,9 @@ fn producer(one: &mut Producer, dice: &mut Dice) {
         return;
     }
     tune(dice, &mut one.serializer, &[Serializer::Integer, Serializer::Json, Serializer::String]);
+    if one.serializer == Serializer::Integer {
+        one.value_size = Producer::default().value_size;
+    }
     tune(dice, &mut one.retry_backoff, &[10, 250].map(Span::from_millis));
     tune(dice, &mut one.delivery_timeout, &[2_500, 6_000].map(Span::from_millis));
     tune(dice, &mut one.max_request_size, &[4_096, 65_536]);

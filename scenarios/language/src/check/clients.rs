@@ -65,7 +65,8 @@ pub(super) fn check_producer(cx: &mut Context, setup: &Setup<'_>, path: &str, pr
     if producer.batch_size > 1 << 20 {
         cx.error_at(&at("batch_size"), "a batch larger than a broker takes", "message.max.bytes is 1 MiB");
     }
-    if producer.serializer == Serializer::Integer && cx.has(&at("value_size")) && !cx.plan {
+    // A scenario that a hunt has written has every key.
+    if producer.serializer == Serializer::Integer && producer.value_size != Producer::default().value_size && !cx.plan {
         cx.error_at(
             &at("value_size"),
             "`value_size` does not go with serializer \"integer\"",

@@ -123,7 +123,7 @@ impl Atlas {
             on: plan.cluster.fault_atlas,
             voters: plan.cluster.controller_ids().map(NodeId).collect(),
             topics: plan.topics.iter().map(topic).collect(),
-            internal: (plan.cluster.flush == FlushPolicy::EveryWrite, plan.cluster.offsets_min_insync),
+            internal: (plan.cluster.flush == FlushPolicy::EveryWrite, internal_min_insync(plan)),
             ids: BTreeMap::new(),
             damaged: BTreeMap::new(),
             unsynced: BTreeSet::new(),
@@ -479,4 +479,13 @@ impl Atlas {
     fn settings(&self, id: TopicIdPartition) -> (bool, u32) {
         self.ids.get(&id.topic).and_then(|name| self.topics.get(name)).copied().unwrap_or(self.internal)
     }
+}
+
+/// The least `min.insync.replicas` of the internal topics. A partition with one replica is spared every loss anyway.
+fn internal_min_insync(plan: &Plan) -> u32 {
+    let transactions = crate::build::broker_settings(plan).transactions;
+    let is_set = plan.annex().brokers.0.keys().any(|name| name.starts_with("transaction.state.log."));
+    let own =
+        if is_set && transactions.topic_replication_factor > 1 { transactions.topic_min_isr as u32 } else { u32::MAX };
+    own.min(plan.cluster.offsets_min_insync)
 }
