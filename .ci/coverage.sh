@@ -1,0 +1,38 @@
+# shellcheck shell=bash
+# The lines of the broker, the client and the patterns that a hunt executes.
+
+readonly LEAST_COVERAGE=90 COVERAGE_SEEDS=0..3000
+# The other crates under broker/ need real sockets, are generated, or belong to applications and the schema registry.
+readonly COVERED_CRATES=(client common controller coordinator core groups log patterns patterns/app patterns/outbox quorum records
+    replica transactions)
+
+coverage() {
+    local build=${CARGO_TARGET_DIR:-target}/coverage out=${work:?}/coverage llvm
+    rustup component add llvm-tools && rm -rf "$out" && mkdir -p "$out" || return 1
+    llvm=$(rustc --print target-libdir)/../bin
+    # Build scripts write profiles too.
+    LLVM_PROFILE_FILE=/dev/null RUSTFLAGS=-Cinstrument-coverage cargo build --locked --target-dir "$build" || return 1
+    # Threads would contend for the counters.
+    LLVM_PROFILE_FILE=$out/hunt.profraw "$build/debug/tribunal" hunt --seeds "$COVERAGE_SEEDS" -j 1 --no-report --no-shrink --out "$out" &&
+        "$llvm/llvm-profdata" merge --sparse "$out/hunt.profraw" -o "$out/hunt.profdata" &&
+        "$llvm/llvm-cov" export --format lcov --instr-profile "$out/hunt.profdata" "$build/debug/tribunal" >"$out/lcov.info" &&
+        coverage_table "$out/lcov.info"
+}
+
+# Prints each crate's share of executed lines, and fails if the total is too low.
+coverage_table() {
+    awk -F '[:,]' -v least="$LEAST_COVERAGE" -v crates="${COVERED_CRATES[*]}" '
+        /^SF:/ { crate = $2; sub(/.*\/broker\//, "", crate); sub(/\/src\/.*/, "", crate) }
+        /^DA:/ { lines[crate]++; hit[crate] += $3 > 0 }
+        END {
+            count = split(crates, names, " ")
+            for (n = 1; n <= count; n++) {
+                crate = names[n]
+                if (!lines[crate]) { print "no lines of " crate; exit 1 }
+                printf "%-16s %5d of %5d  %5.1f%%\n", crate, hit[crate], lines[crate], 100 * hit[crate] / lines[crate]
+                all += lines[crate]; executed += hit[crate]
+            }
+            printf "%-16s %5d of %5d  %5.1f%%\n", "all", executed, all, 100 * executed / all
+            exit 100 * executed < least * all
+        }' "$1"
+}
