@@ -1,0 +1,18 @@
+# shellcheck shell=bash
+# Keeps simulations from getting slower. Unlike time, a count of instructions does not depend on the machine's load.
+
+# Instructions per event of the standard scenario, in a release build for x86-64 Linux. Lower it after a gain.
+readonly INSTRUCTIONS=9970
+
+instruction_count() {
+    local line
+    [[ $(uname -sm) == "Linux x86_64" ]] || { echo "the committed count is for x86-64 Linux" && return 0; }
+    if ! command -v valgrind >/dev/null; then
+        apt-get -qq -o DPkg::Lock::Timeout=120 update &&
+            apt-get -qq -o DPkg::Lock::Timeout=120 install -y --no-install-recommends valgrind >/dev/null || return 1
+    fi
+    line=$("${release:?}" bench scenario --rounds 1 --message-format json | grep instructions/event) || return 1
+    [[ $line =~ \"median\":([0-9]+) ]] || { echo "no count in $line" && return 1; }
+    echo "${BASH_REMATCH[1]} instructions per event; .ci/speed.sh allows $INSTRUCTIONS and 5% more"
+    ((BASH_REMATCH[1] * 100 <= INSTRUCTIONS * 105))
+}
