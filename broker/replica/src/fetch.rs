@@ -164,6 +164,10 @@ impl Replicas {
             Err(ErrorCode::FencedLeaderEpoch) => planted!(io.cfg.bugs, Kip320Isr),
             Err(_) => false,
         };
+        let is_lower = partition
+            .leading()
+            .and_then(|leading| leading.follower(broker))
+            .is_some_and(|known| wanted.fetch_offset < known.end);
         if !counts
             || !partition.follower_fetched(
                 broker,
@@ -174,6 +178,9 @@ impl Replicas {
             )
         {
             return;
+        }
+        if is_lower {
+            self.doubt_sessions(at);
         }
         self.recheck_deletions(io);
         self.maybe_expand(at, broker, io);

@@ -247,10 +247,10 @@ impl Replicas {
             first = first && read == 0;
             let is_left = data.error_code == 0
                 && (read == 0 && self.has_news(Some(at), fetcher, &wanted, version, io.cfg.bugs)
-                    || !self.is_in_sync(at, fetcher));
+                    || !self.is_settled(at, fetcher, wanted.fetch_offset));
             let Some(session) = self.follower_sessions.get_mut(&conn) else { return response };
             if is_left {
-                // It had no room, or the leader must look at each fetch whether the follower may join the ISR.
+                // It had no room, or the leader must look at each fetch where the follower is.
                 session.news.insert(at);
             } else if read > 0 {
                 session.next = at + 1;
@@ -268,9 +268,23 @@ impl Replicas {
         response
     }
 
-    fn is_in_sync(&self, at: u32, fetcher: Fetcher) -> bool {
+    /// Whether a follower is in the ISR, and the leader knows that it has reached this offset.
+    fn is_settled(&self, at: u32, fetcher: Fetcher, offset: i64) -> bool {
         let Fetcher::Follower { broker, .. } = fetcher else { return true };
-        self.partitions[at as usize].as_ref().is_none_or(|partition| partition.isr.contains(&broker))
+        self.partitions[at as usize].as_ref().is_none_or(|partition| {
+            let known = partition.leading().and_then(|leading| leading.follower(broker));
+            partition.isr.contains(&broker) && known.is_none_or(|known| !(0..offset).contains(&known.end))
+        })
+    }
+
+    /// A late fetch on an old connection has moved a follower back. Its session does not repeat the true offset, so the leader must
+    /// look at that again.
+    pub(crate) fn doubt_sessions(&mut self, at: u32) {
+        for conn in self.partitions[at as usize].iter().flat_map(|partition| &partition.sessions) {
+            if let Some(session) = self.follower_sessions.get_mut(conn) {
+                session.news.insert(at);
+            }
+        }
     }
 
     /// Notes that a partition may have news for its sessions. Those that wait get an answer, if the news is worth one.
