@@ -196,6 +196,8 @@ impl Groups {
                     && known.members.get(last).is_some_and(BTreeSet::is_empty)
                 {
                     known.members.clear();
+                    // An empty group also ends when a member of the other protocol joins.
+                    known.has_expired = true;
                 }
                 if std::mem::take(&mut known.reloaded_by).contains(&node) {
                     // Any member may have been out of the group in a generation that nobody has reported.

@@ -68,7 +68,6 @@ fn has_cause(view: &View<'_>, exchange: &Exchange, id: TopicIdPartition, error: 
     // The leader passes on what the transaction coordinator says, or that it cannot be reached.
     let is_verified = produce.is_some_and(|request| request.transactional_id.is_some());
     match error {
-        E::UnknownTopicOrPartition if is_verified => true,
         E::NotLeaderOrFollower | E::UnknownTopicOrPartition | E::UnknownTopicId | E::InconsistentTopicId => {
             exchange.is_disturbed || view.led(id).is_none()
         }
@@ -130,6 +129,15 @@ pub(crate) fn look(view: &View<'_>, open: &Open, tally: &mut Tally) {
             tally.judge(view, Property::CoordinatorReloads, || About::Entity(entity.clone()), Err(text));
         }
     }
+}
+
+/// Whether a transaction coordinator tells a leader that it does not know a partition. The leader passes that on.
+pub(crate) fn is_behind(response: &ResponseBody) -> bool {
+    let ResponseBody::AddPartitionsToTxn(response) = response else { return false };
+    let topics = response.results_by_transaction.iter().flat_map(|one| &one.topic_results);
+    topics
+        .flat_map(|topic| &topic.results_by_partition)
+        .any(|one| one.partition_error_code == E::UnknownTopicOrPartition.code())
 }
 
 #[cfg(test)]

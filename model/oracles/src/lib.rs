@@ -72,6 +72,8 @@ pub struct Oracles {
 /// What is known of a broker since it started.
 #[derive(Default)]
 struct Process {
+    /// Whether a coordinator has just shown that its metadata differs from this broker's.
+    is_ahead: bool,
     open: Open,
     /// The requests that were responded to in this step.
     done: Vec<Exchange>,
@@ -178,18 +180,24 @@ impl Oracles {
         {
             let process = &mut self.processes[conn.acceptor.index()];
             process.done.extend(process.open.respond(conn, body, self.observed));
+            if causes::is_behind(body)
+                && let Some(leader) = self.processes.get_mut(conn.initiator.index())
+            {
+                leader.is_ahead = true;
+            }
         }
     }
 
     /// A broker has finished a step.
     pub fn stepped(&mut self, view: &View<'_>) {
-        let Process { open, done, arrived, changed, refusing, groups, transactions, sessions, cleanings, .. } =
-            &mut self.processes[view.node.index()];
+        let Process {
+            open, done, arrived, changed, refusing, is_ahead, groups, transactions, sessions, cleanings, ..
+        } = &mut self.processes[view.node.index()];
         let (tally, arrived) = (&mut self.tally, arrived.take());
         let begun = arrived.and_then(|conn| done.iter_mut().find(|one| one.conn == conn).or(open.first_mut(conn)));
         begun.into_iter().for_each(|begun| begun.note_write(view));
         // The response may wait for other partitions until the ISR has grown again.
-        if refusing.drain(..).any(|id| !view.is_writable(id)) {
+        if refusing.drain(..).any(|id| !view.is_writable(id)) | std::mem::take(is_ahead) {
             *changed = view.at;
         }
         for exchange in &mut *done {

@@ -195,10 +195,13 @@ fn change<'e>(
         "reverses its decision {:?}",
         old.state
     );
+    // The step that commits the first addition may make a second one.
+    let is_fresh =
+        new.started_ms + 1 >= new.updated_ms || new.started_ms >= old.updated_ms && new.started_ms != old.started_ms;
     require!(
         new.state == old.state
             || view.skew.is_none()
-            || is_older(new.updated_ms, 0) && (new.state != Ongoing || new.started_ms + 1 >= new.updated_ms),
+            || is_older(new.updated_ms, 0) && (new.state != Ongoing || is_fresh),
         "begins a transaction with the start time of an earlier one"
     );
     if old.state == Ongoing && !asked.any(|one| matches!(one.request, R::EndTxn(_) | R::InitProducerId(_))) {

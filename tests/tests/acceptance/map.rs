@@ -151,3 +151,23 @@ fn every_file_that_a_front_page_names_exists() {
     }
     assert!(named > 100, "{named} files");
 }
+
+#[test]
+fn no_manifest_turns_off_tests_that_exist() {
+    let tree = tree();
+    for folder in tree.iter().filter_map(|path| path.strip_suffix("/src/lib.rs")) {
+        let manifest = read(&root().join(folder).join("Cargo.toml"));
+        let library = manifest.split("\n\n").find(|table| table.starts_with("[lib]")).unwrap_or_default();
+        for file in tree.iter().filter(|path| path.starts_with(&format!("{folder}/src/")) && path.ends_with(".rs")) {
+            let text = read(&root().join(file));
+            for (key, marks) in
+                [("\ntest = false", ["#[test]", "::test]"]), ("\ndoctest = false", ["/// ```", "//! ```"])]
+            {
+                assert!(
+                    !library.contains(key) || !marks.iter().any(|mark| text.contains(mark)),
+                    "{file} has a test, but its manifest says{key}"
+                );
+            }
+        }
+    }
+}

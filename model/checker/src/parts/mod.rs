@@ -11,8 +11,8 @@ use core::hash::{Hash, Hasher};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use tribunal_common::{BrokerConfig, Fx, Io, Member, Net, Obs};
-use tribunal_contract::{Disk, Effects, Event, Machine, Time};
+use tribunal_common::{BrokerConfig, DynFx, Fx, Io, Member, Net, Obs};
+use tribunal_contract::{Disk, DynDisk, Effects, Event, Machine, Time};
 use tribunal_controller::MetadataImage;
 use tribunal_protocol::{Message, MetadataRecord};
 use tribunal_records::{BatchBuilder, BatchOptions};
@@ -198,6 +198,12 @@ impl Machine for Part {
         disk: &mut D,
         fx: &mut F,
     ) {
+        self.handle(now, event, &mut disk.erased(), &mut fx.erased());
+    }
+}
+
+impl Part {
+    fn handle(&mut self, now: Time, event: Event<Message, PartInput>, disk: &mut DynDisk<'_>, fx: &mut DynFx<'_>) {
         match self {
             Part::Client(client) => client.step(now, event, fx),
             Part::Controller(host) => host.step(now, event, disk, fx),

@@ -20,7 +20,8 @@ pub(super) struct Pending {
 }
 
 pub(super) fn check(step: &Step<'_>, Pending { assignment, downgraded }: &mut Pending) -> Finding {
-    if step.old.classic.is_none() {
+    if step.old.classic.is_none() || step.old.consumer.is_some() {
+        *assignment = None;
         *downgraded = step.old.consumer.as_ref().and(step.new.classic.as_ref()).map(|group| group.generation);
     }
     let (Some(old), Some(new), None, None) =
