@@ -11,7 +11,7 @@ use tribunal_protocol::messages::group_metadata_key::GroupMetadataKey;
 use tribunal_protocol::messages::group_metadata_value::GroupMetadataValue;
 use tribunal_protocol::{ErrorCode, GroupRecord, Str};
 
-use crate::consumer::group::{ConsumerGroup, Partitions};
+use crate::consumer::group::{ConsumerGroup, ConsumerMember, Partitions, Progress};
 use crate::consumer::topics::Topics;
 use crate::group::State;
 use crate::groups::{Context, Groups};
@@ -150,6 +150,15 @@ impl Groups {
         for member in known.keys().filter(|member| !next.members.contains_key(*member)) {
             let alarm = Alarm::Session { group: id.clone(), member: member.clone() };
             out.set(alarm, cx.timing(id).session_timeout_ms);
+        }
+        let owes = |member: &Arc<ConsumerMember>| {
+            member.progress == Progress::Revoking && member.epoch > 0 && member.classic.is_none()
+        };
+        for (member, one) in
+            known.iter().filter(|(member, one)| owes(one) && !next.members.get(*member).is_some_and(owes))
+        {
+            // Without a pause, an eviction that cannot be written would be tried for ever.
+            out.set(Alarm::Rebalance { group: id.clone(), member: member.clone() }, one.rebalance_timeout_ms.max(100));
         }
         if *classic == Classic::Ends
             && let Some(group) = self.groups.get(id).filter(|group| !group.members.is_empty())
