@@ -136,7 +136,9 @@ fn target(view: &View<'_>, group: &ConsumerGroup) -> Result<Set, String> {
             .topics
             .iter()
             .chain(matched)
-            .map(|name| (view.id(name, Uuid::ZERO, 0).topic, view.partitions(name)))
+            .map(|name| {
+                (view.broker.replicas().and_then(|all| all.topic_id(name)).unwrap_or_default(), view.partitions(name))
+            })
             .collect();
         for one in group.target.get(id).map(|one| flat(one)).unwrap_or_default() {
             require!(

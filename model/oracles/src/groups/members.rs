@@ -29,6 +29,10 @@ struct Clock {
     /// The least and greatest rebalance timeout since it began to owe them.
     patience: (i32, i32),
     has_synced: bool,
+    /// Whether its first JoinGroup still waits.
+    is_new: bool,
+    /// Whether it has sent another request meanwhile. As in Kafka, that starts its session, which the wait does not extend.
+    is_early: bool,
 }
 
 /// The member id and instance id in a request.
@@ -106,7 +110,8 @@ impl Clocks {
                         instance.is_some() && of == instance || own == id && one.error() == Some(E::GroupMaxSizeReached)
                     })
             });
-            let is_silent = view.has_passed(clock.renewed.0, clock.renewed.1) && !old.waits(id);
+            let is_silent =
+                view.has_passed(clock.renewed.0, clock.renewed.1) && (!old.waits(id) || clock.is_new && clock.is_early);
             let is_slow = match old.consumer.as_ref().and_then(|group| group.members.get(id)) {
                 Some(member) if member.classic.is_some() => view.has_passed(self.phase.0, member.rebalance_timeout_ms),
                 Some(_) => clock.revoking.is_some_and(|(since, _)| view.has_passed(since, clock.patience.0)),
@@ -155,6 +160,7 @@ impl Clocks {
                 _ => false,
             };
             if renews {
+                clock.is_early = clock.is_new;
                 clock.renewed = (step.view.at, step.new.session_ms(step.view, id));
             }
             clock.has_synced |=
@@ -200,6 +206,8 @@ impl Clocks {
                 revoking: None,
                 patience: (0, 0),
                 has_synced: false,
+                is_new: true,
+                is_early: false,
             });
             (clock.renewed.1, clock.touched.1) = (clock.renewed.1.min(least), clock.touched.1.max(most));
             if is_next || old.waits(id) {
@@ -209,6 +217,7 @@ impl Clocks {
                 clock.renewed.0 = view.at;
             }
             clock.has_synced &= !is_next;
+            clock.is_new &= new.waits(id);
             let [before, now] = [old, new].map(|state| {
                 state
                     .consumer

@@ -98,6 +98,10 @@ pub(crate) struct Groups {
     pub(crate) all_touched: bool,
     markers: Vec<(tribunal_common::TopicIdPartition, (i64, bool))>,
     has_removed_topic: bool,
+    /// Whether the metadata has a removal that the replicas lack. A broker that is not registered holds changes back.
+    is_removal_due: bool,
+    /// The version of the replicas' topics after the last step.
+    topics: u64,
 }
 
 impl Groups {
@@ -112,7 +116,9 @@ impl Groups {
             Obs::TransactionMarked { partition, producer, committed, .. } => {
                 self.markers.push((*partition, (producer.0, *committed)))
             }
-            Obs::TopicRemoved { .. } | Obs::SnapshotInstalled { .. } => self.has_removed_topic = true,
+            Obs::TopicRemoved { .. } | Obs::SnapshotInstalled { .. } => {
+                (self.has_removed_topic, self.is_removal_due) = (true, true)
+            }
             Obs::TransactionWritten { .. } | Obs::TransactionalOffset { .. } => {}
             _ => return,
         }
@@ -132,6 +138,11 @@ impl Groups {
     }
 
     pub(crate) fn stepped(&mut self, view: &View<'_>, open: &Open, done: &[Exchange], tally: &mut Tally) {
+        let topics = view.broker.replicas().map_or(0, |all| all.topics_version());
+        if std::mem::replace(&mut self.topics, topics) != topics && std::mem::take(&mut self.is_removal_due) {
+            (self.has_removed_topic, self.all_touched) = (true, true);
+        }
+
         let mut touched = std::mem::take(&mut self.touched);
         if let Some(runtime) = view.broker.coordinator().filter(|_| std::mem::take(&mut self.all_touched)) {
             for (partition, all) in
@@ -235,6 +246,10 @@ impl Groups {
             }
         }
         // The prediction holds for a request that has waited only if the group has stood still meanwhile.
+        // A broker that wakes from a pause serves several requests at one instant.
+        let has_rival = |own: &Exchange| {
+            step.asked.iter().any(|other| other.conn != own.conn && matches!((&own.request, &other.request), (R::JoinGroup(a), R::JoinGroup(b)) if a.group_instance_id.is_some() && a.group_instance_id == b.group_instance_id))
+        };
         let is_predicted =
             |one: &&&Exchange| one.is_exact && !matches!(one.request, R::TxnOffsetCommit(_)) || *changed < one.asked;
         for exchange in step.asked.iter().filter(|one| one.response.is_some()).filter(is_predicted) {
@@ -243,7 +258,8 @@ impl Groups {
                     if !exchange.is_new
                         && exchange.predicted.error == Some(E::None)
                         && (has_changed
-                            || *changed > exchange.asked && exchange.error() == Some(E::FencedInstanceId)) =>
+                            || (*changed > exchange.asked || has_rival(exchange))
+                                && exchange.error() == Some(E::FencedInstanceId)) =>
                 {
                     judge(
                         Property::MembershipSpec,
