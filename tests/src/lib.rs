@@ -5,13 +5,13 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | the catalog, and determinism | `tests/catalog.rs`, `tests/determinism.rs` |
-//! | a test with an application and properties of its own | `tests/own_application.rs` |
-//! | one test body for simulator and real brokers | `src/round_trip.rs`, `tests/round_trip.rs` |
-//! | two schema registries at a time | `tests/registry.rs` |
+//! | the catalog, and determinism | `tests/acceptance/catalog.rs`, `tests/acceptance/determinism.rs` |
+//! | a test with an application and properties of its own | `tests/acceptance/own_application.rs` |
+//! | one test body for simulator and real brokers | `src/round_trip.rs`, `tests/acceptance/round_trip.rs` |
+//! | two schema registries at a time | `tests/acceptance/registry.rs` |
 //! | somebody else's client in the kernel | `barnabas/README.md` |
 //! | foreign judges | `interop/README.md` |
-//! | names of files in ARCHITECTURE and the crates' front pages | `tests/map.rs` |
+//! | names of files in ARCHITECTURE and the crates' front pages | `tests/acceptance/map.rs` |
 
 pub mod real;
 pub mod round_trip;

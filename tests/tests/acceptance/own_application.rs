@@ -126,8 +126,10 @@ fn a_violated_property_fails_with_the_line_that_repeats_it() {
     let violation = failed.violation.expect("a run did not hold");
     assert!(violation.detail.starts_with("one-leader: b"), "{}", failed.message);
     assert!(failed.message.contains("own-property: one-leader"), "{}", failed.message);
-    let replay =
-        format!("replay: TRIBUNAL_SEED={:#x} cargo test a_violated_property_fails", failed.seed.unwrap_or_default());
+    let replay = format!(
+        "replay: TRIBUNAL_SEED={:#x} cargo test own_application::a_violated_property_fails",
+        failed.seed.unwrap_or_default()
+    );
     assert!(failed.message.contains(&replay), "{}", failed.message);
     assert!(!violation.chain.is_empty(), "the chain is shown: {}", failed.message);
 }
