@@ -50,7 +50,6 @@ pub fn svg(panel: &Panel, scene: &Scene) -> Result<String, String> {
 ///
 /// # Errors
 /// If it cannot be drawn, which is a bug in this module.
-#[cfg(feature = "png")]
 pub fn png(panel: &Panel, scene: &Scene, path: &std::path::Path) -> Result<(), String> {
     fonts();
     let layout = Layout::of(panel, scene);
@@ -58,11 +57,6 @@ pub fn png(panel: &Panel, scene: &Scene, path: &std::path::Path) -> Result<(), S
     picture(&root, panel, scene, &layout).map_err(|error| error.to_string())
 }
 
-/// Fails: this build cannot write PNG files.
-#[cfg(not(feature = "png"))]
-pub fn png(_: &Panel, _: &Scene, _: &std::path::Path) -> Result<(), String> {
-    Err("this build has no PNG output; enable the feature `png` of tribunal-reports".to_owned())
-}
 
 fn fonts() {
     static REGISTERED: Once = Once::new();
