@@ -113,7 +113,7 @@ pub fn shrink(plan: &Plan, bugs: &[Bug], max_runs: u64, world: &dyn World) -> Re
     let mut search = begin(bugs.is_empty() || world.is_real());
     if world.is_real() { real::all(&mut search) } else { passes::all(&mut search) }?;
     if !search.is_strict && !holds(&search.best, world)? {
-        search = begin(true);
+        search = Search { runs: search.runs, ..begin(true) };
         passes::all(&mut search)?;
     }
     search.explain()?;
@@ -181,6 +181,10 @@ impl Search<'_> {
     /// Whether the best plan is small enough for people to understand.
     fn is_small(&self) -> bool {
         self.rank().0 == 0
+    }
+
+    fn has_few_faults(&self) -> bool {
+        self.best.faults.len() <= FEW_FAULTS
     }
 
     fn rank(&self) -> (u64, u64) {
@@ -335,5 +339,43 @@ impl Shrunk {
             wall_s: self.wall.as_secs_f64(),
             signature: self.violation.signature.to_string(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+    use tribunal_reports::ReportError;
+    use tribunal_world::KernelWorld;
+
+    use super::*;
+
+    /// Has a bug of its own in plans with fewer faults, and counts the runs that are not recorded.
+    struct Flawed {
+        bugs: [Bug; 1],
+        faults: usize,
+        runs: AtomicU64,
+    }
+
+    impl World for Flawed {
+        fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+            self.runs.fetch_add((!how.explain).into(), Relaxed);
+            KernelWorld
+                .run(plan, &How { bugs: if plan.faults.len() < self.faults { &self.bugs } else { how.bugs }, ..*how })
+        }
+    }
+
+    #[test]
+    fn the_result_needs_the_planted_bug_and_both_searches_share_the_runs() {
+        let text = include_str!("../../../catalog/fenced-broker-stays-out-of-isr.toml");
+        let scenario = tribunal_language::Scenario::parse(Source::new("fenced.toml", text)).unwrap();
+        let (plan, bugs) = (Plan::generate(&scenario, 0), ["KIP-841".parse().unwrap()]);
+        let world = Flawed { bugs, faults: plan.faults.len(), runs: AtomicU64::new(0) };
+        let shrunk = shrink(&plan, &bugs, 40, &world).unwrap().unwrap();
+        // Each search may end with a run without the bug.
+        assert!(world.runs.load(Relaxed) <= 42, "{:?} runs", world.runs);
+        assert!(holds(&shrunk.plan, &world).unwrap());
+        assert!(shrunk.after.operations < shrunk.before.operations);
     }
 }

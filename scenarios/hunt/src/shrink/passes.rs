@@ -21,7 +21,7 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
             less(search)?;
         }
         afresh::all(search)?;
-        if search.is_small() {
+        if search.has_few_faults() {
             break;
         }
     }
