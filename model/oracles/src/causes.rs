@@ -2,6 +2,7 @@
 
 use tribunal_common::TopicIdPartition;
 use tribunal_model::{Entity, Property};
+use tribunal_protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnResponse;
 use tribunal_protocol::{ErrorCode as E, RequestBody, ResponseBody};
 
 use crate::exchange::{Exchange, Open};
@@ -68,6 +69,7 @@ fn has_cause(view: &View<'_>, exchange: &Exchange, id: TopicIdPartition, error: 
     // The leader passes on what the transaction coordinator says, or that it cannot be reached.
     let is_verified = produce.is_some_and(|request| request.transactional_id.is_some());
     match error {
+        E::UnknownTopicOrPartition if exchange.is_unknown => true,
         E::NotLeaderOrFollower | E::UnknownTopicOrPartition | E::UnknownTopicId | E::InconsistentTopicId => {
             exchange.is_disturbed || view.led(id).is_none()
         }
@@ -131,13 +133,18 @@ pub(crate) fn look(view: &View<'_>, open: &Open, tally: &mut Tally) {
     }
 }
 
-/// Whether a transaction coordinator tells a leader that it does not know a partition. The leader passes that on.
-pub(crate) fn is_behind(response: &ResponseBody) -> bool {
-    let ResponseBody::AddPartitionsToTxn(response) = response else { return false };
-    let topics = response.results_by_transaction.iter().flat_map(|one| &one.topic_results);
-    topics
-        .flat_map(|topic| &topic.results_by_partition)
-        .any(|one| one.partition_error_code == E::UnknownTopicOrPartition.code())
+/// Marks the leader's requests of transactions whose coordinator does not know a partition. The leader passes that error on.
+pub(crate) fn note_unknown(response: &AddPartitionsToTxnResponse, open: &mut Open) {
+    for transaction in &response.results_by_transaction {
+        let mut partitions = transaction.topic_results.iter().flat_map(|topic| &topic.results_by_partition);
+        if partitions.any(|one| one.partition_error_code == E::UnknownTopicOrPartition.code()) {
+            for exchange in open.all_mut() {
+                if let RequestBody::Produce(request) = &exchange.request {
+                    exchange.is_unknown |= request.transactional_id.as_ref() == Some(&transaction.transactional_id);
+                }
+            }
+        }
+    }
 }
 
 #[cfg(test)]
@@ -146,6 +153,25 @@ mod tests {
     use tribunal_protocol::messages::produce_request::ProduceRequest;
 
     use super::*;
+
+    #[test]
+    fn a_partition_that_a_coordinator_lacks_explains_only_that_transaction() {
+        let mut open =
+            crate::exchange::open_with([Some("own"), Some("other"), None].map(|id| {
+                ProduceRequest { acks: -1, transactional_id: id.map(Into::into), ..Default::default() }.into()
+            }));
+        let mut response = AddPartitionsToTxnResponse::default();
+        for (id, error) in [("own", E::UnknownTopicOrPartition), ("other", E::InvalidTxnState)] {
+            response.results_by_transaction.insert(0, Default::default());
+            let transaction = &mut response.results_by_transaction[0];
+            (transaction.transactional_id, transaction.topic_results) = (id.into(), vec![Default::default()]);
+            let partitions = &mut transaction.topic_results[0].results_by_partition;
+            partitions.push(Default::default());
+            partitions[0].partition_error_code = error.code();
+        }
+        note_unknown(&response, &mut open);
+        assert_eq!(Vec::from_iter(open.serving().map(|one| one.is_unknown)), [true, false, false]);
+    }
 
     #[test]
     fn a_timeout_needs_its_time_and_a_transaction_error_its_transaction() {

@@ -23,6 +23,8 @@ pub(crate) struct Exchange {
     pub(crate) is_last: bool,
     /// Whether the broker's metadata or roles have changed since it arrived.
     pub(crate) is_disturbed: bool,
+    /// Whether the coordinator of its transaction has said since that it does not know a partition.
+    pub(crate) is_unknown: bool,
     /// The number of observations before the response.
     pub(crate) observed: u64,
     pub(crate) predicted: Predicted,
@@ -72,6 +74,7 @@ impl Open {
             is_new: is_exact,
             is_last: false,
             is_disturbed: false,
+            is_unknown: false,
             observed: 0,
             predicted: Predicted::default(),
         })
@@ -96,6 +99,10 @@ impl Open {
     /// The requests that the broker is serving.
     pub(crate) fn serving(&self) -> impl Iterator<Item = &Exchange> + Clone {
         self.connections.values().filter_map(VecDeque::front)
+    }
+
+    pub(crate) fn all_mut(&mut self) -> impl Iterator<Item = &mut Exchange> {
+        self.connections.values_mut().flatten()
     }
 
     /// The requests that may have changed a coordinator in this step.
@@ -231,4 +238,17 @@ impl Exchange {
         );
         Ok(())
     }
+}
+
+/// These requests, each from another client.
+#[cfg(test)]
+pub(crate) fn open_with(requests: impl IntoIterator<Item = RequestBody>) -> Open {
+    use tribunal_contract::{Lane, NodeId};
+    let mut open = Open::default();
+    for (client, request) in (9..).zip(requests) {
+        let conn = ConnId { initiator: NodeId(client), acceptor: NodeId(1), lane: Lane(0), attempt: 0 };
+        open.connect(conn);
+        open.push(open.begin(Time(0), conn, 9, &request).unwrap());
+    }
+    open
 }

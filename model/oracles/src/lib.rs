@@ -37,7 +37,7 @@ use std::collections::{BTreeMap, VecDeque};
 use tribunal_common::{Obs, TopicIdPartition};
 use tribunal_contract::{ConnId, NodeId, Span, Time};
 use tribunal_model::{CauseStep, Check, Entity, Findings, Property, Seen, Subject, Violation};
-use tribunal_protocol::{ApiKey, Message, RequestBody};
+use tribunal_protocol::{ApiKey, Message, RequestBody, ResponseBody};
 
 use self::exchange::{Exchange, Open};
 pub use self::schemas::{DRAFTS, Schemas};
@@ -72,8 +72,6 @@ pub struct Oracles {
 /// What is known of a broker since it started.
 #[derive(Default)]
 struct Process {
-    /// Whether a coordinator has just shown that its metadata differs from this broker's.
-    is_ahead: bool,
     open: Open,
     /// The requests that were responded to in this step.
     done: Vec<Exchange>,
@@ -180,24 +178,23 @@ impl Oracles {
         {
             let process = &mut self.processes[conn.acceptor.index()];
             process.done.extend(process.open.respond(conn, body, self.observed));
-            if causes::is_behind(body)
+            if let ResponseBody::AddPartitionsToTxn(verified) = body
                 && let Some(leader) = self.processes.get_mut(conn.initiator.index())
             {
-                leader.is_ahead = true;
+                causes::note_unknown(verified, &mut leader.open);
             }
         }
     }
 
     /// A broker has finished a step.
     pub fn stepped(&mut self, view: &View<'_>) {
-        let Process {
-            open, done, arrived, changed, refusing, is_ahead, groups, transactions, sessions, cleanings, ..
-        } = &mut self.processes[view.node.index()];
+        let Process { open, done, arrived, changed, refusing, groups, transactions, sessions, cleanings, .. } =
+            &mut self.processes[view.node.index()];
         let (tally, arrived) = (&mut self.tally, arrived.take());
         let begun = arrived.and_then(|conn| done.iter_mut().find(|one| one.conn == conn).or(open.first_mut(conn)));
         begun.into_iter().for_each(|begun| begun.note_write(view));
         // The response may wait for other partitions until the ISR has grown again.
-        if refusing.drain(..).any(|id| !view.is_writable(id)) | std::mem::take(is_ahead) {
+        if refusing.drain(..).any(|id| !view.is_writable(id)) {
             *changed = view.at;
         }
         for exchange in &mut *done {

@@ -195,13 +195,11 @@ fn change<'e>(
         "reverses its decision {:?}",
         old.state
     );
-    // The step that commits the first addition may make a second one.
-    let is_fresh =
-        new.started_ms + 1 >= new.updated_ms || new.started_ms >= old.updated_ms && new.started_ms != old.started_ms;
     require!(
         new.state == old.state
             || view.skew.is_none()
-            || is_older(new.updated_ms, 0) && (new.state != Ongoing || is_fresh),
+            || is_older(new.updated_ms, 0)
+                && (new.state != Ongoing || is_fresh([old, new].map(|one| (one.started_ms, one.updated_ms)))),
         "begins a transaction with the start time of an earlier one"
     );
     if old.state == Ongoing && !asked.any(|one| matches!(one.request, R::EndTxn(_) | R::InitProducerId(_))) {
@@ -303,5 +301,20 @@ impl Transactions {
                 }
             }
         }
+    }
+}
+
+/// Whether a transaction has a start time of its own, given the times of start and last change before and after a step.
+/// The step that commits the first addition may make a second one.
+fn is_fresh([(old_start, old_change), (start, change)]: [(i64, i64); 2]) -> bool {
+    start + 1 >= change || start >= old_change && start != old_start
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_transaction_starts_after_the_last_change_of_the_one_before() {
+        assert_eq!([10, 19, 20, 30].map(|start| super::is_fresh([(10, 20), (start, 30)])), [false, false, true, true]);
+        assert!(!super::is_fresh([(20, 20), (20, 30)]));
     }
 }

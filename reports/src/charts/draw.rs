@@ -57,7 +57,6 @@ pub fn png(panel: &Panel, scene: &Scene, path: &std::path::Path) -> Result<(), S
     picture(&root, panel, scene, &layout).map_err(|error| error.to_string())
 }
 
-
 fn fonts() {
     static REGISTERED: Once = Once::new();
     REGISTERED.call_once(|| {

@@ -18,7 +18,7 @@ pub(super) struct Clocks {
     had_static: bool,
 }
 
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 struct Clock {
     /// The session has certainly been renewed then, for so many milliseconds.
     renewed: (Time, i32),
@@ -33,6 +33,12 @@ struct Clock {
     is_new: bool,
     /// Whether it has sent another request meanwhile. As in Kafka, that starts its session, which the wait does not extend.
     is_early: bool,
+}
+
+impl Clock {
+    fn is_silent(&self, view: &View<'_>, waits: bool) -> bool {
+        view.has_passed(self.renewed.0, self.renewed.1) && (!waits || self.is_new && self.is_early)
+    }
 }
 
 /// The member id and instance id in a request.
@@ -110,8 +116,7 @@ impl Clocks {
                         instance.is_some() && of == instance || own == id && one.error() == Some(E::GroupMaxSizeReached)
                     })
             });
-            let is_silent =
-                view.has_passed(clock.renewed.0, clock.renewed.1) && (!old.waits(id) || clock.is_new && clock.is_early);
+            let is_silent = clock.is_silent(view, old.waits(id));
             let is_slow = match old.consumer.as_ref().and_then(|group| group.members.get(id)) {
                 Some(member) if member.classic.is_some() => view.has_passed(self.phase.0, member.rebalance_timeout_ms),
                 Some(_) => clock.revoking.is_some_and(|(since, _)| view.has_passed(since, clock.patience.0)),
@@ -203,11 +208,8 @@ impl Clocks {
             let clock = self.members.entry(id.clone()).or_insert(Clock {
                 renewed: (view.at, least),
                 touched: (view.at, most),
-                revoking: None,
-                patience: (0, 0),
-                has_synced: false,
                 is_new: true,
-                is_early: false,
+                ..Clock::default()
             });
             (clock.renewed.1, clock.touched.1) = (clock.renewed.1.min(least), clock.touched.1.max(most));
             if is_next || old.waits(id) {
@@ -268,5 +270,21 @@ impl Clocks {
             view.at.since(self.phase.0).as_millis()
         );
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_waiting_member_expires_only_if_it_is_new_and_its_session_has_run() {
+        crate::view::with_view(|view| {
+            let expires = |session, is_new, is_early| {
+                Clock { renewed: (Time(0), session), is_new, is_early, ..Clock::default() }.is_silent(view, true)
+            };
+            assert!(expires(1_000, true, true));
+            assert!(!expires(1_002, true, true) && !expires(1_000, false, true) && !expires(1_000, true, false));
+        });
     }
 }

@@ -246,10 +246,6 @@ impl Groups {
             }
         }
         // The prediction holds for a request that has waited only if the group has stood still meanwhile.
-        // A broker that wakes from a pause serves several requests at one instant.
-        let has_rival = |own: &Exchange| {
-            step.asked.iter().any(|other| other.conn != own.conn && matches!((&own.request, &other.request), (R::JoinGroup(a), R::JoinGroup(b)) if a.group_instance_id.is_some() && a.group_instance_id == b.group_instance_id))
-        };
         let is_predicted =
             |one: &&&Exchange| one.is_exact && !matches!(one.request, R::TxnOffsetCommit(_)) || *changed < one.asked;
         for exchange in step.asked.iter().filter(|one| one.response.is_some()).filter(is_predicted) {
@@ -258,7 +254,7 @@ impl Groups {
                     if !exchange.is_new
                         && exchange.predicted.error == Some(E::None)
                         && (has_changed
-                            || (*changed > exchange.asked || has_rival(exchange))
+                            || (*changed > exchange.asked || has_rival(exchange, &step.asked))
                                 && exchange.error() == Some(E::FencedInstanceId)) =>
                 {
                     judge(
@@ -291,5 +287,30 @@ impl Groups {
                 tally.judge(view, property, || About::Entity(entity.clone()), finding);
             }
         }
+    }
+}
+
+/// Whether another client joins with the same instance id. A broker that wakes from a pause serves both at one instant.
+fn has_rival(own: &Exchange, asked: &[&Exchange]) -> bool {
+    let instance = |one: &Exchange| match &one.request {
+        R::JoinGroup(request) => request.group_instance_id.clone(),
+        _ => None,
+    };
+    instance(own).is_some() && asked.iter().any(|other| other.conn != own.conn && instance(other) == instance(own))
+}
+
+#[cfg(test)]
+mod tests {
+    use tribunal_protocol::messages::join_group_request::JoinGroupRequest;
+
+    #[test]
+    fn only_a_join_with_the_same_instance_id_fences() {
+        let join = |id: Option<&str>| JoinGroupRequest { group_instance_id: id.map(Into::into), ..Default::default() };
+        let open = crate::exchange::open_with([Some("a"), Some("a"), Some("b"), None, None].map(|id| join(id).into()));
+        let asked = Vec::from_iter(open.serving());
+        assert_eq!(
+            Vec::from_iter(asked.iter().map(|one| super::has_rival(one, &asked))),
+            [true, true, false, false, false]
+        );
     }
 }

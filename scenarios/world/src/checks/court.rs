@@ -48,6 +48,8 @@ pub(crate) struct Court {
     transaction_coordinators: BTreeMap<Str, NodeId>,
     /// The partitions whose last stable offset the present event may have moved.
     unsettled: Vec<TopicIdPartition>,
+    /// The partitions of topics without a name that have got a leader in the present event.
+    unnamed: Vec<TopicIdPartition>,
     /// Counts from the workload's zero, because the warm-up says nothing about the scenario.
     pub(crate) reached: Reached,
     pub(crate) warm_up: Reached,
@@ -153,6 +155,7 @@ impl Court {
             transaction_coordinators: BTreeMap::new(),
 
             unsettled: Vec::new(),
+            unnamed: Vec::new(),
 
             reached: Reached::new(),
             warm_up: Reached::new(),
@@ -401,6 +404,11 @@ impl Judge<Node> for Court {
         {
             self.unsettled.push(*partition);
         }
+        if let Obs::LeaderStarted { partition, .. } = obs
+            && self.checks.invariants.truth().names().of_topic(*partition).is_none()
+        {
+            self.unnamed.push(*partition);
+        }
         if let Obs::TransactionMoved { id, .. } = obs {
             self.transaction_coordinators.insert(id.clone(), node);
         }
@@ -485,6 +493,15 @@ impl Judge<Node> for Court {
     }
 
     fn after_event(&mut self, at: Time, node: NodeId, machines: Machines<'_, Node>) -> Result<(), Ended> {
+        // Checks know the fuzzer's topics by name, from their first record on.
+        while let Some(id) = self.unnamed.pop() {
+            if let Some(Node::Broker(broker)) = machines.get(node)
+                && let Some(replica) = broker.replicas().and_then(|all| all.get(id))
+                && replica.topic.starts_with(tribunal_model::FUZZED)
+            {
+                self.checks.invariants.name_topic(id.topic, &replica.topic);
+            }
+        }
         while let Some(id) = self.unsettled.pop() {
             if let Some(violation) = self.judge_stable(at, node, id, machines) {
                 self.found(violation);
