@@ -12,6 +12,7 @@
 //! | the effects that a machine may request: send, connect, timers, `choose`, `halt` | `effects.rs` |
 //! | files with a page cache, and the promise of a sync | `disk.rs` |
 //! | how a machine is compiled once for all worlds | `erased.rs` |
+//! | the maps and sets of private state | `sorted/mod.rs` |
 //! | points in time and lengths of time | `time.rs` |
 //!
 //! It knows neither Kafka nor a simulator.
@@ -21,6 +22,8 @@ mod effects;
 mod erased;
 mod event;
 mod machine;
+#[doc(hidden)]
+pub mod sorted;
 mod time;
 
 pub use disk::{Disk, DiskError, FileId, SyncOp};
@@ -29,4 +32,6 @@ pub use effects::{Caller, Effects};
 pub use erased::{DynDisk, DynEffects};
 pub use event::{ConnId, Event, Lane, NodeId, TimerId};
 pub use machine::Machine;
+#[doc(hidden)]
+pub use sorted::{SortedMap, SortedSet};
 pub use time::{Span, Time};

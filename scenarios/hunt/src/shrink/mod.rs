@@ -370,7 +370,7 @@ mod tests {
     fn the_result_needs_the_planted_bug_and_both_searches_share_the_runs() {
         let text = include_str!("../../../catalog/fenced-broker-stays-out-of-isr.toml");
         let scenario = tribunal_language::Scenario::parse(Source::new("fenced.toml", text)).unwrap();
-        let (plan, bugs) = (Plan::generate(&scenario, 0), ["KIP-841".parse().unwrap()]);
+        let (plan, bugs) = (Plan::generate(&scenario, 0), [Bug::from_id("KIP-841").unwrap()]);
         let world = Flawed { bugs, faults: plan.faults.len(), runs: AtomicU64::new(0) };
         let shrunk = shrink(&plan, &bugs, 40, &world).unwrap().unwrap();
         // Each search may end with a run without the bug.

@@ -1,0 +1,13 @@
+//! A map and a set that behave like `BTreeMap` and `BTreeSet`, and compile to far less code.
+//!
+//! Entries are in one sorted vector, which is split into chunks as it grows. Order, hashes and `Debug` equal those of the standard types.
+//! Public signatures keep the standard types.
+
+mod iter;
+mod map;
+mod set;
+#[cfg(test)]
+mod tests;
+
+pub use map::SortedMap;
+pub use set::SortedSet;
