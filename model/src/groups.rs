@@ -4,11 +4,10 @@ mod abandoned;
 mod deliveries;
 mod retention;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use tribunal_common::{ClientObs, GroupMember, METADATA_LOG, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::Str;
 
 use self::abandoned::Abandoned;
@@ -42,7 +41,7 @@ pub struct GroupPromise {
 /// The judge of the groups of a run. Without groups it costs nothing.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Groups {
-    groups: BTreeMap<Str, Group>,
+    groups: SortedMap<Str, Group>,
     promises: Vec<GroupPromise>,
     /// Whether groups without a promise are judged too.
     judges_all: bool,
@@ -51,48 +50,48 @@ pub struct Groups {
     /// `None` if it is not known how long offsets are kept.
     retention: Option<Retention>,
     /// For members that were reset: the number of their next commits that may be from before, and the offset of the reset.
-    before_reset: BTreeMap<(NodeId, TopicPartition), (u8, i64)>,
+    before_reset: SortedMap<(NodeId, TopicPartition), (u8, i64)>,
     /// Offsets acknowledged to producers.
-    acknowledged: BTreeMap<TopicIdPartition, BTreeSet<i64>>,
+    acknowledged: SortedMap<TopicIdPartition, SortedSet<i64>>,
     /// Offsets that the auditor has read at the end.
-    audited: BTreeMap<TopicIdPartition, BTreeSet<i64>>,
+    audited: SortedMap<TopicIdPartition, SortedSet<i64>>,
     /// The offsets up to which the run has waited for the groups.
-    awaited: BTreeMap<TopicIdPartition, i64>,
+    awaited: SortedMap<TopicIdPartition, i64>,
     /// The highest log start offset that a replica has had.
-    log_starts: BTreeMap<TopicIdPartition, i64>,
+    log_starts: SortedMap<TopicIdPartition, i64>,
 }
 
 /// The known state of a group.
 #[derive(Clone, Debug, Default, Hash)]
 struct Group {
     /// The generations that began, by the end of the coordinator's log after their record.
-    generations: BTreeMap<i64, i32>,
+    generations: SortedMap<i64, i32>,
     /// The member ids of each generation.
-    members: BTreeMap<i32, BTreeSet<Str>>,
+    members: SortedMap<i32, SortedSet<Str>>,
     /// The static members that another one has replaced within a generation (KIP-345).
-    replaced: BTreeSet<Str>,
+    replaced: SortedSet<Str>,
     /// The instance id of each static member, by its member id.
-    instances: BTreeMap<Str, Str>,
+    instances: SortedMap<Str, Str>,
     /// The members that hold a partition, as they know it.
-    holders: BTreeMap<TopicPartition, BTreeMap<NodeId, Hold>>,
+    holders: SortedMap<TopicPartition, SortedMap<NodeId, Hold>>,
     /// The last answered commit of each partition: generation, offset, and when it was answered.
-    answered: BTreeMap<TopicPartition, (i32, i64, Time)>,
+    answered: SortedMap<TopicPartition, (i32, i64, Time)>,
     abandoned: Abandoned,
     /// The lowest offset that a holder of each partition was reset to since its last answered commit.
-    resets: BTreeMap<TopicPartition, i64>,
+    resets: SortedMap<TopicPartition, i64>,
     /// How often each record was processed, by offset and leader epoch.
-    processed: BTreeMap<TopicIdPartition, BTreeMap<(i64, i32), u32>>,
+    processed: SortedMap<TopicIdPartition, SortedMap<(i64, i32), u32>>,
     /// Deleted records that a member was reset to. A log start may go back if its leader fails before it is acknowledged,
     /// and a member that has just been told OFFSET_OUT_OF_RANGE then begins with them again. `deleted-as-asked` judges the broker.
     undeleted: Vec<(TopicIdPartition, Range<i64>)>,
     /// The topics whose offsets have expired while no member read them. The group begins them again. It is not known when
     /// that takes effect, because the removal may be lost with its coordinator.
-    expired: BTreeSet<Str>,
+    expired: SortedSet<Str>,
     /// Whether a coordinator has removed the whole group.
     has_expired: bool,
     /// The brokers that have begun to coordinate since the last generation was reported. Nobody reports the generations whose
     /// records one of them has committed for its predecessor.
-    reloaded_by: BTreeSet<NodeId>,
+    reloaded_by: SortedSet<NodeId>,
 }
 
 impl Group {
@@ -193,7 +192,7 @@ impl Groups {
                 // An expiry is reported when it is written, so generations of the old group may be reported after it.
                 if let Some((_, last)) = known.generations.range(..*end).next_back()
                     && last > generation
-                    && known.members.get(last).is_some_and(BTreeSet::is_empty)
+                    && known.members.get(last).is_some_and(SortedSet::is_empty)
                 {
                     known.members.clear();
                     // An empty group also ends when a member of the other protocol joins.
@@ -204,7 +203,7 @@ impl Groups {
                     known.members.entry(generation - 1).or_default();
                 }
                 known.generations.insert(*end, *generation);
-                let ids: BTreeSet<Str> = members.iter().map(|member| member.id.clone()).collect();
+                let ids: SortedSet<Str> = members.iter().map(|member| member.id.clone()).collect();
                 let before = known.members.insert(*generation, ids.clone()).unwrap_or_default();
                 known.instances.extend(members.iter().filter_map(|one| Some((one.id.clone(), one.instance.clone()?))));
                 known.replaced.extend(before.difference(&ids).cloned());
@@ -562,7 +561,7 @@ pub(crate) fn records(count: u64) -> String {
 
 /// A partition that two members of one generation own.
 fn owned_twice(members: &[GroupMember]) -> Option<String> {
-    let mut owners: BTreeMap<&TopicPartition, &Str> = BTreeMap::new();
+    let mut owners: SortedMap<&TopicPartition, &Str> = SortedMap::new();
     for member in members {
         for partition in &member.owned {
             if let Some(other) = owners.insert(partition, &member.id) {

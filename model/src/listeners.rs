@@ -3,11 +3,9 @@
 mod attempts;
 mod letters;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::{ErrorCode, Str};
 
 use self::attempts::Attempts;
@@ -34,16 +32,16 @@ pub struct ListenerPromise {
 pub struct Listeners {
     promises: Vec<ListenerPromise>,
     /// What became of records, in the order of time.
-    steps: BTreeMap<Str, Vec<Step>>,
+    steps: SortedMap<Str, Vec<Step>>,
     /// The number of the last assignment of each member, counted over all members.
-    assigned: BTreeMap<NodeId, u64>,
+    assigned: SortedMap<NodeId, u64>,
     assignments: u64,
-    contents: BTreeMap<Place, Content>,
+    contents: SortedMap<Place, Content>,
     attempts: Attempts,
     /// The values that members have sent and that have no outcome yet.
-    sent: BTreeMap<(NodeId, u64), Bytes>,
+    sent: SortedMap<(NodeId, u64), Bytes>,
     /// The values that a broker has refused for their size.
-    oversized: BTreeSet<Bytes>,
+    oversized: SortedSet<Bytes>,
 }
 
 type Place = (TopicIdPartition, i64);
@@ -151,7 +149,7 @@ impl Listeners {
 
     /// The violation of a record that was processed after an earlier one with its key had become a dead letter.
     fn overtaken(&self, group: &Str, steps: &[Step], names: &Names) -> Option<Violation> {
-        let mut letters: BTreeMap<(TopicIdPartition, &Bytes), &Step> = BTreeMap::new();
+        let mut letters: SortedMap<(TopicIdPartition, &Bytes), &Step> = SortedMap::new();
         for step in steps {
             let Some(Content { key: Some(key), .. }) = self.contents.get(&step.from) else { continue };
             let place = (step.from.0, key);

@@ -1,16 +1,14 @@
 //! The names of nodes, partitions and times in the sentences of violations.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{METADATA_LOG, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_protocol::Uuid;
 
 /// The names of topics and nodes, and the time at which the run began.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
-    topics: BTreeMap<Uuid, String>,
-    nodes: BTreeMap<NodeId, String>,
+    topics: SortedMap<Uuid, String>,
+    nodes: SortedMap<NodeId, String>,
     origin: Time,
 }
 

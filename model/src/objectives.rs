@@ -1,9 +1,7 @@
 //! Service objectives: limits on what the clients of a workload experience.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Str;
 
 use crate::{Entity, Names, Property, Subject, Violation};
@@ -117,8 +115,8 @@ struct Partition {
     silent_since: Option<Time>,
     end: i64,
     /// The furthest position of each reader.
-    positions: BTreeMap<Reader, i64>,
-    sent: BTreeMap<i64, Time>,
+    positions: SortedMap<Reader, i64>,
+    sent: SortedMap<i64, Time>,
     polled: Vec<(i64, Time)>,
 }
 
@@ -142,12 +140,12 @@ impl Samples {
 #[derive(Debug, Default)]
 pub struct Objectives {
     objectives: Vec<Objective>,
-    sends: BTreeMap<(NodeId, u64), (Time, TopicIdPartition)>,
-    partitions: BTreeMap<TopicIdPartition, Partition>,
-    members: BTreeMap<NodeId, Str>,
-    behind: BTreeMap<Reader, u64>,
+    sends: SortedMap<(NodeId, u64), (Time, TopicIdPartition)>,
+    partitions: SortedMap<TopicIdPartition, Partition>,
+    members: SortedMap<NodeId, Str>,
+    behind: SortedMap<Reader, u64>,
     /// By group and partition: the last owner, and since when it has not been one.
-    owners: BTreeMap<Owned, (NodeId, Option<Time>)>,
+    owners: SortedMap<Owned, (NodeId, Option<Time>)>,
     latency: Samples,
     prompt: Samples,
     outage: Samples,

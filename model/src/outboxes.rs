@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use tribunal_common::{ClientObs, OutboxObs};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 
 use crate::{Names, Property, Violation};
 
@@ -38,14 +38,14 @@ pub struct Outboxes(BTreeMap<NodeId, Outbox>);
 #[derive(Clone, Debug)]
 struct Outbox {
     promise: OutboxPromise,
-    messages: BTreeMap<Bytes, Message>,
+    messages: SortedMap<Bytes, Message>,
     /// The value of the last accepted message of each key.
-    last: BTreeMap<Bytes, Bytes>,
+    last: SortedMap<Bytes, Bytes>,
     /// The sends without an outcome, by producer and id: the value, and the life in which it was sent.
-    open: BTreeMap<(NodeId, u64), (Bytes, usize)>,
+    open: SortedMap<(NodeId, u64), (Bytes, usize)>,
     /// The life in which each producer was opened. A send that fails before it has a partition is reported only then, which
     /// may be in a later life.
-    born: BTreeMap<NodeId, usize>,
+    born: SortedMap<NodeId, usize>,
     /// The times at which the database was opened. What the application knew and had not written is gone then, so each begins
     /// another life.
     lives: Vec<Time>,
@@ -56,7 +56,7 @@ struct Outbox {
     /// The ends of the pauses of its process.
     resumed: Vec<Time>,
     /// The first case of each property that breaks on the way, without the application's name.
-    broken: BTreeMap<Property, (Time, String)>,
+    broken: SortedMap<Property, (Time, String)>,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -20,10 +20,8 @@
 //! The model has no power losses, no unclean elections, no reassignments and no emptied logs. Once one of these happens
 //! to a partition, the partition is no longer checked.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{BatchMark, METADATA_LOG, Obs, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 
 use crate::{Names, Property, Violation};
 
@@ -54,17 +52,17 @@ struct Epoch {
     /// Every ISR that the controller committed in this epoch.
     isrs: Vec<Vec<i32>>,
     /// For each follower, the end offset of the longest prefix of the line that it has held.
-    agreed: BTreeMap<i32, i64>,
+    agreed: SortedMap<i32, i64>,
     /// The logs of followers that moved to another epoch before this epoch's leader started. The leader may still
     /// receive a fetch of theirs once it starts.
-    gone: BTreeMap<i32, Vec<BatchMark>>,
+    gone: SortedMap<i32, Vec<BatchMark>>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct Partition {
     state: Option<PartitionState>,
-    epochs: BTreeMap<i32, Epoch>,
-    replicas: BTreeMap<i32, Replica>,
+    epochs: SortedMap<i32, Epoch>,
+    replicas: SortedMap<i32, Replica>,
     /// Whether something has happened that the model does not have. The partition is then no longer checked.
     outside: bool,
 }
@@ -72,7 +70,7 @@ struct Partition {
 /// Judges every observation by the abstract model.
 #[derive(Clone, Debug, Default)]
 pub struct Refinement {
-    partitions: BTreeMap<TopicIdPartition, Partition>,
+    partitions: SortedMap<TopicIdPartition, Partition>,
     steps: u64,
 }
 

@@ -1,9 +1,7 @@
 //! Static members (KIP-345) across coordinators: the member id that an instance was given last must be in the log.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_protocol::Str;
 
 use crate::{Names, Property, Violation};
@@ -17,13 +15,13 @@ type Member = (Str, Str);
 #[derive(Clone, Debug, Default)]
 pub struct StaticMembers {
     /// The instance id of every static member that a generation had.
-    instances: BTreeMap<Member, Str>,
+    instances: SortedMap<Member, Str>,
     /// The member id under which a client was last assigned partitions, by client, group and instance id.
-    current: BTreeMap<(NodeId, Str, Str), Str>,
+    current: SortedMap<(NodeId, Str, Str), Str>,
     /// The member ids whose client has been assigned partitions under a newer one.
-    former: BTreeSet<Member>,
+    former: SortedSet<Member>,
     /// The newest epoch in which each partition of `__consumer_offsets` was loaded.
-    epochs: BTreeMap<TopicIdPartition, i32>,
+    epochs: SortedMap<TopicIdPartition, i32>,
 }
 
 impl StaticMembers {

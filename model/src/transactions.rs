@@ -4,10 +4,10 @@ mod ledger;
 mod offsets;
 mod told;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionState};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_protocol::Str;
 
 use crate::{Names, Property, Truth, Violation};
@@ -19,9 +19,9 @@ use told::Told;
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Transactions {
     /// The transactional batches and markers of each partition.
-    ledgers: BTreeMap<TopicIdPartition, Ledger>,
+    ledgers: SortedMap<TopicIdPartition, Ledger>,
     /// The newest state of each producer's transaction.
-    decisions: BTreeMap<i64, Decision>,
+    decisions: SortedMap<i64, Decision>,
     /// The clients that read committed records only.
     readers: BTreeSet<NodeId>,
     /// The offsets that groups have committed in transactions.

@@ -1,11 +1,10 @@
 //! A violation: the property that did not hold, its place and time, and its causes.
 
 use core::fmt::Write;
-use std::collections::BTreeMap;
 use tribunal_protocol::Str;
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 
 use crate::{Names, Property};
 
@@ -46,7 +45,7 @@ impl Violation {
     /// Keeps the first of the violations that are the same failure of a partition, and lets it say how many there were.
     /// `seen_at` belongs to the first violations, one by one, and loses the same ones.
     pub fn count(violations: &mut Vec<Violation>, seen_at: &mut Vec<u64>) {
-        let mut counts: BTreeMap<(Option<TopicIdPartition>, String), (usize, u64)> = BTreeMap::new();
+        let mut counts: SortedMap<(Option<TopicIdPartition>, String), (usize, u64)> = SortedMap::new();
         let (mut kept, mut kept_at) = (Vec::new(), Vec::new());
         for (n, violation) in std::mem::take(violations).into_iter().enumerate() {
             let (_, count) = counts.entry((violation.partition, violation.signature())).or_insert((kept.len(), 0));

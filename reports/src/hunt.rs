@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
+use tribunal_contract::SortedMap;
 
 use crate::ReportError;
 use crate::causal::ChainStep;
@@ -163,7 +164,7 @@ impl std::error::Error for Mismatch {}
 impl HuntRecord {
     /// Each property's most notable outcome, with the number of runs of every outcome.
     pub fn properties(&self) -> Vec<PropertyRecord> {
-        let mut all: BTreeMap<&str, (u64, BTreeMap<Outcome, u64>)> = BTreeMap::new();
+        let mut all: SortedMap<&str, (u64, SortedMap<Outcome, u64>)> = SortedMap::new();
         for (property, outcomes) in self.shards.values().flat_map(|shard| &shard.properties) {
             let (sum, runs_by_outcome) = all.entry(property).or_default();
             for (outcome, [runs, cases]) in outcomes {
@@ -253,7 +254,7 @@ impl HuntRecord {
 
     /// New behaviour over the seeds: the number of known marks after each seed that showed a new one.
     pub fn curve(&self) -> Vec<CurvePoint> {
-        let mut new: BTreeMap<u64, u64> = BTreeMap::new();
+        let mut new: SortedMap<u64, u64> = SortedMap::new();
         for seed in self.marks.values() {
             *new.entry(number(seed)).or_default() += 1;
         }

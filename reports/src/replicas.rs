@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use tribunal_contract::SortedMap;
 
 use crate::ReportError;
 use crate::data::Bins;
@@ -117,8 +118,8 @@ struct Reading {
     bins: Bins,
     /// The number of bins sampled so far.
     sampled: usize,
-    replicas: BTreeMap<(String, u32), (Now, Replica)>,
-    leaders: BTreeMap<String, Leader>,
+    replicas: SortedMap<(String, u32), (Now, Replica)>,
+    leaders: SortedMap<String, Leader>,
     out: Replicas,
 }
 
@@ -132,8 +133,13 @@ impl Replicas {
             return Ok(Replicas::default());
         }
         let mut reader = csv::Reader::from_reader(crate::stored::open(path).map_err(ReportError::io(path))?);
-        let mut reading =
-            Reading { bins, sampled: 0, replicas: BTreeMap::new(), leaders: BTreeMap::new(), out: Replicas::default() };
+        let mut reading = Reading {
+            bins,
+            sampled: 0,
+            replicas: SortedMap::new(),
+            leaders: SortedMap::new(),
+            out: Replicas::default(),
+        };
         let mut row = csv::ByteRecord::new();
         while reader.read_byte_record(&mut row).map_err(|error| ReportError::csv(path, error))? {
             if reading.take(&row).is_none() {

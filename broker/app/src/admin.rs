@@ -1,12 +1,12 @@
 //! The administrator of an application.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
 
 use tribunal_client::{ClientIo, NetConfig, NoAnswer, RequestId};
 use tribunal_common::{ClientKind, Fx, lanes};
-use tribunal_contract::{Event, Span};
+use tribunal_contract::{Event, SortedMap, Span};
 use tribunal_protocol::messages::create_partitions_request::{CreatePartitionsRequest, CreatePartitionsTopic};
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use tribunal_protocol::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
@@ -59,7 +59,7 @@ impl Admin {
         let core = Core {
             admin: tribunal_client::Admin::new(net, lanes::CLIENT),
             calls: VecDeque::new(),
-            waiting: BTreeMap::new(),
+            waiting: SortedMap::new(),
             closing: false,
         };
         Admin(Rc::new(context.open(core, ClientKind::Admin)))
@@ -209,7 +209,7 @@ type Asked = (i16, RequestBody, Answer<Result<ResponseBody, NoAnswer>>);
 pub(crate) struct Core {
     admin: tribunal_client::Admin,
     calls: VecDeque<Asked>,
-    waiting: BTreeMap<RequestId, Answer<Result<ResponseBody, NoAnswer>>>,
+    waiting: SortedMap<RequestId, Answer<Result<ResponseBody, NoAnswer>>>,
     closing: bool,
 }
 

@@ -1,13 +1,13 @@
 //! The member of a group.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
 
 use tribunal_client::group::{CommitId, GroupConfig, GroupConsumer, GroupEvent, TopicPartition};
 use tribunal_client::{ClientIo, GroupMetadata, Isolation, OffsetReset, SeekTo, TopicPattern};
 use tribunal_common::{ClientKind, Fx};
-use tribunal_contract::{Event, Span};
+use tribunal_contract::{Event, SortedMap, Span};
 use tribunal_protocol::{ErrorCode, Message, Str};
 
 use crate::clients::Client;
@@ -168,7 +168,7 @@ pub(crate) struct Core {
     topics: Option<Topics>,
     calls: VecDeque<Call>,
     polling: Option<Answer<Result<Vec<Record>, ErrorCode>>>,
-    commits: BTreeMap<CommitId, Answer<Result<(), ErrorCode>>>,
+    commits: SortedMap<CommitId, Answer<Result<(), ErrorCode>>>,
     rebalances: Vec<Rebalance>,
     max_poll_records: usize,
     failed: Option<ErrorCode>,
@@ -182,7 +182,7 @@ impl Core {
             topics: Some(topics),
             calls: VecDeque::new(),
             polling: None,
-            commits: BTreeMap::new(),
+            commits: SortedMap::new(),
             rebalances: Vec::new(),
             max_poll_records: MAX_POLL_RECORDS,
             failed: None,

@@ -1,13 +1,12 @@
 //! The machine that runs an application's function.
 
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::path::PathBuf;
 use std::task::Waker;
 
 use tribunal_client::ClientIo;
 use tribunal_common::{ClientObs, Obs, timers};
-use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Time, TimerId};
+use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, SortedMap, Time, TimerId};
 use tribunal_protocol::Message;
 
 use crate::clients::Client;
@@ -61,7 +60,7 @@ pub struct Application {
     // Tasks go first, because they hold handles to clients.
     tasks: Tasks,
     context: Context,
-    clients: BTreeMap<u32, Client>,
+    clients: SortedMap<u32, Client>,
     wiring: Wiring,
     /// The function, until the process starts.
     main: Main,
@@ -111,7 +110,7 @@ impl Application {
         Application {
             tasks: Tasks::new(waker),
             context,
-            clients: BTreeMap::new(),
+            clients: SortedMap::new(),
             wiring: Wiring::default(),
             main: Main(Some(Box::pin(work))),
         }

@@ -1,7 +1,7 @@
 //! The producer of an application.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::future::Future;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -13,7 +13,7 @@ use tribunal_client::{
     TransactionEvent,
 };
 use tribunal_common::{ClientKind, Fx};
-use tribunal_contract::Event;
+use tribunal_contract::{Event, SortedMap};
 use tribunal_protocol::Message;
 
 use crate::clients::Client;
@@ -150,7 +150,7 @@ enum Call {
 pub(crate) struct Core {
     pub(crate) producer: tribunal_client::Producer,
     calls: VecDeque<Call>,
-    sent: BTreeMap<RecordId, Answer<Sent>>,
+    sent: SortedMap<RecordId, Answer<Sent>>,
     flushes: Vec<Answer<()>>,
     /// The call about the transaction that waits for its outcome.
     transaction: Option<Answer<Ended>>,
@@ -164,7 +164,7 @@ impl Core {
         Core {
             producer: tribunal_client::Producer::new(config),
             calls: VecDeque::new(),
-            sent: BTreeMap::new(),
+            sent: SortedMap::new(),
             flushes: Vec::new(),
             transaction: None,
             closing: false,

@@ -1,13 +1,13 @@
 //! Machines that run inside an application, beside its clients.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::fmt::Debug;
 use std::rc::Rc;
 
 use tribunal_client::ClientIo;
 use tribunal_common::{ClientKind, Fx, Obs};
-use tribunal_contract::{ConnId, Effects, Event, Lane, NodeId, Span, Time, TimerId};
+use tribunal_contract::{ConnId, Effects, Event, Lane, NodeId, SortedMap, Span, Time, TimerId};
 use tribunal_protocol::Message;
 
 use crate::Context;
@@ -46,7 +46,7 @@ impl<S: Service> Host<S> {
             started: false,
             closed: false,
             questions: VecDeque::new(),
-            asked: BTreeMap::new(),
+            asked: SortedMap::new(),
             tickets: 0,
         };
         let host = Host(Rc::new(context.open(core, ClientKind::Connection)));
@@ -111,7 +111,7 @@ pub(crate) struct Core<S: Service> {
     closed: bool,
     /// The questions that the service has not got yet.
     questions: VecDeque<(S::Question, Answer<S::Answer>)>,
-    asked: BTreeMap<u64, Answer<S::Answer>>,
+    asked: SortedMap<u64, Answer<S::Answer>>,
     tickets: u64,
 }
 

@@ -4,14 +4,14 @@
 //! answer for it to read: the wire codec is in the loop, with every version that the client speaks.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io::{Error, ErrorKind, Result};
 use std::rc::Rc;
 
 use bytes::{Buf, BytesMut};
 use tribunal_client::ClientIo;
 use tribunal_common::{ClientKind, Fx, lanes};
-use tribunal_contract::{ConnId, Event, NodeId};
+use tribunal_contract::{ConnId, Event, NodeId, SortedMap};
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::{
     DecodeErrorKind, Frames, Message, ResponseBody, decode_request, encode_response, encode_unsupported_api_versions,
@@ -88,7 +88,7 @@ impl Stream {
 }
 
 /// The addresses of brokers, as a client gets them from metadata.
-pub(crate) type Addresses = Rc<RefCell<BTreeMap<String, NodeId>>>;
+pub(crate) type Addresses = Rc<RefCell<SortedMap<String, NodeId>>>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {

@@ -1,12 +1,12 @@
 //! The executor: tasks of one application, polled in the order in which they were woken.
 
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::task::{Context, Poll, Wake, Waker};
+use tribunal_contract::SortedMap;
 
 use crate::reply::Reply;
 
@@ -81,7 +81,7 @@ struct Running {
 
 /// The tasks that have not ended.
 pub(crate) struct Tasks {
-    tasks: BTreeMap<u64, Running>,
+    tasks: SortedMap<u64, Running>,
     woken: Receiver<u64>,
     hub: Arc<Hub>,
 }
@@ -90,7 +90,7 @@ impl Tasks {
     pub(crate) fn new(world: Waker) -> Tasks {
         let (send, woken) = channel();
         Tasks {
-            tasks: BTreeMap::new(),
+            tasks: SortedMap::new(),
             woken,
             hub: Arc::new(Hub { woken: send, running: AtomicBool::new(false), world }),
         }
@@ -134,6 +134,6 @@ impl Tasks {
 
 impl std::fmt::Debug for Tasks {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Tasks").field("tasks", &self.tasks.keys()).finish_non_exhaustive()
+        f.debug_struct("Tasks").field("tasks", &Vec::from_iter(self.tasks.keys())).finish_non_exhaustive()
     }
 }

@@ -3,10 +3,8 @@
 //! A client of `broker/client` is made to be alone in its machine: it chooses lanes and timers by constants. Here each
 //! client keeps its own names for them, and this table translates between those and the names that the world sees.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{Obs, lanes};
-use tribunal_contract::{ConnId, Effects, Event, Lane, NodeId, Span, TimerId};
+use tribunal_contract::{ConnId, Effects, Event, Lane, NodeId, SortedMap, SortedSet, Span, TimerId};
 use tribunal_protocol::Message;
 
 use crate::Observed;
@@ -26,14 +24,14 @@ struct Owner {
 #[derive(Debug, Default)]
 pub(crate) struct Wiring {
     /// By the world's lane.
-    owners: BTreeMap<Lane, Owner>,
-    lanes: BTreeMap<(u32, Lane), Lane>,
+    owners: SortedMap<Lane, Owner>,
+    lanes: SortedMap<(u32, Lane), Lane>,
     /// The connections that are open, by the world's names.
-    open: BTreeSet<ConnId>,
+    open: SortedSet<ConnId>,
     /// The world's index of each timer of a client. Indices are dense within a class, because worlds keep timers in arrays.
-    timers: BTreeMap<(u32, TimerId), u32>,
+    timers: SortedMap<(u32, TimerId), u32>,
     /// The owner of each timer, by class and the world's index.
-    timer_owners: BTreeMap<u8, Vec<Option<(u32, u32)>>>,
+    timer_owners: SortedMap<u8, Vec<Option<(u32, u32)>>>,
 }
 
 impl Wiring {

@@ -7,12 +7,12 @@ mod fetched;
 mod requests;
 mod session;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::ControlFlow;
 
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Fx, Obs, TopicIdPartition, timers};
-use tribunal_contract::{Effects, Event, NodeId, TimerId};
+use tribunal_contract::{Effects, Event, NodeId, SortedMap, TimerId};
 use tribunal_protocol::{ErrorCode, Message, Str};
 use tribunal_records::{Header, TimestampType};
 
@@ -49,7 +49,7 @@ pub struct Consumer {
     /// The connections for fetches, which brokers park.
     fetches: Links<FetchCall>,
     /// The fetch sessions, by broker.
-    sessions: BTreeMap<NodeId, Session>,
+    sessions: SortedMap<NodeId, Session>,
     partitions: Vec<Assigned>,
     /// The partitions for which a request is due, in the order in which they were added.
     todo: VecDeque<u32>,
@@ -109,7 +109,7 @@ impl Consumer {
             refresh: Refresh::new(config.lane, &config.net),
             control: Links::new(config.lane, &config.net),
             fetches: Links::new(config.fetch_lane, &config.net),
-            sessions: BTreeMap::new(),
+            sessions: SortedMap::new(),
             partitions: Vec::new(),
             todo: VecDeque::new(),
             holding: VecDeque::new(),

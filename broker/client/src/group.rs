@@ -12,11 +12,11 @@ mod sticky;
 mod subscribe;
 mod wire;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::ControlFlow;
 
 use tribunal_common::{Fx, timers};
-use tribunal_contract::{Effects, Event, Span, TimerId};
+use tribunal_contract::{Effects, Event, SortedMap, SortedSet, Span, TimerId};
 use tribunal_protocol::{ErrorCode, Message, Str};
 
 use crate::io::DynClientIo;
@@ -51,7 +51,7 @@ pub struct GroupConsumer {
     links: Links<GroupCall>,
     coordinator: Coordinator,
     /// The topics that the member subscribes to: by their names, or those that are known to match its pattern.
-    topics: BTreeSet<Str>,
+    topics: SortedSet<Str>,
     /// Whether the member has ever subscribed by a pattern.
     had_pattern: bool,
     stage: Stage,
@@ -60,7 +60,7 @@ pub struct GroupConsumer {
     /// The generation, or the member epoch. -1 while the member is in none.
     generation: i32,
     /// The owned partitions, each with its number in the consumer. `None` until its offset is known.
-    owned: BTreeMap<TopicPartition, Option<u32>>,
+    owned: SortedMap<TopicPartition, Option<u32>>,
     /// The generation of the last assignment that was applied, and the member id in it. -1 after it was lost.
     last_generation: i32,
     last_member: Str,
@@ -69,7 +69,7 @@ pub struct GroupConsumer {
     /// The positions of revoked partitions, which may be committed until the application releases them.
     revoked_at: commits::Offsets,
     /// What the application has asked of owned partitions whose committed offsets are not known yet.
-    wishes: BTreeMap<TopicPartition, owned::Wish>,
+    wishes: SortedMap<TopicPartition, owned::Wish>,
     /// Whether an OffsetFetch is in flight.
     placing: bool,
     /// Whether the coordinator was lost, and no other has confirmed the generation since. The next one that is found may be a
@@ -135,17 +135,17 @@ impl GroupConsumer {
             consumer: Consumer::new(config.consumer.clone()),
             links: Links::new(config.lane, &config.consumer.net),
             coordinator: Coordinator::Unknown,
-            topics: BTreeSet::new(),
+            topics: SortedSet::new(),
             had_pattern: false,
             stage: Stage::Out,
             member: Str::new(),
             generation: -1,
-            owned: BTreeMap::new(),
+            owned: SortedMap::new(),
             last_generation: -1,
             last_member: Str::new(),
             given_up: Vec::new(),
-            revoked_at: BTreeMap::new(),
-            wishes: BTreeMap::new(),
+            revoked_at: SortedMap::new(),
+            wishes: SortedMap::new(),
             placing: false,
             unconfirmed: false,
             losses: 0,

@@ -4,10 +4,8 @@
 //! everything else, timers included, is an array indexed by slot. A topic also has a slot of its own, for the time
 //! before its partitions are known.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap, SortedSet};
 use tribunal_protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 use tribunal_protocol::messages::metadata_response::{
     MetadataResponse, MetadataResponsePartition, MetadataResponseTopic,
@@ -51,7 +49,7 @@ pub(crate) struct Search {
     /// Whether internal topics may match.
     pub(crate) internal: bool,
     /// The matching topics of the last answer.
-    pub(crate) found: BTreeSet<Str>,
+    pub(crate) found: SortedSet<Str>,
 }
 
 /// The metadata cache. Its leader epochs never go back within one topic id (KIP-320): a broker that lags behind may
@@ -62,7 +60,7 @@ pub(crate) struct Metadata {
     pub(crate) brokers: Vec<NodeId>,
     pub(crate) search: Option<Box<Search>>,
     topics: Vec<Topic>,
-    by_name: BTreeMap<Str, u32>,
+    by_name: SortedMap<Str, u32>,
     slots: Vec<Slot>,
 }
 

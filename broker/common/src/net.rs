@@ -1,8 +1,8 @@
 //! The connection table: one call at a time on each outgoing lane, and answers in order on each incoming connection.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
-use tribunal_contract::{ConnId, Lane, NodeId};
+use tribunal_contract::{ConnId, Lane, NodeId, SortedMap};
 use tribunal_protocol::{Message, RequestBody, ResponseBody};
 
 use crate::Fx;
@@ -71,7 +71,7 @@ pub enum Local {
 struct Loopback {
     /// The number of calls so far on each lane, and whether the last one is open. The number distinguishes an abandoned
     /// call from the next one.
-    calls: BTreeMap<Lane, (u32, bool)>,
+    calls: SortedMap<Lane, (u32, bool)>,
     requests: VecDeque<(ConnId, i16, RequestBody)>,
     answers: VecDeque<(Lane, ResponseBody)>,
 }
@@ -81,8 +81,8 @@ struct Loopback {
 pub struct Net {
     me: NodeId,
     loopback: Loopback,
-    outgoing: BTreeMap<(NodeId, Lane), Outgoing>,
-    incoming: BTreeMap<ConnId, Incoming>,
+    outgoing: SortedMap<(NodeId, Lane), Outgoing>,
+    incoming: SortedMap<ConnId, Incoming>,
     /// The connections on which a request was answered while more requests wait.
     ready: Vec<ConnId>,
 }
@@ -93,8 +93,8 @@ impl Net {
         Net {
             me,
             loopback: Loopback::default(),
-            outgoing: BTreeMap::new(),
-            incoming: BTreeMap::new(),
+            outgoing: SortedMap::new(),
+            incoming: SortedMap::new(),
             ready: Vec::new(),
         }
     }

@@ -1,7 +1,6 @@
 //! Placement of new replicas, in stripes over racks and brokers.
 
-use std::collections::BTreeMap;
-
+use tribunal_contract::SortedMap;
 use tribunal_protocol::Str;
 
 /// A broker that may get replicas.
@@ -76,7 +75,7 @@ pub(crate) fn place<C: FnMut(u32) -> u32>(
              registered."
         ));
     }
-    let mut racks: BTreeMap<&Option<Str>, Rack> = BTreeMap::new();
+    let mut racks: SortedMap<&Option<Str>, Rack> = SortedMap::new();
     for broker in brokers {
         let rack = racks.entry(&broker.rack).or_default();
         let list = if broker.fenced { &mut rack.fenced } else { &mut rack.unfenced };

@@ -1,23 +1,21 @@
 //! The alarms of groups as timers of the world, which identifies them by small numbers.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::DynIo;
-use tribunal_contract::{Effects, Span, TimerId};
+use tribunal_contract::{Effects, SortedMap, Span, TimerId};
 
 use crate::tenant::Tenant;
 
 /// The alarms that are set. A number is reused after its alarm is over.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Alarms<T: Tenant> {
-    numbers: BTreeMap<(i32, T::Alarm), u32>,
-    alarms: BTreeMap<u32, (i32, T::Alarm)>,
+    numbers: SortedMap<(i32, T::Alarm), u32>,
+    alarms: SortedMap<u32, (i32, T::Alarm)>,
     free: Vec<u32>,
 }
 
 impl<T: Tenant> Default for Alarms<T> {
     fn default() -> Alarms<T> {
-        Alarms { numbers: BTreeMap::new(), alarms: BTreeMap::new(), free: Vec::new() }
+        Alarms { numbers: SortedMap::new(), alarms: SortedMap::new(), free: Vec::new() }
     }
 }
 

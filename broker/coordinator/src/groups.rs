@@ -1,9 +1,7 @@
 //! Groups as a tenant of the coordinator runtime.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{BrokerConfig, DynIo, Fx, Io, Obs, Ticket, TopicIdPartition, erase, timers};
-use tribunal_contract::{Caller, ConnId, Disk, Span};
+use tribunal_contract::{Caller, ConnId, Disk, SortedMap, Span};
 use tribunal_groups::{Alarm, Context, Groups, NO_TIMINGS, Out, Reply, Then, Timings, Topics, Write};
 use tribunal_protocol::{Bytes, ErrorCode, GroupRecord, ResponseBody, Str, Uuid};
 use tribunal_records::{BatchBuilder, BatchHeader, BatchOptions, ControlType};
@@ -47,7 +45,7 @@ pub type Coordinator = Runtime<Groups>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Desk {
     /// The answers that are collected from parts for several groups.
-    pub(crate) gathers: BTreeMap<ConnId, Gather>,
+    pub(crate) gathers: SortedMap<ConnId, Gather>,
     /// Time limits that differ from the broker's.
     pub(crate) timings: Timings,
     pub(crate) room: crate::room::Room,
@@ -234,7 +232,7 @@ impl Tenant for Groups {
     }
 }
 
-fn finish(gathers: &mut BTreeMap<ConnId, Gather>, conn: ConnId, replicas: &Replicas, io: &mut DynIo<'_>) {
+fn finish(gathers: &mut SortedMap<ConnId, Gather>, conn: ConnId, replicas: &Replicas, io: &mut DynIo<'_>) {
     if gathers.get(&conn).is_some_and(|gather| gather.missing == 0)
         && let Some(gather) = gathers.remove(&conn)
     {

@@ -1,9 +1,9 @@
 //! The coordinator of one broker: its shards, and their writes.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use tribunal_common::{DynIo, Fx, Io, Obs, erase, planted};
-use tribunal_contract::{Disk, Effects, Span, TimerId};
+use tribunal_contract::{Disk, Effects, SortedMap, Span, TimerId};
 use tribunal_protocol::{Bytes, ErrorCode, Str};
 use tribunal_replica::{Notices, Replicas};
 
@@ -21,7 +21,7 @@ const READ_AGAIN: Span = Span::from_secs(1);
 /// leads.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Runtime<T: Tenant> {
-    pub(crate) shards: BTreeMap<i32, Shard<T>>,
+    pub(crate) shards: SortedMap<i32, Shard<T>>,
     alarms: Alarms<T>,
     pub(crate) desk: T::Desk,
     expires: bool,
@@ -29,7 +29,7 @@ pub struct Runtime<T: Tenant> {
 
 impl<T: Tenant> Default for Runtime<T> {
     fn default() -> Runtime<T> {
-        Runtime { shards: BTreeMap::new(), alarms: Alarms::default(), desk: T::Desk::default(), expires: false }
+        Runtime { shards: SortedMap::new(), alarms: Alarms::default(), desk: T::Desk::default(), expires: false }
     }
 }
 

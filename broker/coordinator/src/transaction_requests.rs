@@ -1,9 +1,7 @@
 //! Requests about transactions: each goes to the shard of its transactional id.
 
-use std::collections::BTreeSet;
-
 use tribunal_common::{Answer, DynIo, Fx, Io, Repeats, Ticket, erase};
-use tribunal_contract::{ConnId, Disk};
+use tribunal_contract::{ConnId, Disk, SortedSet};
 use tribunal_protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTransaction,
 };
@@ -209,7 +207,7 @@ impl Runtime<Transactions> {
         let listed = shards.flat_map(|shard| shard.state.list(&filters, now_ms));
         let listed =
             listed.filter(|one| pattern.as_ref().is_none_or(|pattern| pattern.is_match(&one.transactional_id)));
-        let mut unknown = BTreeSet::new();
+        let mut unknown = SortedSet::new();
         let unknown_filters = request.state_filters.iter().filter(|name| !known(name) && unknown.insert(*name));
         ListTransactionsResponse {
             unknown_state_filters: unknown_filters.cloned().collect(),

@@ -1,9 +1,7 @@
 //! Transactions on the runtime.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{BrokerConfig, Fx, Io, Obs, Ticket, TopicIdPartition, TransactionState, erase, timers};
-use tribunal_contract::{ConnId, Disk, Span};
+use tribunal_contract::{ConnId, Disk, SortedMap, Span};
 use tribunal_protocol::{Bytes, ErrorCode, ResponseBody, Str, TransactionRecord};
 use tribunal_records::{BatchBuilder, BatchHeader, BatchOptions};
 use tribunal_replica::{Replicas, TRANSACTIONS_TOPIC};
@@ -21,7 +19,7 @@ pub type TransactionCoordinator = Runtime<Transactions>;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Desk {
     /// Answers that are made of the parts of several transactions.
-    pub(crate) gathers: BTreeMap<ConnId, Gather>,
+    pub(crate) gathers: SortedMap<ConnId, Gather>,
     /// Markers on their way to leaders.
     pub(crate) sender: Sender,
     /// A producer id that no producer has.

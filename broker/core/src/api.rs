@@ -1,8 +1,7 @@
 //! Answers that need only the metadata image.
 
-use std::collections::BTreeSet;
-
 use tribunal_common::BrokerConfig;
+use tribunal_contract::SortedSet;
 use tribunal_controller::{MetadataImage, NO_LEADER, TopicImage, invalid_topic_name};
 use tribunal_coordinator::partition_of;
 use tribunal_protocol::messages::ApiVersionsRequest;
@@ -236,7 +235,7 @@ pub fn metadata(
 /// Removes repeated topics. If any topic is asked for by id, only such topics stay.
 fn once(topics: &mut Vec<MetadataRequestTopic>) {
     let by_id = topics.iter().any(|topic| topic.topic_id != Uuid::ZERO);
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     topics.retain(|topic| match by_id {
         true => topic.topic_id != Uuid::ZERO && seen.insert((None, topic.topic_id)),
         false => seen.insert((topic.name.clone(), Uuid::ZERO)),

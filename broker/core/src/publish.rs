@@ -1,10 +1,9 @@
 //! Publication of committed metadata: from the quorum's log to the image, and its changes to the replicas.
 
-use std::collections::BTreeSet;
 use std::mem;
 
 use tribunal_common::{BrokerConfig, Bugs, DynIo, Fx, Io, Obs, TopicIdPartition, planted, rare};
-use tribunal_contract::{Disk, Effects};
+use tribunal_contract::{Disk, Effects, SortedSet};
 use tribunal_controller::{
     Change, ConfigResource, GroupConfig, MetadataImage, TimestampType, TopicConfig, partition_state,
 };
@@ -21,11 +20,11 @@ use crate::parts::Parts;
 /// this step too.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct Unpublished {
-    brokers: BTreeSet<i32>,
-    partitions: BTreeSet<TopicIdPartition>,
-    removed: BTreeSet<Uuid>,
+    brokers: SortedSet<i32>,
+    partitions: SortedSet<TopicIdPartition>,
+    removed: SortedSet<Uuid>,
     /// The ids of topics that are new, or whose settings have changed.
-    topics: BTreeSet<Uuid>,
+    topics: SortedSet<Uuid>,
 }
 
 impl Unpublished {

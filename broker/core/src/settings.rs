@@ -1,9 +1,8 @@
 //! DescribeConfigs and ListConfigResources.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::BrokerConfig;
 use tribunal_common::settings::{self, Kind, Setting};
+use tribunal_contract::SortedMap;
 use tribunal_controller::{ConfigResource, MetadataImage, Source, invalid_topic_name};
 use tribunal_protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use tribunal_protocol::messages::describe_configs_response::{
@@ -47,7 +46,7 @@ pub(crate) fn configs(
     }
     let synonyms = request.include_synonyms;
     // A few bytes of a request ask for hundreds of settings, so a repeated resource is described at most twice.
-    let mut counts = BTreeMap::new();
+    let mut counts = SortedMap::new();
     let resources = request.resources.into_iter().filter(|resource| {
         let count = counts.entry((resource.resource_type, resource.resource_name.clone())).or_insert(0_usize);
         *count += 1;

@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use tribunal_common::{Answer, Fx, Io, Member, TopicIdPartition, erase, lanes, timers};
-use tribunal_contract::{ConnId, Disk, Effects, NodeId, Span, TimerId};
+use tribunal_contract::{ConnId, Disk, Effects, NodeId, SortedMap, Span, TimerId};
 use tribunal_controller::{MetadataImage, NO_LEADER};
 use tribunal_coordinator::partition_of;
 use tribunal_protocol::messages::add_partitions_to_txn_request::{
@@ -53,14 +53,14 @@ pub struct Held {
 /// The requests that wait for coordinators of transactions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Verifier {
-    held: BTreeMap<ConnId, Held>,
+    held: SortedMap<ConnId, Held>,
     /// The requests whose question was not sent yet, by broker, oldest first.
-    waiting: BTreeMap<NodeId, VecDeque<ConnId>>,
+    waiting: SortedMap<NodeId, VecDeque<ConnId>>,
     /// The requests whose question is in flight, by broker.
-    asked: BTreeMap<NodeId, Vec<ConnId>>,
+    asked: SortedMap<NodeId, Vec<ConnId>>,
     /// The requests that came while the coordinator was changing their transactions, by the number of their tries. Each
     /// number has a timer, which is set while there are any.
-    early: BTreeMap<u8, Vec<ConnId>>,
+    early: SortedMap<u8, Vec<ConnId>>,
 }
 
 impl Verifier {

@@ -1,8 +1,7 @@
 //! The end of offsets that are no longer used (KIP-211), and of those of deleted topics.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{Obs, planted};
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::messages::group_metadata_key::GroupMetadataKey;
 use tribunal_protocol::{GroupRecord, Str, Uuid};
 
@@ -61,7 +60,7 @@ impl Groups {
     /// Removes the offsets of deleted topics, which are given by name and id. A topic that is made again under the same
     /// name begins without offsets.
     pub fn topics_deleted(&mut self, topics: &[(Str, Uuid)], out: &mut Out) {
-        let mut gone: BTreeMap<&Str, BTreeSet<(Str, i32)>> = BTreeMap::new();
+        let mut gone: SortedMap<&Str, SortedSet<(Str, i32)>> = SortedMap::new();
         for (topic, topic_id) in topics {
             for (id, group) in &self.groups {
                 for (partition, offset) in group.offsets.get(topic).into_iter().flatten() {
@@ -70,7 +69,7 @@ impl Groups {
                     }
                 }
             }
-            let of_topic = self.open.values().flat_map(BTreeMap::keys).filter(|(_, of, _)| of == topic);
+            let of_topic = self.open.values().flat_map(SortedMap::keys).filter(|(_, of, _)| of == topic);
             for (id, _, partition) in of_topic {
                 gone.entry(id).or_default().insert((topic.clone(), *partition));
             }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use tribunal_common::GroupMember;
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::messages::group_metadata_value::{GroupMetadataValue, MemberMetadata};
 use tribunal_protocol::messages::join_group_response::{JoinGroupResponse, JoinGroupResponseMember};
 use tribunal_protocol::{ErrorCode, Str};
@@ -177,7 +178,7 @@ impl Group {
 
     /// The protocol that all members support and most of them prefer. The first by name if there are several.
     pub(crate) fn select_protocol(&self) -> Option<Str> {
-        let mut votes: BTreeMap<&Str, usize> = BTreeMap::new();
+        let mut votes: SortedMap<&Str, usize> = SortedMap::new();
         for member in self.members.values() {
             let choice =
                 member.protocols.iter().find(|(name, _)| self.members.values().all(|other| other.supports(name)));
@@ -271,7 +272,7 @@ impl Group {
     pub(crate) fn awaits_join_of(&self, member: &Member) -> bool {
         let protocol = self.protocol.as_ref().filter(|_| self.of_consumers());
         let subscription = protocol.and_then(|protocol| consumer_protocol::subscription(&member.metadata(protocol)));
-        let mut revoked: BTreeSet<_> = subscription.into_iter().flat_map(|subscription| subscription.owned).collect();
+        let mut revoked: SortedSet<_> = subscription.into_iter().flat_map(|subscription| subscription.owned).collect();
         // The member itself comes first: it has mostly kept everything.
         for owner in std::iter::once(member).chain(self.members.values().map(|other| &**other)) {
             if revoked.is_empty() {

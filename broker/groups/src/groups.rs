@@ -1,10 +1,10 @@
 //! The state machine of groups.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_common::{Bugs, GroupDefaults, Obs, planted};
-use tribunal_contract::Caller;
+use tribunal_contract::{Caller, SortedMap, SortedSet};
 use tribunal_protocol::{ErrorCode, Str};
 
 use crate::consumer::{Classic, ConsumerGroup, Topics};
@@ -55,9 +55,9 @@ impl Context<'_> {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Groups {
     /// The groups of the classic protocol, and the committed offsets of all groups.
-    pub(crate) groups: BTreeMap<Str, Group>,
+    pub(crate) groups: SortedMap<Str, Group>,
     /// The groups of the consumer protocol.
-    pub(crate) consumers: BTreeMap<Str, Arc<ConsumerGroup>>,
+    pub(crate) consumers: SortedMap<Str, Arc<ConsumerGroup>>,
     /// The prefix of every member id. No other coordinator gives out ids with this prefix.
     prefix: Str,
     /// The number of member ids given out so far.
@@ -65,7 +65,7 @@ pub struct Groups {
     /// The number of writes that are appended and not committed yet.
     pub(crate) uncommitted: u32,
     /// The groups whose return to the classic protocol is not committed yet. Their rebalance begins once it is.
-    pub(crate) downgrading: BTreeSet<Str>,
+    pub(crate) downgrading: SortedSet<Str>,
     /// The offsets of open transactions.
     pub(crate) open: Open,
     /// How many offsets were ever pending.
@@ -77,12 +77,12 @@ impl Groups {
     /// partitions and between epochs.
     pub fn new(prefix: Str) -> Groups {
         Groups {
-            groups: BTreeMap::new(),
-            consumers: BTreeMap::new(),
+            groups: SortedMap::new(),
+            consumers: SortedMap::new(),
             prefix,
             given: 0,
             uncommitted: 0,
-            downgrading: BTreeSet::new(),
+            downgrading: SortedSet::new(),
             open: Open::new(),
             pending_count: 0,
         }

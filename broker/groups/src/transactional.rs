@@ -1,8 +1,7 @@
 //! Offsets that are committed with a transaction: they wait until the transaction's marker is in the log (KIP-98).
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{Ticket, planted};
+use tribunal_contract::SortedMap;
 use tribunal_protocol::messages::offset_commit_key::OffsetCommitKey;
 use tribunal_protocol::messages::txn_offset_commit_request::TxnOffsetCommitRequest;
 use tribunal_protocol::messages::txn_offset_commit_response::{
@@ -29,7 +28,7 @@ pub(crate) struct Pending {
 }
 
 /// The offsets of open transactions, by producer id.
-pub(crate) type Open = BTreeMap<i64, BTreeMap<Place, Pending>>;
+pub(crate) type Open = SortedMap<i64, SortedMap<Place, Pending>>;
 
 impl Groups {
     /// The offsets of open transactions, with their producer id, and their group, topic and partition.
@@ -196,7 +195,7 @@ impl Groups {
 
     /// The topics and partitions of a group that have offsets in open transactions.
     pub(crate) fn unstable_of<'a>(&'a self, group: &'a Str) -> impl Iterator<Item = (Str, i32)> + 'a {
-        let places = self.open.values().flat_map(BTreeMap::keys);
+        let places = self.open.values().flat_map(SortedMap::keys);
         places.filter(move |(of, ..)| of == group).map(|(_, topic, partition)| (topic.clone(), *partition))
     }
 }

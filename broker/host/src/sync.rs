@@ -1,6 +1,5 @@
 //! The thread that syncs files, so that a core never waits for a device.
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,7 +8,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
-use tribunal_contract::{DiskError, SyncOp};
+use tribunal_contract::{DiskError, SortedMap, SyncOp};
 
 use crate::host::{DiskOperation, Host};
 
@@ -66,7 +65,7 @@ impl Syncer {
 fn serve(asked: &mpsc::Receiver<Job>, done: &UnboundedSender<Synced>, host: &Host) {
     while let Ok(first) = asked.recv() {
         let jobs = gather(first, asked);
-        let mut results: BTreeMap<*const File, Result<(), DiskError>> = BTreeMap::new();
+        let mut results: SortedMap<*const File, Result<(), DiskError>> = SortedMap::new();
         let mut completions = jobs.iter().map(|job| match job {
             Job::Failed(error, op) => (*op, Err(*error)),
             Job::File { file, op, synced } => {

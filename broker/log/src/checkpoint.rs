@@ -1,10 +1,9 @@
 //! The broker's offset checkpoints. Each is one text file for all partitions of a log directory.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use bytes::Bytes;
-use tribunal_contract::Disk;
+use tribunal_contract::{Disk, SortedMap};
 
 use crate::error::Refusal;
 use crate::replace::read_file;
@@ -22,7 +21,7 @@ pub const LOG_START_CHECKPOINT: &str = "log-start-offset-checkpoint";
 /// Offsets by topic and partition, as in Kafka's `OffsetCheckpointFile`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct OffsetCheckpoint {
-    offsets: BTreeMap<String, BTreeMap<i32, i64>>,
+    offsets: SortedMap<String, SortedMap<i32, i64>>,
 }
 
 impl OffsetCheckpoint {

@@ -9,8 +9,9 @@ mod entry;
 mod rebuild;
 mod snapshot;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_records::{Batch, BatchHeader, ControlType};
 
 use crate::transactions::Ended;
@@ -22,9 +23,9 @@ pub use snapshot::{SnapshotError, decode_snapshot, encode_snapshot};
 /// The producers of one log, by producer id.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct Producers {
-    entries: BTreeMap<i64, ProducerEntry>,
+    entries: SortedMap<i64, ProducerEntry>,
     /// The open transactions, by first offset and producer id.
-    open: BTreeSet<(i64, i64)>,
+    open: SortedSet<(i64, i64)>,
     /// The ended transactions whose marker may not be committed yet, oldest first: first offset, and offset of the
     /// marker.
     ended: VecDeque<(i64, i64)>,

@@ -3,10 +3,8 @@
 //! The aborted transactions are in `<base offset>.txnindex`, beside the segment that contains their markers, in Kafka's
 //! format. They are kept in memory while the log is open.
 
-use std::collections::BTreeSet;
-
 use bytes::{BufMut, Bytes, BytesMut};
-use tribunal_contract::{Disk, DiskError, DynDisk, FileId, SyncOp};
+use tribunal_contract::{Disk, DiskError, DynDisk, FileId, SortedSet, SyncOp};
 
 use crate::names::{self, TXN_INDEX, segment_file};
 use crate::replace::read_file;
@@ -232,7 +230,7 @@ impl Log {
         &mut self,
         (base, end): (i64, i64),
         gone: &[i64],
-        vanished: &BTreeSet<(i64, i64)>,
+        vanished: &SortedSet<(i64, i64)>,
         disk: &mut DynDisk<'_>,
     ) -> Result<(), LogError> {
         if gone.is_empty() && vanished.is_empty()

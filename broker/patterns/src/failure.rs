@@ -1,8 +1,7 @@
 //! Why a handler could not process a record.
 
-use std::collections::BTreeSet;
-
 use tribunal_client::SerdeError;
+use tribunal_contract::SortedSet;
 
 /// The class that Spring gives to a record whose key or value cannot be decoded.
 const UNDECODABLE: &str = "org.springframework.kafka.support.serializer.DeserializationException";
@@ -54,7 +53,7 @@ impl Failure {
 /// Divides failures into those that may pass and those that are fatal.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Classifier {
-    fatal: BTreeSet<String>,
+    fatal: SortedSet<String>,
 }
 
 impl Default for Classifier {

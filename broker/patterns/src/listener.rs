@@ -2,11 +2,11 @@
 
 mod lane;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use tribunal_client::ProducerRecord;
 use tribunal_common::{Bugs, planted};
-use tribunal_contract::{Span, Time};
+use tribunal_contract::{SortedMap, Span, Time};
 use tribunal_protocol::Str;
 
 use crate::headers::{self, OMITTED};
@@ -104,16 +104,16 @@ pub enum PublishError {
 pub struct Listener {
     config: ListenerConfig,
     /// The partitions that have records or an uncommitted offset.
-    lanes: BTreeMap<TopicPartition, Lane>,
+    lanes: SortedMap<TopicPartition, Lane>,
     /// The partitions with a record that could be handled now.
     ready: VecDeque<TopicPartition>,
     /// The partition of the record that the handler has.
     handling: Option<TopicPartition>,
     /// The partitions that are paused.
-    holds: BTreeMap<Hold, TopicPartition>,
+    holds: SortedMap<Hold, TopicPartition>,
     next_hold: u32,
     /// The dead letters of each partition, with [`Recovery::InOrder`].
-    parked: BTreeMap<TopicPartition, Parked>,
+    parked: SortedMap<TopicPartition, Parked>,
     actions: VecDeque<Action>,
 }
 
@@ -122,12 +122,12 @@ impl Listener {
     pub fn new(config: ListenerConfig) -> Listener {
         Listener {
             config,
-            lanes: BTreeMap::new(),
+            lanes: SortedMap::new(),
             ready: VecDeque::new(),
             handling: None,
-            holds: BTreeMap::new(),
+            holds: SortedMap::new(),
             next_hold: 0,
-            parked: BTreeMap::new(),
+            parked: SortedMap::new(),
             actions: VecDeque::new(),
         }
     }

@@ -1,13 +1,12 @@
 //! A listener as a machine of the contract: a group member, a producer, and a handler.
 
-use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::hash::Hash;
 
 use tribunal_client::group::{GroupConfig, GroupConsumer, GroupEvent};
 use tribunal_client::{ClientIo, DynClientIo, Producer, ProducerConfig, RecordId, SendError};
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, planted, timers};
-use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
+use tribunal_contract::{Disk, Effects, Event, Machine, SortedMap, Span, Time, TimerId};
 use tribunal_protocol::{ErrorCode, Message, Str};
 
 use crate::{Action, Failure, Hold, Listener, ListenerConfig, PublishError, Received, TopicPartition};
@@ -61,11 +60,11 @@ pub struct ListenerNode<H> {
     listener: Listener,
     handler: H,
     /// The records that were sent and not delivered.
-    sent: BTreeMap<RecordId, Hold>,
+    sent: SortedMap<RecordId, Hold>,
     /// The pause that each timer of a wait ends. Timers are numbered densely, because worlds keep them in arrays.
     waits: Vec<Option<Hold>>,
     /// The topic ids of the partitions that records came from.
-    ids: BTreeMap<TopicPartition, TopicIdPartition>,
+    ids: SortedMap<TopicPartition, TopicIdPartition>,
     /// Whether the handler works on a record.
     is_working: bool,
     /// Whether nothing is done until the next attempt at a record, which only a planted bug does.
@@ -89,9 +88,9 @@ impl<H: Handler> ListenerNode<H> {
             listener: Listener::new(config.listener.clone()),
             config,
             handler,
-            sent: BTreeMap::new(),
+            sent: SortedMap::new(),
             waits: Vec::new(),
-            ids: BTreeMap::new(),
+            ids: SortedMap::new(),
             is_working: false,
             is_blocked: false,
             failed: None,

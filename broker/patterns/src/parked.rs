@@ -4,9 +4,8 @@
 //! the partition. For that, the listener's group reads the topic of dead letters too, which needs as many partitions as the
 //! topic of the records, and the range assignor, which gives partitions of equal number to the same member.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
+use tribunal_contract::SortedMap;
 
 use crate::{Origin, Received, TopicPartition};
 
@@ -17,10 +16,10 @@ pub(crate) struct Parked {
     pub(crate) is_open: bool,
     /// The keys that have a dead letter, each with the least offset, in the partition of the records, of a record that became
     /// one. A member that starts at an old offset gets records from before it once more: they follow no dead letter.
-    keys: BTreeMap<Bytes, i64>,
+    keys: SortedMap<Bytes, i64>,
     /// The offsets, in the partition of the records, of records that have a dead letter already. They are at or above the
     /// next record. Each has the offset of its dead letter.
-    origins: BTreeMap<i64, i64>,
+    origins: SortedMap<i64, i64>,
     /// The first dead letter of this process. A replay ends there.
     first_own: Option<i64>,
 }

@@ -3,7 +3,7 @@
 //! `serde_json` sorts the members unless a feature is on that would apply to the whole workspace.
 
 use core::fmt;
-use std::collections::BTreeMap;
+use tribunal_contract::SortedMap;
 
 use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde::ser::{Serialize, SerializeMap, SerializeSeq, Serializer};
@@ -178,7 +178,7 @@ impl<'de> Visitor<'de> for Any {
     fn visit_map<A: MapAccess<'de>>(self, mut from: A) -> Result<Json, A::Error> {
         let mut members: Vec<(String, Json)> = Vec::new();
         // The index keeps objects with many members linear.
-        let mut places: BTreeMap<String, usize> = BTreeMap::new();
+        let mut places: SortedMap<String, usize> = SortedMap::new();
         while let Some((key, value)) = from.next_entry::<String, Json>()? {
             match places.get(&key) {
                 Some(&place) => members[place].1 = value,

@@ -1,6 +1,6 @@
 //! A schema of a request, made ready to be compared with those of the state.
 
-use std::collections::BTreeSet;
+use tribunal_contract::SortedSet;
 
 use crate::Refusal;
 use crate::record::{Reference, SchemaValue};
@@ -78,7 +78,7 @@ impl State {
             references.iter().rev().map(|one| Step::Enter(name.to_owned(), one.clone())).collect::<Vec<_>>()
         };
         let mut steps = enter(name, references);
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let mut size = 0;
         while let Some(step) = steps.pop() {
             let (parent, reference) = match step {

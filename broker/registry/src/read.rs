@@ -1,8 +1,7 @@
 //! Questions, which the state answers.
 
-use std::collections::BTreeSet;
-
 use serde_json::json;
+use tribunal_contract::SortedSet;
 
 use crate::answer::{self, Shown};
 use crate::record::ConfigValue;
@@ -68,7 +67,7 @@ impl State {
             Read::ReferencedBy { subject, version, deleted, page } => {
                 let entry = &self.version(subject, *version, true)?.value;
                 let which = if *deleted { Which::All } else { Which::Live };
-                let ids: BTreeSet<i32> =
+                let ids: SortedSet<i32> =
                     self.referrers(&entry.subject, entry.version, which).map(|entry| entry.value.id).collect();
                 Answer::json(&page.of(ids.into_iter()).collect::<Vec<_>>())
             }
@@ -111,7 +110,7 @@ impl State {
                     let uses = uses.map(|use_| json!({ "subject": use_.value.subject, "version": use_.value.version }));
                     Answer::json(&page.of(uses).collect::<Vec<_>>())
                 } else {
-                    let subjects: BTreeSet<&str> = uses.map(|entry| entry.value.subject.as_str()).collect();
+                    let subjects: SortedSet<&str> = uses.map(|entry| entry.value.subject.as_str()).collect();
                     Answer::json(&page.of(subjects.into_iter()).collect::<Vec<_>>())
                 }
             }

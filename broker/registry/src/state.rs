@@ -2,11 +2,11 @@
 //!
 //! Nothing else is state. A registry that has read the topic to its end answers like any other one.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
 use tribunal_common::{Bugs, planted};
+use tribunal_contract::{SortedMap, SortedSet};
 
 pub use crate::guid::Guid;
 use crate::record::{Change, ConfigValue, Level, Mode, SchemaValue};
@@ -16,23 +16,23 @@ use crate::subject::{self, DEFAULT, GLOBAL};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct State {
     /// The versions of each subject, soft-deleted ones too.
-    subjects: BTreeMap<String, BTreeMap<i32, Arc<Entry>>>,
+    subjects: SortedMap<String, SortedMap<i32, Arc<Entry>>>,
     /// The ids of each context that has any.
-    ids: BTreeMap<String, Ids>,
+    ids: SortedMap<String, Ids>,
     /// The contexts that were recorded. The default context is none of them.
-    contexts: BTreeSet<String>,
-    configs: BTreeMap<Option<String>, ConfigValue>,
-    modes: BTreeMap<Option<String>, Mode>,
+    contexts: SortedSet<String>,
+    configs: SortedMap<Option<String>, ConfigValue>,
+    modes: SortedMap<Option<String>, Mode>,
     /// The versions that refer to a version.
-    referrers: BTreeMap<(String, i32), BTreeSet<(String, i32)>>,
+    referrers: SortedMap<(String, i32), SortedSet<(String, i32)>>,
     /// The offset and the version of each subject's newest registration.
-    registered: BTreeMap<String, (i64, i32)>,
+    registered: SortedMap<String, (i64, i32)>,
     /// The offset at which each subject has last lost a version for good.
-    removed: BTreeMap<String, i64>,
+    removed: SortedMap<String, i64>,
     /// The versions of which a record was ever left out. Such races are rare.
-    races: BTreeMap<(String, i32), Race>,
+    races: SortedMap<(String, i32), Race>,
     /// The version up to which each subject's newest deletion goes.
-    deletions: BTreeMap<String, i32>,
+    deletions: SortedMap<String, i32>,
     /// The bugs that are planted in this registry.
     pub(crate) bugs: Bugs,
 }
@@ -57,8 +57,8 @@ struct Race {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Ids {
     /// The id, subject and number of each version. A set for each id would take a tree node of 368 bytes for one element.
-    versions: BTreeSet<(i32, String, i32)>,
-    guids: BTreeMap<Guid, i32>,
+    versions: SortedSet<(i32, String, i32)>,
+    guids: SortedMap<Guid, i32>,
     /// The largest id that the log has shown.
     last: i32,
 }
@@ -346,16 +346,16 @@ impl State {
 
     /// The versions of a subject, ascending.
     pub fn versions(&self, subject: &str, which: Which) -> impl DoubleEndedIterator<Item = &Arc<Entry>> {
-        let versions = self.subjects.get(subject).into_iter().flat_map(BTreeMap::values);
+        let versions = self.subjects.get(subject).into_iter().flat_map(SortedMap::values);
         versions.filter(move |entry| which.fits(entry.value.deleted))
     }
 
     /// The subject, or all subjects of a context, or all subjects.
-    fn matching(&self, subject: Option<&str>) -> impl Iterator<Item = (&String, &BTreeMap<i32, Arc<Entry>>)> {
+    fn matching(&self, subject: Option<&str>) -> impl Iterator<Item = (&String, &SortedMap<i32, Arc<Entry>>)> {
         let (context, name) = subject.map_or((GLOBAL, ""), subject::split);
         let one = subject.filter(|_| !name.is_empty()).map_or(Bound::Unbounded, Bound::Included);
         let context = (name.is_empty() && context != GLOBAL).then(|| context.to_owned());
-        let subjects = self.subjects.range::<str, _>((one, one));
+        let subjects = self.subjects.range::<str>((one, one));
         subjects.filter(move |(known, _)| context.as_ref().is_none_or(|context| subject::split(known).0 == context))
     }
 
@@ -455,7 +455,7 @@ fn scopes(subject: Option<&str>) -> Vec<Option<String>> {
     scopes
 }
 
-fn set<V>(map: &mut BTreeMap<Option<String>, V>, key: Option<String>, value: Option<V>) {
+fn set<V>(map: &mut SortedMap<Option<String>, V>, key: Option<String>, value: Option<V>) {
     match value {
         Some(value) => map.insert(key, value),
         None => map.remove(&key),

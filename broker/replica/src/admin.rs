@@ -1,9 +1,7 @@
 //! DescribeLogDirs and AlterReplicaLogDirs: administrators' requests about the log directory.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{Fx, Io};
-use tribunal_contract::Disk;
+use tribunal_contract::{Disk, SortedMap, SortedSet};
 use tribunal_protocol::messages::AlterReplicaLogDirsRequest;
 use tribunal_protocol::messages::alter_replica_log_dirs_response::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsResponse,
@@ -19,8 +17,8 @@ use crate::replicas::Replicas;
 impl Replicas {
     /// Serves AlterReplicaLogDirs (KIP-113). With one log directory, a replica is already at the only valid target.
     pub fn alter_log_dirs(&self, request: &AlterReplicaLogDirsRequest, log_dir: &Str) -> AlterReplicaLogDirsResponse {
-        let hosted: BTreeSet<_> = self.iter().map(|replica| (&replica.topic, replica.id.partition)).collect();
-        let mut errors: BTreeMap<&Str, BTreeMap<i32, ErrorCode>> = BTreeMap::new();
+        let hosted: SortedSet<_> = self.iter().map(|replica| (&replica.topic, replica.id.partition)).collect();
+        let mut errors: SortedMap<&Str, SortedMap<i32, ErrorCode>> = SortedMap::new();
         for (dir, topic) in request.dirs.iter().flat_map(|dir| dir.topics.iter().map(move |topic| (dir, topic))) {
             for &partition in &topic.partitions {
                 let error = match () {
@@ -60,7 +58,7 @@ impl Replicas {
             None => true,
             Some(topics) => topics.iter().any(|asked| asked.topic == *topic && asked.partitions.contains(&partition)),
         };
-        let mut topics: BTreeMap<Str, Vec<DescribeLogDirsPartition>> = BTreeMap::new();
+        let mut topics: SortedMap<Str, Vec<DescribeLogDirsPartition>> = SortedMap::new();
         for replica in self.iter().filter(|replica| asked(&replica.topic, replica.id.partition)) {
             topics.entry(replica.topic.clone()).or_default().push(DescribeLogDirsPartition {
                 partition_index: replica.id.partition,

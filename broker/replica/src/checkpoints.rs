@@ -4,11 +4,9 @@
 mod closing;
 mod forgotten;
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use tribunal_common::{DynIo, Obs, TopicIdPartition, planted, syncs, timers};
-use tribunal_contract::{Disk, DiskError, Effects, SyncOp, TimerId};
+use tribunal_contract::{Disk, DiskError, Effects, SortedMap, SyncOp, TimerId};
 use tribunal_log::{
     CLEAN_SHUTDOWN_FILE, CLEANER_CHECKPOINT, CleanShutdown, LOG_START_CHECKPOINT, Log, LogConfig, LogError,
     OffsetCheckpoint, PARTITION_METADATA, RECOVERY_POINT_CHECKPOINT, REPLICATION_CHECKPOINT, RecoveryReport, Refusal,
@@ -54,10 +52,10 @@ pub(crate) struct Checkpoints {
     /// Whether every log has been opened, and recovered if there was no marker.
     all_opened: bool,
     /// The files that are being replaced, by sync index.
-    pub(crate) replacing: BTreeMap<u32, Replace>,
+    pub(crate) replacing: SortedMap<u32, Replace>,
     /// The files that may still name partitions which this broker no longer has, by sync index, and whether a
     /// replacement without them has begun.
-    forgetting: BTreeMap<u32, bool>,
+    forgetting: SortedMap<u32, bool>,
     /// The error of the first replacement or removal that failed, if any.
     failed: Option<DiskError>,
     /// The stage of the orderly shutdown. `None` while the broker serves.
@@ -99,8 +97,8 @@ impl Checkpoints {
             starts_again: false,
             marker,
             all_opened: false,
-            replacing: BTreeMap::new(),
-            forgetting: BTreeMap::new(),
+            replacing: SortedMap::new(),
+            forgetting: SortedMap::new(),
             failed,
             closing: None,
         }

@@ -3,10 +3,8 @@
 //! A folder is put out of use by one rename, and the new name is durable before another folder takes the old name. So a
 //! power loss never leaves a deleted folder in the place of its successor, or a mixture of both.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{DynIo, Fx, Io, Obs, TopicIdPartition, erase, syncs, timers};
-use tribunal_contract::{Disk, DiskError, DynDisk, Effects, FileId, SyncOp, TimerId};
+use tribunal_contract::{Disk, DiskError, DynDisk, Effects, FileId, SortedMap, SyncOp, TimerId};
 use tribunal_log::{
     DELETED_FOLDER, LogError, PARTITION_METADATA, PartitionMetadata, Refusal, STRAY_FOLDER, Survey, folder_out_of_use,
     parse_partition_folder, partition_folder,
@@ -21,7 +19,7 @@ pub(crate) struct Folders {
     /// The number of syncs of the directory in flight.
     syncs: u32,
     /// The folders of deleted partitions that are still on disk, by number.
-    deleted: BTreeMap<u32, Deleted>,
+    deleted: SortedMap<u32, Deleted>,
     /// The number of the next folder to be put out of use. Never reused within an incarnation.
     next: u32,
 }

@@ -3,10 +3,8 @@
 //!
 //! A session belongs to a connection. It counts as a fetch of each of its partitions whenever the follower asks.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{Answer, DynIo, TopicIdPartition};
-use tribunal_contract::{ConnId, Effects};
+use tribunal_contract::{ConnId, Effects, SortedMap, SortedSet};
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
 use tribunal_protocol::{ErrorCode, ResponseBody};
@@ -33,9 +31,9 @@ pub(crate) struct FollowerSession {
     broker_epoch: i64,
     max_bytes: i32,
     /// The partitions by dense index.
-    partitions: BTreeMap<u32, Followed>,
+    partitions: SortedMap<u32, Followed>,
     /// The partitions that the next answer may have to name.
-    news: BTreeSet<u32>,
+    news: SortedSet<u32>,
     /// The partition from which the next answer begins, so that a full answer does not always leave out the same ones.
     next: u32,
     /// Whether a request waits for records.
@@ -88,8 +86,8 @@ impl Replicas {
             broker: -1,
             broker_epoch: -1,
             max_bytes: 0,
-            partitions: BTreeMap::new(),
-            news: BTreeSet::new(),
+            partitions: SortedMap::new(),
+            news: SortedSet::new(),
             next: 0,
             waits: false,
             asked: false,
@@ -156,7 +154,7 @@ impl Replicas {
         }
         let fetcher = session.fetcher();
         let unknown = self.note_changes(conn, &request);
-        let news = self.follower_sessions.get(&conn).map_or_else(BTreeSet::new, |session| session.news.clone());
+        let news = self.follower_sessions.get(&conn).map_or_else(SortedSet::new, |session| session.news.clone());
         let mut ready = request.max_wait_ms <= 0 || !unknown.is_empty();
         for at in news {
             let Some(wanted) = self.wanted(conn, at) else { continue };

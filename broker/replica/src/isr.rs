@@ -1,9 +1,7 @@
 //! Changes of the ISR, which a leader requests from the controller with AlterPartition (KIP-497).
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{Bugs, DynIo, Fx, Io, Obs, TopicIdPartition, erase, guard, lanes, planted, timers};
-use tribunal_contract::{Disk, Effects, NodeId, TimerId};
+use tribunal_contract::{Disk, Effects, NodeId, SortedMap, SortedSet, TimerId};
 use tribunal_protocol::messages::alter_partition_request::{
     AlterPartitionRequest, BrokerState, PartitionData, TopicData,
 };
@@ -21,7 +19,7 @@ const VERSION: i16 = 3;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct AlterIsr {
     /// The dense indexes of partitions whose pending ISR has not been sent.
-    unsent: BTreeSet<u32>,
+    unsent: SortedSet<u32>,
     /// The controller that the request in flight was sent to, and the dense indexes of its partitions.
     sent: Option<(i32, Vec<u32>)>,
 }
@@ -236,7 +234,7 @@ fn alter_later(io: &mut DynIo<'_>) {
 
 fn by_partition(
     response: &AlterPartitionResponse,
-) -> BTreeMap<TopicIdPartition, &alter_partition_response::PartitionData> {
+) -> SortedMap<TopicIdPartition, &alter_partition_response::PartitionData> {
     let all = response.topics.iter().flat_map(|topic| topic.partitions.iter().map(|data| (topic.topic_id, data)));
     all.map(|(topic, data)| (TopicIdPartition { topic, partition: data.partition_index }, data)).collect()
 }

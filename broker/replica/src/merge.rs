@@ -1,8 +1,7 @@
 //! Requests that name a partition twice, or a topic without partitions. Kafka keeps a request as a map by partition:
 //! the last entry of a partition counts, and a topic without partitions is not answered.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -49,8 +48,8 @@ asked!(TopicProduceData, PartitionProduceData, |t| (t.name.clone(), t.topic_id),
 
 /// Keeps the last entry of each partition, and drops topics without partitions. Returns the partitions that were named
 /// more than once.
-pub(crate) fn merge<T: Asked>(topics: &mut Vec<T>) -> BTreeSet<(TopicKey, i32)> {
-    let mut twice = BTreeSet::new();
+pub(crate) fn merge<T: Asked>(topics: &mut Vec<T>) -> SortedSet<(TopicKey, i32)> {
+    let mut twice = SortedSet::new();
     let sound = |topic: &mut T| {
         let partitions = topic.partitions();
         !partitions.is_empty() && are_distinct::<T>(partitions)
@@ -60,7 +59,7 @@ pub(crate) fn merge<T: Asked>(topics: &mut Vec<T>) -> BTreeSet<(TopicKey, i32)> 
         return twice;
     }
     let mut merged: Vec<T> = Vec::with_capacity(topics.len());
-    let (mut of_topic, mut of_partition) = (BTreeMap::new(), BTreeMap::new());
+    let (mut of_topic, mut of_partition) = (SortedMap::new(), SortedMap::new());
     for mut topic in std::mem::take(topics) {
         let partitions = std::mem::take(topic.partitions());
         if partitions.is_empty() {

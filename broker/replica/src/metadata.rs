@@ -1,11 +1,9 @@
 //! Applies the committed metadata: topics and partitions are created, led, followed and deleted.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{
     DynIo, FlushPolicy, Fx, Io, Obs, PartitionState, TopicIdPartition, TruncationMode, erase, guard, planted,
 };
-use tribunal_contract::{ConnId, Disk, Effects};
+use tribunal_contract::{ConnId, Disk, Effects, SortedMap, SortedSet};
 use tribunal_log::LogConfig;
 use tribunal_protocol::Uuid;
 use tribunal_records::TimestampType;
@@ -199,7 +197,7 @@ impl Replicas {
             sessions: Vec::new(),
             commit_watchers: Vec::new(),
             retention_waits: false,
-            guards: BTreeMap::new(),
+            guards: SortedMap::new(),
         }));
         self.index.insert(id, at);
         self.watch_dirt(at, io);
@@ -220,7 +218,7 @@ impl Replicas {
         let Some(mut partition) = self.partitions[at as usize].take() else { return };
         self.alter.forget(at);
         self.checkpoints.forget(&partition.topic, id.partition);
-        let watchers: BTreeSet<ConnId> =
+        let watchers: SortedSet<ConnId> =
             partition.append_watchers.drain(..).chain(partition.commit_watchers.drain(..)).collect();
         partition.log.close(io.disk);
         let deleted = self.folders.delete(&partition.topic, id.partition, io);

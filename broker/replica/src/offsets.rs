@@ -1,9 +1,7 @@
 //! ListOffsets and OffsetForLeaderEpoch.
 
-use std::collections::BTreeSet;
-
 use tribunal_common::{DynIo, Fx, Io, TopicIdPartition, erase, planted};
-use tribunal_contract::Disk;
+use tribunal_contract::{Disk, SortedSet};
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest};
 use tribunal_protocol::messages::list_offsets_response::{
     ListOffsetsPartitionResponse, ListOffsetsResponse, ListOffsetsTopicResponse,
@@ -65,7 +63,7 @@ impl Replicas {
             _ => Reader::Uncommitted,
         };
         let mut topics = request.topics;
-        let twice = if known { merge(&mut topics) } else { BTreeSet::new() };
+        let twice = if known { merge(&mut topics) } else { SortedSet::new() };
         let topics = topics.into_iter().map(|topic| {
             let id = self.topic_id(&topic.name);
             let partitions = topic.partitions.iter().map(|wanted| {

@@ -1,9 +1,7 @@
 //! One replica of one partition.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{CleanupPolicy, DynIo, FlushPolicy, TopicIdPartition};
-use tribunal_contract::ConnId;
+use tribunal_contract::{ConnId, SortedMap};
 use tribunal_log::Log;
 use tribunal_protocol::Str;
 use tribunal_records::Compression;
@@ -127,7 +125,7 @@ pub struct Partition {
     /// Whether the last check of retention has met a swap of the cleaner.
     pub(crate) retention_waits: bool,
     /// The transactions that have not begun here and whose producers have sent records, by producer id.
-    pub(crate) guards: BTreeMap<i64, Expected>,
+    pub(crate) guards: SortedMap<i64, Expected>,
 }
 
 impl Partition {

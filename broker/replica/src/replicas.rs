@@ -1,9 +1,7 @@
 //! All partition replicas of one broker.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{DynIo, FlushPolicy, Fx, Io, Obs, TopicIdPartition, erase, planted, syncs, timers};
-use tribunal_contract::{ConnId, Disk, DiskError, Effects, Span, SyncOp, TimerId};
+use tribunal_contract::{ConnId, Disk, DiskError, Effects, SortedMap, SortedSet, Span, SyncOp, TimerId};
 use tribunal_log::LogError;
 use tribunal_protocol::{ErrorCode, Str, Uuid};
 
@@ -37,22 +35,22 @@ pub struct Replicas {
     /// The partitions by dense index, which names the partition in syncs. An index is never reused within an
     /// incarnation, so that the sync of a deleted partition is not taken for another's.
     pub(crate) partitions: Vec<Option<Partition>>,
-    pub(crate) index: BTreeMap<TopicIdPartition, u32>,
-    pub(crate) topics: BTreeMap<Uuid, TopicSettings>,
-    pub(crate) names: BTreeMap<Str, Uuid>,
+    pub(crate) index: SortedMap<TopicIdPartition, u32>,
+    pub(crate) topics: SortedMap<Uuid, TopicSettings>,
+    pub(crate) names: SortedMap<Str, Uuid>,
     /// The number of partitions of each topic, whether this broker has replicas of it or not.
-    pub(crate) partition_counts: BTreeMap<Uuid, i32>,
+    pub(crate) partition_counts: SortedMap<Uuid, i32>,
     /// A number that changes with every topic or partition that is created or deleted.
     pub(crate) topics_version: u64,
-    pub(crate) brokers: BTreeMap<i32, BrokerLiveness>,
+    pub(crate) brokers: SortedMap<i32, BrokerLiveness>,
     /// The fetchers, by the broker id of the leader.
-    pub(crate) fetchers: BTreeMap<i32, Fetcher>,
+    pub(crate) fetchers: SortedMap<i32, Fetcher>,
     /// The parked fetches, boxed so that the map moves pointers and not whole requests.
     pub(crate) parked_fetches: ByConn<ParkedFetch>,
     pub(crate) parked_produces: ByConn<ParkedProduce>,
     pub(crate) parked_deletions: ByConn<ParkedDeletion>,
     pub(crate) sessions: Sessions,
-    pub(crate) follower_sessions: BTreeMap<ConnId, FollowerSession>,
+    pub(crate) follower_sessions: SortedMap<ConnId, FollowerSession>,
     pub(crate) alter: AlterIsr,
     /// The broker epoch of this broker. -1 until it is registered.
     pub(crate) broker_epoch: i64,
@@ -84,18 +82,18 @@ impl Replicas {
         let mut replicas = Replicas {
             me: io.cfg.node_id,
             partitions: Vec::new(),
-            index: BTreeMap::new(),
-            topics: BTreeMap::new(),
-            names: BTreeMap::new(),
-            partition_counts: BTreeMap::new(),
+            index: SortedMap::new(),
+            topics: SortedMap::new(),
+            names: SortedMap::new(),
+            partition_counts: SortedMap::new(),
             topics_version: 1,
-            brokers: BTreeMap::new(),
-            fetchers: BTreeMap::new(),
+            brokers: SortedMap::new(),
+            fetchers: SortedMap::new(),
             parked_fetches: ByConn::new(),
             parked_produces: ByConn::new(),
             parked_deletions: ByConn::new(),
             sessions: Sessions::default(),
-            follower_sessions: BTreeMap::new(),
+            follower_sessions: SortedMap::new(),
             alter: AlterIsr::default(),
             broker_epoch: -1,
             controller: None,
@@ -192,7 +190,7 @@ impl Replicas {
             self.notices.partitions.extend(self.partitions.iter().flatten().filter(|p| p.internal).map(|p| p.id));
             self.partitions.iter_mut().flatten().for_each(|partition| partition.unreadable(io));
             io.fx.observe(Obs::LogDirOffline { why: Str::from(why.to_string()) });
-            let waiting: BTreeSet<ConnId> =
+            let waiting: SortedSet<ConnId> =
                 self.parked_fetches.keys().chain(self.parked_produces.keys()).copied().collect();
             for conn in waiting {
                 self.recheck(conn, io);

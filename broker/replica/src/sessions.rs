@@ -5,9 +5,7 @@
 //! answer to an incremental one. A partition that its consumer has read to the end sleeps until its replica wakes it, so a
 //! fetch costs what has changed.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use tribunal_contract::ConnId;
+use tribunal_contract::{ConnId, SortedMap, SortedSet};
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
 use tribunal_protocol::{ErrorCode, Str, Uuid};
@@ -89,10 +87,10 @@ struct Open {
     /// longest.
     used: u64,
     /// The partitions in the order in which they are served. A partition that got records moves to the end.
-    partitions: BTreeMap<u64, Cached>,
-    places: BTreeMap<Key, u64>,
+    partitions: SortedMap<u64, Cached>,
+    places: SortedMap<Key, u64>,
     /// The places of the partitions that do not sleep.
-    awake: BTreeSet<u64>,
+    awake: SortedSet<u64>,
     next_place: u64,
 }
 
@@ -130,9 +128,9 @@ impl Open {
 /// All open sessions of a broker.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Sessions {
-    open: BTreeMap<i32, Open>,
+    open: SortedMap<i32, Open>,
     /// The places of partitions that fell asleep, by dense index and session. A request may have woken one since.
-    asleep: BTreeMap<(u32, i32), u64>,
+    asleep: SortedMap<(u32, i32), u64>,
     /// The number of partitions in all sessions together.
     partitions: usize,
     uses: u64,
@@ -302,9 +300,9 @@ impl Sessions {
             by_topic_id: version >= TOPIC_IDS_SINCE,
             conn: Some(conn),
             used: self.uses,
-            partitions: BTreeMap::new(),
-            places: BTreeMap::new(),
-            awake: BTreeSet::new(),
+            partitions: SortedMap::new(),
+            places: SortedMap::new(),
+            awake: SortedSet::new(),
             next_place: 0,
         };
         let answered = response.responses.iter().flat_map(|topic| &topic.partitions);

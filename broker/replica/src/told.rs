@@ -1,10 +1,8 @@
 //! The follower's half of a fetch session (KIP-227): what a leader was told of each partition, so that a request names
 //! only those that have changed.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{BrokerConfig, DynIo, TopicIdPartition, TruncationMode, lanes};
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap, SortedSet};
 use tribunal_protocol::RequestBody;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
 
@@ -21,9 +19,9 @@ pub(crate) struct Told {
     /// The epoch of the next request. [`INITIAL_EPOCH`] without a session.
     epoch: i32,
     /// The partitions of the session by dense index.
-    partitions: BTreeMap<u32, Named>,
+    partitions: SortedMap<u32, Named>,
     /// The partitions that may have changed since the last request.
-    changed: BTreeSet<u32>,
+    changed: SortedSet<u32>,
     /// Whether every partition may have changed.
     all: bool,
     /// A partition for whose sync the next request was last found to wait.

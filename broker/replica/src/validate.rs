@@ -1,10 +1,8 @@
 //! The checks of a producer's records by the leader, in Kafka's order: first of all records of a request, then of those
 //! of one partition, and once the partition is known to accept records, of every record (`LogValidator`).
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
-use tribunal_contract::Time;
+use tribunal_contract::{SortedSet, Time};
 use tribunal_log::SequenceError;
 use tribunal_protocol::messages::ProduceRequest;
 use tribunal_protocol::messages::produce_response::BatchIndexAndErrorMessage;
@@ -58,7 +56,7 @@ fn by_log(error: ErrorCode) -> Refusal {
 /// records without a transactional id, and transactional records of several producers.
 pub(crate) fn check_request(request: &ProduceRequest) -> Result<(), Refusal> {
     let mut transactional = false;
-    let mut producers = BTreeSet::new();
+    let mut producers = SortedSet::new();
     for data in request.topic_data.iter().flat_map(|topic| &topic.partition_data) {
         let Some(records) = &data.records else { continue };
         match framed(records) {

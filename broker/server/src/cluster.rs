@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use tribunal_contract::SortedMap;
 use tribunal_core::{BrokerConfig, BrokerInput};
 use tribunal_protocol::Str;
 use tribunal_security::Acceptor;
@@ -152,7 +153,7 @@ impl Cluster {
         // cluster.
         let mut in_order: Vec<&Member> = config.members.iter().collect();
         in_order.sort_by_key(|member| !names_cluster(&member.folder));
-        let mut identities = BTreeMap::new();
+        let mut identities = SortedMap::new();
         for member in in_order {
             let identity = claim(&member.folder, member.id, cluster_id.as_ref(), &fresh)?;
             cluster_id.get_or_insert_with(|| identity.cluster_id.clone());

@@ -5,6 +5,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use hdrhistogram::Histogram;
+use tribunal_contract::SortedMap;
 use tribunal_host::lock;
 use tribunal_protocol::{ApiKey, ResponseBody};
 
@@ -15,7 +16,7 @@ const RECENT: u64 = 10;
 #[derive(Debug)]
 pub struct Traffic {
     began: Instant,
-    apis: Mutex<BTreeMap<ApiKey, Counts>>,
+    apis: Mutex<SortedMap<ApiKey, Counts>>,
 }
 
 #[derive(Debug, Default)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use tribunal_common::TopicIdPartition;
+use tribunal_contract::SortedMap;
 use tribunal_core::Broker;
 use tribunal_protocol::Uuid;
 
@@ -147,7 +148,7 @@ impl View {
 /// The groups that a broker coordinates, by name.
 fn groups(broker: &Broker) -> Vec<GroupView> {
     let Some(coordinator) = broker.coordinator() else { return Vec::new() };
-    let mut found: BTreeMap<String, GroupView> = BTreeMap::new();
+    let mut found: SortedMap<String, GroupView> = SortedMap::new();
     for partition in 0..broker.config().groups.topic_partitions {
         let Some(groups) = coordinator.groups(partition) else { continue };
         for (id, group) in groups.iter() {

@@ -1,10 +1,10 @@
 //! What happens in a cluster, for those who judge it while it runs.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::mpsc::SyncSender;
 
 use tribunal_common::PartitionState;
-use tribunal_contract::{ConnId, Event, Time};
+use tribunal_contract::{ConnId, Event, SortedSet, Time};
 use tribunal_core::{Broker, BrokerInput, Obs};
 use tribunal_protocol::messages::produce_request::ProduceRequest;
 use tribunal_protocol::messages::produce_response::ProduceResponse;
@@ -107,7 +107,7 @@ pub(crate) struct Reporter {
     witness: Option<Witness>,
     /// The observations of the present step.
     seen: Vec<Obs>,
-    named: BTreeSet<Uuid>,
+    named: SortedSet<Uuid>,
     /// The requests of clients that wait for their acknowledgement.
     produces: HashMap<ConnId, Produce>,
     /// The connection of the next event, if that is a request whose answer a fault takes away.
@@ -133,7 +133,7 @@ impl Reporter {
         Reporter {
             witness,
             seen: Vec::new(),
-            named: BTreeSet::new(),
+            named: SortedSet::new(),
             produces: HashMap::new(),
             unanswered: None,
             acknowledged: Vec::new(),

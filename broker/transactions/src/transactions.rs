@@ -1,9 +1,9 @@
 //! The state machine of transactions.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tribunal_common::{Bugs, TransactionDefaults, planted};
-use tribunal_contract::Span;
+use tribunal_contract::{SortedMap, Span};
 use tribunal_protocol::{ErrorCode, Str};
 
 use crate::entry::{Entry, NO_EPOCH, Partition};
@@ -39,7 +39,7 @@ pub struct Transaction {
 /// The transactional ids of one partition of `__transaction_state`, in one leader epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Transactions {
-    pub(crate) by_id: BTreeMap<Str, Transaction>,
+    pub(crate) by_id: SortedMap<Str, Transaction>,
 }
 
 impl Transactions {

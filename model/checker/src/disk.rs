@@ -6,11 +6,10 @@
 //!
 //! Equal disks must be equal values. So a new handle is the smallest free one, and unreachable contents are dropped.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use tribunal_contract::{Disk, DiskError, FileId, SyncOp};
+use tribunal_contract::{Disk, DiskError, FileId, SortedMap, SyncOp};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct File {
@@ -32,7 +31,7 @@ struct Pending {
 /// A node's disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct CheckedDisk {
-    files: BTreeMap<Arc<str>, File>,
+    files: SortedMap<Arc<str>, File>,
     /// The open files of the running process, by `FileId`.
     handles: Vec<Option<Arc<str>>>,
     /// The syncs under way, in the order of the requests.

@@ -2,9 +2,9 @@
 //! looked at a tenth of these, the space has ten times as many states as the search looked at. Walks visit some states
 //! too often, so the estimate may be several times too small, and is seldom too large.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+use tribunal_contract::SortedSet;
 
 use crate::hash::Fingerprint;
 use crate::search::{Order, Search, Stopped};
@@ -74,9 +74,9 @@ impl World {
 
     /// Estimates the number of states in about `time`, after a search that has looked at `seen`.
     pub(crate) fn estimate_beyond(&self, seen: &Seen, time: Duration) -> Estimate {
-        let seen: BTreeSet<u64> = seen.0.lock().unwrap_or_else(PoisonError::into_inner).iter().copied().collect();
+        let seen: SortedSet<u64> = seen.0.lock().unwrap_or_else(PoisonError::into_inner).iter().copied().collect();
         let began = Instant::now();
-        let (mut dice, mut met, mut walks) = (Dice(0x9e37_79b9_7f4a_7c15), BTreeSet::new(), 0);
+        let (mut dice, mut met, mut walks) = (Dice(0x9e37_79b9_7f4a_7c15), SortedSet::new(), 0);
         while walks < WALKS && (began.elapsed() < time || walks == 0) {
             self.walk(&mut dice, &mut met);
             walks += 1;
@@ -86,7 +86,7 @@ impl World {
         Estimate { states: (seen.len() as u64 * SAMPLE) as f64 / covered, walks, covered }
     }
 
-    fn walk(&self, dice: &mut Dice, met: &mut BTreeSet<u64>) {
+    fn walk(&self, dice: &mut Dice, met: &mut SortedSet<u64>) {
         let mut state = self.init();
         let mut actions = Vec::new();
         for _ in 0..DEPTH {

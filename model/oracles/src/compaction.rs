@@ -1,9 +1,9 @@
 //! compaction-spec: a cleaning removes only what it may, and changes nothing that it keeps.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use tribunal_common::{Obs, TopicIdPartition};
+use tribunal_contract::SortedMap;
 use tribunal_model::Property;
 use tribunal_protocol::Bytes;
 use tribunal_records::{BatchHeader, Batches, ControlType, Record};
@@ -13,7 +13,7 @@ use crate::{About, Finding, Tally, View};
 #[derive(Default)]
 pub(crate) struct Cleanings {
     /// The logs that are being cleaned, as they were at the start.
-    before: BTreeMap<TopicIdPartition, Before>,
+    before: SortedMap<TopicIdPartition, Before>,
     /// The cleanings that have begun in this step, and those that have ended, with their offsets.
     news: Vec<(TopicIdPartition, Option<Range<i64>>)>,
 }
@@ -31,9 +31,9 @@ struct Entry {
     is_committed: Option<bool>,
 }
 
-fn entries(segments: &[Bytes]) -> BTreeMap<i64, Entry> {
+fn entries(segments: &[Bytes]) -> SortedMap<i64, Entry> {
     let batches: Vec<_> = segments.iter().flat_map(|bytes| Batches::new(bytes.clone()).map_while(Result::ok)).collect();
-    let (mut outcomes, mut all) = (BTreeMap::new(), Vec::new());
+    let (mut outcomes, mut all) = (SortedMap::new(), Vec::new());
     for batch in batches.into_iter().rev() {
         let header = batch.header;
         for record in batch.decompressed_records().into_iter().flatten().map_while(Result::ok) {
@@ -101,7 +101,7 @@ impl Cleanings {
 fn compare(
     view: &View<'_>,
     before: &Before,
-    after: &BTreeMap<i64, Entry>,
+    after: &SortedMap<i64, Entry>,
     offsets: Range<i64>,
     (min_lag_ms, retention_ms): (i64, i64),
 ) -> Finding {
@@ -109,7 +109,7 @@ fn compare(
     let counts = |entry: &&Entry| {
         entry.is_committed == Some(true) && !entry.header.attributes.is_control() && entry.record.offset < before.stable
     };
-    let newest: BTreeMap<_, _> =
+    let newest: SortedMap<_, _> =
         all.values().filter(counts).map(|entry| (&entry.record.key, entry.record.offset)).collect();
     let horizon = |header: &BatchHeader| header.attributes.has_delete_horizon().then_some(header.base_timestamp);
     let is_past = |millis: i64| view.skew.is_none() || millis <= view.now_ms;

@@ -1,8 +1,8 @@
 //! Requests with their responses. A broker serves the requests of a connection one at a time, in order.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
-use tribunal_contract::{ConnId, Time};
+use tribunal_contract::{ConnId, SortedMap, Time};
 use tribunal_model::Entity;
 use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody};
 
@@ -46,7 +46,7 @@ pub(crate) struct Predicted {
 /// The requests that a broker has not responded to.
 #[derive(Default)]
 pub(crate) struct Open {
-    connections: BTreeMap<ConnId, VecDeque<Exchange>>,
+    connections: SortedMap<ConnId, VecDeque<Exchange>>,
     /// Requests of closed connections, which a coordinator may still carry out.
     orphans: VecDeque<Exchange>,
 }

@@ -1,8 +1,7 @@
 //! fetch-spec: what a leader owes a consumer in Fetch, with or without a session (KIP-227), and in ListOffsets.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::TopicIdPartition;
+use tribunal_contract::SortedMap;
 use tribunal_model::Property;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest};
 use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
@@ -18,11 +17,11 @@ use crate::{About, Finding, Tally, View};
 const MAX_SILENT: usize = 64;
 
 /// Each partition of a fetch, with the high watermark and log start that its session was last told.
-pub(crate) type Wanted = BTreeMap<TopicIdPartition, (FetchPartition, Option<(i64, i64)>)>;
+pub(crate) type Wanted = SortedMap<TopicIdPartition, (FetchPartition, Option<(i64, i64)>)>;
 
 /// The idle sessions by id, with the epoch of their next request.
 #[derive(Default)]
-pub(crate) struct Sessions(BTreeMap<i32, (i32, Wanted)>);
+pub(crate) struct Sessions(SortedMap<i32, (i32, Wanted)>);
 
 pub(crate) fn of_consumer(exchange: &Exchange) -> Option<&FetchRequest> {
     let RequestBody::Fetch(request) = &exchange.request else { return None };

@@ -32,10 +32,10 @@ mod schemas;
 mod transactions;
 mod view;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use tribunal_common::{Obs, TopicIdPartition};
-use tribunal_contract::{ConnId, NodeId, Span, Time};
+use tribunal_contract::{ConnId, NodeId, SortedMap, Span, Time};
 use tribunal_model::{CauseStep, Check, Entity, Findings, Property, Seen, Subject, Violation};
 use tribunal_protocol::{ApiKey, Message, RequestBody, ResponseBody};
 
@@ -91,7 +91,7 @@ struct Process {
 /// The comparisons so far.
 #[derive(Default)]
 struct Tally {
-    cases: BTreeMap<Property, u64>,
+    cases: SortedMap<Property, u64>,
     /// The first violation of each property. Later ones mostly follow from it.
     found: VecDeque<Violation>,
     broken: Vec<Property>,

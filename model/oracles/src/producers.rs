@@ -1,9 +1,9 @@
 //! producer-spec: a leader appends, deduplicates or refuses a batch according to the producer's batches in its log.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use tribunal_common::{Obs, Sequence, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_model::{Property, Seen};
 use tribunal_protocol::messages::produce_response::PartitionProduceResponse;
 use tribunal_protocol::{ErrorCode as E, RequestBody, ResponseBody};
@@ -66,15 +66,15 @@ impl std::fmt::Display for Named {
 #[derive(Default)]
 pub(crate) struct Producers {
     /// What any leader has written. The ground truth says which of it a broker has.
-    logs: BTreeMap<(TopicIdPartition, i64), VecDeque<Written>>,
+    logs: SortedMap<(TopicIdPartition, i64), VecDeque<Written>>,
     /// The oldest timestamp that each producer has sent.
-    oldest: BTreeMap<i64, i64>,
+    oldest: SortedMap<i64, i64>,
     /// The lowest sequence number of a transaction that a leader has received since it appended one. No higher one may overtake it (KIP-890).
-    lowest: BTreeMap<(TopicIdPartition, NodeId, i64), i32>,
+    lowest: SortedMap<(TopicIdPartition, NodeId, i64), i32>,
     /// The offset below which any replica has deleted or compacted batches.
-    cleaned: BTreeMap<TopicIdPartition, i64>,
+    cleaned: SortedMap<TopicIdPartition, i64>,
     /// When a replica last loaded its producers from a snapshot, which has only the last batch of each.
-    rebuilt: BTreeMap<(TopicIdPartition, NodeId), Time>,
+    rebuilt: SortedMap<(TopicIdPartition, NodeId), Time>,
     /// The appends of a leader in this step.
     appended: Vec<(TopicIdPartition, i64, Sequence)>,
 }

@@ -1,8 +1,7 @@
 //! coordinator-reloads: a coordinator follows the leadership of its partitions, and its logs hold exactly its state.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::TopicIdPartition;
+use tribunal_contract::SortedMap;
 use tribunal_coordinator::{Runtime, Tenant};
 use tribunal_groups::{Group, Groups, State};
 use tribunal_model::Property;
@@ -12,7 +11,7 @@ use crate::{About, Finding, Tally, View};
 
 /// The log end from which each partition is compared again. It grows by a factor, so that all comparisons together read a log a few times.
 #[derive(Default)]
-pub(crate) struct Reloads(BTreeMap<TopicIdPartition, i64>);
+pub(crate) struct Reloads(SortedMap<TopicIdPartition, i64>);
 
 impl Reloads {
     pub(crate) fn look(&mut self, view: &View<'_>, tally: &mut Tally) {

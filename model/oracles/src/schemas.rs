@@ -1,9 +1,7 @@
 //! The judge of schema registries: what they answer, and what is in their topic at the end.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{ClientObs, Obs, SchemaObs, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_model::{Check, Findings, Names, Property, Seen, Violation};
 use tribunal_protocol::{Bytes, Str, Uuid};
 use tribunal_registry::record::Change;
@@ -22,23 +20,23 @@ pub struct Schemas {
     pub topic: Option<Uuid>,
     incompatible: Vec<Vec<Str>>,
     /// Each id's schema, and the time at which it was first answered.
-    ids: BTreeMap<i32, (Str, Time)>,
-    by_schema: BTreeMap<Str, i32>,
+    ids: SortedMap<i32, (Str, Time)>,
+    by_schema: SortedMap<Str, i32>,
     /// The id of each version of a subject.
-    versions: BTreeMap<(Str, i32), i32>,
+    versions: SortedMap<(Str, i32), i32>,
     /// The schemas that were registered in each subject without deletes.
-    registered: BTreeMap<Str, BTreeSet<Str>>,
+    registered: SortedMap<Str, SortedSet<Str>>,
     /// The subjects of which versions were deleted.
-    deleted: BTreeSet<Str>,
+    deleted: SortedSet<Str>,
     /// The time of the last start of each registry.
-    started: BTreeMap<NodeId, Time>,
+    started: SortedMap<NodeId, Time>,
     /// The ids that each registry has answered since its start.
-    told: BTreeSet<(NodeId, i32)>,
+    told: SortedSet<(NodeId, i32)>,
     /// The highest version of each subject that each registry has answered since its start.
-    highest: BTreeMap<(NodeId, Str), i32>,
+    highest: SortedMap<(NodeId, Str), i32>,
     /// The newest record of each key, as the auditor read it: its offset, its timestamp and its value. This is what
     /// compaction keeps.
-    records: BTreeMap<Bytes, (i64, i64, Option<Bytes>)>,
+    records: SortedMap<Bytes, (i64, i64, Option<Bytes>)>,
 }
 
 impl Schemas {
@@ -128,7 +126,7 @@ impl Schemas {
     /// The first version that was answered although the topic has none before it. A later schema could get that lower number. Where
     /// versions are deleted, a schema that comes back removes its earlier versions, as in Confluent's registry.
     fn skipped(&self, kept: &State) -> Option<String> {
-        let has: BTreeSet<_> =
+        let has: SortedSet<_> =
             kept.entries(None, Which::All).map(|entry| (&entry.value.subject[..], entry.value.version)).collect();
         let skips = |(subject, version): &&(Str, i32)| {
             has.contains(&(subject.as_str(), *version))
@@ -198,7 +196,7 @@ impl Schemas {
 
 /// The first version in which a registry differs from its topic.
 fn difference(state: &State, kept: &State) -> Option<String> {
-    let versions = |state: &State| -> BTreeMap<(String, i32), (i32, bool)> {
+    let versions = |state: &State| -> SortedMap<(String, i32), (i32, bool)> {
         let all = state.entries(None, Which::All);
         all.map(|entry| {
             let value = &entry.value;
@@ -207,9 +205,9 @@ fn difference(state: &State, kept: &State) -> Option<String> {
         .collect()
     };
     let (own, kept) = (versions(state), versions(kept));
-    let all: BTreeSet<_> = own.keys().chain(kept.keys()).collect();
+    let all: SortedSet<_> = own.keys().chain(kept.keys()).collect();
     let differs = all.into_iter().find(|version| own.get(version) != kept.get(version))?;
-    let told = |versions: &BTreeMap<(String, i32), (i32, bool)>| match versions.get(differs) {
+    let told = |versions: &SortedMap<(String, i32), (i32, bool)>| match versions.get(differs) {
         Some((id, true)) => format!("id {id}, deleted"),
         Some((id, false)) => format!("id {id}"),
         None => "none".to_owned(),

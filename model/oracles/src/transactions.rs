@@ -1,8 +1,6 @@
 //! transaction-spec: the transaction coordinator of KIP-98, KIP-360 and KIP-890.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::{Span, Time};
+use tribunal_contract::{SortedMap, Span, Time};
 use tribunal_model::{Entity, Property};
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, ResponseBody, Str};
 use tribunal_transactions::State::{CompleteAbort, CompleteCommit, Empty, Ongoing, PrepareAbort, PrepareCommit};
@@ -15,7 +13,7 @@ use crate::{About, Finding, Tally, View};
 const EXHAUSTED: i16 = i16::MAX - 2;
 
 #[derive(Default)]
-pub(crate) struct Transactions(BTreeMap<(i32, i32), BTreeMap<Str, Known>>);
+pub(crate) struct Transactions(SortedMap<(i32, i32), SortedMap<Str, Known>>);
 
 struct Known {
     state: Transaction,

@@ -1,10 +1,10 @@
 //! Requests that outlive their transaction. In the old protocol all transactions of a producer have one epoch, so nothing fences them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 use tribunal_common::{Obs, TopicIdPartition, TransactionState};
-use tribunal_contract::{ConnId, Time};
+use tribunal_contract::{ConnId, SortedMap, Time};
 use tribunal_protocol::{ApiKey, Message, RequestBody, Str};
 use tribunal_records::BatchHeader;
 
@@ -13,9 +13,9 @@ use crate::{Names, Seen};
 
 #[derive(Debug, Default)]
 pub(super) struct Late {
-    producers: BTreeMap<i64, Producer>,
-    flights: BTreeMap<ConnId, VecDeque<Flight>>,
-    committed: BTreeMap<(Str, Str, i32), i64>,
+    producers: SortedMap<i64, Producer>,
+    flights: SortedMap<ConnId, VecDeque<Flight>>,
+    committed: SortedMap<(Str, Str, i32), i64>,
 }
 
 /// A request without a response: the producer id and the number of each transaction that it belongs to.

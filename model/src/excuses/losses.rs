@@ -1,10 +1,9 @@
 //! The records that each new leader lacked.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
 use super::Records;
 use crate::{Names, Property, Seen};
@@ -12,17 +11,17 @@ use crate::{Names, Property, Seen};
 #[derive(Debug, Default)]
 pub(super) struct Losses {
     weak: Vec<NodeId>,
-    partitions: BTreeMap<TopicIdPartition, Partition>,
+    partitions: SortedMap<TopicIdPartition, Partition>,
 }
 
 #[derive(Debug, Default)]
 struct Partition {
     /// The offsets that were written in each leader epoch.
-    written: BTreeMap<i32, Range<i64>>,
+    written: SortedMap<i32, Range<i64>>,
     elections: Vec<Election>,
     /// By leader epoch: when an unclean election happened, and when all replicas were in sync again.
-    unclean: BTreeMap<i32, (Time, Option<Time>)>,
-    weakly_acknowledged: BTreeSet<i64>,
+    unclean: SortedMap<i32, (Time, Option<Time>)>,
+    weakly_acknowledged: SortedSet<i64>,
     /// The offsets that were compacted elsewhere before a replica had them.
     missed: Vec<(NodeId, Time, Range<i64>)>,
     /// The end of the furthest compaction.

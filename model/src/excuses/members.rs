@@ -1,9 +1,7 @@
 //! What happens to static members of classic groups through no fault of theirs.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::Obs;
-use tribunal_contract::{ConnId, NodeId, Time};
+use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet, Time};
 use tribunal_protocol::{Message, RequestBody, ResponseBody, Str};
 
 use crate::{Entity, Names, Seen, Subject};
@@ -11,25 +9,25 @@ use crate::{Entity, Names, Seen, Subject};
 #[derive(Debug, Default)]
 pub(super) struct Members {
     /// Each static member's newest JoinGroup: its connection, group and instance id.
-    joins: BTreeMap<NodeId, (ConnId, Str, Str)>,
-    groups: BTreeMap<Str, Group>,
+    joins: SortedMap<NodeId, (ConnId, Str, Str)>,
+    groups: SortedMap<Str, Group>,
     /// The leader epoch in which each broker has last loaded a partition of `__consumer_offsets`.
-    loads: BTreeMap<(NodeId, i32), i32>,
+    loads: SortedMap<(NodeId, i32), i32>,
 }
 
 #[derive(Debug, Default)]
 struct Group {
     /// The member id that each instance was last given.
-    given: BTreeMap<Str, Str>,
+    given: SortedMap<Str, Str>,
     /// The coordinator that gave it.
-    givers: BTreeMap<Str, NodeId>,
+    givers: SortedMap<Str, NodeId>,
     /// The member ids that a coordinator has last loaded, and that coordinator.
     loaded: Option<(NodeId, Vec<Str>)>,
     superseded: Option<(Time, Str)>,
     /// When a leader was told to skip the assignment, and in which generation.
     skipped: Option<(Time, i32)>,
     generation: i32,
-    assigned: BTreeSet<(Str, i32)>,
+    assigned: SortedSet<(Str, i32)>,
 }
 
 impl Group {

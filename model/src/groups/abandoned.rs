@@ -3,18 +3,18 @@
 //! A request may wait at the coordinator behind another one, on a connection that the member has lost. OffsetCommit has no
 //! sequence number, so within the member's generation it then replaces the newer offsets that came by the next connection.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use tribunal_contract::{SortedMap, SortedSet};
 
 use super::TopicPartition;
 
 /// The abandoned commits of a group.
 #[derive(Clone, Debug, Default, Hash)]
-pub(super) struct Abandoned(BTreeMap<TopicPartition, Commits>);
+pub(super) struct Abandoned(SortedMap<TopicPartition, Commits>);
 
 #[derive(Clone, Debug, Default, Hash)]
 struct Commits {
-    offsets: BTreeSet<i64>,
+    offsets: SortedSet<i64>,
     /// The offset that was written last.
     written: i64,
     /// The offsets that abandoned commits have taken back.

@@ -1,9 +1,9 @@
 //! group-skipped: the acknowledged records that a group never processed, each with the event that made it skip them.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionOutcome};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_protocol::Str;
 
 use super::{Groups, TopicPartition};
@@ -49,19 +49,19 @@ struct Jump {
 /// Follows the positions of groups.
 #[derive(Clone, Debug, Default)]
 pub struct Deliveries {
-    members: BTreeMap<NodeId, Str>,
+    members: SortedMap<NodeId, Str>,
     /// The members that were last told that a partition has no committed offset.
-    without_offset: BTreeSet<(NodeId, TopicPartition)>,
-    expired: BTreeSet<(Str, Str)>,
-    jumps: BTreeMap<(Str, TopicIdPartition), Vec<Jump>>,
+    without_offset: SortedSet<(NodeId, TopicPartition)>,
+    expired: SortedSet<(Str, Str)>,
+    jumps: SortedMap<(Str, TopicIdPartition), Vec<Jump>>,
     /// The acknowledged records of each producer's open transaction, and those of earlier ones that did not commit.
-    open: BTreeMap<NodeId, Vec<(TopicIdPartition, i64)>>,
+    open: SortedMap<NodeId, Vec<(TopicIdPartition, i64)>>,
     uncommitted: Vec<(TopicIdPartition, i64)>,
     /// The records that each member has polled, and neither processed nor put into a transaction.
-    unconfirmed: BTreeMap<NodeId, Vec<(TopicIdPartition, i64)>>,
+    unconfirmed: SortedMap<NodeId, Vec<(TopicIdPartition, i64)>>,
     /// The records of transactions whose member has not learned of a commit, by group.
-    in_doubt: BTreeMap<Str, BTreeSet<(TopicIdPartition, i64)>>,
-    recent: BTreeMap<Str, VecDeque<CauseStep>>,
+    in_doubt: SortedMap<Str, SortedSet<(TopicIdPartition, i64)>>,
+    recent: SortedMap<Str, VecDeque<CauseStep>>,
 }
 
 impl Deliveries {
@@ -141,8 +141,8 @@ impl Deliveries {
 
     /// One entry for each group, topic and cause. The groups must have caught up, and the auditor have read everything.
     pub fn skipped(&self, at: Time, groups: &Groups, names: &Names, truth: &Truth, out: &mut Findings) {
-        let uncommitted: BTreeSet<_> = self.uncommitted.iter().chain(self.open.values().flatten()).collect();
-        let mut found = BTreeMap::new();
+        let uncommitted: SortedSet<_> = self.uncommitted.iter().chain(self.open.values().flatten()).collect();
+        let mut found = SortedMap::new();
         for promise in &groups.promises {
             for (&id, acknowledged) in &groups.acknowledged {
                 let topic = promise.topics.iter().find(|topic| names.of_topic(id) == Some(topic.as_str()));

@@ -1,9 +1,7 @@
 //! How old the committed offsets of a group can be at most, from what its members report.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{ClientObs, Obs};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Str;
 
 use super::TopicPartition;
@@ -14,13 +12,13 @@ pub(super) struct Retention {
     /// The least time for which a coordinator keeps an offset.
     pub(super) least: Span,
     /// By group and partition: the times before which its first and its newest commit cannot have been sent.
-    committed_after: BTreeMap<(Str, TopicPartition), (Time, Time)>,
+    committed_after: SortedMap<(Str, TopicPartition), (Time, Time)>,
     /// By group: when each coordinator reported its last commit. One that was replaced may do so after its successor.
-    written: BTreeMap<Str, BTreeMap<NodeId, Time>>,
+    written: SortedMap<Str, SortedMap<NodeId, Time>>,
     /// When each broker last became the coordinator of any groups.
-    loaded: BTreeMap<NodeId, Time>,
+    loaded: SortedMap<NodeId, Time>,
     /// By member and partition: the generation and time of its last assignment.
-    assigned: BTreeMap<(NodeId, TopicPartition), (i32, Time)>,
+    assigned: SortedMap<(NodeId, TopicPartition), (i32, Time)>,
 }
 
 impl Retention {

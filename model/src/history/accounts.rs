@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_contract::Time;
+use tribunal_contract::{SortedMap, Time};
 
 use super::analysis::{Ack, Analysis};
 use super::{OpKind, PartitionRef, Promises};
@@ -35,14 +35,14 @@ struct Reading {
 }
 
 pub(super) fn of(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) -> Vec<Account> {
-    let names: BTreeMap<_, _> = promises
+    let names: SortedMap<_, _> = promises
         .readers
         .iter()
         .map(|(node, group)| {
             (*node, group.as_ref().map_or_else(|| analysis.names.of_node(*node), |group| format!("group {group}")))
         })
         .collect();
-    let mut readings: BTreeMap<PartitionRef, BTreeMap<&str, Reading>> = BTreeMap::new();
+    let mut readings: SortedMap<PartitionRef, SortedMap<&str, Reading>> = SortedMap::new();
     for op in analysis.history.ops().iter().take_while(|_| !names.is_empty()) {
         let (
             OpKind::Polled { partition, offset, .. }
@@ -63,8 +63,8 @@ pub(super) fn of(analysis: &Analysis, promises: &Promises, violations: &mut Vec<
             kind => reading.jumps.push((offset, op.at, matches!(kind, OpKind::Reset { .. }))),
         }
     }
-    readings.values_mut().flat_map(BTreeMap::values_mut).for_each(|reading| reading.polls.sort_unstable());
-    let (mut accounts, mut skipped) = (BTreeMap::<&str, Account>::new(), BTreeMap::new());
+    readings.values_mut().flat_map(SortedMap::values_mut).for_each(|reading| reading.polls.sort_unstable());
+    let (mut accounts, mut skipped) = (SortedMap::<&str, Account>::new(), SortedMap::new());
     for ack in analysis.acks.iter().take_while(|_| !names.is_empty()) {
         for (name, reading) in readings.get(&ack.partition).into_iter().flatten() {
             let account =

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tribunal_common::TransactionOutcome;
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Uuid;
 
 use super::by_id::ById;
@@ -99,10 +99,10 @@ impl<'a> Analysis<'a> {
     ) -> Analysis<'a> {
         let mut sent: ById<(ValueRef, Option<usize>, Time)> = ById::new();
         // The outcome of each transaction, and the open one of each producer.
-        let (mut outcomes, mut open): (Vec<Option<TransactionOutcome>>, BTreeMap<NodeId, usize>) = Default::default();
+        let (mut outcomes, mut open): (Vec<Option<TransactionOutcome>>, SortedMap<NodeId, usize>) = Default::default();
         // A producer that starts again uses its ids again, so `sent` does not keep every send.
         let (mut sent_in_transaction, mut in_transaction) = (Vec::new(), Vec::new());
-        let mut lives: BTreeMap<NodeId, (u64, u32)> = BTreeMap::new();
+        let mut lives: SortedMap<NodeId, (u64, u32)> = SortedMap::new();
         let mut sends: Vec<Option<Sends>> = vec![None; history.values().len() + 1];
         let (mut acks, mut reads) = (Runs::default(), Runs::default());
         for Op { at, node, kind } in history.ops().iter().copied() {
@@ -395,11 +395,11 @@ impl<'a> Analysis<'a> {
 }
 
 /// Lists that grow almost in order, one for each client and partition.
-struct Runs<T>(BTreeMap<(PartitionRef, NodeId), Vec<T>>);
+struct Runs<T>(SortedMap<(PartitionRef, NodeId), Vec<T>>);
 
 impl<T> Default for Runs<T> {
     fn default() -> Runs<T> {
-        Runs(BTreeMap::new())
+        Runs(SortedMap::new())
     }
 }
 

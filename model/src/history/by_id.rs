@@ -1,15 +1,13 @@
 //! What is known of each send, by its producer and its id.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap};
 
 /// A map for ids that mostly ascend one by one, so that neither an insertion nor a lookup has to search.
-pub(super) struct ById<T>(BTreeMap<NodeId, Vec<(u64, T)>>);
+pub(super) struct ById<T>(SortedMap<NodeId, Vec<(u64, T)>>);
 
 impl<T> ById<T> {
     pub(super) fn new() -> ById<T> {
-        ById(BTreeMap::new())
+        ById(SortedMap::new())
     }
 
     /// Adds an entry, or replaces the one of an earlier process of the producer.

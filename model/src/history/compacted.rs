@@ -4,10 +4,10 @@
 //! Judged by what clients know: a record counts as replaced only if a newer one of its key was acknowledged or read, and
 //! not aborted. So the newest record of a key that any client knows of must be there.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::Uuid;
 
 use super::analysis::Uncommitted;
@@ -35,15 +35,15 @@ type Sent = (PartitionRef, ValueRef, ValueRef, Time);
 #[derive(Debug, Default)]
 pub(super) struct Compacted {
     /// The partitions of compacted topics, with `delete.retention.ms`.
-    retention: BTreeMap<PartitionRef, Span>,
+    retention: SortedMap<PartitionRef, Span>,
     /// The keys of the records at each offset. There are several where one record was lost and another took its place.
-    keys: BTreeSet<(PartitionRef, i64, ValueRef)>,
+    keys: SortedSet<(PartitionRef, i64, ValueRef)>,
     /// The earliest time at which a tombstone may have been in the log.
-    tombstones: BTreeMap<(PartitionRef, i64), Time>,
+    tombstones: SortedMap<(PartitionRef, i64), Time>,
     /// The known records of each key, by offset.
-    of_key: BTreeMap<(PartitionRef, ValueRef), Vec<Known>>,
+    of_key: SortedMap<(PartitionRef, ValueRef), Vec<Known>>,
     /// The tombstones of each key of which no client knows whether they are in the log.
-    unknown: BTreeMap<(PartitionRef, ValueRef), Vec<Unknown>>,
+    unknown: SortedMap<(PartitionRef, ValueRef), Vec<Unknown>>,
 }
 
 impl Compacted {
@@ -71,16 +71,16 @@ impl Compacted {
     /// again after its topic was deleted and created again, and then it reaches the new topic of the same name.
     fn reached(&self, history: &History, names: &Names) -> Vec<Option<PartitionRef>> {
         let called = |partition: &PartitionRef| (names.of_partition(history.partition(*partition)), *partition);
-        let compacted: BTreeMap<String, PartitionRef> = self.retention.keys().map(called).collect();
+        let compacted: SortedMap<String, PartitionRef> = self.retention.keys().map(called).collect();
         history.partitions.iter().map(|id| compacted.get(&names.of_partition(*id)).copied()).collect()
     }
 
     /// `reached` has, for each partition of the history, the compacted one that a record sent to it may reach.
     fn read(&mut self, history: &History, reached: &[Option<PartitionRef>], uncommitted: &[Uncommitted]) {
-        let mut sends: BTreeMap<(NodeId, u64), Sent> = BTreeMap::new();
-        let mut first: BTreeMap<(PartitionRef, ValueRef, ValueRef), Time> = BTreeMap::new();
-        let mut known: BTreeMap<(PartitionRef, i64, ValueRef), Time> = BTreeMap::new();
-        let mut read: BTreeMap<(PartitionRef, i64, ValueRef), Time> = BTreeMap::new();
+        let mut sends: SortedMap<(NodeId, u64), Sent> = SortedMap::new();
+        let mut first: SortedMap<(PartitionRef, ValueRef, ValueRef), Time> = SortedMap::new();
+        let mut known: SortedMap<(PartitionRef, i64, ValueRef), Time> = SortedMap::new();
+        let mut read: SortedMap<(PartitionRef, i64, ValueRef), Time> = SortedMap::new();
         for Op { at, node, kind } in history.ops().iter().copied() {
             match kind {
                 OpKind::Send { id, partition, key, value } => {

@@ -2,9 +2,7 @@
 //!
 //! Kafka does this when a replica is away for longer than `delete.retention.ms`, misses the tombstone, and then leads.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::Time;
+use tribunal_contract::{SortedMap, Time};
 
 use super::analysis::{Analysis, Cases};
 use super::{Op, OpKind, PartitionRef, Promises, ValueRef};
@@ -12,8 +10,8 @@ use crate::{CauseStep, Property, Violation};
 
 pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let Some(auditor) = promises.auditor.filter(|_| !promises.compacted.is_empty()) else { return };
-    let (mut sent, mut deletions, mut last_read) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-    let mut read_at: BTreeMap<(PartitionRef, i64), Time> = BTreeMap::new();
+    let (mut sent, mut deletions, mut last_read) = (SortedMap::new(), SortedMap::new(), SortedMap::new());
+    let mut read_at: SortedMap<(PartitionRef, i64), Time> = SortedMap::new();
     for Op { at, node, kind } in analysis.history.ops().iter().copied() {
         match kind {
             OpKind::Send { id, key, value: ValueRef::NULL, .. } => _ = sent.insert((node, id), (key, at)),

@@ -5,10 +5,8 @@
 //!
 //! An input that retention or compaction may have deleted is left out. Where outputs may have been deleted, only a surplus counts.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use bytes::Bytes;
-use tribunal_contract::Time;
+use tribunal_contract::{SortedMap, SortedSet, Time};
 use tribunal_protocol::Uuid;
 
 use super::analysis::Analysis;
@@ -34,17 +32,17 @@ pub fn processed(name: &str, value: &[u8]) -> Bytes {
 }
 
 /// For each value of a topic, how often the auditor has read it, and where it did so first.
-type Read = BTreeMap<(Uuid, Bytes), (u64, PartitionRef, i64)>;
+type Read = SortedMap<(Uuid, Bytes), (u64, PartitionRef, i64)>;
 
 /// The values of each topic of which a record may have been deleted.
-type Gone<'a> = BTreeSet<(Uuid, &'a [u8])>;
+type Gone<'a> = SortedSet<(Uuid, &'a [u8])>;
 
 pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let Some(auditor) = promises.auditor.filter(|_| !promises.pipelines.is_empty()) else { return };
     if analysis.has_lost_any() {
         return;
     }
-    let (mut read, mut seen) = (Read::new(), BTreeSet::new());
+    let (mut read, mut seen) = (Read::new(), SortedSet::new());
     let mut at = Default::default();
     for op in analysis.history.ops().iter().filter(|op| op.node == auditor) {
         if let OpKind::Polled { partition, offset, value, .. } = op.kind

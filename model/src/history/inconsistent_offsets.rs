@@ -2,9 +2,7 @@
 //!
 //! The evidence is the acknowledgements and polls of all clients together.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::Time;
+use tribunal_contract::{SortedMap, Time};
 
 use super::analysis::{Analysis, Cases};
 use super::{OpKind, Promises};
@@ -32,7 +30,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
 
 /// Only the cleaner writes a record anew. After a loss the same value may be appended at the same offset again, at a later time.
 fn timestamps(analysis: &Analysis, promises: &Promises, cases: &mut Cases) {
-    let mut first = BTreeMap::new();
+    let mut first = SortedMap::new();
     for op in analysis.history.ops() {
         let OpKind::Polled { partition, offset, timestamp, value, .. } = op.kind else { continue };
         if !promises.compacted.contains_key(&analysis.history.partition(partition).topic) {

@@ -29,7 +29,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use tribunal_common::{ClientObs, TopicIdPartition, TransactionOutcome};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::Uuid;
 
 use crate::{CycleStep, Kept, Names, Property, Truth, Violation};
@@ -141,15 +141,15 @@ pub struct Judgement {
 pub struct History {
     ops: Vec<Op>,
     partitions: Vec<TopicIdPartition>,
-    places: BTreeMap<TopicIdPartition, PartitionRef>,
+    places: SortedMap<TopicIdPartition, PartitionRef>,
     recent: Option<(TopicIdPartition, PartitionRef)>,
     values: Values,
     /// By partition: the offset of its first poll, and the keys and values that were polled from there on, up to the first gap.
     polled: Vec<(i64, Vec<(ValueRef, ValueRef)>)>,
     /// The log starts that brokers have reported, for a run without ground truth.
-    log_starts: BTreeMap<TopicIdPartition, i64>,
+    log_starts: SortedMap<TopicIdPartition, i64>,
     /// The partitions that are known to have lost records, in such a run.
-    lossy: BTreeSet<TopicIdPartition>,
+    lossy: SortedSet<TopicIdPartition>,
 }
 
 impl History {

@@ -9,9 +9,7 @@
 //! Records that were sent before it acknowledged the first one are therefore in any order, and only later ones are judged.
 //! As for `duplicate` and `send-order`, a batch does not count if a leader took it again because its log begins above the first one.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 
 use super::analysis::{Ack, Analysis, Cases};
 use super::{PartitionRef, Promises};
@@ -62,8 +60,8 @@ pub(super) fn source(ack: &Ack) -> Source {
 }
 
 /// The time of the first acknowledgement from each partition of the topics that were recreated.
-pub(super) fn known(analysis: &Analysis, promises: &Promises) -> BTreeMap<Source, Time> {
-    let mut known = BTreeMap::new();
+pub(super) fn known(analysis: &Analysis, promises: &Promises) -> SortedMap<Source, Time> {
+    let mut known = SortedMap::new();
     if promises.renewed.is_empty() {
         return known;
     }

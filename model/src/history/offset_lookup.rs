@@ -12,10 +12,9 @@
 //! A leader that was replaced and does not know it yet answers from an older log. So only what every node knew that took
 //! itself for the leader counts as committed before.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
-use tribunal_contract::Time;
+use tribunal_contract::{SortedSet, Time};
 
 use super::analysis::{Analysis, Cases};
 use super::{Op, OpKind, PartitionRef, Promises};
@@ -45,7 +44,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
     }
     let records = polled(analysis, promises);
     let mut cases = Cases::new();
-    let (mut begun, mut numbers) = (BTreeSet::new(), BTreeSet::new());
+    let (mut begun, mut numbers) = (SortedSet::new(), SortedSet::new());
     for Op { at, node, kind } in analysis.history.ops().iter().copied() {
         if let OpKind::Reset { partition, offset, truncated: true } = kind
             && let Some(diverged) = analysis.divergence(partition, at).filter(|diverged| offset < *diverged)
@@ -132,7 +131,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
 fn first_open(analysis: &Analysis, partition: PartitionRef, offsets: Range<i64>, at: Time) -> Option<i64> {
     let committed =
         || analysis.acks.iter().filter(|ack| !analysis.may_be_left_out(ack.partition, ack.offset, ack.value));
-    let open: BTreeSet<usize> = committed().filter(|ack| ack.sent > at).filter_map(|ack| ack.transaction).collect();
+    let open: SortedSet<usize> = committed().filter(|ack| ack.sent > at).filter_map(|ack| ack.transaction).collect();
     let mut here = committed().filter(|ack| ack.partition == partition && offsets.contains(&ack.offset));
     here.find(|ack| ack.transaction.is_some_and(|one| open.contains(&one))).map(|ack| ack.offset)
 }

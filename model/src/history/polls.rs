@@ -5,9 +5,7 @@
 //! position had been deleted and the next leader still has older records. A consumer whose policy is another than the
 //! earliest offset may leave out more, if its position had been deleted.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
 use super::analysis::Analysis;
 use super::{Op, OpKind, PartitionRef, Promises};
@@ -56,7 +54,7 @@ pub(super) fn steps(analysis: &Analysis, promises: &Promises) -> Vec<Step> {
     offsets.dedup();
     let rank = |partition, offset| offsets.partition_point(|known| *known < (partition, offset));
     // The last offset and its time. After a reset that does not start over, whether the position had been deleted.
-    let mut last: BTreeMap<(NodeId, PartitionRef), (i64, Time, Option<bool>)> = BTreeMap::new();
+    let mut last: SortedMap<(NodeId, PartitionRef), (i64, Time, Option<bool>)> = SortedMap::new();
     let mut steps = Vec::new();
     for Op { at, node, kind } in analysis.history.ops().iter().copied() {
         match kind {
@@ -102,9 +100,9 @@ pub(super) fn steps(analysis: &Analysis, promises: &Promises) -> Vec<Step> {
 
 /// The records of transactions without a known outcome that a reader of committed records has seen. These transactions are
 /// committed, so no consumer may leave the records out.
-fn seen_committed(analysis: &Analysis, promises: &Promises) -> BTreeSet<(PartitionRef, i64)> {
+fn seen_committed(analysis: &Analysis, promises: &Promises) -> SortedSet<(PartitionRef, i64)> {
     if !analysis.has_transactions {
-        return BTreeSet::new();
+        return SortedSet::new();
     }
     let readers = analysis.history.ops().iter().filter(|op| promises.read_committed.contains(&op.node));
     let seen = readers.filter_map(|op| match op.kind {

@@ -9,9 +9,7 @@
 //! leader took again, because its log begins above the first one, does not count either, nor does a record that a producer
 //! without idempotence has given up: its request may still be on its way.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap, SortedSet};
 use tribunal_protocol::Uuid;
 
 use super::analysis::{Analysis, Cases};
@@ -44,12 +42,12 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
     polled.sort();
     let sent = sent(analysis);
     let failed = |op: &Op| if let OpKind::Failed { id, .. } = op.kind { Some((op.node, id)) } else { None };
-    let given_up: BTreeSet<(NodeId, u64)> = analysis.history.ops().iter().filter_map(failed).collect();
+    let given_up: SortedSet<(NodeId, u64)> = analysis.history.ops().iter().filter_map(failed).collect();
     let mut cases = Cases::new();
-    let mut next: BTreeMap<(PartitionRef, Source), (u64, i64, ValueRef)> = BTreeMap::new();
-    let mut oldest: BTreeMap<(PartitionRef, Source), u64> = BTreeMap::new();
-    let mut seen: BTreeSet<(PartitionRef, ValueRef)> = BTreeSet::new();
-    let mut keys: BTreeMap<(Uuid, ValueRef, Source), (PartitionRef, i64)> = BTreeMap::new();
+    let mut next: SortedMap<(PartitionRef, Source), (u64, i64, ValueRef)> = SortedMap::new();
+    let mut oldest: SortedMap<(PartitionRef, Source), u64> = SortedMap::new();
+    let mut seen: SortedSet<(PartitionRef, ValueRef)> = SortedSet::new();
+    let mut keys: SortedMap<(Uuid, ValueRef, Source), (PartitionRef, i64)> = SortedMap::new();
     for (partition, offset, value, key) in polled {
         let (source, ids) = match &sent[analysis.history.values().place(value)] {
             Sent::Once(source, id) => (source, std::slice::from_ref(id)),
@@ -113,7 +111,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
 fn sent(analysis: &Analysis) -> Vec<Sent> {
     let values = analysis.history.values();
     let mut sent = vec![Sent::Never; values.len() + 1];
-    let mut lives: BTreeMap<NodeId, (u64, u32)> = BTreeMap::new();
+    let mut lives: SortedMap<NodeId, (u64, u32)> = SortedMap::new();
     for op in analysis.history.ops() {
         let OpKind::Send { id, value, .. } = op.kind else { continue };
         let (last, incarnation) = lives.entry(op.node).or_insert((id, 0));

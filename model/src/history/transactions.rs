@@ -17,10 +17,10 @@ mod graph;
 mod reads;
 mod sends;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use tribunal_common::TransactionOutcome;
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
 use super::analysis::Analysis;
 use super::{Op, OpKind, PartitionRef, Promises};
@@ -49,7 +49,7 @@ struct Transaction {
 struct Transactions {
     all: Vec<Transaction>,
     /// The processes that have transactions of several operations.
-    transactional: BTreeSet<NodeId>,
+    transactional: SortedSet<NodeId>,
     /// Sorted by partition and offset.
     writes: Vec<Access>,
     /// Sorted by partition and offset.
@@ -86,7 +86,7 @@ pub(super) fn check(
 impl Transactions {
     fn new(analysis: &Analysis, promises: &Promises) -> Transactions {
         let mut this = Transactions::default();
-        let mut processes: BTreeMap<NodeId, Process> = BTreeMap::new();
+        let mut processes: SortedMap<NodeId, Process> = SortedMap::new();
         for op in analysis.history.ops() {
             if matches!(op.kind, OpKind::TransactionBegun { .. }) {
                 processes.entry(op.node).or_default().is_transactional = true;

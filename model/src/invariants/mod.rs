@@ -13,10 +13,9 @@ mod quorum;
 mod replication;
 
 use core::hash::{Hash, Hasher};
-use std::collections::BTreeSet;
 
 use tribunal_common::{Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedSet, Time};
 use tribunal_protocol::Uuid;
 
 use crate::{Names, Property, Truth, Violation};
@@ -41,8 +40,8 @@ pub struct ModelConfig {
 pub struct Invariants {
     truth: Truth,
     reads: Reads,
-    acks_all: BTreeSet<NodeId>,
-    broken: BTreeSet<(Property, Option<TopicIdPartition>)>,
+    acks_all: SortedSet<NodeId>,
+    broken: SortedSet<(Property, Option<TopicIdPartition>)>,
     now: Time,
 }
 
@@ -61,7 +60,7 @@ impl Invariants {
             truth: Truth::new(config.names, config.voters),
             reads: Reads::default(),
             acks_all: config.acks_all.into_iter().collect(),
-            broken: BTreeSet::new(),
+            broken: SortedSet::new(),
             now: Time(0),
         }
     }

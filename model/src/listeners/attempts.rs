@@ -1,9 +1,7 @@
 //! attempts-bounded and retry-delayed: how often and how soon a listener tries a record again.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::ClientObs;
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Str;
 
 use super::{ListenerPromise, Place};
@@ -27,15 +25,15 @@ struct Attempt {
 struct OfGroup {
     attempts: Vec<Attempt>,
     /// For each record that a listener has written: the index of the attempt that had failed before.
-    after: BTreeMap<Place, usize>,
+    after: SortedMap<Place, usize>,
     /// The index of each member's last attempt at a record, if that has failed.
-    failed: BTreeMap<(NodeId, Place), usize>,
+    failed: SortedMap<(NodeId, Place), usize>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Attempts {
-    groups: BTreeMap<Str, OfGroup>,
-    turns: BTreeMap<NodeId, u64>,
+    groups: SortedMap<Str, OfGroup>,
+    turns: SortedMap<NodeId, u64>,
 }
 
 impl Attempts {
@@ -65,7 +63,7 @@ impl Attempts {
         let Some(group) = self.groups.get(&promise.group) else { return Vec::new() };
         let mut violations: Vec<Violation> = Vec::new();
         // The number of each attempt at its record, from 1, and each turn's last attempt at a record.
-        let (mut numbers, mut last) = (Vec::with_capacity(group.attempts.len()), BTreeMap::new());
+        let (mut numbers, mut last) = (Vec::with_capacity(group.attempts.len()), SortedMap::new());
         for (index, &Attempt { at, node, turn, place }) in group.attempts.iter().enumerate() {
             let in_place = last.insert((node, turn, place), index);
             let before = in_place.or_else(|| group.after.get(&place).copied().filter(|_| promise.in_topics));

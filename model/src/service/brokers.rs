@@ -1,9 +1,7 @@
 //! A part of follower-rejoins: a broker that the controller can reach does not stay fenced. Its replicas would stay out of
 //! every ISR, and nobody could ask why.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 
 use super::{Limits, Look, Scene, ending, rounded, violation};
 use crate::{Property, Violation};
@@ -11,7 +9,7 @@ use crate::{Property, Violation};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Brokers {
     /// The brokers that are fenced, each with the first look that found it so.
-    fenced: BTreeMap<NodeId, Time>,
+    fenced: SortedMap<NodeId, Time>,
 }
 
 impl Brokers {

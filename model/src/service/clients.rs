@@ -1,10 +1,10 @@
 //! served-in-time: what a producer sends to a partition that can be written to is acknowledged within a bound, unless the
 //! record itself is invalid.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use tribunal_common::{ClientKind, ClientObs, TopicIdPartition};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::{ErrorCode, Uuid};
 
 use super::{Limits, Look, Scene, TopicFacts, ending, rounded, violation};
@@ -19,7 +19,7 @@ struct Open {
     /// The partition of each record; none if its outcome is known.
     records: VecDeque<Option<TopicIdPartition>>,
     /// For each partition: the number of open records, and the time since which none got an outcome.
-    partitions: BTreeMap<TopicIdPartition, (u32, Time)>,
+    partitions: SortedMap<TopicIdPartition, (u32, Time)>,
 }
 
 impl Open {
@@ -64,13 +64,13 @@ struct Failures {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Clients {
-    open: BTreeMap<NodeId, Open>,
+    open: SortedMap<NodeId, Open>,
     /// The failures since the last acknowledgement, and since the partition can be written to.
-    failures: BTreeMap<(TopicIdPartition, NodeId), Failures>,
-    transactional: BTreeSet<NodeId>,
+    failures: SortedMap<(TopicIdPartition, NodeId), Failures>,
+    transactional: SortedSet<NodeId>,
     /// The time after which a producer of an application sends again what was lost. The bound allows for the scenario's own
     /// producers already.
-    resends_after: BTreeMap<NodeId, Span>,
+    resends_after: SortedMap<NodeId, Span>,
 }
 
 impl Clients {
@@ -120,7 +120,7 @@ impl Clients {
         &mut self,
         look: &Look<'_, S>,
         limits: &Limits,
-        topics: &BTreeMap<Uuid, TopicFacts>,
+        topics: &SortedMap<Uuid, TopicFacts>,
         found: &mut Vec<Violation>,
     ) {
         // A record may be lost several times, as the bound assumes of all producers.
@@ -193,7 +193,7 @@ fn leader(partition: &Partition) -> Option<(NodeId, Time)> {
 /// The time since which a producer can write to a partition, and the nodes that it needs, as a phrase. `None` if it cannot now.
 fn writable<S: Scene>(
     look: &Look<'_, S>,
-    topics: &BTreeMap<Uuid, TopicFacts>,
+    topics: &SortedMap<Uuid, TopicFacts>,
     partition: &Partition,
     producer: NodeId,
 ) -> Option<(Time, String)> {
@@ -211,7 +211,7 @@ fn writable<S: Scene>(
 
 /// The time since which every partition can be written to. A record of a transaction waits for its coordinator, and for the
 /// markers of the transaction before.
-fn all_writable<S: Scene>(look: &Look<'_, S>, topics: &BTreeMap<Uuid, TopicFacts>, producer: NodeId) -> Option<Time> {
+fn all_writable<S: Scene>(look: &Look<'_, S>, topics: &SortedMap<Uuid, TopicFacts>, producer: NodeId) -> Option<Time> {
     let all = || look.truth.partitions[QUORUM + 1..].iter().filter(|partition| !partition.removed);
     let among_leaders = look.calm_with_controller(all().filter_map(|partition| Some(leader(partition)?.0)))?;
     all().try_fold(among_leaders, |since, partition| Some(since.max(writable(look, topics, partition, producer)?.0)))

@@ -3,10 +3,8 @@
 //! The logs are counted, and the setting is that of the scenario. No ISR is asked, so a leader and a controller that agree on
 //! a wrong one do not hide each other.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
 use super::{ending, violation};
 use crate::{Property, Truth, Violation};
@@ -14,9 +12,9 @@ use crate::{Property, Truth, Violation};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Copies {
     /// The brokers whose old machine fetches too. Nobody sees its logs.
-    pub(super) doubled: BTreeSet<NodeId>,
+    pub(super) doubled: SortedSet<NodeId>,
     /// The first commit of each partition that too few replicas had.
-    pub(super) scarce: BTreeMap<TopicIdPartition, Violation>,
+    pub(super) scarce: SortedMap<TopicIdPartition, Violation>,
 }
 
 impl Copies {

@@ -1,10 +1,8 @@
 //! deleted-as-asked, through elections: the ISR has the log start that a leader acknowledges, and so has every later
 //! leader until an unclean election (KIP-107).
 
-use std::collections::BTreeMap;
-
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 
 use super::{Look, Scene, ending, violation};
 use crate::{Property, Truth, Violation};
@@ -13,7 +11,7 @@ use crate::{Property, Truth, Violation};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Deletions {
     /// The last low watermark of each partition, and the leader epoch in which it was acknowledged.
-    promised: BTreeMap<TopicIdPartition, (i64, i32)>,
+    promised: SortedMap<TopicIdPartition, (i64, i32)>,
     /// What is a violation unless a fault has harmed that node's disk, which only the next look can tell.
     suspected: Vec<Violation>,
 }

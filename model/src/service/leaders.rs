@@ -1,9 +1,7 @@
 //! isolated-leader-ends, majority-elects and no-needless-election: leaders end within their time, and only for a reason.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{METADATA_LOG, PartitionState, QuorumRole, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
 use super::{Limits, Look, Scene, calm_majority, ending, rounded, violation, voters};
 use crate::truth::{QUORUM, Reign};
@@ -27,14 +25,14 @@ struct Replaced {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Elections {
-    led: BTreeMap<TopicIdPartition, Led>,
+    led: SortedMap<TopicIdPartition, Led>,
     /// The changes of leaders since the last look.
     replaced: Vec<Replaced>,
     fenced: Vec<(Time, i32)>,
     /// The metadata offset at which each broker was last fenced.
-    fences: BTreeMap<i32, i64>,
+    fences: SortedMap<i32, i64>,
     /// The time at which an administrator, or the broker itself, last asked for its leaders to be moved.
-    unsettled: BTreeMap<i32, Time>,
+    unsettled: SortedMap<i32, Time>,
     /// Whether nobody asks for elections of preferred replicas.
     pub(super) never_preferred: bool,
     /// The number of quorum leaders that were looked at.
@@ -42,7 +40,7 @@ pub(super) struct Elections {
     /// The time since which no quorum leader has had contact to a majority.
     leaderless: Option<Time>,
     /// The voters that have lost their metadata log and have not fetched it again. They must not help to elect a leader.
-    pub(super) forgetful: BTreeSet<NodeId>,
+    pub(super) forgetful: SortedSet<NodeId>,
 }
 
 impl Elections {

@@ -1,10 +1,8 @@
 //! deleted-as-asked, through crashes: a log start is there after a restart if it was acknowledged, or if the broker has had the
 //! time to write it (KIP-107).
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{METADATA_LOG, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 
 use super::{Limits, Look, Scene, ending, violation};
 use crate::{Property, Violation};
@@ -23,7 +21,7 @@ struct Start {
 
 /// The replicas whose log starts have moved.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LogStarts(BTreeMap<(NodeId, TopicIdPartition), Start>);
+pub(super) struct LogStarts(SortedMap<(NodeId, TopicIdPartition), Start>);
 
 impl LogStarts {
     #[inline]

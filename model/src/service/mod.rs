@@ -18,10 +18,10 @@ mod retention;
 mod stops;
 mod timeouts;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tribunal_common::{ClientKind, ClientObs, Obs, QuorumRole, TopicIdPartition};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::{Str, Uuid};
 
 use crate::truth::QUORUM;
@@ -108,7 +108,7 @@ pub struct TopicFacts {
 #[derive(Clone, Debug)]
 pub struct Service {
     limits: Limits,
-    topics: BTreeMap<Uuid, TopicFacts>,
+    topics: SortedMap<Uuid, TopicFacts>,
     brokers: Brokers,
     clients: Clients,
     copies: Copies,
@@ -120,7 +120,7 @@ pub struct Service {
     retention: retention::Retention,
     stops: Stops,
     timeouts: Timeouts,
-    broken: BTreeSet<(Property, Option<TopicIdPartition>)>,
+    broken: SortedSet<(Property, Option<TopicIdPartition>)>,
 }
 
 /// The input of a look: the time, the truth, the world, and the controller.
@@ -137,7 +137,7 @@ impl Service {
     pub fn new(limits: Limits) -> Service {
         Service {
             limits,
-            topics: BTreeMap::new(),
+            topics: SortedMap::new(),
             brokers: Brokers::default(),
             clients: Clients::default(),
             copies: Copies::default(),
@@ -149,7 +149,7 @@ impl Service {
             retention: retention::Retention::default(),
             stops: Stops::default(),
             timeouts: Timeouts::default(),
-            broken: BTreeSet::new(),
+            broken: SortedSet::new(),
         }
     }
 
@@ -300,7 +300,7 @@ fn calm_majority(truth: &Truth, scene: &impl Scene, node: NodeId, among: impl It
 
 impl<S: Scene> Look<'_, S> {
     /// The `min.insync.replicas` of a partition that `leader` leads.
-    fn min_insync(&self, topics: &BTreeMap<Uuid, TopicFacts>, leader: NodeId, partition: TopicIdPartition) -> usize {
+    fn min_insync(&self, topics: &SortedMap<Uuid, TopicFacts>, leader: NodeId, partition: TopicIdPartition) -> usize {
         match topics.get(&partition.topic) {
             Some(topic) => {
                 (topic.min_insync as usize).max(self.scene.min_insync(leader, partition).unwrap_or(1) as usize)

@@ -1,9 +1,7 @@
 //! replicas-spread: the replicas of a new partition are on as many racks as there are, so that it survives the loss of one (KIP-36).
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
 use super::{ending, violation};
 use crate::{Property, Truth, Violation};
@@ -11,9 +9,9 @@ use crate::{Property, Truth, Violation};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Racks {
     /// The rack of each broker. Empty if placement is not judged.
-    pub(super) of: BTreeMap<NodeId, String>,
+    pub(super) of: SortedMap<NodeId, String>,
     /// Brokers that lag report a creation again, when other racks may have come.
-    placed: BTreeSet<TopicIdPartition>,
+    placed: SortedSet<TopicIdPartition>,
     /// Since the last look.
     crowded: Vec<Violation>,
 }
@@ -24,7 +22,7 @@ impl Racks {
             return;
         }
         let racks = |counts: &dyn Fn(NodeId) -> bool| {
-            self.of.iter().filter(|(broker, _)| counts(**broker)).map(|(_, rack)| rack).collect::<BTreeSet<_>>().len()
+            self.of.iter().filter(|(broker, _)| counts(**broker)).map(|(_, rack)| rack).collect::<SortedSet<_>>().len()
         };
         let there = racks(&|broker| truth.node(broker).is_some_and(|broker| broker.unfenced && !broker.inactive));
         let used = racks(&|broker| state.replicas.contains(&(broker.0 as i32)));

@@ -1,10 +1,8 @@
 //! high-watermark-advances, follower-rejoins, no-needless-shrink and stalled-follower-leaves: what replication owes to
 //! replicas that are alive and connected.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Uuid;
 
 use super::{Limits, Look, Scene, TopicFacts, ending, rounded, violation};
@@ -71,12 +69,12 @@ struct Left {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Followers {
-    due: BTreeMap<TopicIdPartition, Due>,
-    outside: BTreeMap<(TopicIdPartition, NodeId), Outside>,
-    behind: BTreeMap<(TopicIdPartition, NodeId), Behind>,
+    due: SortedMap<TopicIdPartition, Due>,
+    outside: SortedMap<(TopicIdPartition, NodeId), Outside>,
+    behind: SortedMap<(TopicIdPartition, NodeId), Behind>,
     /// Followers that were outrun until the last look, and level at it. Their leaders learn that only from the next fetch.
     just_level: Vec<(TopicIdPartition, NodeId)>,
-    in_sync: BTreeMap<TopicIdPartition, InSync>,
+    in_sync: SortedMap<TopicIdPartition, InSync>,
     /// By index of the partition: its partition epoch and its leader's log end, if at the last look every replica was in
     /// sync and everything was committed. Nothing can be due until one of them changes, or a follower's log ends
     /// elsewhere.
@@ -84,7 +82,7 @@ pub(super) struct Followers {
     /// Since the last look.
     left: Vec<Left>,
     /// The brokers that were unregistered or shut down, each with the last time.
-    sent_away: BTreeMap<NodeId, Time>,
+    sent_away: SortedMap<NodeId, Time>,
 }
 
 impl Followers {
@@ -162,7 +160,7 @@ impl Followers {
         &mut self,
         look: &Look<'_, S>,
         limits: &Limits,
-        topics: &BTreeMap<Uuid, TopicFacts>,
+        topics: &SortedMap<Uuid, TopicFacts>,
         found: &mut Vec<Violation>,
     ) {
         self.needless(look, limits, found);

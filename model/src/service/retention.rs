@@ -1,10 +1,10 @@
 //! retained-as-set: retention keeps what `retention.bytes` says, deletes nothing without a setting, and deletes the rest
 //! soon after it may. Records that were deleted too young are found in the history, which knows when they were sent.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Uuid;
 
 use super::{Limits, Look, Scene, TopicFacts, ending, rounded, violation};
@@ -41,9 +41,9 @@ pub(super) struct Retention {
     /// Since the last look.
     moved: Vec<Moved>,
     /// The highest log start that an administrator asked for.
-    asked: BTreeMap<TopicIdPartition, i64>,
+    asked: SortedMap<TopicIdPartition, i64>,
     /// The leader whose first segment may go, the segment's base offset, and the time since which it may.
-    overdue: BTreeMap<TopicIdPartition, (NodeId, i64, Time)>,
+    overdue: SortedMap<TopicIdPartition, (NodeId, i64, Time)>,
     /// The times of the deletions that the size of their log does not justify, and that the age of its records may. The log
     /// start does not tell them apart: a later leader with a shorter log may reach the same one.
     pub(super) by_age: BTreeSet<(TopicIdPartition, Time)>,
@@ -70,7 +70,7 @@ impl Retention {
         &mut self,
         look: &Look<'_, S>,
         limits: &Limits,
-        topics: &BTreeMap<Uuid, TopicFacts>,
+        topics: &SortedMap<Uuid, TopicFacts>,
         found: &mut Vec<Violation>,
     ) {
         for moved in std::mem::take(&mut self.moved) {

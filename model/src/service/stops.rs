@@ -1,9 +1,7 @@
 //! no-needless-stop: a broker stops, refuses to start or gives up its log directory only for a reason that the world
 //! knows: a command, or a fault of its disk that this process may have met.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 
 use super::{Look, Scene, ending, violation};
 use crate::{Property, Violation};
@@ -23,7 +21,7 @@ struct Stop {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Stops {
-    started: BTreeMap<NodeId, Time>,
+    started: SortedMap<NodeId, Time>,
     /// The stops since the last look.
     new: Vec<Stop>,
 }

@@ -1,10 +1,8 @@
 //! transaction-times-out: a coordinator that can write ends a transaction soon after `transaction.timeout.ms` (KIP-98).
 //! Until then the transaction holds back every reader of committed records.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::TransactionState;
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Str;
 
 use super::{Limits, Look, Scene, ending, rounded, violation};
@@ -13,9 +11,9 @@ use crate::{Property, Violation};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Timeouts {
     /// The timeout that the producer of each transactional id asks for.
-    pub(super) asked: BTreeMap<Str, Span>,
+    pub(super) asked: SortedMap<Str, Span>,
     /// The transactions that are open at a coordinator, each with the time since which the coordinator could end it.
-    open: BTreeMap<(Str, NodeId), Time>,
+    open: SortedMap<(Str, NodeId), Time>,
 }
 
 impl Timeouts {

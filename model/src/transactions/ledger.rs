@@ -1,8 +1,6 @@
 //! The transactions in the log of one partition's leader.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap};
 
 /// A transactional batch or a marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -36,17 +34,17 @@ pub(super) struct Ledger {
     /// The leader and its epoch.
     leader: Option<(NodeId, i32)>,
     /// Every batch that any leader has appended, by first offset and leader epoch.
-    written: BTreeMap<(i64, i32), Written>,
+    written: SortedMap<(i64, i32), Written>,
     /// The open transactions, by producer id.
-    open: BTreeMap<i64, Open>,
+    open: SortedMap<i64, Open>,
     /// The producer epoch, and the coordinator epoch of the last marker, by producer id.
-    epochs: BTreeMap<i64, (i16, i32)>,
+    epochs: SortedMap<i64, (i16, i32)>,
     /// The last offset and the outcome of each batch, by its first offset. `None` while the transaction is open.
-    outcomes: BTreeMap<i64, (i64, Option<bool>)>,
+    outcomes: SortedMap<i64, (i64, Option<bool>)>,
     /// The first offsets of the batches that each marker has ended, by offset of the marker.
-    ended: BTreeMap<i64, Vec<i64>>,
+    ended: SortedMap<i64, Vec<i64>>,
     /// What the present cleaning of each replica has kept so far: leader epochs by first offset of the batch.
-    kept: BTreeMap<NodeId, BTreeMap<i64, i32>>,
+    kept: SortedMap<NodeId, SortedMap<i64, i32>>,
 }
 
 impl Ledger {

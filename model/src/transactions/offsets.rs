@@ -1,7 +1,6 @@
 //! The offsets that groups commit in transactions.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::Str;
 
 /// A group, topic and partition.
@@ -12,11 +11,11 @@ pub(super) type Place = (Str, Str, i32);
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Offsets {
     /// The offsets of open transactions, by producer id.
-    open: BTreeMap<i64, Vec<(Place, i64)>>,
+    open: SortedMap<i64, Vec<(Place, i64)>>,
     /// The offsets that no committed transaction has, with the producer id.
-    void: BTreeMap<Place, BTreeMap<i64, i64>>,
+    void: SortedMap<Place, SortedMap<i64, i64>>,
     /// The committed offsets. All are kept, because the answer to a member may be late.
-    counted: BTreeMap<Place, BTreeSet<i64>>,
+    counted: SortedMap<Place, SortedSet<i64>>,
 }
 
 impl Offsets {

@@ -1,9 +1,7 @@
 //! What producers were told: the records of a transaction that counts as committed stay committed.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::{ClientObs, TopicIdPartition, TransactionOutcome};
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap, SortedSet};
 
 use super::ledger::Ledger;
 
@@ -14,9 +12,9 @@ type Place = (TopicIdPartition, i64);
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Told {
     /// The records of each producer's present transaction.
-    sent: BTreeMap<NodeId, Vec<Place>>,
+    sent: SortedMap<NodeId, Vec<Place>>,
     /// The records of transactions that count as committed, and whose marker is not in the log yet.
-    committed: BTreeSet<Place>,
+    committed: SortedSet<Place>,
 }
 
 impl Told {
@@ -25,7 +23,7 @@ impl Told {
         &mut self,
         node: NodeId,
         obs: &ClientObs,
-        ledgers: &BTreeMap<TopicIdPartition, Ledger>,
+        ledgers: &SortedMap<TopicIdPartition, Ledger>,
     ) -> Option<Place> {
         match obs {
             ClientObs::TransactionBegun { .. } => {

@@ -4,10 +4,8 @@
 //! appends from a compacted log, or finds in its own at a start, is mapped back to those batches. So logs remain
 //! comparable, however far each of them is compacted.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use tribunal_common::BatchMark;
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap, SortedSet};
 
 use super::log::Log;
 
@@ -15,11 +13,11 @@ use super::log::Log;
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Compaction {
     /// Base offsets of batches that were removed.
-    gone: BTreeSet<i64>,
+    gone: SortedSet<i64>,
     /// Batches that were rewritten with fewer records: base offset and checksum.
-    rewritten: BTreeSet<(i64, u32)>,
+    rewritten: SortedSet<(i64, u32)>,
     /// The batches that each node's cleaner has written and not put in place.
-    written: BTreeMap<NodeId, Vec<BatchMark>>,
+    written: SortedMap<NodeId, Vec<BatchMark>>,
 }
 
 /// The reason why a batch cannot be what compaction left.

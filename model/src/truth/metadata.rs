@@ -1,7 +1,7 @@
 //! The contents of the committed metadata log, by offset. Every node reports each record again as it applies it.
 
 use core::hash::{Hash, Hasher};
-use std::collections::BTreeMap;
+use tribunal_contract::SortedMap;
 
 use tribunal_common::{PartitionState, TopicIdPartition};
 use tribunal_protocol::Uuid;
@@ -29,8 +29,8 @@ pub(crate) enum News {
 
 #[derive(Clone, Debug, Default, Hash)]
 pub(crate) struct Metadata {
-    by_offset: BTreeMap<(Subject, i64), u64>,
-    by_epoch: BTreeMap<(TopicIdPartition, i32), u64>,
+    by_offset: SortedMap<(Subject, i64), u64>,
+    by_epoch: SortedMap<(TopicIdPartition, i32), u64>,
     registers: bool,
 }
 

@@ -1,7 +1,7 @@
 //! One partition: the logs and roles of its replicas, its state in the committed metadata, and its committed log.
 
 use tribunal_common::{BatchMark, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 
 use super::committed::{Committed, Holding};
 use super::compaction::{Compaction, Wrong};
@@ -100,7 +100,7 @@ pub(crate) struct Partition {
     /// The base offsets and leader epochs of batches that a leader took with any number, because it did not know their producer.
     pub(crate) beginnings: Vec<(i64, i32)>,
     /// For each producer: the highest epoch and sequence number that any replica has appended, and the offset of that batch.
-    pub(crate) furthest: std::collections::BTreeMap<i64, ((i16, i32), i64)>,
+    pub(crate) furthest: SortedMap<i64, ((i16, i32), i64)>,
     /// The metadata offset and the state of the partition in the newest committed record, if any.
     pub(crate) state: Option<(i64, PartitionState)>,
     /// The time at which a replica last left the ISR.

@@ -1,9 +1,7 @@
 //! The controller quorum: roles, epochs, votes and snapshots of its members. Its log is mirrored like any other.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::QuorumRole;
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap};
 
 /// A snapshot: its end offset and epoch, and the checksum of its contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -19,7 +17,7 @@ pub(crate) struct Member {
     /// The quorum epoch. It survives restarts.
     pub(crate) epoch: i32,
     /// The candidate this member voted for in each epoch, without pre-votes. Votes survive restarts.
-    pub(crate) votes: BTreeMap<i32, i32>,
+    pub(crate) votes: SortedMap<i32, i32>,
     /// The snapshots that this process took, installed, or found when it started. It reports those it finds before its
     /// log.
     pub(crate) snapshots: Vec<Snapshot>,
@@ -32,7 +30,7 @@ impl Default for Member {
         Member {
             role: QuorumRole::Unattached,
             epoch: -1,
-            votes: BTreeMap::new(),
+            votes: SortedMap::new(),
             snapshots: Vec::new(),
             owes_snapshot: None,
         }
@@ -44,11 +42,11 @@ pub(crate) struct Quorum {
     pub(crate) voters: Vec<i32>,
     pub(super) members: Vec<Member>,
     /// The leader of each epoch, by its own report.
-    pub(crate) elected: BTreeMap<i32, NodeId>,
+    pub(crate) elected: SortedMap<i32, NodeId>,
     /// The leader of each epoch as members know it, and the member that reported it first.
-    pub(crate) known: BTreeMap<i32, (i32, NodeId)>,
+    pub(crate) known: SortedMap<i32, (i32, NodeId)>,
     /// The CRC of the snapshot with each end and epoch, and the node that reported it first.
-    pub(crate) snapshots: BTreeMap<(i64, i32), (u32, NodeId)>,
+    pub(crate) snapshots: SortedMap<(i64, i32), (u32, NodeId)>,
 }
 
 impl Quorum {
@@ -56,9 +54,9 @@ impl Quorum {
         Quorum {
             voters,
             members: Vec::new(),
-            elected: BTreeMap::new(),
-            known: BTreeMap::new(),
-            snapshots: BTreeMap::new(),
+            elected: SortedMap::new(),
+            known: SortedMap::new(),
+            snapshots: SortedMap::new(),
         }
     }
 

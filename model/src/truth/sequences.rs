@@ -1,8 +1,9 @@
 //! The sequence numbers of idempotent producers in one replica's log, in which a gap shows.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use tribunal_common::Sequence;
+use tribunal_contract::SortedMap;
 
 /// The newest number of a producer: its epoch and the sequence number of its last record.
 type Newest = (i16, i32);
@@ -18,7 +19,7 @@ struct Numbered {
 /// The sequence numbers of a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Sequences {
-    newest: BTreeMap<i64, Newest>,
+    newest: SortedMap<i64, Newest>,
     /// The newest batches, so that a truncation can be followed.
     batches: VecDeque<Numbered>,
     /// The offset up to which batches were forgotten.
@@ -26,7 +27,7 @@ pub(crate) struct Sequences {
     /// The offset at which the log began anew. Its replica knows no producer from below it.
     pub(crate) began: i64,
     /// The newest batch of each producer that the log had before it began anew.
-    dropped: BTreeMap<i64, Newest>,
+    dropped: SortedMap<i64, Newest>,
 }
 
 /// The number of batches that are kept. Truncations are seldom longer.

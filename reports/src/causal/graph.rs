@@ -1,12 +1,12 @@
 //! The happens-before graph of a trace.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use petgraph::Direction;
 use petgraph::algo::astar;
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::{Dfs, EdgeRef, Reversed};
-use tribunal_contract::{ConnId, NodeId};
+use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet};
 use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
 
 /// The reason that one event happens before another.
@@ -122,15 +122,15 @@ pub(super) fn index_of(trace: &Trace, seq: u64) -> Option<usize> {
 /// The earlier events that may be causes of later ones.
 #[derive(Default)]
 struct Open {
-    last: BTreeMap<NodeId, NodeIndex>,
+    last: SortedMap<NodeId, NodeIndex>,
     /// The sendings of messages in flight, by connection and sender.
-    sent: BTreeMap<(ConnId, NodeId), VecDeque<NodeIndex>>,
+    sent: SortedMap<(ConnId, NodeId), VecDeque<NodeIndex>>,
     /// The events at which ends of connections opened.
-    up: BTreeMap<(ConnId, NodeId), NodeIndex>,
+    up: SortedMap<(ConnId, NodeId), NodeIndex>,
     /// The latest end of each node's process.
-    ended: BTreeMap<NodeId, NodeIndex>,
+    ended: SortedMap<NodeId, NodeIndex>,
     /// Connections whose other end is gone. Their messages can no longer be matched.
-    gone: BTreeSet<(ConnId, NodeId)>,
+    gone: SortedSet<(ConnId, NodeId)>,
 }
 
 impl Open {

@@ -1,6 +1,5 @@
 //! Panels drawn with plotters, as SVG or PNG. The same panel gives the same bytes: the font is built in.
 
-use std::collections::BTreeSet;
 use std::sync::Once;
 
 use plotters::coord::Shift;
@@ -8,6 +7,7 @@ use plotters::element::DashedPathElement;
 use plotters::prelude::*;
 use plotters::style::text_anchor::{HPos, Pos, VPos};
 use plotters::style::{FontStyle, register_font};
+use tribunal_contract::SortedSet;
 
 use super::PALETTE;
 use super::panel::{Axis, Draw, Layer, Panel, Scene};
@@ -342,7 +342,7 @@ where
     let ink = colour(layer.colour);
     if matches!(layer.draw, Draw::Circles | Draw::Crosses | Draw::Triangles) {
         // Points on the same pixel look the same when drawn once.
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         for (x, y) in &layer.points {
             let at = (scale.x(*x), scale.y(*y));
             if seen.insert((at.0 / 2, at.1 / 2)) {

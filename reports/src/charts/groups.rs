@@ -1,6 +1,6 @@
 //! The charts of consumer groups.
 
-use std::collections::BTreeSet;
+use tribunal_contract::SortedSet;
 
 use super::panel::{Cell, Draw, Layer, Panel};
 use super::panels::{GREY, MOST_LINES, SERIES_COLOURS, lines, ribbons};
@@ -12,7 +12,7 @@ const MOST_ROWS: usize = 24;
 
 /// The owner of each partition over time, and above them the rebalances of each group.
 pub(super) fn owners(data: &Data, groups: &GroupSeries) -> Panel {
-    let members: BTreeSet<&str> = groups.owners.iter().map(|owned| owned.member.as_str()).collect();
+    let members: SortedSet<&str> = groups.owners.iter().map(|owned| owned.member.as_str()).collect();
     let colour_of = |member: &str| {
         let place = members.iter().position(|known| *known == member).unwrap_or(0);
         // Grey is for rebalances.
@@ -63,7 +63,7 @@ pub(super) fn owners(data: &Data, groups: &GroupSeries) -> Panel {
 
 /// The records that each group has not committed yet.
 pub(super) fn lag(data: &Data, groups: &GroupSeries) -> Panel {
-    let named: BTreeSet<&str> = groups.lag.iter().map(|lag| lag.group.as_str()).collect();
+    let named: SortedSet<&str> = groups.lag.iter().map(|lag| lag.group.as_str()).collect();
     let layers = named.into_iter().take(MOST_LINES).enumerate().map(|(n, group)| {
         let of_group = groups.lag.iter().filter(|lag| lag.group == group);
         let sum = |bin: usize| -> Option<i64> {

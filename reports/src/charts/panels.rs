@@ -1,6 +1,6 @@
 //! The charts of a run, made from its series.
 
-use std::collections::{BTreeMap, BTreeSet};
+use tribunal_contract::{SortedMap, SortedSet};
 
 use super::groups;
 use super::panel::{Axis, Band, Cell, Draw, Layer, Panel, Scene, Tick};
@@ -49,7 +49,7 @@ pub fn panels(data: &Data, series: &Series) -> Vec<Panel> {
 
 /// The marks on the time axis: faults, elections and the end of the safety phase.
 pub fn scene(data: &Data) -> Scene {
-    let kinds: BTreeSet<&str> =
+    let kinds: SortedSet<&str> =
         data.faults.iter().filter(|fault| fault.happened()).map(|fault| fault.kind.as_str()).collect();
     let kinds: Vec<(u8, String)> =
         kinds.into_iter().zip(FAULT_COLOURS.into_iter().cycle()).map(|(kind, colour)| (colour, kind.into())).collect();
@@ -123,12 +123,12 @@ fn colour_of(outcome: Outcome) -> u8 {
 
 fn latency(data: &Data, series: &Series) -> Panel {
     let shapes = [Draw::Circles, Draw::Triangles, Draw::Crosses];
-    let mut layers: BTreeMap<(u16, Outcome), Vec<(f64, f64)>> = BTreeMap::new();
+    let mut layers: SortedMap<(u16, Outcome), Vec<(f64, f64)>> = SortedMap::new();
     for point in &series.latency.raw {
         let at = (point.time_s, point.latency_ms.max(1e-3));
         layers.entry((point.kind, point.outcome)).or_default().push(at);
     }
-    let mut shape_of: BTreeMap<u16, Draw> = BTreeMap::new();
+    let mut shape_of: SortedMap<u16, Draw> = SortedMap::new();
     let mut layers: Vec<Layer> = layers
         .into_iter()
         .map(|((kind, outcome), points)| {
@@ -176,7 +176,7 @@ fn broken(values: impl Iterator<Item = (usize, f64)>, data: &Data) -> Vec<(f64, 
 
 fn rate(data: &Data, series: &Series) -> Panel {
     let kinds: Vec<&str> = series.rate.all.iter().map(|rate| rate.kind.as_str()).collect();
-    let kinds: BTreeSet<&str> = kinds.into_iter().collect();
+    let kinds: SortedSet<&str> = kinds.into_iter().collect();
     let layers = series.rate.all.iter().map(|rate| {
         let place = kinds.iter().position(|kind| *kind == rate.kind).unwrap_or(0);
         let ok = rate.outcome == Outcome::Ok;
@@ -245,7 +245,7 @@ fn share_cells(data: &Data, row: usize, share: &Share, cells: &mut Vec<Cell>) {
 fn leadership(data: &Data) -> Panel {
     let rows = data.replicas.partitions.clone();
     let brokers: Vec<u32> =
-        data.replicas.all.iter().map(|replica| replica.broker).collect::<BTreeSet<_>>().into_iter().collect();
+        data.replicas.all.iter().map(|replica| replica.broker).collect::<SortedSet<_>>().into_iter().collect();
     let colour_of = |broker: u32| {
         let place = brokers.iter().position(|known| *known == broker).unwrap_or(0);
         SERIES_COLOURS[place % SERIES_COLOURS.len()]

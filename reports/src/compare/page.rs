@@ -6,7 +6,7 @@ use crate::charts::{Axis, Draw, Layer, Panel, distributions};
 use crate::charts::{axis, log_axis};
 use crate::page::{Section, charts, escaped, page_of_charts, table};
 use crate::text::cells;
-use std::collections::BTreeSet;
+use tribunal_contract::SortedSet;
 
 /// A figure to compare.
 struct Metric {
@@ -132,7 +132,7 @@ impl Comparison {
         ];
         let header: Vec<&str> = std::iter::once(knob).chain(header).collect();
         let hint = "<p class=\"hint\">Means over runs, ± half of the 95 % confidence interval.</p>";
-        let defaults: BTreeSet<&str> = self
+        let defaults: SortedSet<&str> = self
             .groups
             .iter()
             .map(|group| if group.defaults.is_empty() { "not recorded" } else { &group.defaults })

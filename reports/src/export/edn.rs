@@ -6,9 +6,8 @@
 
 mod lines;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use lines::Line;
+use tribunal_contract::{SortedMap, SortedSet};
 
 use crate::{ReportError, RunFolder};
 
@@ -23,7 +22,7 @@ struct Send {
 struct Poll {
     client: String,
     time_s: f64,
-    records: BTreeMap<String, Vec<(i64, String)>>,
+    records: SortedMap<String, Vec<(i64, String)>>,
 }
 
 /// A transaction whose end was not seen yet.
@@ -32,7 +31,7 @@ struct Transaction {
     time_s: f64,
     /// The place of its invocation among the operations.
     invoked: usize,
-    polled: BTreeMap<String, Vec<(i64, String)>>,
+    polled: SortedMap<String, Vec<(i64, String)>>,
     /// Record number, partition, value, and offset if it is known.
     sent: Vec<(u64, String, String, Option<i64>)>,
 }
@@ -42,13 +41,13 @@ struct History {
     /// The operations, one a line.
     out: Vec<String>,
     /// The clients that send in transactions.
-    transactional: BTreeSet<String>,
-    transactions: BTreeMap<String, Transaction>,
-    free: BTreeSet<u64>,
+    transactional: SortedSet<String>,
+    transactions: SortedMap<String, Transaction>,
+    free: SortedSet<u64>,
     processes: u64,
-    consumers: BTreeMap<String, u64>,
-    assigned: BTreeMap<String, BTreeSet<String>>,
-    sends: BTreeMap<(String, u64), Send>,
+    consumers: SortedMap<String, u64>,
+    assigned: SortedMap<String, SortedSet<String>>,
+    sends: SortedMap<(String, u64), Send>,
     poll: Option<Poll>,
 }
 
@@ -95,7 +94,7 @@ impl History {
             "assigned" => self.assign(line),
             "polled" => {
                 let (client, time_s) = (line.client, line.time_s);
-                let poll = self.poll.get_or_insert_with(|| Poll { client, time_s, records: BTreeMap::new() });
+                let poll = self.poll.get_or_insert_with(|| Poll { client, time_s, records: SortedMap::new() });
                 let record = (line.offset.unwrap_or(-1), line.value.unwrap_or_default());
                 poll.records.entry(line.partition).or_default().push(record);
             }
@@ -130,7 +129,7 @@ impl History {
             let process = self.consumer(&line.client);
             let invoked = self.out.len();
             self.out.push(String::new());
-            let open = Transaction { process, time_s, invoked, polled: BTreeMap::new(), sent: Vec::new() };
+            let open = Transaction { process, time_s, invoked, polled: SortedMap::new(), sent: Vec::new() };
             self.transactions.insert(line.client.clone(), open);
         }
         let Some(open) = self.transactions.get_mut(&line.client) else { return };
@@ -264,7 +263,7 @@ fn line_of(index: usize, time_s: f64, kind: &str, process: u64, f: &str, value: 
 }
 
 /// A poll with its records, by partition.
-fn poll_of(records: &BTreeMap<String, Vec<(i64, String)>>) -> String {
+fn poll_of(records: &SortedMap<String, Vec<(i64, String)>>) -> String {
     let partitions = records.iter().map(|(partition, records)| {
         let pairs = records.iter().map(|(offset, value)| format!("[{offset} {}]", string(value)));
         format!("{} [{}]", string(partition), pairs.collect::<Vec<_>>().join(" "))
@@ -273,7 +272,7 @@ fn poll_of(records: &BTreeMap<String, Vec<(i64, String)>>) -> String {
 }
 
 /// The partitions of a consumer.
-fn keys(assigned: &BTreeSet<String>) -> String {
+fn keys(assigned: &SortedSet<String>) -> String {
     format!("[{}]", assigned.iter().map(|partition| string(partition)).collect::<Vec<_>>().join(" "))
 }
 

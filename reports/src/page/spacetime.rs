@@ -1,9 +1,7 @@
 //! The space-time diagram: parts of the trace around the violation, or around each fault of a run that held.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap};
 use tribunal_sim::trace::{Trace, TraceError, TraceEvent, TraceKind, TraceReader};
 
 use crate::causal::{CausalGraph, ChainStep};
@@ -76,7 +74,7 @@ impl SpaceTime {
             brokers: data.brokers().count(),
             ..SpaceTime::default()
         };
-        let lanes: BTreeMap<u32, u32> = nodes.iter().zip(0..).map(|(node, lane)| (node.id, lane)).collect();
+        let lanes: SortedMap<u32, u32> = nodes.iter().zip(0..).map(|(node, lane)| (node.id, lane)).collect();
         let subjects = subjects(data);
         let cuts = cut_out(data, &subjects, trace)?;
         let mut left = MOST_OF_ALL;
@@ -182,7 +180,7 @@ struct Maker<'m> {
     data: &'m Data,
     series: &'m Series,
     subject: &'m Subject<'m>,
-    lanes: &'m BTreeMap<u32, u32>,
+    lanes: &'m SortedMap<u32, u32>,
 }
 
 impl Maker<'_> {

@@ -1,8 +1,7 @@
 //! The operations timeline, thinned out if there are very many operations.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
+use tribunal_contract::{SortedMap, SortedSet};
 
 use crate::data::Data;
 use crate::operations::{Operation, Outcome};
@@ -34,7 +33,7 @@ impl Timeline {
             let name = &ops.clients[usize::from(*n)];
             (data.role(name) != Some(crate::Role::Producer), name.clone())
         });
-        let row_of: BTreeMap<u16, u16> = order.iter().zip(0..).map(|(client, row)| (*client, row)).collect();
+        let row_of: SortedMap<u16, u16> = order.iter().zip(0..).map(|(client, row)| (*client, row)).collect();
         let assign = ops.kind("assign");
         let shown: Vec<&Operation> =
             ops.all.iter().filter(|op| row_of.contains_key(&op.client) && Some(op.kind) != assign).collect();
@@ -72,9 +71,9 @@ impl Timeline {
 
 /// The longest operations of each time slice, client, kind and outcome.
 fn thinned<'o>(all: &[&'o Operation], end_s: f64) -> Vec<&'o Operation> {
-    let clients = all.iter().map(|op| op.client).collect::<std::collections::BTreeSet<_>>().len().max(1);
+    let clients = all.iter().map(|op| op.client).collect::<SortedSet<_>>().len().max(1);
     let parts = (MOST / KEPT / clients).clamp(50, 3_000) as f64;
-    let mut cells: BTreeMap<(usize, u16, u16, Outcome), Vec<&'o Operation>> = BTreeMap::new();
+    let mut cells: SortedMap<(usize, u16, u16, Outcome), Vec<&'o Operation>> = SortedMap::new();
     for op in all {
         let part = (op.invoked_s / end_s.max(1e-9) * parts) as usize;
         let kept = cells.entry((part, op.client, op.kind, op.outcome)).or_default();

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-use tribunal_contract::{NodeId, SyncOp};
+use tribunal_contract::{NodeId, SortedMap, SyncOp};
 use tribunal_sim::trace::{TraceError, TraceEvent, TraceKind, TraceReader};
 
 use crate::data::Bins;
@@ -83,10 +83,10 @@ struct Gathering<'r> {
     out: Activity,
     /// The start times of the syncs under way, in the order of requests.
     asked: HashMap<(NodeId, SyncOp), VecDeque<f64>>,
-    under_way: BTreeMap<NodeId, u64>,
-    syncs: BTreeMap<NodeId, Vec<SyncBin>>,
-    links: BTreeMap<(NodeId, NodeId), (Vec<u64>, u64)>,
-    down: BTreeMap<NodeId, (f64, bool)>,
+    under_way: SortedMap<NodeId, u64>,
+    syncs: SortedMap<NodeId, Vec<SyncBin>>,
+    links: SortedMap<(NodeId, NodeId), (Vec<u64>, u64)>,
+    down: SortedMap<NodeId, (f64, bool)>,
 }
 
 impl<'r> Gathering<'r> {
@@ -96,10 +96,10 @@ impl<'r> Gathering<'r> {
             bins,
             out: Activity::default(),
             asked: HashMap::new(),
-            under_way: BTreeMap::new(),
-            syncs: BTreeMap::new(),
-            links: BTreeMap::new(),
-            down: BTreeMap::new(),
+            under_way: SortedMap::new(),
+            syncs: SortedMap::new(),
+            links: SortedMap::new(),
+            down: SortedMap::new(),
         }
     }
 

@@ -1,6 +1,6 @@
 //! Consumer groups over time: owners of partitions, rebalances, and the lag of what is committed.
 
-use std::collections::BTreeMap;
+use tribunal_contract::SortedMap;
 
 use crate::data::Data;
 use crate::groups::GroupEvent;
@@ -65,12 +65,12 @@ type Place = (String, String);
 
 impl GroupSeries {
     pub(super) fn of(data: &Data) -> GroupSeries {
-        let mut open: BTreeMap<(Place, String), (i32, f64)> = BTreeMap::new();
+        let mut open: SortedMap<(Place, String), (i32, f64)> = SortedMap::new();
         let mut owners = Vec::new();
         let mut close = |(((group, partition), member), (generation, from_s)): ((Place, String), (i32, f64)), to_s| {
             owners.push(Owned { group, partition, member, generation, from_s, to_s });
         };
-        let mut commits: BTreeMap<Place, Vec<Option<i64>>> = BTreeMap::new();
+        let mut commits: SortedMap<Place, Vec<Option<i64>>> = SortedMap::new();
         for record in &data.groups {
             let place = |partition: &String| (record.group.clone(), partition.clone());
             match record.event {
@@ -108,7 +108,7 @@ impl GroupSeries {
     }
 }
 
-fn lag(data: &Data, commits: BTreeMap<Place, Vec<Option<i64>>>) -> Vec<CommitLag> {
+fn lag(data: &Data, commits: SortedMap<Place, Vec<Option<i64>>>) -> Vec<CommitLag> {
     let of = |((group, partition), bins): (Place, Vec<Option<i64>>)| {
         let ends = data.replicas.leader_end.get(&partition)?;
         let mut committed = None;
@@ -127,7 +127,7 @@ fn lag(data: &Data, commits: BTreeMap<Place, Vec<Option<i64>>>) -> Vec<CommitLag
 fn rebalances(data: &Data) -> Vec<Rebalance> {
     let mut all: Vec<Rebalance> = Vec::new();
     // When a member of each group first gave up a partition after the last rebalance.
-    let mut given_up: BTreeMap<&str, f64> = BTreeMap::new();
+    let mut given_up: SortedMap<&str, f64> = SortedMap::new();
     for record in &data.groups {
         let last = all.iter_mut().rev().find(|rebalance| rebalance.group == record.group);
         match record.event {

@@ -1,6 +1,7 @@
 //! The lag of consumers: the log end offset of a partition's leader minus the next offset that the consumer reads.
 
 use std::collections::BTreeMap;
+use tribunal_contract::SortedMap;
 
 use crate::data::Data;
 use crate::operations::partition_order;
@@ -26,7 +27,7 @@ pub struct LagSeries {
 impl Lag {
     pub(super) fn of(data: &Data) -> Lag {
         let (ops, bins) = (&data.operations, data.bins);
-        let mut positions: BTreeMap<(u16, u16), Vec<Option<i64>>> = BTreeMap::new();
+        let mut positions: SortedMap<(u16, u16), Vec<Option<i64>>> = SortedMap::new();
         for (kind, polls) in [("assign", false), ("poll", true)] {
             for op in ops.of_kind(kind).filter(|op| op.offset >= 0 && op.completed_s.is_finite()) {
                 let at = positions.entry((op.client, op.partition)).or_insert_with(|| vec![None; bins.count]);

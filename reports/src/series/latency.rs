@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use hdrhistogram::Histogram;
+use tribunal_contract::SortedMap;
 
 use crate::data::{Bins, Data};
 use crate::operations::{Operation, Operations, Outcome};
@@ -115,7 +116,7 @@ const KEPT_OF_A_CELL: usize = 6;
 /// Thins out points: each cell of time, kind and outcome keeps its lowest, its highest and a few others.
 struct Thinning {
     end_s: f64,
-    cells: BTreeMap<(usize, u16, Outcome), Vec<RawPoint>>,
+    cells: SortedMap<(usize, u16, Outcome), Vec<RawPoint>>,
 }
 
 impl Thinning {
@@ -143,7 +144,7 @@ impl Latency {
     pub(super) fn of(data: &Data) -> Latency {
         let ops = &data.operations;
         let mut latency = Latency { kinds: ops.kinds.clone(), ..Latency::default() };
-        let mut thinning = Thinning { end_s: data.run.end_s, cells: BTreeMap::new() };
+        let mut thinning = Thinning { end_s: data.run.end_s, cells: SortedMap::new() };
         latency.sends(ops, data.bins, data.run.end_s, &mut thinning);
         latency.deliveries(ops, &mut thinning);
         latency.raw = thinning.finish();
@@ -152,7 +153,7 @@ impl Latency {
 
     fn sends(&mut self, ops: &Operations, bins: Bins, end_s: f64, thinning: &mut Thinning) {
         let mut all = histogram();
-        let mut clients: BTreeMap<u16, Histogram<u64>> = BTreeMap::new();
+        let mut clients: SortedMap<u16, Histogram<u64>> = SortedMap::new();
         let mut by_bin: Vec<Option<Histogram<u64>>> = vec![None; bins.count];
         for op in timed(ops) {
             let latency_ms = op.latency_ms();

@@ -1,6 +1,7 @@
 //! The rate of operations, by kind and outcome.
 
 use std::collections::BTreeMap;
+use tribunal_contract::SortedMap;
 
 use crate::data::Data;
 use crate::operations::Outcome;
@@ -30,7 +31,7 @@ pub struct RateSeries {
 impl Rate {
     pub(super) fn of(data: &Data) -> Rate {
         let (ops, bins) = (&data.operations, data.bins);
-        let mut counts: BTreeMap<(u16, Outcome), Vec<u64>> = BTreeMap::new();
+        let mut counts: SortedMap<(u16, Outcome), Vec<u64>> = SortedMap::new();
         let mut rate = Rate::default();
         let assign = ops.kind("assign");
         for op in ops.all.iter().filter(|op| ops.in_workload[usize::from(op.client)] && Some(op.kind) != assign) {

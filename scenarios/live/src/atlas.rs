@@ -1,8 +1,7 @@
 //! Leaves out damage after which no replica would have a record that was acknowledged.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::TopicIdPartition;
+use tribunal_contract::SortedMap;
 
 use crate::judge::Judge;
 
@@ -14,7 +13,7 @@ const CHANGES: i32 = 2;
 #[derive(Debug, Default)]
 pub(crate) struct Atlas {
     /// The partition epochs at which a broker has lost records.
-    damaged: BTreeMap<(i32, TopicIdPartition), i32>,
+    damaged: SortedMap<(i32, TopicIdPartition), i32>,
 }
 
 impl Atlas {

@@ -1,13 +1,13 @@
 //! The running cluster with its faults: what happens when.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
-use tribunal_contract::Span;
+use tribunal_contract::{SortedMap, SortedSet, Span};
 use tribunal_host::{lock, wall_clock};
 use tribunal_language::live::Live;
 use tribunal_language::plan::Plan;
@@ -95,12 +95,12 @@ pub struct Dock {
     pub(crate) judges: Judges,
     pub(crate) plan: Plan,
     in_sync_within: Option<Span>,
-    pub(crate) tasks: BTreeMap<(Instant, u64), Task>,
-    pub(crate) active: BTreeMap<u64, Active>,
+    pub(crate) tasks: SortedMap<(Instant, u64), Task>,
+    pub(crate) active: SortedMap<u64, Active>,
     /// The number of tasks and faults so far. It gives both their numbers.
     count: u64,
     /// The planned faults whose time has come.
-    struck: BTreeSet<usize>,
+    struck: SortedSet<usize>,
     /// Those of them that had nobody to strike, in sentences.
     pub(crate) missed: Vec<String>,
     /// The faults that had somebody to strike, planned or by the console.
@@ -108,9 +108,9 @@ pub struct Dock {
     unjudged: Vec<Property>,
     pub(crate) atlas: Atlas,
     /// The brokers that the file leaves down for good.
-    pub(crate) buried: BTreeSet<i32>,
+    pub(crate) buried: SortedSet<i32>,
     /// The brokers whose disks were made to fail: their end is no surprise.
-    pub(crate) failing: BTreeSet<i32>,
+    pub(crate) failing: SortedSet<i32>,
     /// The broker that was told to leave for the recording, and when.
     pub(crate) restarting: Option<(i32, Instant)>,
     zero: Instant,
@@ -125,7 +125,7 @@ pub struct Dock {
     jobs: UnboundedReceiver<Job>,
     pub(crate) live: Live,
     /// The request faults that were armed, by their index in `live`.
-    pub(crate) armed: BTreeMap<usize, Arc<RequestFault>>,
+    pub(crate) armed: SortedMap<usize, Arc<RequestFault>>,
     pub(crate) registry_requests: u32,
     pub(crate) apps: Apps,
     /// The number of times that an app has failed since the service last made progress.
@@ -133,7 +133,7 @@ pub struct Dock {
     /// The violations of `[[delivery]]`.
     pub(crate) undelivered: Vec<(String, String)>,
     /// The topics that attached tests have asked for.
-    pub(crate) attached: BTreeSet<String>,
+    pub(crate) attached: SortedSet<String>,
 }
 
 impl Dock {
@@ -149,16 +149,16 @@ impl Dock {
             judges,
             plan: script.plan.clone(),
             in_sync_within: script.in_sync_within,
-            tasks: BTreeMap::new(),
-            active: BTreeMap::new(),
+            tasks: SortedMap::new(),
+            active: SortedMap::new(),
             count: 0,
-            struck: BTreeSet::new(),
+            struck: SortedSet::new(),
             missed: Vec::new(),
             ledger: Ledger::default(),
             unjudged: script.unjudged(),
             atlas: Atlas::default(),
-            buried: BTreeSet::new(),
-            failing: BTreeSet::new(),
+            buried: SortedSet::new(),
+            failing: SortedSet::new(),
             restarting: None,
             zero: Instant::now(),
             say: Box::new(say),
@@ -168,12 +168,12 @@ impl Dock {
             handle: Handle(handle),
             jobs,
             live: script.live().clone(),
-            armed: BTreeMap::new(),
+            armed: SortedMap::new(),
             apps: Apps::default(),
             app_failures: 0,
             registry_requests: 0,
             undelivered: Vec::new(),
-            attached: BTreeSet::new(),
+            attached: SortedSet::new(),
         };
         for (fault, planned) in script.plan.faults.iter().enumerate() {
             if let Trigger::At(at) = planned.trigger {

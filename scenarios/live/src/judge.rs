@@ -1,13 +1,13 @@
 //! Judges what the brokers report, while they run.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tribunal_common::{ClientObs, Obs, PartitionState, TopicIdPartition};
-use tribunal_contract::{ConnId, NodeId, Time};
+use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet, Time};
 use tribunal_language::{Condition, Target, Trigger};
 use tribunal_model::{Acknowledgements, Groups, Invariants, ModelConfig, Names, Reached, Transactions, Violation};
 use tribunal_protocol::{Message, Str, Uuid};
@@ -39,16 +39,16 @@ pub(crate) struct Judge {
     of: Vec<(usize, Target)>,
     /// The newest committed state of each partition.
     pub(crate) partitions: BTreeMap<TopicIdPartition, PartitionState>,
-    gone: BTreeSet<Uuid>,
+    gone: SortedSet<Uuid>,
     /// The topics by name.
-    pub(crate) topics: BTreeMap<String, Uuid>,
-    pub(crate) up: BTreeSet<i32>,
+    pub(crate) topics: SortedMap<String, Uuid>,
+    pub(crate) up: SortedSet<i32>,
     /// The active controller, and its epoch.
     pub(crate) controller: Option<(i32, i32)>,
     /// The coordinator of each partition of `__consumer_offsets`, with the leader epoch.
-    pub(crate) coordinators: BTreeMap<i32, (i32, i32)>,
+    pub(crate) coordinators: SortedMap<i32, (i32, i32)>,
     /// The coordinator of each transactional id.
-    pub(crate) transaction_coordinators: BTreeMap<Str, i32>,
+    pub(crate) transaction_coordinators: SortedMap<Str, i32>,
     /// All brokers, whether they run or not.
     pub(crate) brokers: Vec<i32>,
     /// The racks of the brokers, in their order.
@@ -162,12 +162,12 @@ impl Judge {
             triggers: Triggers::new(plan),
             of: of.collect(),
             partitions: BTreeMap::new(),
-            gone: BTreeSet::new(),
-            topics: BTreeMap::new(),
-            up: BTreeSet::new(),
+            gone: SortedSet::new(),
+            topics: SortedMap::new(),
+            up: SortedSet::new(),
             controller: None,
-            coordinators: BTreeMap::new(),
-            transaction_coordinators: BTreeMap::new(),
+            coordinators: SortedMap::new(),
+            transaction_coordinators: SortedMap::new(),
             brokers: plan.cluster.broker_ids().map(|id| id as i32).collect(),
             racks: plan.cluster.racks.clone(),
             offsets_partitions: plan.cluster.offsets_partitions as i32,
@@ -370,7 +370,7 @@ impl Judge {
     }
 
     /// A partition with a replica out of sync, by name. Replicas on these brokers do not count.
-    pub(crate) fn out_of_sync(&self, except: &BTreeSet<i32>) -> Option<String> {
+    pub(crate) fn out_of_sync(&self, except: &SortedSet<i32>) -> Option<String> {
         let is_late =
             |state: &&PartitionState| state.replicas.iter().any(|id| !state.isr.contains(id) && !except.contains(id));
         let late = self.partitions.values().find(is_late)?;
@@ -389,7 +389,7 @@ impl Judge {
             // A request that names its topic may have reached the topic's successor.
             let names = truth.names();
             let name = |topic: &Uuid| names.of_topic(TopicIdPartition { topic: *topic, partition: 0 });
-            let deleted: BTreeSet<_> = self.gone.iter().map(name).collect();
+            let deleted: SortedSet<_> = self.gone.iter().map(name).collect();
             self.violations
                 .extend(found.filter(|one| one.partition.is_none_or(|id| !deleted.contains(&name(&id.topic)))));
             Violation::count(&mut self.violations, &mut self.seen_at);

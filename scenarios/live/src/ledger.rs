@@ -1,11 +1,10 @@
 //! The faults of a live run: when each began and ended, and which met nobody.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
-use tribunal_contract::Time;
+use tribunal_contract::{SortedMap, Time};
 use tribunal_host::{lock, wall_clock};
 use tribunal_reports::FaultRecord;
 use tribunal_server::faults::{Network, RequestFault};
@@ -17,7 +16,7 @@ pub const FAULTS: &str = "faults.json";
 #[derive(Default)]
 pub(crate) struct Ledger {
     faults: Vec<FaultRecord>,
-    requests: BTreeMap<usize, Arc<RequestFault>>,
+    requests: SortedMap<usize, Arc<RequestFault>>,
     /// The client ids that faults of links name.
     clients: Vec<(usize, String)>,
 }
@@ -59,7 +58,7 @@ impl Ledger {
     }
 
     /// The faults that have met nobody so far, each with a sentence.
-    pub(crate) fn unmet(&self, network: &Network) -> BTreeMap<usize, String> {
+    pub(crate) fn unmet(&self, network: &Network) -> SortedMap<usize, String> {
         let requests = self.requests.iter().filter(|(_, fault)| fault.struck() == 0);
         let requests =
             requests.map(|(place, _)| (*place, "met no request that it is about; check its keys".to_owned()));

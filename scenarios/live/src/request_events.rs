@@ -2,13 +2,12 @@
 //!
 //! Each event changes the cluster or the sender, so the errors that follow are the brokers' own.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use rustix::process::Signal;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::time::sleep;
-use tribunal_contract::Span;
+use tribunal_contract::{SortedMap, Span};
 use tribunal_language::Stop;
 use tribunal_language::live::RequestEvent;
 use tribunal_protocol::Str;
@@ -120,7 +119,7 @@ impl Event {
 /// Removes from their groups the members whose last request is `chosen`, as their session timeout would.
 pub(crate) async fn expire_sessions(cluster: &Handle, chosen: impl Fn(&Logged) -> bool) {
     let (log, brokers) = cluster.with(|dock| (dock.cluster.network().log().clone(), dock.running())).await;
-    let members: BTreeMap<(Str, Str), bool> = log.read(|requests| {
+    let members: SortedMap<(Str, Str), bool> = log.read(|requests| {
         let member = |of: &Logged| Some((of.groups.first()?.as_str().into(), of.member.as_deref()?.into()));
         requests.iter().filter_map(|request| Some((member(request)?, chosen(request)))).collect()
     });

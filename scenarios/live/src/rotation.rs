@@ -1,9 +1,9 @@
 //! The restarts that let a recording drop its beginning: in order, one broker at a time, and only while the cluster is well.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use tribunal_contract::SortedSet;
 use tribunal_server::PATIENCE;
 use tribunal_server::recording::Recording;
 
@@ -50,7 +50,7 @@ impl Dock {
                 Undo::Accept(_) | Undo::Hasten(..) | Undo::HealCpu(..) | Undo::HealDisk(..) | Undo::SetClock(..)
             )
         };
-        let (up, down): (BTreeSet<i32>, _) =
+        let (up, down): (SortedSet<i32>, _) =
             self.cluster.addresses().map(|(id, _)| id).partition(|id| self.cluster.is_up(*id));
         self.active.values().flat_map(|active| &active.undo).all(is_mild)
             && !self.tasks.values().any(|task| matches!(task, Task::Start(_)))

@@ -1,9 +1,9 @@
 //! Tells a hung program from one whose client is waiting out a timeout of its own.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tribunal_contract::SortedMap;
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::faults::{Logged, RequestLog};
 
@@ -14,8 +14,8 @@ const GRACE: Duration = Duration::from_secs(5);
 
 /// The timeout that a client is waiting out now, if the requests show one.
 pub(crate) fn waiting(requests: &[Logged]) -> Option<String> {
-    let mut timeouts = BTreeMap::new();
-    let mut open: BTreeMap<&str, Instant> = BTreeMap::new();
+    let mut timeouts = SortedMap::new();
+    let mut open: SortedMap<&str, Instant> = SortedMap::new();
     let runs = |since: Instant, timeout: Duration| since.elapsed() < timeout.min(LONGEST) + GRACE;
     for request in requests {
         let Some(id) = request.groups.last().map(String::as_str) else { continue };

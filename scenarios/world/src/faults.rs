@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use tribunal_common::{TopicIdPartition, TruncationMode};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_core::BrokerInput;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Partition, Stop};
@@ -38,7 +38,7 @@ const RESTART_POLL: Span = Span::from_millis(100);
 pub(super) type SimKernel = Kernel<Node, Court>;
 
 /// Producers as they were at their crash. Their successors go on with the numbers of their records.
-pub(super) type Crashed = Rc<RefCell<BTreeMap<NodeId, Box<crate::apps::ProducerApp>>>>;
+pub(super) type Crashed = Rc<RefCell<SortedMap<NodeId, Box<crate::apps::ProducerApp>>>>;
 
 /// A scheduled task.
 #[derive(Clone, Debug)]
@@ -70,7 +70,7 @@ pub(super) enum Task {
 }
 
 /// What faults have changed about each broker, from its next start on. Shared with the code that makes brokers.
-pub(super) type Upgrades = Rc<RefCell<BTreeMap<NodeId, Upgrade>>>;
+pub(super) type Upgrades = Rc<RefCell<SortedMap<NodeId, Upgrade>>>;
 
 /// The differences between a broker and the one that the plan describes.
 #[derive(Clone, Copy, Debug, Default)]
@@ -110,13 +110,13 @@ pub(super) struct Faults {
     /// The number of cuts on each link, so that the end of one cut does not heal a link that another still severs.
     pub(super) cuts: BTreeMap<(NodeId, NodeId), u32>,
     /// The clock offset of each broker, in nanoseconds.
-    pub(super) clocks: BTreeMap<NodeId, i64>,
+    pub(super) clocks: SortedMap<NodeId, i64>,
     /// Brokers that stay down by the plan, also in the liveness phase.
     pub(super) buried: Vec<NodeId>,
     /// Brokers that have not joined yet.
-    pub(super) absent: BTreeSet<NodeId>,
+    pub(super) absent: SortedSet<NodeId>,
     /// The broker that each zombie was.
-    pub(super) zombies: BTreeMap<NodeId, NodeId>,
+    pub(super) zombies: SortedMap<NodeId, NodeId>,
     pub(super) seed: u64,
     /// The number of faults that happened.
     pub(super) count: u64,
@@ -146,10 +146,10 @@ impl Faults {
             ids: BTreeMap::new(),
             renewed: BTreeSet::new(),
             cuts: BTreeMap::new(),
-            clocks: BTreeMap::new(),
+            clocks: SortedMap::new(),
             buried: Vec::new(),
             absent: plan.cluster.later_ids().map(NodeId).collect(),
-            zombies: BTreeMap::new(),
+            zombies: SortedMap::new(),
             seed: plan.seed,
             count: 0,
         }

@@ -11,6 +11,7 @@ use std::rc::Rc;
 
 use tribunal_app::{Application, TopicPartition};
 use tribunal_common::TopicIdPartition;
+use tribunal_contract::SortedMap;
 use tribunal_language::plan::Plan;
 use tribunal_protocol::{Str, Uuid};
 
@@ -44,7 +45,7 @@ pub struct Duty {
     topics: TopicIds,
     pub(crate) is_stopped: Cell<bool>,
     pub(crate) is_drained: Cell<bool>,
-    pub(crate) positions: RefCell<BTreeMap<TopicPartition, i64>>,
+    pub(crate) positions: RefCell<SortedMap<TopicPartition, i64>>,
 }
 
 impl Duty {

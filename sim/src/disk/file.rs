@@ -1,8 +1,7 @@
 //! One file: its writes, and how far they are durable.
 
-use std::collections::BTreeMap;
-
 use bytes::{Bytes, BytesMut};
+use tribunal_contract::SortedMap;
 
 use super::overwrite::{Overwrites, patched};
 use crate::Seed;
@@ -34,7 +33,7 @@ pub(super) struct File {
     before: Option<Box<Before>>,
     overwrites: Overwrites,
     /// The rotten bytes: for each position, the bits that every read returns flipped.
-    rot: BTreeMap<u64, u8>,
+    rot: SortedMap<u64, u8>,
     /// Whether it has a name, so that processes see it.
     pub(super) named: bool,
 }
@@ -66,7 +65,7 @@ impl File {
             cuts: 0,
             before: None,
             overwrites: Overwrites::new(),
-            rot: BTreeMap::new(),
+            rot: SortedMap::new(),
             named: true,
         }
     }

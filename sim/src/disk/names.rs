@@ -4,22 +4,22 @@
 //! creation, rename and removal may or may not have reached the device, independently of the changes before and after
 //! it. POSIX allows that; most file systems promise more. A file exists only if all folders above it exist.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use tribunal_contract::{SortedMap, SortedSet};
 
 use crate::Seed;
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Names {
     /// The names that processes see.
-    now: BTreeMap<Box<str>, u32>,
+    now: SortedMap<Box<str>, u32>,
     /// The names that survive every power loss.
-    durable: BTreeMap<Box<str>, u32>,
-    durable_folders: BTreeSet<Box<str>>,
+    durable: SortedMap<Box<str>, u32>,
+    durable_folders: SortedSet<Box<str>>,
     /// The changes that are not durable yet, by their number from 0.
-    pending: BTreeMap<u64, Change>,
+    pending: SortedMap<u64, Change>,
     /// The numbers of the pending changes of each folder, in order. A sync of a folder costs what it makes durable.
-    of_folder: BTreeMap<Box<str>, Vec<u64>>,
+    of_folder: SortedMap<Box<str>, Vec<u64>>,
     /// For each file, the number of its names that are durable or pending.
     links: Vec<u32>,
     /// The number of changes so far.
@@ -162,7 +162,7 @@ impl Names {
             let rest = path.strip_prefix(old).filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
             Some(format!("{to}{rest}").into())
         };
-        let alike = self.of_folder.range::<str, _>((Bound::Included(old), Bound::Unbounded)).map(|(name, _)| name);
+        let alike = self.of_folder.range::<str>((Bound::Included(old), Bound::Unbounded)).map(|(name, _)| name);
         let folders: Vec<_> = alike.take_while(|name| name.starts_with(old)).cloned().collect();
         for folder in folders {
             let (Some(target), Some(changes)) = (moved(&folder), self.of_folder.get_mut(&folder)) else { continue };
@@ -214,7 +214,7 @@ impl Names {
         }
     }
 
-    fn take_pending(&mut self) -> BTreeMap<u64, Change> {
+    fn take_pending(&mut self) -> SortedMap<u64, Change> {
         self.of_folder.clear();
         core::mem::take(&mut self.pending)
     }
@@ -385,9 +385,9 @@ fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     path.match_indices('/').map(|(at, _)| &path[..at])
 }
 
-fn from<'a>(names: &'a BTreeMap<Box<str>, u32>, prefix: &'a str) -> impl Iterator<Item = &'a str> {
+fn from<'a>(names: &'a SortedMap<Box<str>, u32>, prefix: &'a str) -> impl Iterator<Item = &'a str> {
     let range = (Bound::Included(prefix), Bound::Unbounded);
-    names.range::<str, _>(range).map(|(name, _)| name.as_ref()).take_while(move |name| name.starts_with(prefix))
+    names.range::<str>(range).map(|(name, _)| name.as_ref()).take_while(move |name| name.starts_with(prefix))
 }
 
 #[cfg(test)]

@@ -1,8 +1,7 @@
 //! Writes in the midst of a file, as databases make them. Brokers only append.
 
-use std::collections::BTreeSet;
-
 use bytes::{Bytes, BytesMut};
+use tribunal_contract::SortedSet;
 
 use super::file::SECTOR;
 use crate::Seed;
@@ -60,7 +59,7 @@ impl Overwrites {
     /// they have to be written. With a chance of `percent` in 100 some sectors keep what was written, and some a part of it.
     pub(super) fn power_lost(&mut self, draws: Seed, percent: u8) -> Vec<(u64, Bytes)> {
         let some = draws.chance(0, percent);
-        let (mut back, mut kept) = (Vec::new(), BTreeSet::new());
+        let (mut back, mut kept) = (Vec::new(), SortedSet::new());
         // The latest write of a sector is lost first.
         for write in std::mem::take(&mut self.list).into_iter().rev() {
             let end = write.position + write.old.len() as u64;

@@ -3,9 +3,9 @@
 //! Machines, disks, timers and the trace stay here. The caller supplies the time, carries the messages, and decides when each
 //! node runs, so that a node which the other simulator has paused takes no step.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
-use tribunal_contract::{ConnId, Event, Lane, Machine, NodeId, Time};
+use tribunal_contract::{ConnId, Event, Lane, Machine, NodeId, SortedMap, Time};
 
 use super::world::KernelEvent;
 use super::{Kernel, Mode, Ran};
@@ -34,8 +34,8 @@ pub enum Command<M> {
 }
 
 pub(super) struct External<M> {
-    commands: BTreeMap<NodeId, VecDeque<Command<M>>>,
-    due: BTreeMap<NodeId, VecDeque<Target>>,
+    commands: SortedMap<NodeId, VecDeque<Command<M>>>,
+    due: SortedMap<NodeId, VecDeque<Target>>,
     tokens: VecDeque<u64>,
     cuts: BTreeSet<(NodeId, NodeId)>,
     faults: Vec<Fault>,

@@ -1,8 +1,6 @@
 //! Since when nothing has disturbed a node or a link. A judge that holds machines to their time limits asks for it.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::{Machine, NodeId, Time};
+use tribunal_contract::{Machine, NodeId, SortedMap, Time};
 
 use super::{Kernel, Mode};
 use crate::DiskOp;
@@ -52,7 +50,7 @@ impl Trouble {
 pub(super) struct Troubles {
     nodes: Vec<Trouble>,
     /// By the node that sends and the node that receives.
-    links: BTreeMap<(NodeId, NodeId), Trouble>,
+    links: SortedMap<(NodeId, NodeId), Trouble>,
     /// The latest command to each node.
     commanded: Vec<Option<u64>>,
     /// Whether a fault has ever harmed what each node's disk holds or returns.

@@ -1,6 +1,5 @@
 //! A database, and what a call leaves on the disk.
 
-use std::collections::BTreeMap;
 use std::future::Future;
 use std::rc::Rc;
 
@@ -8,7 +7,7 @@ use bytes::Bytes;
 use rusqlite::{Connection, OpenFlags};
 use tokio::sync::Mutex;
 use tribunal_app::{Context, DiskError};
-use tribunal_contract::{Disk, FileId};
+use tribunal_contract::{Disk, FileId, SortedMap};
 
 use crate::vfs::{self, Change};
 
@@ -119,7 +118,7 @@ struct Open {
 struct Simulated {
     context: Context,
     volume: u32,
-    files: BTreeMap<String, FileId>,
+    files: SortedMap<String, FileId>,
 }
 
 impl Drop for Simulated {
@@ -129,7 +128,7 @@ impl Drop for Simulated {
 }
 
 async fn simulated(context: &Context, name: &str) -> Result<Open, DatabaseError> {
-    let mut files = BTreeMap::new();
+    let mut files = SortedMap::new();
     for file in [name.to_owned(), format!("{name}-journal")] {
         if let Some(bytes) = context.disk().read(&file).await? {
             files.insert(file, bytes.to_vec());
@@ -140,7 +139,7 @@ async fn simulated(context: &Context, name: &str) -> Result<Open, DatabaseError>
         rusqlite::Error::SqliteFailure(code, Some(error.to_string()))
     };
     let (volume, vfs) = vfs::mount(files, context.random()).map_err(failed)?;
-    let simulated = Simulated { context: context.clone(), volume, files: BTreeMap::new() };
+    let simulated = Simulated { context: context.clone(), volume, files: SortedMap::new() };
     let connection = Connection::open_with_flags_and_vfs(vfs::path(volume, name), OpenFlags::default(), &*vfs)?;
     Ok(Open { connection, simulated: Some(simulated), is_closed: false })
 }
@@ -203,7 +202,7 @@ impl Simulated {
     }
 }
 
-fn perform(change: Change, files: &mut BTreeMap<String, FileId>, disk: &mut dyn Disk) -> Result<(), DiskError> {
+fn perform(change: Change, files: &mut SortedMap<String, FileId>, disk: &mut dyn Disk) -> Result<(), DiskError> {
     let mut open = |name: String, disk: &mut dyn Disk| match files.get(&name) {
         Some(file) => Ok(*file),
         None => {

@@ -3,13 +3,13 @@
 //! Everything is kept for each thread, because a run has one thread and parallel runs share nothing.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::io::{Error, ErrorKind, Result};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
 use sqlite_vfs::{DatabaseHandle, LockKind, OpenAccess, OpenKind, OpenOptions, Vfs};
+use tribunal_contract::SortedMap;
 
 /// Something that SQLite did to a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub(crate) enum Change {
 /// The files of one database.
 #[derive(Debug, Default)]
 struct Volume {
-    files: BTreeMap<String, Vec<u8>>,
+    files: SortedMap<String, Vec<u8>>,
     changes: Vec<Change>,
     /// The state of the generator of SQLite's random numbers.
     random: u64,
@@ -35,7 +35,7 @@ struct Volumes {
     /// The name of this thread's file system, once it is registered.
     name: Option<String>,
     next: u32,
-    open: BTreeMap<u32, Volume>,
+    open: SortedMap<u32, Volume>,
     /// The volume that has opened a file last. SQLite does not say for which one it wants random numbers.
     last: u32,
 }
@@ -48,7 +48,7 @@ thread_local! {
 static THREADS: AtomicU32 = AtomicU32::new(0);
 
 /// Makes a volume with these files. Returns its number and the name of the file system.
-pub(crate) fn mount(files: BTreeMap<String, Vec<u8>>, random: u64) -> Result<(u32, String)> {
+pub(crate) fn mount(files: SortedMap<String, Vec<u8>>, random: u64) -> Result<(u32, String)> {
     VOLUMES.with_borrow_mut(|volumes| {
         let name = match &volumes.name {
             Some(name) => name.clone(),

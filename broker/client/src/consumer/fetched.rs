@@ -1,8 +1,9 @@
 //! Fetched records that were not polled yet.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
+use tribunal_contract::SortedSet;
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::fetch_response::AbortedTransaction;
 use tribunal_records::{Batch, BatchError, Record, RecordsError, TimestampType, validate};
@@ -23,7 +24,7 @@ pub(crate) struct Fetched {
     /// The aborted transactions that the fetch reaches later: first offset and producer id, ascending.
     aborted: VecDeque<(i64, i64)>,
     /// The producers whose present transaction is aborted.
-    skipped: BTreeSet<i64>,
+    skipped: SortedSet<i64>,
 }
 
 /// The next item of a fetch.

@@ -3,9 +3,7 @@
 //! A partition that an answer leaves out stays asked. One that is paused, removed or led by another broker is forgotten
 //! when an answer names it, or after a wait without news. So neither a request nor an answer looks at all partitions.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::{NodeId, Span};
+use tribunal_contract::{NodeId, SortedMap, Span};
 use tribunal_protocol::messages::fetch_request::{FetchRequest, ForgottenTopic};
 use tribunal_protocol::messages::fetch_response::FetchResponse;
 use tribunal_protocol::{ErrorCode, Uuid};
@@ -23,7 +21,7 @@ pub(crate) struct Session {
     /// The epoch of the next request. 0 opens a session.
     epoch: i32,
     /// The last query of each partition. Empty if no session is open.
-    named: BTreeMap<(Uuid, i32), Query>,
+    named: SortedMap<(Uuid, i32), Query>,
     /// The partitions that may no longer be wanted.
     doubtful: Vec<(Uuid, i32)>,
     is_asked: bool,

@@ -1,9 +1,7 @@
 //! The member's commits: OffsetCommit.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{ClientObs, Obs};
-use tribunal_contract::{Effects, NodeId};
+use tribunal_contract::{Effects, NodeId, SortedMap};
 use tribunal_protocol::messages::offset_commit_request::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic,
 };
@@ -18,7 +16,7 @@ use crate::versions;
 pub type CommitId = u32;
 
 /// The next offset of each partition, with the leader epoch of the last record before it.
-pub(super) type Offsets = BTreeMap<TopicPartition, (i64, i32)>;
+pub(super) type Offsets = SortedMap<TopicPartition, (i64, i32)>;
 
 /// Commits that were requested together, or while another one was in flight.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -3,9 +3,7 @@
 //! The member revokes first what is no longer in its assignment. Only then does a heartbeat without these partitions
 //! tell the coordinator that others may have them.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::{Effects, NodeId, Span};
+use tribunal_contract::{Effects, NodeId, SortedMap, Span};
 use tribunal_protocol::messages::consumer_group_heartbeat_request::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatRequestTopicPartitions,
 };
@@ -29,7 +27,7 @@ const AWAY: i32 = -2;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Assigned {
     /// The last assignment, by topic id. It waits until the names of its topics are known.
-    topics: Option<BTreeMap<Uuid, Vec<i32>>>,
+    topics: Option<SortedMap<Uuid, Vec<i32>>>,
     /// Whether the next heartbeat says everything, because the coordinator may not know it.
     full: bool,
 }
@@ -165,7 +163,8 @@ impl GroupConsumer {
     /// Gives an assignment to the application, once the names of its topics are known.
     pub(super) fn name_assignment(&mut self) {
         let Some(topics) = &self.assigned.topics else { return };
-        let names: BTreeMap<Uuid, &Str> = self.topics.iter().map(|name| (self.consumer.topic_id(name), name)).collect();
+        let names: SortedMap<Uuid, &Str> =
+            self.topics.iter().map(|name| (self.consumer.topic_id(name), name)).collect();
         if topics.keys().any(|id| !names.contains_key(id)) {
             // A topic may be newer than the member's metadata, or deleted. Either will be known soon.
             return self.consumer.want_metadata();
@@ -178,6 +177,6 @@ impl GroupConsumer {
     }
 }
 
-fn by_id(assignment: ConsumerGroupHeartbeatResponseAssignment) -> BTreeMap<Uuid, Vec<i32>> {
+fn by_id(assignment: ConsumerGroupHeartbeatResponseAssignment) -> SortedMap<Uuid, Vec<i32>> {
     assignment.topic_partitions.into_iter().map(|topic| (topic.topic_id, topic.partitions)).collect()
 }

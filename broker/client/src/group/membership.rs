@@ -1,9 +1,9 @@
 //! The membership: joining, assigning, staying and leaving.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use tribunal_contract::Effects;
+use tribunal_contract::{Effects, SortedSet};
 use tribunal_protocol::messages::{HeartbeatResponse, JoinGroupResponse, SyncGroupResponse};
 use tribunal_protocol::{ErrorCode, Str};
 
@@ -275,7 +275,7 @@ impl GroupConsumer {
     /// Assigns as leader, once it knows for each topic the number of partitions, or that the topic does not exist.
     fn assign_if_known(&mut self) {
         let Stage::Leading { protocol, members, renewed, skips } = &self.stage else { return };
-        let topics: BTreeSet<&Str> = members.iter().flat_map(|member| &member.topics).collect();
+        let topics: SortedSet<&Str> = members.iter().flat_map(|member| &member.topics).collect();
         let counts: BTreeMap<Str, u32> =
             topics.into_iter().map(|topic| (topic.clone(), self.consumer.partition_count(topic))).collect();
         if counts.values().any(|count| *count == 0) && !renewed {

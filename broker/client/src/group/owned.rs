@@ -1,9 +1,7 @@
 //! The partitions that a member owns: their positions, and changes of ownership.
 
-use std::collections::BTreeSet;
-
 use tribunal_common::{ClientObs, Obs};
-use tribunal_contract::{Effects, NodeId};
+use tribunal_contract::{Effects, NodeId, SortedSet};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::offset_fetch_request::{
     OffsetFetchRequest, OffsetFetchRequestGroup, OffsetFetchRequestTopics,
@@ -130,7 +128,7 @@ impl GroupConsumer {
         if generation != self.generation {
             return;
         }
-        let asked: BTreeSet<TopicPartition> = partitions.into_iter().collect();
+        let asked: SortedSet<TopicPartition> = partitions.into_iter().collect();
         for topic in &answer.topics {
             for found in &topic.partitions {
                 let partition = (topic.name.clone(), found.partition_index);

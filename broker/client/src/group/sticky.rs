@@ -1,7 +1,8 @@
 //! The sticky assignors (KIP-54, KIP-429).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::Str;
 
 use super::assignor::{Assignment, Subscriber};
@@ -12,7 +13,7 @@ type Partition = (Str, i32);
 /// while a move makes the assignment more even.
 pub(crate) fn assign(members: &[&Subscriber], counts: &BTreeMap<Str, u32>) -> Assignment {
     let claims = claims(members);
-    let mut owned: Vec<BTreeSet<Partition>> = vec![BTreeSet::new(); members.len()];
+    let mut owned: Vec<SortedSet<Partition>> = vec![SortedSet::new(); members.len()];
     let mut left = Vec::new();
     for (topic, &count) in counts {
         let subscribed = |n: &usize| members[*n].topics.contains(topic);
@@ -61,8 +62,8 @@ struct Claim {
     owner: Option<usize>,
 }
 
-fn claims(members: &[&Subscriber]) -> BTreeMap<Partition, Claim> {
-    let mut claims: BTreeMap<Partition, Claim> = BTreeMap::new();
+fn claims(members: &[&Subscriber]) -> SortedMap<Partition, Claim> {
+    let mut claims: SortedMap<Partition, Claim> = SortedMap::new();
     for (n, member) in members.iter().enumerate() {
         for partition in &member.owned {
             let generation = member.generation;
@@ -80,21 +81,21 @@ fn claims(members: &[&Subscriber]) -> BTreeMap<Partition, Claim> {
     claims
 }
 
-fn least_loaded(members: &[&Subscriber], owned: &[BTreeSet<Partition>], topic: &Str) -> Option<usize> {
+fn least_loaded(members: &[&Subscriber], owned: &[SortedSet<Partition>], topic: &Str) -> Option<usize> {
     (0..members.len()).filter(|&n| members[n].topics.contains(topic)).min_by_key(|&n| (owned[n].len(), n))
 }
 
 /// A move from the most loaded member that has one, which makes the assignment more even. Each move lowers the sum of
 /// the squares of the loads, so the moves come to an end.
-fn improvement(members: &[&Subscriber], owned: &[BTreeSet<Partition>]) -> Option<(usize, usize, Partition)> {
+fn improvement(members: &[&Subscriber], owned: &[SortedSet<Partition>]) -> Option<(usize, usize, Partition)> {
     let mut by_load: Vec<usize> = (0..members.len()).collect();
     by_load.sort_by_key(|&n| (std::cmp::Reverse(owned[n].len()), n));
-    let lightest = owned.iter().map(BTreeSet::len).min()?;
+    let lightest = owned.iter().map(SortedSet::len).min()?;
     for from in by_load {
         if owned[from].len() <= lightest + 1 {
             return None;
         }
-        let mut seen: BTreeSet<&Str> = BTreeSet::new();
+        let mut seen: SortedSet<&Str> = SortedSet::new();
         // All partitions of a topic are equally good. The last ones move first.
         for partition in owned[from].iter().rev() {
             if seen.insert(&partition.0)

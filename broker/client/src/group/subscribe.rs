@@ -1,8 +1,7 @@
 //! Subscriptions: by names, or by a pattern.
 
-use std::collections::BTreeSet;
-
 use tribunal_common::Fx;
+use tribunal_contract::SortedSet;
 use tribunal_protocol::Str;
 
 use crate::group::GroupConsumer;
@@ -33,7 +32,7 @@ impl GroupConsumer {
         self.rejoin |= self.is_reconciled() || self.topics.len() != before;
         self.had_pattern = true;
         // The member needs the name of every topic that a coordinator assigns, even of an internal one.
-        let search = Search { pattern, internal: self.is_reconciled(), found: BTreeSet::new() };
+        let search = Search { pattern, internal: self.is_reconciled(), found: SortedSet::new() };
         self.consumer.set_search(Some(search));
         self.go_on(io);
     }

@@ -1,9 +1,8 @@
 //! The bytes that consumers exchange through the coordinator: ConsumerProtocolSubscription and
 //! ConsumerProtocolAssignment, versions 0 to 3. As in Kafka, a newer version is decoded as version 3.
 
-use std::collections::BTreeMap;
-
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use tribunal_contract::SortedMap;
 use tribunal_protocol::Str;
 
 /// The version that this client writes, with the generation (KIP-792) and the rack (KIP-881).
@@ -118,7 +117,7 @@ fn put_bytes(out: &mut BytesMut, bytes: Option<&Bytes>) {
 }
 
 fn put_partitions(out: &mut BytesMut, all: &[(Str, i32)]) {
-    let mut by_topic: BTreeMap<&Str, Vec<i32>> = BTreeMap::new();
+    let mut by_topic: SortedMap<&Str, Vec<i32>> = SortedMap::new();
     for (topic, partition) in all {
         by_topic.entry(topic).or_default().push(*partition);
     }

@@ -1,10 +1,9 @@
 //! IncrementalAlterConfigs (KIP-339) changes settings of existing topics, brokers and groups. AlterConfigs (KIP-133), which older
 //! clients send, replaces all of them.
 
-use std::collections::BTreeSet;
-
 use tribunal_common::BrokerConfig;
 use tribunal_common::settings::{self, Kind, items};
+use tribunal_contract::SortedSet;
 use tribunal_protocol::messages::alter_configs_response::AlterConfigsResourceResponse as ReplacedResponse;
 use tribunal_protocol::messages::incremental_alter_configs_request::{
     AlterConfigsResource, AlterableConfig, IncrementalAlterConfigsRequest,
@@ -278,7 +277,7 @@ fn new_value(change: &AlterableConfig, now: impl FnOnce() -> Option<Str>) -> Opt
         return Some(value.clone());
     }
     let now = now().unwrap_or_default();
-    let mut left_out: BTreeSet<&str> = items(value).filter(|_| change.config_operation == SUBTRACT).collect();
+    let mut left_out: SortedSet<&str> = items(value).filter(|_| change.config_operation == SUBTRACT).collect();
     let list: Vec<&str> = items(&now).chain(items(value)).filter(|item| left_out.insert(*item)).collect();
     Some(Str::from(list.join(",")))
 }

@@ -1,8 +1,9 @@
 //! CreateTopics: names, settings, placement.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use tribunal_common::{BrokerConfig, TopicIdPartition};
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use tribunal_protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use tribunal_protocol::messages::{CreateTopicsRequest, CreateTopicsResponse, TopicRecord};
@@ -172,7 +173,7 @@ impl Controller {
             return contradicts("numPartitions");
         }
         check_size(topic.assignments.len(), max_partitions)?;
-        let mut assignments: BTreeMap<i32, &CreatableReplicaAssignment> = BTreeMap::new();
+        let mut assignments: SortedMap<i32, &CreatableReplicaAssignment> = SortedMap::new();
         let factor = topic.assignments[0].broker_ids.len();
         for assignment in &topic.assignments {
             let number = assignment.partition_index;
@@ -265,14 +266,14 @@ impl Controller {
 }
 
 /// The names that a request contains more than once.
-pub(super) fn named_twice<'a>(names: impl Iterator<Item = &'a Str>) -> BTreeSet<&'a Str> {
-    let mut seen = BTreeSet::new();
+pub(super) fn named_twice<'a>(names: impl Iterator<Item = &'a Str>) -> SortedSet<&'a Str> {
+    let mut seen = SortedSet::new();
     names.filter(|name| !seen.insert(*name)).collect()
 }
 
 /// The elements of a request. Of those with the same name, only the first.
 pub(super) fn once<'a, T>(all: &'a [T], name: impl Fn(&'a T) -> &'a Str) -> impl Iterator<Item = &'a T> {
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     all.iter().filter(move |one| seen.insert(name(one)))
 }
 

@@ -1,8 +1,7 @@
 //! DeleteTopics, by name or by id (KIP-516).
 
-use std::collections::BTreeSet;
-
 use tribunal_common::BrokerConfig;
+use tribunal_contract::SortedSet;
 use tribunal_protocol::messages::delete_topics_response::DeletableTopicResult;
 use tribunal_protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, RemoveTopicRecord};
 use tribunal_protocol::{ErrorCode, MetadataRecord, ResponseBody, Str, Uuid};
@@ -28,14 +27,14 @@ impl Controller {
         let by_name = request.topic_names.iter().map(|name| (Some(name), Uuid::ZERO));
         let by_either = request.topics.iter().map(|topic| (topic.name.as_ref(), topic.topic_id));
         let asked: Vec<(Option<&Str>, Uuid)> = by_name.chain(by_either).collect();
-        let (mut seen, mut twice) = (BTreeSet::new(), BTreeSet::new());
+        let (mut seen, mut twice) = (SortedSet::new(), SortedSet::new());
         for one in &asked {
             if !seen.insert(*one) {
                 twice.insert(*one);
             }
         }
         let mut results = Vec::new();
-        let mut chosen: BTreeSet<Uuid> = BTreeSet::new();
+        let mut chosen: SortedSet<Uuid> = SortedSet::new();
         // Ids come first, so that of an id and a name for the same topic, the name counts as the repetition.
         let (names, ids): (Vec<_>, Vec<_>) = asked.into_iter().partition(|(name, _)| name.is_some());
         for one @ (name, id) in ids.into_iter().chain(names) {

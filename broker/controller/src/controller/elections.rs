@@ -1,8 +1,7 @@
 //! Elections on request and of preferred leaders (KIP-183, KIP-460).
 
-use std::collections::BTreeSet;
-
 use tribunal_common::{BrokerConfig, TopicIdPartition};
+use tribunal_contract::SortedSet;
 use tribunal_protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use tribunal_protocol::messages::{ElectLeadersRequest, ElectLeadersResponse};
 use tribunal_protocol::{ErrorCode, MetadataRecord, ResponseBody, Str};
@@ -30,7 +29,7 @@ impl Controller {
         };
         let mut records = Vec::new();
         let mut results = Vec::new();
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let mut elect = |topic: &Str, number: i32| {
             if records.len() >= MAX_RECORDS {
                 return result(number, Err((ErrorCode::InvalidRequest, None)));

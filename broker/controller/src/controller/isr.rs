@@ -1,8 +1,7 @@
 //! AlterPartition: leaders change their ISR (KIP-497, KIP-841, KIP-903).
 
-use std::collections::BTreeSet;
-
 use tribunal_common::{BrokerConfig, Bugs, TopicIdPartition, guard, planted};
+use tribunal_contract::SortedSet;
 use tribunal_protocol::messages::alter_partition_request::{BrokerState, PartitionData};
 use tribunal_protocol::messages::alter_partition_response::{
     PartitionData as PartitionAnswer, TopicData as TopicAnswer,
@@ -32,7 +31,7 @@ impl Controller {
             response.error_code = error.code();
             return (records, response.into());
         }
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         for topic in &request.topics {
             let partitions = topic.partitions.iter().map(|partition| {
                 let id = TopicIdPartition { topic: topic.topic_id, partition: partition.partition_index };
@@ -124,7 +123,7 @@ fn new_isr(version: i16, data: &PartitionData) -> Vec<BrokerState> {
 }
 
 fn check_isr(partition: &PartitionRegistration, isr: &[i32], recovery: LeaderRecoveryState) -> Result<(), ErrorCode> {
-    let distinct: BTreeSet<_> = isr.iter().collect();
+    let distinct: SortedSet<_> = isr.iter().collect();
     let replicas = isr.iter().all(|id| partition.replicas.contains(id));
     if distinct.len() != isr.len() || !replicas || !isr.contains(&partition.leader) {
         return Err(ErrorCode::InvalidRequest);

@@ -13,10 +13,10 @@ mod reassignments;
 mod registration;
 mod unregistration;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use tribunal_common::{Answer, DynIo, Fx, Io, Obs, erase, timers};
-use tribunal_contract::{ConnId, Disk, Effects, TimerId};
+use tribunal_contract::{ConnId, Disk, Effects, SortedMap, TimerId};
 use tribunal_protocol::{MetadataRecord, RequestBody, ResponseBody};
 
 use crate::MetadataImage;
@@ -78,7 +78,7 @@ pub struct Controller {
     epoch: i32,
     /// The image, including records that are appended but not committed.
     image: MetadataImage,
-    contacts: BTreeMap<i32, Contact>,
+    contacts: SortedMap<i32, Contact>,
     /// The offset of the last record in the log that this controller knows.
     last_offset: i64,
     /// The high watermark: every record below it is known to be committed.
@@ -100,7 +100,7 @@ impl Controller {
         let mut controller = Controller {
             epoch: quorum_epoch,
             image: image.clone(),
-            contacts: BTreeMap::new(),
+            contacts: SortedMap::new(),
             last_offset: image.offset(),
             high_watermark: image.offset() + 1,
             waiting: VecDeque::new(),

@@ -1,8 +1,7 @@
 //! AlterPartitionReassignments and ListPartitionReassignments (KIP-455).
 
-use std::collections::BTreeSet;
-
 use tribunal_common::{BrokerConfig, TopicIdPartition};
+use tribunal_contract::SortedSet;
 use tribunal_protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
@@ -37,7 +36,7 @@ impl Controller {
             return (Vec::new(), nothing.into());
         }
         let mut records = Vec::new();
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let mut reassign = |name: &Str, number: i32, target: Option<&Vec<i32>>| {
             if records.len() >= MAX_RECORDS {
                 let why = "Unable to perform excessively large batch operation.";

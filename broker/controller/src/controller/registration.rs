@@ -1,8 +1,7 @@
 //! Registration of brokers (KIP-631).
 
-use std::collections::BTreeSet;
-
 use tribunal_common::{Answer, DynIo, guard, planted};
+use tribunal_contract::SortedSet;
 use tribunal_protocol::messages::register_broker_record::{BrokerEndpoint, BrokerFeature};
 use tribunal_protocol::messages::{
     BrokerRegistrationRequest, BrokerRegistrationResponse, PartitionChangeRecord, RegisterBrokerRecord,
@@ -113,7 +112,7 @@ impl Controller {
         if request.is_migrating_zk_broker {
             return Err(ErrorCode::BrokerIdNotRegistered);
         }
-        let directories: BTreeSet<_> = request.log_dirs.iter().collect();
+        let directories: SortedSet<_> = request.log_dirs.iter().collect();
         let reserved = request.log_dirs.iter().any(|directory| directory.0 < RESERVED_DIRECTORIES);
         if directories.is_empty() || directories.len() < request.log_dirs.len() || reserved {
             return Err(ErrorCode::InvalidRegistration);

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::ServerAssignor;
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::{Str, Uuid};
 
 use crate::consumer::group::Partitions;
@@ -12,7 +13,7 @@ use crate::consumer::group::Partitions;
 pub(crate) struct Subscriber<'a> {
     pub(crate) id: &'a Str,
     pub(crate) instance: Option<&'a Str>,
-    pub(crate) topics: BTreeSet<Uuid>,
+    pub(crate) topics: SortedSet<Uuid>,
     /// Its target assignment so far.
     pub(crate) before: Option<&'a Partitions>,
 }
@@ -104,7 +105,7 @@ fn same_topics(members: &[Subscriber<'_>], counts: &BTreeMap<Uuid, i32>) -> Vec<
 fn different_topics(members: &[Subscriber<'_>], counts: &BTreeMap<Uuid, i32>) -> Vec<Partitions> {
     let mut free = all_partitions(counts);
     let mut loads = vec![0usize; members.len()];
-    let mut owners: BTreeMap<(Uuid, i32), usize> = BTreeMap::new();
+    let mut owners: SortedMap<(Uuid, i32), usize> = SortedMap::new();
     for (at, member) in members.iter().enumerate() {
         for partition in kept(member, usize::MAX, &free) {
             free.remove(&partition);
@@ -112,7 +113,7 @@ fn different_topics(members: &[Subscriber<'_>], counts: &BTreeMap<Uuid, i32>) ->
             loads[at] += 1;
         }
     }
-    let subscribers: BTreeMap<Uuid, Vec<usize>> = counts
+    let subscribers: SortedMap<Uuid, Vec<usize>> = counts
         .keys()
         .map(|&topic| (topic, (0..members.len()).filter(|&at| members[at].topics.contains(&topic)).collect()))
         .collect();

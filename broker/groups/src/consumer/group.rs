@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tribunal_contract::SortedSet;
 use tribunal_protocol::{GroupRecord, Str, Uuid};
 
 /// Partitions by topic id.
@@ -127,7 +128,7 @@ pub(crate) struct Memory {
     /// The version of the cluster's topics for which the subscriptions were last looked up. 0 if they never were.
     pub(crate) topics: u64,
     /// The members of the classic protocol that were told to join again, and whose time for that runs.
-    pub(crate) called: BTreeSet<Str>,
+    pub(crate) called: SortedSet<Str>,
 }
 
 /// A group of the consumer protocol (KIP-848). Its members may use either protocol.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use tribunal_contract::SortedSet;
 use tribunal_protocol::messages::group_metadata_key::GroupMetadataKey;
 use tribunal_protocol::{ErrorCode, GroupRecord, Str};
 
@@ -110,7 +111,7 @@ impl Draft<'_> {
         }
         claims.sort_by_key(|(generation, at, _)| (std::cmp::Reverse(*generation), *at));
         let mut owned = vec![Partitions::new(); members.len()];
-        let mut taken = BTreeSet::new();
+        let mut taken = SortedSet::new();
         for (_, at, (topic, partition)) in claims {
             let found = self.topics.find(topic).filter(|(_, count)| (0..*count).contains(partition));
             if let Some((topic, _)) = found

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 use regex_lite::{Regex, RegexBuilder};
+use tribunal_contract::SortedSet;
 use tribunal_protocol::{Str, Uuid};
 use twox_hash::XxHash3_64;
 
@@ -94,7 +95,7 @@ impl ConsumerGroup {
         member: &ConsumerMember,
         topics: &dyn Topics,
         counts: &mut BTreeMap<Uuid, i32>,
-    ) -> BTreeSet<Uuid> {
+    ) -> SortedSet<Uuid> {
         let matched = member.pattern().and_then(|pattern| self.patterns.get(pattern));
         let names = member.topics.iter().chain(matched.iter().flat_map(|matched| &matched.topics));
         let found = names.filter_map(|name| topics.find(name));

@@ -1,9 +1,8 @@
 //! The newest offset of each key in the dirty part of a log.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use hashbrown::HashTable;
+use tribunal_contract::SortedMap;
 use tribunal_records::{Batch, BatchHeader};
 
 use crate::LogError;
@@ -20,9 +19,9 @@ const ENTRY: u64 = 64;
 pub(super) struct Keys {
     /// Tables by the highest bits of the checksums. A table that grows moves all its keys at once, and the broker must serve
     /// meanwhile: one for a million keys takes 65 ms, these take 2 ms in a step.
-    newest: Derived<BTreeMap<u32, HashTable<Key>>>,
+    newest: Derived<SortedMap<u32, HashTable<Key>>>,
     /// The keys whose checksum another key had first. No client can make this slow by its choice of keys.
-    others: Derived<BTreeMap<Box<[u8]>, i64>>,
+    others: Derived<SortedMap<Box<[u8]>, i64>>,
     bytes: u64,
 }
 

@@ -22,11 +22,9 @@ mod select;
 mod swap;
 mod transactions;
 
-use std::collections::BTreeSet;
-
 pub use select::Dirt;
 pub(crate) use swap::{CLEANED, SWAP, complete};
-use tribunal_contract::{Disk, DynDisk, Time};
+use tribunal_contract::{Disk, DynDisk, SortedSet, Time};
 use tribunal_records::BatchHeader;
 
 use crate::clean::filter::{Filter, Place};
@@ -133,7 +131,7 @@ struct Writing {
     out: Segment,
     indexes: Derived<Indexes>,
     /// The aborted transactions whose entries in the index go, by producer id and offset of the marker.
-    vanished: BTreeSet<(i64, i64)>,
+    vanished: SortedSet<(i64, i64)>,
     /// Whether anything differs from what was there.
     changed: bool,
 }
@@ -274,7 +272,7 @@ impl Log {
             position: 0,
             out: Segment::new(base, Files { log, ..files }),
             indexes: Derived::default(),
-            vanished: BTreeSet::new(),
+            vanished: SortedSet::new(),
             changed: last > first,
         }));
         Ok(Cleaned::More)

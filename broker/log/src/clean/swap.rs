@@ -12,9 +12,7 @@
 //! The files and their order are Kafka's, except that ours has no index files of its own: the first segment's are
 //! written anew, and recovery rebuilds them.
 
-use std::collections::BTreeSet;
-
-use tribunal_contract::{Disk, DiskError, DynDisk, FileId};
+use tribunal_contract::{Disk, DiskError, DynDisk, FileId, SortedSet};
 
 use crate::clean::{Cleaned, Stage, Work};
 use crate::derived::Derived;
@@ -37,7 +35,7 @@ pub(super) struct Swap {
     segment: Segment,
     indexes: Derived<Indexes>,
     /// The aborted transactions whose entries in the index go, by producer id and offset of the marker.
-    vanished: BTreeSet<(i64, i64)>,
+    vanished: SortedSet<(i64, i64)>,
     stage: SwapStage,
     /// Whether a sync round that began since covers the stage's work.
     synced: bool,
@@ -69,7 +67,7 @@ impl Swap {
         to: i64,
         segment: Segment,
         indexes: Derived<Indexes>,
-        vanished: BTreeSet<(i64, i64)>,
+        vanished: SortedSet<(i64, i64)>,
     ) -> Swap {
         Swap { from, to, segment, indexes, vanished, stage: SwapStage::Written, synced: false, in_round: false }
     }

@@ -11,8 +11,7 @@
 //! One rule is ours: no marker goes while a replica is out of sync. That replica may have the records of the transaction.
 //! Without their marker it would give them the outcome of the producer's next transaction, or keep them open for ever.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_records::BatchHeader;
 
 use crate::transactions::AbortedTransaction;
@@ -21,11 +20,11 @@ use crate::transactions::AbortedTransaction;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(super) struct Transactions {
     /// The first offset of each aborted transaction, by producer id and offset of the marker.
-    aborted: BTreeMap<(i64, i64), i64>,
+    aborted: SortedMap<(i64, i64), i64>,
     /// The producers whose transaction has a batch before the present one, and no marker yet.
-    begun: BTreeSet<i64>,
+    begun: SortedSet<i64>,
     /// The aborted transactions without a batch, by producer id and offset of the marker: their index entries go.
-    vanished: BTreeSet<(i64, i64)>,
+    vanished: SortedSet<(i64, i64)>,
 }
 
 impl Transactions {
@@ -61,7 +60,7 @@ impl Transactions {
     }
 
     /// Takes the aborted transactions without a batch that were found since the last call.
-    pub(super) fn take_vanished(&mut self) -> BTreeSet<(i64, i64)> {
+    pub(super) fn take_vanished(&mut self) -> SortedSet<(i64, i64)> {
         std::mem::take(&mut self.vanished)
     }
 

@@ -5,9 +5,7 @@
 //! never had a producer. So a log that was closed cleanly and has no snapshot never had a producer. The checksum shows
 //! whether a power loss has damaged a snapshot.
 
-use std::collections::BTreeSet;
-
-use tribunal_contract::{Disk, DiskError, DynDisk, FileId, SyncOp, Time};
+use tribunal_contract::{Disk, DiskError, DynDisk, FileId, SortedSet, SyncOp, Time};
 use tribunal_records::{Batch, BatchError, validate};
 
 use super::{Producers, decode_snapshot, encode_snapshot};
@@ -22,7 +20,7 @@ use crate::{Log, LogError};
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Snapshots {
     /// The offsets of the snapshots.
-    offsets: BTreeSet<i64>,
+    offsets: SortedSet<i64>,
     /// The open files that the next sync round covers, by offset.
     unsynced: Vec<(i64, FileId)>,
     /// The offsets of those that the sync round in flight covers.

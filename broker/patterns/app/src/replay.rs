@@ -1,9 +1,7 @@
 //! Dead letters go back to the topics that they came from.
 
-use std::collections::BTreeSet;
-
 use tribunal_app::{Context, Error, GroupConfig, Producer, Rebalance};
-use tribunal_contract::Span;
+use tribunal_contract::{SortedSet, Span};
 use tribunal_patterns::replay;
 
 use crate::listen::received;
@@ -35,7 +33,7 @@ pub async fn replay_dead_letters(
     topic: &str,
 ) -> Result<Replayed, Error> {
     let consumer = ctx.consumer_with(member, &[topic]);
-    let (mut replayed, mut done, mut has_joined) = (Replayed::default(), BTreeSet::new(), false);
+    let (mut replayed, mut done, mut has_joined) = (Replayed::default(), SortedSet::new(), false);
     loop {
         let letters = consumer.poll(LOOK).await?;
         // The ends are those of this poll. What comes back of its records is behind them.

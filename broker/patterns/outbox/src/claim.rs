@@ -1,9 +1,7 @@
 //! Claims: one instance has a message at a time.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use rusqlite::{Transaction, TransactionBehavior, params};
-use tribunal_contract::{Span, Time};
+use tribunal_contract::{SortedMap, SortedSet, Span, Time};
 
 use crate::{Outbox, Stored};
 
@@ -24,8 +22,8 @@ impl Outbox<'_> {
     /// If the database refuses, or a row is no message. Nothing is claimed then.
     pub fn claim(&mut self, lease: Lease<'_>, limit: usize, now: Time) -> rusqlite::Result<Vec<Stored>> {
         let db = self.db.transaction_with_behavior(TransactionBehavior::Immediate)?;
-        let mut ids = BTreeSet::new();
-        let mut keys: BTreeMap<(String, Vec<u8>), usize> = BTreeMap::new();
+        let mut ids = SortedSet::new();
+        let mut keys: SortedMap<(String, Vec<u8>), usize> = SortedMap::new();
         for (id, topic, key) in candidates(&db, limit, now)? {
             match key {
                 Some(key) => *keys.entry((topic, key)).or_default() += 1,

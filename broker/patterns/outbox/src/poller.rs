@@ -1,11 +1,11 @@
 //! The polling service: which message is sent now, and which one waits for another.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use rusqlite::Connection;
 use tribunal_common::{Bugs, planted};
-use tribunal_contract::{Span, Time};
+use tribunal_contract::{SortedMap, Span, Time};
 use tribunal_protocol::Str;
 
 use crate::{Lease, Outbox, Outcome, Retries, Stored};
@@ -45,9 +45,9 @@ pub struct Turn {
 pub struct Poller {
     config: PollerConfig,
     /// The messages with a producer, each with its topic and key.
-    sent: BTreeMap<i64, Option<Key>>,
+    sent: SortedMap<i64, Option<Key>>,
     /// The messages that wait for one with the same topic and key.
-    waiting: BTreeMap<Key, VecDeque<Stored>>,
+    waiting: SortedMap<Key, VecDeque<Stored>>,
     /// What became of messages since the last turn.
     settled: Vec<(i64, Outcome)>,
     /// The end of the lease of all claimed messages.
@@ -67,7 +67,7 @@ impl Poller {
     pub fn new(config: PollerConfig) -> Poller {
         assert!(config.lease > config.delivery_timeout, "a lease must be longer than the delivery timeout");
         assert!(!config.instance.is_empty(), "an instance must have a name");
-        Poller { config, sent: BTreeMap::new(), waiting: BTreeMap::new(), settled: Vec::new(), until: Time(0) }
+        Poller { config, sent: SortedMap::new(), waiting: SortedMap::new(), settled: Vec::new(), until: Time(0) }
     }
 
     /// Writes what became of messages into the table, and claims others once all are settled.

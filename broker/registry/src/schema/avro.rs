@@ -10,12 +10,11 @@ mod depth;
 mod parser;
 mod text;
 
-use std::collections::BTreeSet;
-
 use self::parser::Parser;
 pub(super) use self::text::check_limits;
 use super::Named as Reference;
 use crate::json::Json;
+use tribunal_contract::SortedSet;
 
 /// A parsed schema, with the types that it refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -163,7 +162,7 @@ impl Schema {
     /// The text that Java's `Schema.toString` writes. Types of references appear by name. With `normal`, what has no
     /// order is sorted.
     pub fn canonical(&self, normal: bool) -> String {
-        let mut known: BTreeSet<usize> = (0..self.foreign).collect();
+        let mut known: SortedSet<usize> = (0..self.foreign).collect();
         self.write(&self.root, None, &mut known, normal).to_string()
     }
 
@@ -175,7 +174,7 @@ impl Schema {
         self.spelled_out(&self.root).map(|json| json.to_string())
     }
 
-    fn write(&self, kind: &Type, space: Option<&str>, known: &mut BTreeSet<usize>, normal: bool) -> Json {
+    fn write(&self, kind: &Type, space: Option<&str>, known: &mut SortedSet<usize>, normal: bool) -> Json {
         let text = |text: &str| Json::String(text.to_owned());
         match kind {
             Type::Primitive(primitive, props) if props.is_empty() => text(name_of(*primitive)),
@@ -205,7 +204,7 @@ impl Schema {
         }
     }
 
-    fn write_named(&self, named: &Named, space: Option<&str>, known: &mut BTreeSet<usize>, normal: bool) -> Json {
+    fn write_named(&self, named: &Named, space: Option<&str>, known: &mut SortedSet<usize>, normal: bool) -> Json {
         let text = |text: &str| Json::String(text.to_owned());
         let mut members = Vec::new();
         let mut add = |name: &str, value: Json| members.push((name.to_owned(), value));
@@ -251,7 +250,7 @@ impl Schema {
         Json::Object(members)
     }
 
-    fn write_field(&self, field: &Field, space: Option<&str>, known: &mut BTreeSet<usize>, normal: bool) -> Json {
+    fn write_field(&self, field: &Field, space: Option<&str>, known: &mut SortedSet<usize>, normal: bool) -> Json {
         let text = |text: &String| Json::String(text.clone());
         let mut members = vec![("name".to_owned(), text(&field.name))];
         members.push(("type".to_owned(), self.write(&field.kind, space, known, normal)));

@@ -1,9 +1,7 @@
 //! The orderly shutdown: logs, then checkpoints, then the marker that says that it was one.
 
-use std::collections::BTreeSet;
-
 use tribunal_common::{DynIo, Fx, Io, erase};
-use tribunal_contract::Disk;
+use tribunal_contract::{Disk, SortedSet};
 use tribunal_log::{
     CLEAN_SHUTDOWN_FILE, LOG_START_CHECKPOINT, OffsetCheckpoint, RECOVERY_POINT_CHECKPOINT, REPLICATION_CHECKPOINT,
 };
@@ -14,7 +12,7 @@ use crate::replicas::{Replicas, start_sync};
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Closing {
     /// The logs with these dense indexes are still being synced.
-    Logs(BTreeSet<u32>),
+    Logs(SortedSet<u32>),
     /// The checkpoints are being written.
     Checkpoints,
     /// The marker is being written.
@@ -30,7 +28,7 @@ impl Replicas {
         if self.offline || self.checkpoints.closing.is_some() {
             return;
         }
-        let mut waiting = BTreeSet::new();
+        let mut waiting = SortedSet::new();
         for at in 0..self.partitions.len() as u32 {
             let Some(partition) = self.partitions[at as usize].as_mut() else { continue };
             if let Err(error) = partition.log.prepare_close(io.disk).and_then(|()| start_sync(partition, at, io)) {

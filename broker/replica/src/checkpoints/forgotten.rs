@@ -4,9 +4,8 @@
 //! was deleted and created again would give the new log the high watermark of the old one, and records that were never
 //! committed would count as committed.
 
-use std::collections::BTreeSet;
-
 use tribunal_common::DynIo;
+use tribunal_contract::SortedSet;
 use tribunal_log::{CLEANER_CHECKPOINT, REPLICATION_CHECKPOINT, partition_folder};
 
 use super::{CLEANED, Checkpoints, HIGH_WATERMARKS};
@@ -28,7 +27,7 @@ impl Checkpoints {
     /// folder and that of its entries.
     pub(crate) fn forget_missing(&mut self, folders: &[String]) {
         let named = self.high_watermarks.iter().chain(self.cleaned.iter());
-        let missing: BTreeSet<(String, i32)> = named
+        let missing: SortedSet<(String, i32)> = named
             .filter(|(topic, partition, _)| folders.binary_search(&partition_folder(topic, *partition)).is_err())
             .map(|(topic, partition, _)| (topic.to_owned(), partition))
             .collect();

@@ -1,11 +1,12 @@
 //! The links between brokers, and between clients and brokers.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tokio::sync::watch;
+use tribunal_contract::SortedMap;
 use tribunal_host::lock;
 
 use super::{RequestFault, RequestLog};
@@ -45,11 +46,11 @@ pub struct Slowness {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Links {
     /// The number of faults that cut each direction.
-    cuts: BTreeMap<(End, End), u32>,
+    cuts: SortedMap<(End, End), u32>,
     /// The directions that are slow.
-    slow: BTreeMap<(End, End), Slowness>,
+    slow: SortedMap<(End, End), Slowness>,
     /// The number of resets of the connections between two ends, the smaller one first.
-    resets: BTreeMap<(End, End), u64>,
+    resets: SortedMap<(End, End), u64>,
     /// The faults of requests.
     pub(crate) requests: Vec<Arc<RequestFault>>,
 }

@@ -4,11 +4,11 @@
 //! read from files as they were before it began.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::rc::Rc;
 
 use bytes::{Bytes, BytesMut};
-use tribunal_contract::{Disk, DiskError, FileId, SyncOp};
+use tribunal_contract::{Disk, DiskError, FileId, SortedMap, SyncOp};
 use tribunal_host::Files;
 
 use super::answers::Answers;
@@ -24,7 +24,7 @@ pub(crate) struct Storage {
 pub(super) struct Tape {
     pub(super) answers: Answers,
     /// The files that the recording knows, by name. A name without an entry belongs to a file from before.
-    names: BTreeMap<String, File>,
+    names: SortedMap<String, File>,
     open: HashMap<FileId, File>,
     /// `None` while the disk is recorded.
     originals: Option<Originals>,
@@ -78,7 +78,7 @@ impl Contents {
 
 impl Tape {
     pub(super) fn new(answers: Answers, originals: Option<Originals>) -> Tape {
-        Tape { answers, names: BTreeMap::new(), open: HashMap::new(), originals }
+        Tape { answers, names: SortedMap::new(), open: HashMap::new(), originals }
     }
 
     /// Takes the names of a file, or of a folder with everything in it.

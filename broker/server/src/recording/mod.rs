@@ -32,7 +32,6 @@ mod relay;
 mod replay;
 mod vault;
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -40,7 +39,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::BytesMut;
-use tribunal_contract::Time;
+use tribunal_contract::{SortedMap, Time};
 use tribunal_core::BrokerConfig;
 
 pub(crate) use answers::Answers;
@@ -91,7 +90,7 @@ pub struct Recording {
     /// The first event that is not recorded, once the limit is reached.
     end: AtomicU64,
     /// The number of starts of each broker.
-    starts: Mutex<BTreeMap<i32, u32>>,
+    starts: Mutex<SortedMap<i32, u32>>,
     /// The payloads of records, if the brokers get stand-ins.
     pub(crate) vault: Option<Arc<Vault>>,
 }

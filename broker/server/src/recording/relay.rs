@@ -3,10 +3,10 @@
 //! The replay of the leader makes them again, so the follower's file names the leader's event in their place. Each record is
 //! then in a recording once, however many replicas it has.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
-use tribunal_contract::{ConnId, Event};
+use tribunal_contract::{ConnId, Event, SortedMap};
 use tribunal_core::BrokerInput;
 use tribunal_protocol::{Message, ResponseBody};
 
@@ -50,7 +50,7 @@ fn way(conn: ConnId) -> ConnId {
 
 /// While brokers are recorded: the last answer on each way, with the number of its event and the part of its sender.
 #[derive(Debug, Default)]
-pub(super) struct Sent(BTreeMap<ConnId, (u64, u32, Relayed)>);
+pub(super) struct Sent(SortedMap<ConnId, (u64, u32, Relayed)>);
 
 impl Sent {
     pub(super) fn add(&mut self, event: u64, part: u32, answer: Relayed) {
@@ -78,12 +78,12 @@ impl Sent {
 pub(super) struct UnderWay {
     /// The brokers of the recording. Nobody names an answer to another one.
     brokers: Vec<i32>,
-    answers: BTreeMap<ConnId, VecDeque<(u64, Relayed)>>,
+    answers: SortedMap<ConnId, VecDeque<(u64, Relayed)>>,
 }
 
 impl UnderWay {
     pub(super) fn between(brokers: Vec<i32>) -> UnderWay {
-        UnderWay { brokers, answers: BTreeMap::new() }
+        UnderWay { brokers, answers: SortedMap::new() }
     }
 
     pub(super) fn add(&mut self, event: u64, answer: Relayed) {

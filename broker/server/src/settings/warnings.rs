@@ -1,9 +1,9 @@
 //! The warning for settings without an effect that a client sets.
 
-use std::collections::BTreeSet;
 use std::sync::{Mutex, PoisonError};
 
 use tribunal_common::settings;
+use tribunal_contract::SortedSet;
 use tribunal_protocol::RequestBody;
 
 /// Kafka's numbers of two resource types, and of the operation that removes a setting.
@@ -11,7 +11,7 @@ const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 const DELETE: i8 = 1;
 
-static WARNED: Mutex<BTreeSet<&str>> = Mutex::new(BTreeSet::new());
+static WARNED: Mutex<SortedSet<&str>> = Mutex::new(SortedSet::new());
 
 /// Logs the ignored settings that a request sets, each once in a process.
 pub(crate) fn warn_of_ignored(request: &RequestBody) {

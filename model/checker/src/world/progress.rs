@@ -4,11 +4,10 @@
 //! When nothing else is left, time passes until the next timer. A record that is written then must be committed within
 //! a bound.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tribunal_common::timers;
-use tribunal_contract::{NodeId, TimerId};
+use tribunal_contract::{NodeId, SortedMap, TimerId};
 use tribunal_model::Violation;
 
 use super::{Action, Budget, State, World};
@@ -20,7 +19,7 @@ use crate::node::NOW;
 #[derive(Default)]
 struct Clock {
     now: u32,
-    due: BTreeMap<(NodeId, TimerId), u32>,
+    due: SortedMap<(NodeId, TimerId), u32>,
 }
 
 /// The duration of a timer, in retries, in roughly Kafka's ratios. Where a node would draw a random duration, it
@@ -38,7 +37,7 @@ fn length(node: NodeId, class: u8) -> u32 {
 impl Clock {
     /// The action of the armed timer that is due next.
     fn next(&mut self, cluster: &impl Cluster, actions: &[Action]) -> Option<Action> {
-        let set: BTreeMap<(NodeId, TimerId), Action> = actions
+        let set: SortedMap<(NodeId, TimerId), Action> = actions
             .iter()
             .filter_map(|action| match action {
                 Action::Timer(node, id, 0) => Some(((*node, *id), *action)),

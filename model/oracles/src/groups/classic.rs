@@ -1,7 +1,6 @@
 //! The classic protocol: when a group rebalances, and what its members are told.
 
-use std::collections::BTreeMap;
-
+use tribunal_contract::SortedMap;
 use tribunal_groups::{Group, State as Phase};
 use tribunal_protocol::messages::join_group_request::JoinGroupRequest;
 use tribunal_protocol::messages::join_group_response::JoinGroupResponse;
@@ -14,7 +13,7 @@ use crate::Finding;
 #[derive(Default)]
 pub(super) struct Pending {
     /// A generation, and what its leader has last assigned.
-    assignment: Option<(i32, BTreeMap<Str, Bytes>)>,
+    assignment: Option<(i32, SortedMap<Str, Bytes>)>,
     /// The generation that came from the consumer protocol. It ends once the downgrade is stored.
     downgraded: Option<i32>,
 }

@@ -1,7 +1,6 @@
 //! The consumer protocol (KIP-848): epochs, the target assignment, and each member's way to it.
 
-use std::collections::BTreeSet;
-
+use tribunal_contract::SortedSet;
 use tribunal_groups::{ConsumerGroup, ConsumerMember, Partitions};
 use tribunal_protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use tribunal_protocol::{RequestBody as R, ResponseBody, Uuid};
@@ -9,7 +8,7 @@ use tribunal_protocol::{RequestBody as R, ResponseBody, Uuid};
 use super::Step;
 use crate::{Finding, View};
 
-type Set = BTreeSet<(Uuid, i32)>;
+type Set = SortedSet<(Uuid, i32)>;
 
 pub(super) fn flat(partitions: &Partitions) -> Set {
     partitions.iter().flat_map(|(topic, all)| all.iter().map(|one| (*topic, *one))).collect()
@@ -27,7 +26,7 @@ pub(super) fn owned(request: &ConsumerGroupHeartbeatRequest) -> Option<Set> {
 }
 
 fn held(member: &ConsumerMember) -> Set {
-    &flat(&member.assigned) | &flat(&member.revoking)
+    flat(&member.assigned).into_iter().chain(flat(&member.revoking)).collect()
 }
 
 pub(super) fn check(step: &Step<'_>) -> Finding {
@@ -65,7 +64,10 @@ pub(super) fn check(step: &Step<'_>) -> Finding {
     let may_own =
         |partitions: &Set| !partitions.is_empty() && owned.as_ref().is_none_or(|owned| !owned.is_disjoint(partitions));
     if let Some(before) = before.filter(|_| request.member_epoch > 0) {
-        require!(!may_own(&(&held(before) - &held(member))), "frees partitions that {id} has not given up");
+        require!(
+            !may_own(&held(before).difference(&held(member)).copied().collect()),
+            "frees partitions that {id} has not given up"
+        );
         require!(
             member.epoch == before.epoch || member.epoch > before.epoch && member.previous_epoch == before.epoch,
             "takes {id} from epoch {} to {}, and notes {} as the previous one",
@@ -78,7 +80,7 @@ pub(super) fn check(step: &Step<'_>) -> Finding {
             true => require!(
                 member.epoch == new.target_epoch
                     && assigned.is_subset(&goal)
-                    && goal.is_subset(&(&taken | &flat(&before.revoking))),
+                    && Set::from_iter(goal.difference(&taken).copied()).is_subset(&flat(&before.revoking)),
                 "does not bring {id} to its target of epoch {}",
                 new.target_epoch
             ),
@@ -111,7 +113,7 @@ fn epochs(old: &ConsumerGroup, new: &ConsumerGroup) -> Finding {
         let subscribers = group.members.iter().map(|(id, one)| {
             (one.instance.as_ref().unwrap_or(id), &one.topics, one.pattern.as_ref().filter(|text| !text.is_empty()))
         });
-        BTreeSet::from_iter(subscribers.filter(|(_, topics, pattern)| !topics.is_empty() || pattern.is_some()))
+        SortedSet::from_iter(subscribers.filter(|(_, topics, pattern)| !topics.is_empty() || pattern.is_some()))
     });
     require!(
         new.epoch > old.epoch || new.epoch == old.epoch && before == now,

@@ -1,8 +1,6 @@
 //! A member leaves only by request, by replacement or by a timeout, and timeouts do fire.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::{Span, Time};
+use tribunal_contract::{SortedMap, Span, Time};
 use tribunal_groups::{Progress, State as Phase};
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, Str};
 
@@ -11,7 +9,7 @@ use crate::{Finding, View};
 
 #[derive(Default)]
 pub(super) struct Clocks {
-    members: BTreeMap<Str, Clock>,
+    members: SortedMap<Str, Clock>,
     /// When a classic group began to wait for joins or for syncs, and the least and greatest rebalance timeout since.
     phase: (Time, i32, i32),
     /// Whether it had a static member since. A group waits anew while only absent static members are left.

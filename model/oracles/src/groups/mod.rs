@@ -9,10 +9,8 @@ mod errors;
 mod members;
 mod offsets;
 
-use std::collections::BTreeMap;
-
 use tribunal_common::Obs;
-use tribunal_contract::{Span, Time};
+use tribunal_contract::{SortedMap, Span, Time};
 use tribunal_groups::{ConsumerGroup, Group, Offset};
 use tribunal_model::{Entity, Property};
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, Str};
@@ -30,7 +28,7 @@ struct State {
     classic: Option<Group>,
     consumer: Option<ConsumerGroup>,
     /// The offsets of open transactions, with their producer ids.
-    open: BTreeMap<(Place, i64), Offset>,
+    open: SortedMap<(Place, i64), Offset>,
 }
 
 impl State {
@@ -42,7 +40,7 @@ impl State {
         }
     }
 
-    fn open_of(all: &tribunal_groups::Groups, id: &Str) -> BTreeMap<(Place, i64), Offset> {
+    fn open_of(all: &tribunal_groups::Groups, id: &Str) -> SortedMap<(Place, i64), Offset> {
         let own = all.open_offsets().filter(|(_, (group, ..), _)| group == id);
         own.map(|(producer, (_, topic, partition), offset)| (((topic.clone(), *partition), producer), offset.clone()))
             .collect()
@@ -92,7 +90,7 @@ struct Known {
 #[derive(Default)]
 pub(crate) struct Groups {
     /// The loaded partitions.
-    shards: BTreeMap<i32, BTreeMap<Str, Known>>,
+    shards: SortedMap<i32, SortedMap<Str, Known>>,
     /// The groups that may have changed in this step.
     touched: Vec<Str>,
     pub(crate) all_touched: bool,

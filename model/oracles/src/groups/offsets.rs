@@ -1,8 +1,6 @@
 //! Committed offsets: the newest write counts, a transaction's only once it commits, and none goes without a cause.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use tribunal_contract::Span;
+use tribunal_contract::{SortedMap, SortedSet, Span};
 use tribunal_groups::{Offset, State as Phase};
 use tribunal_protocol::Uuid;
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, ResponseBody, Str};
@@ -15,7 +13,7 @@ use crate::{Finding, View};
 type Value = (i64, i32, Str);
 
 /// What OffsetFetch must return: none for an unstable offset.
-pub(crate) type Stored = BTreeMap<Place, Option<Value>>;
+pub(crate) type Stored = SortedMap<Place, Option<Value>>;
 
 fn value(offset: &Offset) -> Value {
     (offset.offset, offset.leader_epoch, offset.metadata.clone())
@@ -174,7 +172,7 @@ fn commits(view: &View<'_>, request: &R) -> Vec<(Place, Option<i64>, Value)> {
 /// The offsets of open transactions whose writing was seen: whether a later write has replaced each, and their order.
 #[derive(Default)]
 pub(super) struct Order {
-    open: BTreeMap<(Place, i64), (bool, u64)>,
+    open: SortedMap<(Place, i64), (bool, u64)>,
     written: u64,
 }
 
@@ -213,7 +211,7 @@ impl Order {
                 || !one.is_exact
                 || matches!(one.request, R::TxnOffsetCommit(_))
         };
-        let mut written: BTreeSet<_> =
+        let mut written: SortedSet<_> =
             step.asked.iter().filter(may_act).flat_map(|one| commits(view, &one.request)).collect();
         if step.asked.iter().any(|one| !one.is_exact || one.predicted.error.is_none()) {
             self.open.clear();

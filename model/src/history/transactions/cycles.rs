@@ -3,7 +3,8 @@
 //! A cycle is reported once for each anomaly, as a sentence and as steps to draw. The anomalies exclude each other: a g1c has
 //! a read, a g-single has one missed write, a g2-item has several.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
+use tribunal_contract::{SortedMap, SortedSet};
 
 use super::graph::{Edge, PROCESS, REALTIME, RW, WR, WW, components, edges};
 use super::{Analysis, Transactions};
@@ -57,7 +58,7 @@ pub(super) fn check(
         let allowed: Vec<Edge> = allowed.into_iter().filter(|edge| within(&of, edge)).collect();
         // A search that cannot succeed would go through all of its component.
         let enough = allowed.iter().filter(|edge| class.also == 0 || edge.kind == class.also);
-        let enough: BTreeSet<_> = enough.map(|edge| of[edge.from as usize]).collect();
+        let enough: SortedSet<_> = enough.map(|edge| of[edge.from as usize]).collect();
         let firsts = allowed.iter().filter(|edge| edge.kind == class.first && enough.contains(&of[edge.from as usize]));
         let firsts = firsts.take(MAX_TRIES);
         if let Some(cycle) = firsts.filter_map(|first| cycle(&allowed, *first, class)).next() {
@@ -75,7 +76,7 @@ type Place = (u32, bool);
 fn cycle(edges: &[Edge], first: Edge, class: &Class) -> Option<Vec<Edge>> {
     let start: Place = (first.to, class.also == 0);
     // The place before each, and the edge from there.
-    let mut came: BTreeMap<Place, Option<(Place, Edge)>> = BTreeMap::from([(start, None)]);
+    let mut came: SortedMap<Place, Option<(Place, Edge)>> = SortedMap::from([(start, None)]);
     let mut queue = VecDeque::from([start]);
     while let Some(place) = queue.pop_front() {
         if place == (first.from, true) {
@@ -87,7 +88,7 @@ fn cycle(edges: &[Edge], first: Edge, class: &Class) -> Option<Vec<Edge>> {
             cycle.push(first);
             cycle.reverse();
             // A way that meets itself joins two cycles, each of which may be another anomaly.
-            let mut met = BTreeSet::new();
+            let mut met = SortedSet::new();
             return cycle.iter().all(|edge| met.insert(edge.from)).then_some(cycle);
         }
         if place.0 == first.from {

@@ -2,6 +2,7 @@
 
 use petgraph::algo::kosaraju_scc;
 use petgraph::graph::DiGraph;
+use tribunal_contract::SortedMap;
 
 use super::{Access, Transactions};
 
@@ -73,7 +74,7 @@ fn in_order(transactions: &Transactions, add: &mut impl FnMut(u32, u32, u8, usiz
         events.push((one.ended, true, n as u32));
     }
     events.sort_unstable();
-    let mut last_of = std::collections::BTreeMap::new();
+    let mut last_of = SortedMap::new();
     let mut frontier: Vec<u32> = Vec::new();
     let mut before: Vec<Box<[u32]>> = vec![Box::default(); all.len()];
     for (_, ends, n) in events {

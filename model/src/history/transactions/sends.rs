@@ -6,7 +6,7 @@
 //! A transaction has a gap if another record lies between two of its own. Kafka does not promise that this never happens:
 //! transactions of several producers share partitions.
 
-use std::collections::BTreeMap;
+use tribunal_contract::SortedMap;
 
 use super::{Analysis, Op, OpKind, PartitionRef, Transaction, Transactions};
 use crate::history::analysis::Cases;
@@ -15,7 +15,7 @@ use crate::{Property, Violation};
 pub(super) fn check(analysis: &Analysis, transactions: &Transactions, violations: &mut Vec<Violation>) {
     let mut cases = Cases::new();
     // Acknowledgements of a partition come in the order of its offsets, except where a batch was sent again.
-    let mut last = BTreeMap::new();
+    let mut last = SortedMap::new();
     for op in analysis.history.ops().iter().filter(|op| transactions.transactional.contains(&op.node)) {
         let OpKind::Acknowledged { id, partition, offset } = op.kind else { continue };
         let Some(transaction) = writer(transactions, op, partition, offset) else { continue };

@@ -7,11 +7,11 @@
 //!
 //! A topic that was deleted and created again is another topic: `orders/0 (2)`.
 
-use std::collections::BTreeMap;
 use std::io::BufRead;
 use std::path::Path;
 
 use serde::Deserialize;
+use tribunal_contract::SortedMap;
 
 use crate::ReportError;
 
@@ -61,8 +61,8 @@ pub(super) fn read(path: &Path) -> Result<Vec<Line>, ReportError> {
 fn tell_apart(lines: &mut [Line]) {
     // A record may reach a topic that was created after its send, so sends are compared without the topic's number.
     let value_of = |line: &Line| (line.partition.clone(), line.value.clone().unwrap_or_default());
-    let (mut sends, mut latest) = (Vec::<Sent>::new(), BTreeMap::new());
-    let mut same: BTreeMap<(String, String), Vec<usize>> = BTreeMap::new();
+    let (mut sends, mut latest) = (Vec::<Sent>::new(), SortedMap::new());
+    let mut same: SortedMap<(String, String), Vec<usize>> = SortedMap::new();
     for (n, line) in lines.iter().enumerate() {
         let record = (line.client.as_str(), line.record);
         match line.event.as_str() {
@@ -84,7 +84,7 @@ fn tell_apart(lines: &mut [Line]) {
             _ => {}
         }
     }
-    let mut known: BTreeMap<(String, i64, String), usize> = BTreeMap::new();
+    let mut known: SortedMap<(String, i64, String), usize> = SortedMap::new();
     let mut found = Vec::new();
     for (n, line) in lines.iter().enumerate().filter(|(_, line)| line.event == "polled") {
         let value = value_of(line);

@@ -1,8 +1,9 @@
 //! What the console shows, as one value.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde::Serialize;
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::ErrorCode;
 use tribunal_server::{Answered, View};
 
@@ -152,7 +153,7 @@ impl State {
             serves: up && newest.is_some_and(|view| view.unfenced.contains(&id)),
             controller: controller == Some(id),
         });
-        let led: BTreeMap<(i32, &str, i32), _> = views
+        let led: SortedMap<(i32, &str, i32), _> = views
             .iter()
             .flat_map(|view| view.replicas.iter().map(|replica| (view.broker, replica)))
             .filter(|(_, replica)| replica.leads)
@@ -195,9 +196,9 @@ impl State {
                 lag: end(topic, *partition).map_or(-1, |end| (end - offset).max(0)),
             });
             let mut offsets: Vec<Committed> = offsets.collect();
-            let known: BTreeSet<(&String, i32)> =
+            let known: SortedSet<(&String, i32)> =
                 group.offsets.iter().map(|(topic, index, _)| (topic, *index)).collect();
-            let read: BTreeSet<&String> = known.iter().map(|(topic, _)| *topic).chain(&group.topics).collect();
+            let read: SortedSet<&String> = known.iter().map(|(topic, _)| *topic).chain(&group.topics).collect();
             for Topic { name, partitions } in topics.iter().filter(|topic| read.contains(&topic.name)) {
                 // A partition without a commit is unread from its log start on.
                 offsets.extend(partitions.iter().filter(|one| !known.contains(&(name, one.partition))).map(|one| {
@@ -246,7 +247,7 @@ impl State {
 
 /// The transactional ids by name, each as the first view has it.
 fn transactions(views: &[&View]) -> Vec<Transaction> {
-    let mut found = BTreeMap::new();
+    let mut found = SortedMap::new();
     for view in views.iter().flat_map(|view| &view.transactions) {
         found.entry(&view.id).or_insert_with(|| Transaction {
             transactional_id: view.id.clone(),

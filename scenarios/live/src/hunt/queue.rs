@@ -1,9 +1,9 @@
 //! The order of a hunt: single faults by rank, then pairs, then seeded random schedules.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
+use tribunal_contract::SortedSet;
 use tribunal_sim::stable_hash;
 
 use super::faults::{Fault, Scope, suited};
@@ -35,8 +35,8 @@ pub(super) struct Queue {
     /// The schedules that need a longer delay than is allowed.
     pub(super) too_slow: Vec<Schedule>,
     /// Each class so far, and whether it aborts transactions.
-    pub(super) classes: BTreeSet<(Selector, bool)>,
-    pub(super) known: BTreeSet<Schedule>,
+    pub(super) classes: SortedSet<(Selector, bool)>,
+    pub(super) known: SortedSet<Schedule>,
     /// The single faults that the program has survived.
     pub(super) survived: Vec<Injection>,
 }

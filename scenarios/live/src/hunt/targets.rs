@@ -1,7 +1,7 @@
 //! Addresses the requests of a run, so that another run can meet them again.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use tribunal_contract::{SortedMap, SortedSet};
 
 use super::faults::Fault;
 use super::observed::{Observed, REGISTRY, Request};
@@ -35,13 +35,13 @@ pub(super) struct Class {
 
 /// For client ids, topics and groups: the names that every healthy run had, or `None` if no name differed.
 #[derive(Debug)]
-pub(super) struct StableNames([Option<BTreeSet<String>>; 3]);
+pub(super) struct StableNames([Option<SortedSet<String>>; 3]);
 
 impl StableNames {
     pub(super) fn of(runs: &[Observed]) -> StableNames {
         StableNames([0, 1, 2].map(|kind| {
             let all = runs.iter().flat_map(|run| &run.names[kind]).cloned();
-            let (stable, others): (BTreeSet<_>, _) =
+            let (stable, others): (SortedSet<_>, _) =
                 all.partition(|name| runs.iter().all(|run| run.names[kind].contains(name)));
             (!others.is_empty()).then_some(stable)
         }))
@@ -56,7 +56,7 @@ impl StableNames {
 
     /// The classes of a run's requests in order of first appearance. Requests that a fault has hit do not count, as in `nth`.
     pub(super) fn classes(&self, run: &Observed) -> Vec<Class> {
-        let (mut classes, mut places, mut counts) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let (mut classes, mut places, mut counts) = (Vec::new(), SortedMap::new(), SortedMap::new());
         for request in run.requests.iter().filter(|request| !request.injected) {
             let any = Selector {
                 api: request.api.clone(),
@@ -67,7 +67,7 @@ impl StableNames {
                 request.topics.iter().map(|topic| Selector { topic: Some(self.address(run, 1, topic)), ..any.clone() });
             let groups =
                 request.groups.iter().map(|group| Selector { group: Some(self.address(run, 2, group)), ..any.clone() });
-            let mut selectors: BTreeSet<Selector> = match request.api.as_str() {
+            let mut selectors: SortedSet<Selector> = match request.api.as_str() {
                 "Produce" | "Fetch" | "ListOffsets" | "Metadata" => topics.collect(),
                 _ => groups.take(1).collect(),
             };

@@ -1,9 +1,8 @@
 //! The faults of the links between nodes.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tribunal_contract::{NodeId, Span};
+use tribunal_contract::{NodeId, SortedMap, Span};
 use tribunal_language::{Cluster, SpanRange};
 use tribunal_sim::Fault;
 
@@ -23,7 +22,7 @@ pub(super) struct Links {
     usual: Link,
     racks: Vec<String>,
     rack_latency: Option<SpanRange>,
-    faulty: BTreeMap<(NodeId, NodeId), Link>,
+    faulty: SortedMap<(NodeId, NodeId), Link>,
 }
 
 impl Links {
@@ -33,7 +32,7 @@ impl Links {
             (cluster.latency != Cluster::default().latency).then_some((cluster.latency.min, cluster.latency.max));
         Links {
             usual: Link { latency, bandwidth: cluster.bandwidth, ..Link::default() },
-            faulty: BTreeMap::new(),
+            faulty: SortedMap::new(),
             racks: cluster.racks.clone(),
             rack_latency,
         }

@@ -1,6 +1,5 @@
 //! The log files of brokers whose processes have ended.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
@@ -8,6 +7,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use tribunal_common::FlushPolicy;
+use tribunal_contract::SortedMap;
 use tribunal_language::plan::Plan;
 use tribunal_model::Property;
 use tribunal_records::BatchHeader;
@@ -21,7 +21,7 @@ use super::node::Node;
 const KEPT: [&str; 3] = ["__cluster_metadata-0", "bootstrap.checkpoint", "meta.properties"];
 
 /// A replica's batches by base offset.
-type Log = BTreeMap<i64, BatchHeader>;
+type Log = SortedMap<i64, BatchHeader>;
 
 /// The entries of a folder in order. A missing folder has none.
 fn entries(folder: &Path) -> Vec<PathBuf> {

@@ -1,6 +1,5 @@
 //! Polls each broker past the proxy, for leaders, ISRs, offsets and the quorum.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
@@ -10,7 +9,7 @@ use tokio::net::TcpStream;
 use tokio::task::spawn_local;
 use tokio::time::sleep;
 use tribunal_common::{Obs, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_host::Versions;
 use tribunal_language::Action;
 use tribunal_model::Property;
@@ -38,15 +37,15 @@ const EARLIEST: i64 = -2;
 /// What brokers have said so far.
 #[derive(Default)]
 pub(super) struct View {
-    pub(super) partitions: BTreeMap<TopicIdPartition, PartitionState>,
+    pub(super) partitions: SortedMap<TopicIdPartition, PartitionState>,
     /// The log end of each replica.
-    pub(super) ends: BTreeMap<(TopicIdPartition, NodeId), i64>,
+    pub(super) ends: SortedMap<(TopicIdPartition, NodeId), i64>,
     /// The batches that were acknowledged to a user's program.
     pub(super) acknowledged: Vec<(TopicIdPartition, BatchHeader)>,
     /// Why the last attempt to create the plan's topics has failed.
     pub(super) refusal: Option<String>,
-    removed: BTreeSet<Uuid>,
-    unfenced: BTreeSet<i32>,
+    removed: SortedSet<Uuid>,
+    unfenced: SortedSet<i32>,
 }
 
 /// A connection with one request at a time.
@@ -70,7 +69,7 @@ impl Caller {
         of: &[(Str, i32)],
         timestamp: i64,
         isolation_level: i8,
-    ) -> Option<BTreeMap<(Str, i32), i64>> {
+    ) -> Option<SortedMap<(Str, i32), i64>> {
         let topics = of.chunk_by(|a, b| a.0 == b.0).map(|same| {
             let partitions =
                 same.iter().map(|one| ListOffsetsPartition { partition_index: one.1, timestamp, ..Default::default() });
@@ -111,7 +110,7 @@ impl Cluster {
         let version = versions.choose(tribunal_protocol::ApiKey::Metadata, 12).map_err(|why| self.fail(why)).ok()?;
         node.versions.replace(Some(versions));
         // The leader epoch in which it has taken up each of its partitions, and its topics at the last poll.
-        let (mut roles, mut listed) = (BTreeMap::new(), BTreeSet::new());
+        let (mut roles, mut listed) = (SortedMap::new(), SortedSet::new());
         loop {
             let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
             let ResponseBody::Metadata(metadata) = caller.call(version, request.into()).await? else { return None };
@@ -142,7 +141,7 @@ impl Cluster {
     /// A broker serves once its own metadata lists it.
     fn see_brokers(&self, node: &Node, metadata: &MetadataResponse) {
         let (broker, unfenced) =
-            (node.id.0 as i32, metadata.brokers.iter().map(|one| one.node_id).collect::<BTreeSet<_>>());
+            (node.id.0 as i32, metadata.brokers.iter().map(|one| one.node_id).collect::<SortedSet<_>>());
         let is_ready = || {
             node.running.borrow().as_ref().is_some_and(|running| match &self.brokers.kind {
                 _ if running.stopping.is_some() => false,
@@ -229,9 +228,10 @@ impl Cluster {
         let asked = Time(self.now().as_nanos() as u64);
         let highs = caller.offsets(led, LATEST, 0).await?;
         let has_transactions = !self.facts.borrow().transactional.is_empty();
-        let stable = if has_transactions { caller.offsets(led, LATEST, 1).await? } else { BTreeMap::new() };
+        let stable = if has_transactions { caller.offsets(led, LATEST, 1).await? } else { SortedMap::new() };
         let deleting: Vec<_> = led.iter().filter(|(topic, _)| self.may_delete(topic)).cloned().collect();
-        let starts = if deleting.is_empty() { BTreeMap::new() } else { caller.offsets(&deleting, EARLIEST, 0).await? };
+        let starts =
+            if deleting.is_empty() { SortedMap::new() } else { caller.offsets(&deleting, EARLIEST, 0).await? };
         for (key, high_watermark) in highs {
             let Some(topic) = self.facts.borrow().topics.get(&key.0).copied() else { continue };
             let id = TopicIdPartition { topic, partition: key.1 };

@@ -1,14 +1,13 @@
 //! One broker: its ports, its folder and its process.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use std::{fs, io};
 
 use tokio::net::{TcpListener, TcpSocket};
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap};
 use tribunal_host::Versions;
 
 use super::at;
@@ -34,7 +33,7 @@ pub(super) struct Node {
     /// The API versions of the last process that has served.
     pub(super) versions: RefCell<Option<Versions>>,
     /// The length of each active segment at the last start. Recovery may have synced that much.
-    pub(super) synced: RefCell<BTreeMap<PathBuf, u64>>,
+    pub(super) synced: RefCell<SortedMap<PathBuf, u64>>,
 }
 
 struct Port {

@@ -3,10 +3,10 @@
 //! Hunts and `run` run a failing plan again to record it, and real brokers may not fail again. So every run is recorded, and a
 //! failure is remembered: the same plan gets the same result for the rest of the process.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, OnceLock};
 
 use tempfile::TempDir;
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_host::lock;
 use tribunal_language::Action;
 use tribunal_language::plan::Plan;
@@ -26,9 +26,9 @@ pub struct RealWorld {
     repeats: u32,
     installed: OnceLock<Result<(), String>>,
     /// By the text of their plans.
-    failures: Mutex<BTreeMap<String, Failure>>,
+    failures: Mutex<SortedMap<String, Failure>>,
     /// The failures that a hunt has repeated.
-    repeated: Mutex<BTreeSet<Signature>>,
+    repeated: Mutex<SortedSet<Signature>>,
 }
 
 struct Failure {
@@ -114,7 +114,7 @@ fn injected(plan: &Plan, trial: &Trial) -> Vec<String> {
             action => action.name(),
         }
     });
-    names.collect::<BTreeSet<_>>().into_iter().map(str::to_owned).collect()
+    names.collect::<SortedSet<_>>().into_iter().map(str::to_owned).collect()
 }
 
 impl World for RealWorld {

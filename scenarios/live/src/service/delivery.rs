@@ -1,8 +1,7 @@
 //! Checks a `[[delivery]]`: compares the output and dead-letter topics with the input.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde_json::Value;
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_language::live::{Delivery, Guarantee, Identity};
 use tribunal_records::Record;
 
@@ -50,7 +49,7 @@ fn shown(bytes: &[u8]) -> String {
 }
 
 /// The input records with one identity, and how often that identity has arrived.
-type Inputs<'r> = BTreeMap<Vec<u8>, (Vec<(i32, &'r Record)>, usize)>;
+type Inputs<'r> = SortedMap<Vec<u8>, (Vec<(i32, &'r Record)>, usize)>;
 
 pub(super) fn compare(delivery: &Delivery, input: &Topic, output: &Topic, dead: &Topic) -> Compared {
     let Delivery { from, to, matched_by, guarantee, .. } = delivery;
@@ -104,7 +103,7 @@ pub(super) fn compare(delivery: &Delivery, input: &Topic, output: &Topic, dead: 
 
 /// The first record that arrives out of order. Only the first arrival counts, and Kafka orders only within a partition.
 fn disorder(inputs: &Inputs<'_>, output: &Topic, identity: &Identity, to: &str) -> Option<String> {
-    let (mut seen, mut last, mut keyed) = (BTreeSet::new(), BTreeMap::new(), 0);
+    let (mut seen, mut last, mut keyed) = (SortedSet::new(), SortedMap::new(), 0);
     for (partition, record) in records(output) {
         let Some((id, (same, _))) = inputs.get_key_value(&identify(record, identity)) else { continue };
         let [(source, Record { key: Some(key), offset, .. })] = same[..] else { continue };

@@ -4,12 +4,11 @@ pub(crate) mod apps;
 mod delivery;
 mod reader;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 use tokio::time::sleep;
-use tribunal_contract::Event;
+use tribunal_contract::{Event, SortedMap, SortedSet};
 use tribunal_host::{ClientHost, wall_clock};
 use tribunal_language::live::{Delivery, Guarantee};
 use tribunal_protocol::ApiKey;
@@ -154,7 +153,7 @@ impl Service {
         loop {
             let look = self.cluster.with(|dock| {
                 let is_busy = !dock.is_healed() || !dock.apps.are_steady() || dock.is_app_starting();
-                let brokers: BTreeMap<_, _> = dock.cluster.addresses().collect();
+                let brokers: SortedMap<_, _> = dock.cluster.addresses().collect();
                 (
                     dock.cluster.look(QUIET_UNSURE),
                     brokers,
@@ -214,7 +213,7 @@ impl Service {
     }
 }
 
-fn topics_of(group: &GroupView) -> BTreeSet<&str> {
+fn topics_of(group: &GroupView) -> SortedSet<&str> {
     group.topics.iter().chain(group.offsets.iter().map(|(topic, ..)| topic)).map(String::as_str).collect()
 }
 

@@ -1,8 +1,8 @@
 //! Reads the committed records of topics.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::ResponseBody;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use tribunal_records::Record;
@@ -15,12 +15,12 @@ use crate::transcript::visible;
 const VERSION: i16 = 12;
 
 /// The records of a topic by partition.
-pub(super) type Topic = BTreeMap<i32, Vec<Record>>;
+pub(super) type Topic = SortedMap<i32, Vec<Record>>;
 
 #[derive(Default)]
 pub(super) struct Reader {
-    topics: BTreeMap<String, Topic>,
-    positions: BTreeMap<(String, i32), i64>,
+    topics: SortedMap<String, Topic>,
+    positions: SortedMap<(String, i32), i64>,
     /// The number of records so far.
     pub(super) records: usize,
     /// The size of their keys and values.
@@ -36,11 +36,11 @@ impl Reader {
     /// Reads what is new. Returns whether every partition has been read to its log end.
     pub(super) async fn read(
         &mut self,
-        topics: &BTreeSet<&str>,
+        topics: &SortedSet<&str>,
         views: &[View],
-        brokers: &BTreeMap<i32, SocketAddr>,
+        brokers: &SortedMap<i32, SocketAddr>,
     ) -> bool {
-        let mut complete = BTreeMap::new();
+        let mut complete = SortedMap::new();
         for view in views {
             for replica in view.replicas.iter().filter(|replica| topics.contains(replica.topic.as_str())) {
                 let at_end = replica.leads && self.fetch(brokers[&view.broker], replica).await >= Some(replica.end);

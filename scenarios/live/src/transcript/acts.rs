@@ -3,11 +3,10 @@
 //! A history with every record costs several times what the brokers' own work does. Most runs do not need it: where every
 //! batch is polled as it was sent, and no two overlap, a record can break a validation only if its batch does.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use tribunal_common::{ClientObs, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_model::History;
 use tribunal_protocol::Bytes;
 use tribunal_records::{Batch, BatchHeader, Record};
@@ -42,7 +41,7 @@ pub(super) enum Act {
 #[derive(Default)]
 pub(super) struct Contents {
     all: Vec<Batch>,
-    by_checksum: BTreeMap<(u32, i32), usize>,
+    by_checksum: SortedMap<(u32, i32), usize>,
 }
 
 impl Contents {
@@ -129,8 +128,8 @@ impl Acts {
     /// overlap, or one was polled that nobody sent in that form, as after a compaction.
     pub(super) fn by_batch(&self) -> Option<History> {
         let mut history = History::new();
-        let (mut sends, mut polled) = (Vec::new(), BTreeSet::new());
-        let mut places = BTreeSet::new();
+        let (mut sends, mut polled) = (Vec::new(), SortedSet::new());
+        let mut places = SortedSet::new();
         let value = |contents: usize| Some(Bytes::copy_from_slice(&contents.to_le_bytes()));
         for (at, node, act) in &self.all {
             let obs = match *act {
@@ -152,7 +151,7 @@ impl Acts {
             };
             history.record(*at, *node, &obs);
         }
-        let sent: BTreeSet<usize> = sends.into_iter().collect();
+        let sent: SortedSet<usize> = sends.into_iter().collect();
         let mut neighbours = places.iter().zip(places.iter().skip(1));
         let are_apart = neighbours.all(|((partition, base, contents), (other, next, _))| {
             partition != other || next - base >= self.contents.span(*contents)

@@ -24,10 +24,10 @@ mod wires;
 pub(crate) use polls::visible;
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{ConnId, Event, NodeId, Time};
+use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet, Time};
 use tribunal_core::BrokerInput;
 use tribunal_model::{History, Names, Promises, Property, Truth, Violation};
 use tribunal_protocol::{Message, RequestBody, ResponseBody, Str, Uuid};
@@ -60,17 +60,17 @@ pub(crate) struct Transcript {
     sends: sends::Sends,
     polls: polls::Polls,
     /// The connections whose next request is in the history already, because a fault has struck it.
-    struck: BTreeSet<ConnId>,
+    struck: SortedSet<ConnId>,
     /// What a fault gives the client of a connection in the place of the next answer. `None` is the end of the connection.
-    instead: BTreeMap<ConnId, Option<Message>>,
+    instead: SortedMap<ConnId, Option<Message>>,
     acts: Acts,
     /// The history with every record, once the replay is over and somebody has needed it.
     history: OnceCell<History>,
     footage: Footage,
     /// The partitions that a cleaner has worked on.
-    compacted: BTreeSet<TopicIdPartition>,
+    compacted: SortedSet<TopicIdPartition>,
     /// `min.insync.replicas` of each topic.
-    pub(crate) min_insync: BTreeMap<Uuid, i32>,
+    pub(crate) min_insync: SortedMap<Uuid, i32>,
 }
 
 /// A message between a client and a broker, and what it says the client has done.
@@ -79,7 +79,7 @@ struct Exchange<'a> {
     conn: ConnId,
     client: NodeId,
     cast: &'a mut Cast,
-    topics: &'a BTreeMap<String, Uuid>,
+    topics: &'a SortedMap<String, Uuid>,
     contents: &'a mut Contents,
     done: Vec<(NodeId, Act)>,
 }
@@ -109,7 +109,7 @@ impl Transcript {
         (at, broker): (Time, NodeId),
         event: &Event<Message, BrokerInput>,
         caller: &Str,
-        topics: &BTreeMap<String, Uuid>,
+        topics: &SortedMap<String, Uuid>,
     ) {
         self.wires.now = self.wires.now.max(at);
         self.wires.heard(broker, event, caller, &mut self.cast);
@@ -122,7 +122,7 @@ impl Transcript {
     }
 
     /// Takes in a request that a fault has struck.
-    pub(crate) fn strike(&mut self, at: Time, strike: Strike, topics: &BTreeMap<String, Uuid>) {
+    pub(crate) fn strike(&mut self, at: Time, strike: Strike, topics: &SortedMap<String, Uuid>) {
         let Strike { conn, arrives, unanswered, answer, request } = strike;
         if arrives {
             self.wires.now = self.wires.now.max(at);
@@ -137,7 +137,7 @@ impl Transcript {
     }
 
     /// A message leaves a broker. Without one the connection is closed.
-    fn leaves(&mut self, broker: NodeId, conn: ConnId, msg: Option<&Message>, topics: &BTreeMap<String, Uuid>) {
+    fn leaves(&mut self, broker: NodeId, conn: ConnId, msg: Option<&Message>, topics: &SortedMap<String, Uuid>) {
         let Some(msg) = msg else { return self.hang_up(|other| other == conn) };
         self.wires.sent(broker, conn, msg);
         self.read(conn, msg, topics);
@@ -149,7 +149,7 @@ impl Transcript {
         &mut self,
         broker: NodeId,
         (conn, msg): &(ConnId, Message),
-        topics: &BTreeMap<String, Uuid>,
+        topics: &SortedMap<String, Uuid>,
         mut polled: impl FnMut(Time, NodeId, bool, ClientObs),
     ) {
         let known = self.acts.all.len();
@@ -161,7 +161,7 @@ impl Transcript {
         }
     }
 
-    fn read(&mut self, conn: ConnId, msg: &Message, topics: &BTreeMap<String, Uuid>) {
+    fn read(&mut self, conn: ConnId, msg: &Message, topics: &SortedMap<String, Uuid>) {
         let Some(client) = self.wires.client(conn) else { return };
         let mut cx = Exchange {
             conn,
@@ -247,7 +247,7 @@ impl Transcript {
     fn validate_records(&self, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
         let mut violations = self.history().judge(&self.promises(), names, truth).violations;
         violations.retain(|violation| {
-            let is_in = |set: &BTreeSet<_>| violation.partition.is_some_and(|partition| set.contains(&partition));
+            let is_in = |set: &SortedSet<_>| violation.partition.is_some_and(|partition| set.contains(&partition));
             match violation.property {
                 Property::Duplicate | Property::InconsistentOffsets => !is_in(&self.sends.weak),
                 Property::IntPollSkip | Property::PollSkip => !is_in(&self.sends.weak) && !is_in(&self.compacted),

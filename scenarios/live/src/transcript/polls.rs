@@ -1,9 +1,9 @@
 //! The polls of real consumers, read off Fetch: the records that a correct client passes on to its program.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tribunal_common::{ClientObs, TopicIdPartition};
-use tribunal_contract::{ConnId, NodeId};
+use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet};
 use tribunal_protocol::messages::fetch_request::FetchRequest;
 use tribunal_protocol::messages::fetch_response::{FetchResponse, PartitionData};
 use tribunal_records::{Batch, Batches, ControlType};
@@ -12,16 +12,16 @@ use tribunal_reports::Role;
 use super::Exchange;
 use super::acts::Act;
 
-type Offsets = BTreeMap<TopicIdPartition, i64>;
+type Offsets = SortedMap<TopicIdPartition, i64>;
 
 #[derive(Default)]
 pub(super) struct Polls {
     /// The consumer of the fetch that waits on a connection, and its fetch offsets.
-    waiting: BTreeMap<ConnId, (NodeId, Offsets)>,
+    waiting: SortedMap<ConnId, (NodeId, Offsets)>,
     /// The fetch offsets of each broker's sessions, whose requests name only what has changed (KIP-227).
-    sessions: BTreeMap<(NodeId, i32), Offsets>,
+    sessions: SortedMap<(NodeId, i32), Offsets>,
     /// The offset at which each consumer goes on, unless it seeks.
-    positions: BTreeMap<(NodeId, TopicIdPartition), i64>,
+    positions: SortedMap<(NodeId, TopicIdPartition), i64>,
     pub(super) read_committed: BTreeSet<NodeId>,
 }
 
@@ -71,7 +71,7 @@ impl Polls {
 /// the transactions that the answer lists as aborted, each up to its marker (KIP-98).
 pub(crate) fn visible(data: &PartitionData, from: i64, committed: bool) -> (Vec<Batch>, i64) {
     let aborted = data.aborted_transactions.iter().flatten().filter(|_| committed);
-    let mut aborted: BTreeSet<(i64, i64)> = aborted.map(|one| (one.producer_id, one.first_offset)).collect();
+    let mut aborted: SortedSet<(i64, i64)> = aborted.map(|one| (one.producer_id, one.first_offset)).collect();
     let (mut found, mut next) = (Vec::new(), from);
     for batch in Batches::new(data.records.clone().unwrap_or_default()).map_while(Result::ok) {
         let header = batch.header;

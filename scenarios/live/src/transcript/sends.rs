@@ -3,10 +3,10 @@
 //! A batch that an idempotent producer sends again is the same send, so its latency covers a failover. A retry of any other
 //! producer cannot be told from a new send.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use tribunal_common::{ClientObs, TopicIdPartition, TransactionOutcome};
-use tribunal_contract::{ConnId, NodeId};
+use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::end_txn_request::EndTxnRequest;
 use tribunal_protocol::messages::end_txn_response::EndTxnResponse;
@@ -22,15 +22,15 @@ use super::acts::Act;
 pub(super) struct Sends {
     batches: Vec<Sent>,
     /// The places in `batches` of those with sequence numbers, by partition, producer id, first number and checksum.
-    numbered: BTreeMap<(TopicIdPartition, i64, i32, u32), usize>,
+    numbered: SortedMap<(TopicIdPartition, i64, i32, u32), usize>,
     /// The places of the batches that wait for the answer on a connection.
-    waiting: BTreeMap<ConnId, Vec<usize>>,
+    waiting: SortedMap<ConnId, Vec<usize>>,
     /// The idempotent producers, by producer id.
-    producers: BTreeMap<i64, Producer>,
+    producers: SortedMap<i64, Producer>,
     /// The EndTxn that waits on a connection: producer id, the number of the transaction, and the outcome.
-    ending: BTreeMap<ConnId, (i64, u64, TransactionOutcome)>,
+    ending: SortedMap<ConnId, (i64, u64, TransactionOutcome)>,
     /// The partitions with records that were not to wait for the ISR, which a failover may lose.
-    pub(super) weak: BTreeSet<TopicIdPartition>,
+    pub(super) weak: SortedSet<TopicIdPartition>,
 }
 
 struct Sent {
@@ -114,7 +114,8 @@ impl Sends {
 
     pub(super) fn produced(&mut self, response: &ProduceResponse, cx: &mut Exchange<'_>) {
         let waiting = self.waiting.remove(&cx.conn).unwrap_or_default();
-        let waiting: BTreeMap<_, _> = waiting.into_iter().map(|place| (self.batches[place].partition, place)).collect();
+        let waiting: SortedMap<_, _> =
+            waiting.into_iter().map(|place| (self.batches[place].partition, place)).collect();
         for topic in &response.responses {
             for answer in &topic.partition_responses {
                 let partition = cx.partition(&topic.name, topic.topic_id, answer.index);

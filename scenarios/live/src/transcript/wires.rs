@@ -4,10 +4,8 @@
 //! broker counts as the newest one of its lane that has carried a request. Clients are not recorded, so their ends of messages
 //! have the times of the brokers' ends.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::lanes;
-use tribunal_contract::{ConnId, Event, NodeId, Time};
+use tribunal_contract::{ConnId, Event, NodeId, SortedMap, Time};
 use tribunal_core::BrokerInput;
 use tribunal_protocol::Message;
 use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
@@ -22,11 +20,11 @@ pub(super) struct Wires {
     events: u64,
     /// The number of connections so far.
     opened: u32,
-    starts: BTreeMap<NodeId, u32>,
+    starts: SortedMap<NodeId, u32>,
     /// The trace's id of each broker's connections.
-    ids: BTreeMap<(NodeId, ConnId), ConnId>,
+    ids: SortedMap<(NodeId, ConnId), ConnId>,
     /// The connections that brokers have opened and no broker has accepted yet, and whether each has carried a request.
-    dialled: BTreeMap<ConnId, bool>,
+    dialled: SortedMap<ConnId, bool>,
 }
 
 impl Wires {

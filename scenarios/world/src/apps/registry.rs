@@ -5,11 +5,9 @@
 
 mod post;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde_json::{Value, json};
 use tribunal_common::{Bugs, ClientObs, DynFx, Obs, SchemaObs, timers};
-use tribunal_contract::{ConnId, Disk, Effects, Event, Machine, NodeId, Span, Time, TimerId};
+use tribunal_contract::{ConnId, Disk, Effects, Event, Machine, NodeId, SortedMap, SortedSet, Span, Time, TimerId};
 use tribunal_protocol::{Message, Str};
 use tribunal_registry::{Answer, Request};
 use tribunal_registry_node::{Input, Peer, Registry, Relayed};
@@ -57,12 +55,12 @@ pub struct RegistryApp {
     peer: Peer,
     post: Post,
     /// The changes of other registries without an answer, by ticket.
-    passed_on: BTreeMap<u64, ConnId>,
+    passed_on: SortedMap<u64, ConnId>,
     /// The requests without an answer, by ticket.
-    asked: BTreeMap<u64, Question>,
+    asked: SortedMap<u64, Question>,
     tickets: u64,
     /// The subjects that have a schema, as far as this registry has answered.
-    used: BTreeSet<Str>,
+    used: SortedSet<Str>,
     /// Whether the level of the strict subject is set.
     is_strict: bool,
     /// The largest id that the registry has answered.
@@ -84,11 +82,11 @@ impl RegistryApp {
             node,
             peer: Peer::new(config.brokers.clone(), node.0.to_string().into(), SESSION_TIMEOUT, config.bugs),
             post: Post::default(),
-            passed_on: BTreeMap::new(),
+            passed_on: SortedMap::new(),
             config,
-            asked: BTreeMap::new(),
+            asked: SortedMap::new(),
             tickets: 0,
-            used: BTreeSet::new(),
+            used: SortedSet::new(),
             is_strict: false,
             last_id: 0,
             stopped: false,

@@ -1,10 +1,8 @@
 //! The clients of applications that are async functions. Each is judged like a process of its own, because properties
 //! speak of one producer or one consumer, and such an application may have several.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::ClientKind;
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_model::{Names, Promises};
 
 /// Their node ids begin here, beyond those of processes.
@@ -14,10 +12,10 @@ const FIRST: u32 = 1 << 24;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AppClients {
     /// By application and number, those of processes that are alive.
-    alive: BTreeMap<(NodeId, u32), NodeId>,
+    alive: SortedMap<(NodeId, u32), NodeId>,
     all: Vec<AppClient>,
     /// The time at which the process of a client has ended.
-    pub(crate) ends: BTreeMap<NodeId, Time>,
+    pub(crate) ends: SortedMap<NodeId, Time>,
 }
 
 #[derive(Clone, Debug)]

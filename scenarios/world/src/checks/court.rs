@@ -1,11 +1,11 @@
 //! The judge of a run. It passes every observation to the invariants, the history and the triggers.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use tribunal_common::{ClientKind, ClientObs, Obs, PartitionState, TopicIdPartition};
-use tribunal_contract::{ConnId, Event, NodeId, Span, Time};
+use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_core::partition_of;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Action, Commit, Expect, Fault, From, Group, Topic, Workload};
@@ -35,17 +35,17 @@ pub(crate) struct Court {
     /// How far clocks may differ, until a fault moves one.
     pub(crate) skew: Option<Span>,
     /// The generation that each group has reported last.
-    generations: BTreeMap<Str, i32>,
+    generations: SortedMap<Str, i32>,
     /// The clients of applications.
     pub(crate) clients: AppClients,
     /// The applications that have ended by themselves.
-    pub(crate) returned: BTreeSet<NodeId>,
+    pub(crate) returned: SortedSet<NodeId>,
     /// The client that reads everything at the end.
     pub(crate) auditor: Option<NodeId>,
     /// The coordinator of each partition of `__consumer_offsets`, with the leader epoch.
-    coordinators: BTreeMap<i32, (i32, NodeId)>,
+    coordinators: SortedMap<i32, (i32, NodeId)>,
     /// The coordinator of each transactional id, as the last one to report about it.
-    transaction_coordinators: BTreeMap<Str, NodeId>,
+    transaction_coordinators: SortedMap<Str, NodeId>,
     /// The partitions whose last stable offset the present event may have moved.
     unsettled: Vec<TopicIdPartition>,
     /// The partitions of topics without a name that have got a leader in the present event.
@@ -60,7 +60,7 @@ pub(crate) struct Court {
     /// The replicas out of the ISR that can still be elected.
     pub(crate) eligible: Eligible,
     /// The topics that were deleted.
-    pub(crate) gone: BTreeSet<Uuid>,
+    pub(crate) gone: SortedSet<Uuid>,
     pub(crate) violations: Vec<Violation>,
     /// For each violation, the number of the observation that showed it, from 0. `u64::MAX` if none did.
     pub(crate) seen_at: Vec<u64>,
@@ -146,13 +146,13 @@ impl Court {
         Court {
             checks,
             skew: Some(plan.cluster.clock_skew.times(2)),
-            generations: BTreeMap::new(),
+            generations: SortedMap::new(),
             clients: AppClients::default(),
-            returned: BTreeSet::new(),
+            returned: SortedSet::new(),
 
             auditor: None,
-            coordinators: BTreeMap::new(),
-            transaction_coordinators: BTreeMap::new(),
+            coordinators: SortedMap::new(),
+            transaction_coordinators: SortedMap::new(),
 
             unsettled: Vec::new(),
             unnamed: Vec::new(),
@@ -164,7 +164,7 @@ impl Court {
             triggers: Triggers::new(plan),
             partitions: BTreeMap::new(),
             eligible: Eligible::default(),
-            gone: BTreeSet::new(),
+            gone: SortedSet::new(),
             violations: Vec::new(),
             seen_at: Vec::new(),
             observed: 0,

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use tribunal_common::{ClientObs, Obs, ObsKind, PartitionState, QuorumRole, TopicIdPartition};
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_model::Truth;
 use tribunal_sim::stable_hash;
 
@@ -17,14 +17,14 @@ pub(crate) struct Coverage {
     /// By kind.
     counts: Vec<u32>,
     /// The last uncommon observation of each node.
-    last: BTreeMap<NodeId, ObsKind>,
-    roles: BTreeMap<NodeId, QuorumRole>,
+    last: SortedMap<NodeId, ObsKind>,
+    roles: SortedMap<NodeId, QuorumRole>,
     /// The epoch in which each replica last began to lead or to follow, and its leader then.
-    epochs: BTreeMap<(NodeId, TopicIdPartition), (i32, i32)>,
+    epochs: SortedMap<(NodeId, TopicIdPartition), (i32, i32)>,
     /// The kind of the last fault; none after the next uncommon observation.
     fault: Option<&'static str>,
     /// The send time of each record whose outcome is unknown.
-    sent: BTreeMap<(NodeId, u64), Time>,
+    sent: SortedMap<(NodeId, u64), Time>,
     /// The acknowledgement latency of each acknowledged record.
     acks: Vec<Span>,
 }

@@ -17,10 +17,8 @@ mod stored;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{TopicIdPartition, lanes};
-use tribunal_contract::{ConnId, Event, NodeId};
+use tribunal_contract::{ConnId, Event, NodeId, SortedMap};
 use tribunal_core::Broker;
 use tribunal_language::Action;
 use tribunal_language::plan::Plan;
@@ -45,7 +43,7 @@ type Ask<'a> = &'a mut dyn FnMut(i16, RequestBody) -> Option<ResponseBody>;
 
 /// Examines the brokers that serve. Returns the first violation of each property.
 pub(crate) fn examine(kernel: &mut SimKernel, plan: &Plan, brokers: &[NodeId], names: &Names) -> Vec<Violation> {
-    let (at, mut found) = (kernel.now(), BTreeMap::new());
+    let (at, mut found) = (kernel.now(), SortedMap::new());
     let controller = kernel.judge().checks.invariants.truth().quorum_leader().map(|(_, node)| node);
     let clocks_hold = !plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)));
     let altered = match kernel.machine(ADMIN) {

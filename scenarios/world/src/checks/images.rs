@@ -3,9 +3,7 @@
 //!
 //! Checksums of snapshots show neither a field that all of them lack, nor a broker whose snapshots end elsewhere.
 
-use std::collections::BTreeMap;
-
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap};
 use tribunal_core::MetadataImage;
 use tribunal_model::{CauseStep, Names, Property, Violation};
 
@@ -21,7 +19,7 @@ pub(crate) struct Images {
     /// The newest image of any look, and its broker.
     newest: Option<(NodeId, MetadataImage)>,
     /// The offset of each broker's image at the last look.
-    seen: BTreeMap<NodeId, i64>,
+    seen: SortedMap<NodeId, i64>,
     has_failed: bool,
 }
 

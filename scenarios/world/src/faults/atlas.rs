@@ -49,10 +49,10 @@
 
 mod facts;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use tribunal_common::{FlushPolicy, METADATA_LOG, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_language::Action;
 use tribunal_language::plan::Plan;
 use tribunal_model::Scene;
@@ -86,31 +86,31 @@ pub(crate) enum Damage {
 #[derive(Debug)]
 pub(crate) struct Atlas {
     on: bool,
-    voters: BTreeSet<NodeId>,
+    voters: SortedSet<NodeId>,
     /// By topic name: whether every write is flushed, and the least ISR size that acknowledges (`min.insync.replicas`).
-    topics: BTreeMap<Str, (bool, u32)>,
+    topics: SortedMap<Str, (bool, u32)>,
     /// The same of internal topics.
     internal: (bool, u32),
     ids: BTreeMap<Uuid, Str>,
     /// The broker epoch at which a replica was damaged.
-    damaged: BTreeMap<(NodeId, TopicIdPartition), i64>,
+    damaged: SortedMap<(NodeId, TopicIdPartition), i64>,
     /// Brokers with a failed sync and no power loss since.
-    unsynced: BTreeSet<NodeId>,
+    unsynced: SortedSet<NodeId>,
     /// Brokers that will die in the middle of a step and are still alive; registrations until then do not count. The
     /// value says whether that death may lose written data of any partition.
-    struck: BTreeMap<NodeId, bool>,
+    struck: SortedMap<NodeId, bool>,
     /// Brokers that never start again.
-    dead: BTreeSet<NodeId>,
+    dead: SortedSet<NodeId>,
     /// For each broker that was shut down: its broker epoch then.
-    stopping: BTreeMap<NodeId, i64>,
+    stopping: SortedMap<NodeId, i64>,
     moves: Moves,
     /// For each broker that a fault has stopped, or may stop at any time: the last broker epoch that this concerns.
-    doomed: BTreeMap<NodeId, i64>,
+    doomed: SortedMap<NodeId, i64>,
     /// For each broker that the admin was asked to unregister: the time of the request. Removed once the request is
     /// done.
-    forgotten: BTreeMap<NodeId, Time>,
+    forgotten: SortedMap<NodeId, Time>,
     /// For each voter that has lost its metadata log: the end of what was committed then.
-    forgetful: BTreeMap<NodeId, i64>,
+    forgetful: SortedMap<NodeId, i64>,
 }
 
 impl Atlas {
@@ -125,15 +125,15 @@ impl Atlas {
             topics: plan.topics.iter().map(topic).collect(),
             internal: (plan.cluster.flush == FlushPolicy::EveryWrite, internal_min_insync(plan)),
             ids: BTreeMap::new(),
-            damaged: BTreeMap::new(),
-            unsynced: BTreeSet::new(),
-            struck: BTreeMap::new(),
-            dead: BTreeSet::new(),
-            stopping: BTreeMap::new(),
+            damaged: SortedMap::new(),
+            unsynced: SortedSet::new(),
+            struck: SortedMap::new(),
+            dead: SortedSet::new(),
+            stopping: SortedMap::new(),
             moves: Moves::default(),
-            doomed: BTreeMap::new(),
-            forgotten: BTreeMap::new(),
-            forgetful: BTreeMap::new(),
+            doomed: SortedMap::new(),
+            forgotten: SortedMap::new(),
+            forgetful: SortedMap::new(),
         }
     }
 

@@ -4,22 +4,22 @@
 //! remembers them in its own list. The atlas does not ask for that list: a cluster that forgets one of them must not be
 //! spared the damage that shows it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use tribunal_common::{PartitionState, TopicIdPartition};
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap, SortedSet};
 
 /// The replicas of all partitions that left an ISR.
 #[derive(Debug, Default)]
 pub(crate) struct Eligible {
     /// Those that have run since: the greatest size of the ISR since then.
-    outside: BTreeMap<TopicIdPartition, BTreeMap<i32, usize>>,
+    outside: SortedMap<TopicIdPartition, SortedMap<i32, usize>>,
     /// Those that have stopped, and have not joined the ISR since.
-    stopped: BTreeSet<(TopicIdPartition, i32)>,
+    stopped: SortedSet<(TopicIdPartition, i32)>,
     /// The brokers that have stopped, and have not registered since. A request from before may still add them to an ISR.
-    unregistered: BTreeSet<i32>,
+    unregistered: SortedSet<i32>,
     /// The newest broker epoch of each broker.
-    epochs: BTreeMap<i32, i64>,
+    epochs: SortedMap<i32, i64>,
 }
 
 impl Eligible {

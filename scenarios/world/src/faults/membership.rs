@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tribunal_common::PartitionState;
-use tribunal_contract::{NodeId, Span};
+use tribunal_contract::{NodeId, SortedMap, Span};
 use tribunal_core::BrokerInput;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Partition, Reassign};
@@ -123,7 +123,7 @@ impl Faults {
     fn moves(&self, plan: &Plan, kernel: &SimKernel, node: NodeId) -> Vec<Option<(Partition, Vec<i32>)>> {
         let leaving = node.0 as i32;
         let states = &kernel.judge().partitions;
-        let mut load: BTreeMap<i32, usize> = BTreeMap::new();
+        let mut load: SortedMap<i32, usize> = SortedMap::new();
         let stays = |broker: &NodeId| *broker != node && !self.absent.contains(broker) && !self.buried.contains(broker);
         for broker in &self.brokers {
             if stays(broker) && kernel.mode(*broker) == Mode::Running {
@@ -147,7 +147,7 @@ impl Faults {
     }
 }
 
-fn replacement(state: &PartitionState, leaving: i32, wanted: usize, load: &mut BTreeMap<i32, usize>) -> Vec<i32> {
+fn replacement(state: &PartitionState, leaving: i32, wanted: usize, load: &mut SortedMap<i32, usize>) -> Vec<i32> {
     // A reassignment lists the replicas that it removes last.
     let mut replicas: Vec<i32> = state.replicas.iter().copied().filter(|id| *id != leaving).take(wanted).collect();
     while replicas.len() < wanted {

@@ -9,10 +9,8 @@ mod groups;
 mod reads;
 mod writes;
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{DynFx, Obs, timers};
-use tribunal_contract::{ConnId, Disk, Effects, Event, Lane, Machine, NodeId, Span, Time, TimerId};
+use tribunal_contract::{ConnId, Disk, Effects, Event, Lane, Machine, NodeId, SortedMap, Span, Time, TimerId};
 use tribunal_core::partition_of;
 use tribunal_language::plan::{Plan, Stream};
 use tribunal_protocol::messages::find_coordinator_request::FindCoordinatorRequest;
@@ -48,7 +46,7 @@ struct Known {
     brokers: u32,
     /// The share of choices that are wrong on purpose, in percent.
     mischief: usize,
-    topics: BTreeMap<Str, MetadataResponseTopic>,
+    topics: SortedMap<Str, MetadataResponseTopic>,
     /// The member that was last accepted: its group, id and generation.
     member: (Str, Str, i32),
     /// Counts up, so that committed offsets and values differ.
@@ -121,7 +119,7 @@ impl Known {
 struct Client {
     actor: Box<dyn Actor>,
     /// None while the connection is being opened.
-    connections: BTreeMap<NodeId, Option<ConnId>>,
+    connections: SortedMap<NodeId, Option<ConnId>>,
     /// The broker that it waits for, and the request until it is sent.
     call: Option<(NodeId, Option<Message>)>,
     recent: Vec<Call>,
@@ -145,7 +143,7 @@ impl Fuzzer {
             now_ms: 0,
             brokers: plan.cluster.first_brokers(),
             mischief: 0,
-            topics: BTreeMap::new(),
+            topics: SortedMap::new(),
             member: Default::default(),
             serial: 0,
         };
@@ -166,7 +164,7 @@ impl Fuzzer {
             known,
             clients: actors
                 .into_iter()
-                .map(|actor| Client { actor, connections: BTreeMap::new(), call: None, recent: Vec::new() })
+                .map(|actor| Client { actor, connections: SortedMap::new(), call: None, recent: Vec::new() })
                 .collect(),
         }
     }

@@ -1,7 +1,6 @@
 //! A consumer that seeks anywhere in any topic, with every limit, and with or without a session.
 
-use std::collections::BTreeMap;
-
+use tribunal_contract::SortedMap;
 use tribunal_protocol::messages::{fetch_request::*, list_offsets_request::*};
 use tribunal_protocol::{ResponseBody, Str, Uuid};
 use tribunal_records::BatchHeaders;
@@ -15,7 +14,7 @@ pub(super) struct Reader {
     isolation_level: i8,
     session: (i32, i32),
     /// For each partition: the position, and the position that the session has.
-    positions: BTreeMap<(Uuid, i32), (i64, Option<i64>)>,
+    positions: SortedMap<(Uuid, i32), (i64, Option<i64>)>,
 }
 
 impl Actor for Reader {
@@ -32,7 +31,7 @@ impl Actor for Reader {
                 home: Some((name.clone(), partition)),
                 isolation_level: known.pick(&[0, 1, 1]),
                 session: (0, known.pick(&[0, 0, -1])),
-                positions: BTreeMap::new(),
+                positions: SortedMap::new(),
             };
         }
         if known.percent(10) {

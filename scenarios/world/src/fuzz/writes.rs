@@ -1,7 +1,6 @@
 //! Idempotent and transactional producers.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::messages::{
     add_offsets_to_txn_request::*, add_partitions_to_txn_request::*, end_txn_request::*, init_producer_id_request::*,
     produce_request::*, txn_offset_commit_request::*,
@@ -19,11 +18,11 @@ pub(super) struct Writer {
     /// How old its timestamps may be.
     age_ms: i64,
     producer: Option<(i64, i16)>,
-    sequences: BTreeMap<(Str, i32), i32>,
+    sequences: SortedMap<(Str, i32), i32>,
     /// The partition of the batch under way, and the sequence number after it.
     sent: Option<((Str, i32), i32)>,
     /// The partitions and groups that it has asked to add to its transaction.
-    added: BTreeSet<(Str, i32)>,
+    added: SortedSet<(Str, i32)>,
 }
 
 impl Writer {

@@ -1,13 +1,13 @@
 //! What the hosts and the phases of a hosted run share.
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_language::Workload;
 use tribunal_language::plan::Plan;
 use tribunal_sim::{Fault, Ran};
@@ -54,8 +54,8 @@ pub(crate) struct Hub {
     /// Whether the user's test has asked for the final checks.
     pub(crate) is_ending: Cell<bool>,
     /// The number of hosts that have run each node. Only the last one counts.
-    pub(super) generations: RefCell<BTreeMap<NodeId, u32>>,
-    pub(super) wakers: RefCell<BTreeMap<NodeId, Waker>>,
+    pub(super) generations: RefCell<SortedMap<NodeId, u32>>,
+    pub(super) wakers: RefCell<SortedMap<NodeId, Waker>>,
     origin: Cell<Option<Duration>>,
     /// The time of a run on real brokers.
     caught_up: Cell<Option<Time>>,

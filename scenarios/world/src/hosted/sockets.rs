@@ -1,12 +1,12 @@
 //! The sockets of one process, as the commands and events of its machine.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::rc::Rc;
 use std::task::{Context, Poll};
 
 use tribunal_common::lanes;
-use tribunal_contract::{ConnId, Event, Lane, NodeId, Span, Time};
+use tribunal_contract::{ConnId, Event, Lane, NodeId, SortedMap, Span, Time};
 use tribunal_protocol::Message;
 use tribunal_sim::Command;
 
@@ -34,7 +34,7 @@ pub(super) struct Sockets {
     opening: Vec<(NodeId, Lane, Option<Time>, Opening)>,
     /// Accepted connections without a request, whose caller is unknown.
     accepted: Vec<Connection>,
-    open: BTreeMap<ConnId, Connection>,
+    open: SortedMap<ConnId, Connection>,
     closing: Vec<Connection>,
     /// Those of a host without power. Their peers learn of it when it is back.
     silent: Vec<Connection>,

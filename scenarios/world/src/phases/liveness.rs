@@ -1,9 +1,7 @@
 //! The last phases: the cluster is healed and must serve again; then everything is read.
 
-use std::collections::BTreeSet;
-
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_core::MetadataImage;
 use tribunal_language::{Group, SCHEMAS, Workload};
 use tribunal_model::{Entity, Progress, Property, Subject, Violation};
@@ -321,7 +319,7 @@ impl<'p> Run<'p> {
         let Some(Node::Producer(prober)) = self.kernel.machine(self.prober) else { return };
         let next = prober.counters().sent + prober.counters().rejected;
         let progress = &self.kernel.judge().checks.progress;
-        let waiting: BTreeSet<_> = progress.iter().flat_map(|progress| progress.waiting()).collect();
+        let waiting: SortedSet<_> = progress.iter().flat_map(|progress| progress.waiting()).collect();
         let unclean =
             |name: &Str| self.plan.topics.iter().any(|topic| topic.name == name.as_ref() && topic.unclean_election);
         // Retention may have deleted the probe before the consumer found the leader.

@@ -1,8 +1,7 @@
 //! The outcome of each property in a run.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::ObsKind;
+use tribunal_contract::SortedMap;
 use tribunal_language::{Commit, Expect, From, Workload};
 use tribunal_model::{Check, Gap, Measured, Promises, Property, PropertyKind};
 use tribunal_reports::{Outcome, PropertyRecord, thousands};
@@ -32,7 +31,7 @@ impl Run<'_> {
                 by_cluster.or(property.name().ends_with("-objective").then(|| (samples.unwrap_or(0), "sample")));
             let by_cluster =
                 by_cluster.or_else(|| Some((court.checks.oracles.as_ref()?.cases(property)?, "comparison")));
-            let mut excuses = BTreeMap::new();
+            let mut excuses = SortedMap::new();
             for one in court.checks.found.excused.iter().filter(|one| one.property == property) {
                 excuses.entry(one.rule.name()).or_insert((0, &one.event)).0 += 1;
             }

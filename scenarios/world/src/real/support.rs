@@ -1,6 +1,7 @@
 //! What can be injected, observed and checked from outside a broker.
 
 use tribunal_common::ObsKind;
+use tribunal_contract::SortedSet;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Action, Cluster, Condition, DiskLoss, Fault, Trigger, Workload};
 use tribunal_model::{Property, PropertyKind};
@@ -122,7 +123,7 @@ pub(crate) fn notes(plan: &Plan) -> impl Iterator<Item = String> {
     );
     let bounds = plan.expect.at_most.iter().filter(|bound| !bound.event.is_some_and(is_observed));
     let bounds = bounds.filter_map(|bound| bound.event.map(ObsKind::name).or(bound.request.map(|api| api.name())));
-    let lists: [(_, std::collections::BTreeSet<_>); 2] = [
+    let lists: [(_, SortedSet<_>); 2] = [
         ("keys of [cluster] without effect here", keys.into_iter().flatten().collect()),
         ("`at_most` is not checked here for", bounds.collect()),
     ];

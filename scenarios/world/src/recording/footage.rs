@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tribunal_common::{Obs, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_model::{History, Names, Violation};
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::Trace;
@@ -61,7 +61,7 @@ impl Footage {
 
     /// The number of observations of each kind, by name.
     pub fn reached(&self) -> BTreeMap<String, u64> {
-        let mut reached = BTreeMap::new();
+        let mut reached = SortedMap::new();
         for (.., obs) in &self.observed {
             *reached.entry(obs.name()).or_insert(0) += 1;
         }
@@ -74,7 +74,7 @@ impl Footage {
     /// If a file cannot be written.
     pub fn write(&self, folder: &RunFolder, run: Filmed<'_>) -> Result<Vec<run::Violation>, ReportError> {
         let Filmed { history, trace, names, zero, violations, seen_at } = run;
-        records::write_recorded(folder, (history, &self.series, trace), &BTreeMap::new(), names, zero)?;
+        records::write_recorded(folder, (history, &self.series, trace), &SortedMap::new(), names, zero)?;
         let mut groups = group_records::GroupLog::default();
         groups.add(folder, self.observed.iter().chain(&self.inferred), trace, names, zero)?;
         groups.finish()?;

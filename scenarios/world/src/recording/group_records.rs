@@ -1,9 +1,7 @@
 //! Writes what happened to consumer groups into a run's folder.
 
-use std::collections::BTreeSet;
-
 use tribunal_common::{ClientObs, Obs};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedSet, Time};
 use tribunal_model::Names;
 use tribunal_protocol::Str;
 use tribunal_reports::{GroupEvent, GroupRecord, JsonLines, ReportError, RunFolder};
@@ -15,7 +13,7 @@ use crate::recording::records::seconds;
 #[derive(Default)]
 pub(crate) struct GroupLog {
     pub(crate) lines: Option<JsonLines>,
-    members: BTreeSet<(NodeId, Str)>,
+    members: SortedSet<(NodeId, Str)>,
 }
 
 impl GroupLog {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use tribunal_common::{Obs, PartitionState, TopicIdPartition, TransactionOutcome};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_language::Action;
 use tribunal_language::plan::Plan;
 use tribunal_model::{History, Names, Op, OpKind};
@@ -47,7 +47,7 @@ struct Line<'a> {
 /// The state of replicas over time, collected while a run is recorded.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Series {
-    replicas: BTreeMap<(TopicIdPartition, NodeId), Point>,
+    replicas: SortedMap<(TopicIdPartition, NodeId), Point>,
     rows: Vec<(Time, TopicIdPartition, NodeId, Point)>,
 }
 
@@ -124,7 +124,7 @@ impl Series {
 pub(crate) fn write_recorded(
     folder: &RunFolder,
     (history, series, trace): (&History, &Series, Option<&Trace>),
-    ends: &BTreeMap<NodeId, Time>,
+    ends: &SortedMap<NodeId, Time>,
     names: &Names,
     zero: Time,
 ) -> Result<(), ReportError> {
@@ -184,10 +184,10 @@ pub(crate) fn write_history(
     names: &Names,
     zero: Time,
 ) -> Result<(), ReportError> {
-    let mut clients: BTreeMap<NodeId, String> = BTreeMap::new();
+    let mut clients: SortedMap<NodeId, String> = SortedMap::new();
     let text = |value| history.values().get(value).map(|bytes| String::from_utf8_lossy(bytes).into_owned());
-    let mut topics: BTreeMap<String, Vec<Uuid>> = BTreeMap::new();
-    let mut partition_of: BTreeMap<(NodeId, u64), String> = BTreeMap::new();
+    let mut topics: SortedMap<String, Vec<Uuid>> = SortedMap::new();
+    let mut partition_of: SortedMap<(NodeId, u64), String> = SortedMap::new();
     for Op { at, node, kind } in history.ops() {
         let client = clients.entry(*node).or_insert_with(|| names.of_node(*node)).as_str();
         let place = match *kind {
@@ -267,7 +267,7 @@ pub(crate) fn write_history(
 }
 
 /// The number of topics with the same name that clients used before this one. `None` if there are none.
-fn deleted_before(topics: &mut BTreeMap<String, Vec<Uuid>>, names: &Names, id: TopicIdPartition) -> Option<usize> {
+fn deleted_before(topics: &mut SortedMap<String, Vec<Uuid>>, names: &Names, id: TopicIdPartition) -> Option<usize> {
     let known = topics.entry(names.of_topic(id)?.to_owned()).or_default();
     let before = known.iter().position(|topic| *topic == id.topic).unwrap_or_else(|| {
         known.push(id.topic);
@@ -280,12 +280,12 @@ fn deleted_before(topics: &mut BTreeMap<String, Vec<Uuid>>, names: &Names, id: T
 pub(crate) fn write_operations(
     folder: &RunFolder,
     history: &History,
-    ends: &BTreeMap<NodeId, Time>,
+    ends: &SortedMap<NodeId, Time>,
     names: &Names,
     zero: Time,
 ) -> Result<(), ReportError> {
     let mut table = folder.operations()?;
-    let mut sends: BTreeMap<(NodeId, u64), (Time, TopicIdPartition)> = BTreeMap::new();
+    let mut sends: SortedMap<(NodeId, u64), (Time, TopicIdPartition)> = SortedMap::new();
     let row = |node: NodeId, operation: &str, from: Time, id: TopicIdPartition| {
         let (topic, partition) = topic_and_partition(names, id);
         // Records that the client rejected have no partition.

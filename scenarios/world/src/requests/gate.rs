@@ -1,9 +1,9 @@
 //! Request faults on the kernel's connections. Messages keep their order, so those behind an affected one wait too.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{ConnId, Event, Lane, NodeId};
+use tribunal_contract::{ConnId, Event, Lane, NodeId, SortedMap};
 use tribunal_faults::{Instead, Request, Session};
 use tribunal_model::Names;
 use tribunal_protocol::{Message, Str};
@@ -15,7 +15,7 @@ use crate::faults::SimKernel;
 
 #[derive(Default)]
 pub(crate) struct Gate {
-    lines: BTreeMap<ConnId, Line>,
+    lines: SortedMap<ConnId, Line>,
     /// The requests whose senders were disconnected, each with its ticket and its broker's incarnation.
     late: Vec<(u64, Option<u32>, ConnId, Packet)>,
     /// The number of connections that [`deliver_alone`] has made up.

@@ -6,10 +6,9 @@
 mod gate;
 mod schedule;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use tribunal_contract::{NodeId, Span};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span};
 use tribunal_faults::{Effect, Instead, Names, Request, Rule, Session, Verdict, subjects};
 use tribunal_language::RequestFault;
 use tribunal_language::live::RequestOptions;
@@ -98,17 +97,17 @@ struct Affected {
 pub struct Armed {
     faults: Vec<Fault>,
     /// The nodes of workloads and of users' programs.
-    clients: BTreeSet<NodeId>,
+    clients: SortedSet<NodeId>,
     names: Names,
     /// The coordinator and member id, by client id and group.
-    members: BTreeMap<(String, Str), (NodeId, Str)>,
+    members: SortedMap<(String, Str), (NodeId, Str)>,
     tickets: u64,
     /// The affected requests that the run has not seen yet.
     fresh: Vec<(u64, Affected)>,
     /// Those that wait, or whose throttle lasts.
-    waiting: BTreeMap<u64, Affected>,
+    waiting: SortedMap<u64, Affected>,
     /// The faults that have affected a request.
-    begun: BTreeSet<usize>,
+    begun: SortedSet<usize>,
 }
 
 impl Armed {

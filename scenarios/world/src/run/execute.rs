@@ -1,13 +1,13 @@
 //! Executes runs: on several threads, twice on request, with panics caught, and with a folder for those that are worth
 //! one.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::Instant;
 
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_language::plan::Plan;
 use tribunal_model::Property;
 use tribunal_reports::{ReportError, ReportOptions, RunFolder, write_report};
@@ -82,7 +82,7 @@ pub fn execute(
     let started = Instant::now();
     reporter.started(requests.len() as u64);
     let mut gathered = Gathered::new(requests, &options.out);
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let first = requests.iter().map(|request| seen.insert(request.subject.scenario())).collect();
     let runner = Runner { requests, first, options, world, folders: Mutex::default() };
     let (next, stop) = (AtomicUsize::new(0), AtomicBool::new(false));
@@ -100,7 +100,7 @@ pub fn execute(
             });
         }
         drop(sender);
-        let mut early = BTreeMap::new();
+        let mut early = SortedMap::new();
         let mut due = 0;
         for (index, outcome) in receiver {
             early.insert(index, outcome);
@@ -156,7 +156,7 @@ struct Gathering {
 
 impl<'r> Gathered<'r> {
     fn new(requests: &'r [RunRequest], out: &'r Path) -> Gathered<'r> {
-        let mut places: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+        let mut places: SortedMap<(&str, &str), usize> = SortedMap::new();
         let mut scenarios: Vec<Gathering> = Vec::new();
         let mut of_request = Vec::new();
         for RunRequest { subject, required, .. } in requests {
@@ -224,7 +224,7 @@ struct Runner<'r> {
     options: &'r RunOptions,
     world: &'r dyn World,
     /// The number of folders of each scenario.
-    folders: Mutex<BTreeMap<&'r str, u64>>,
+    folders: Mutex<SortedMap<&'r str, u64>>,
 }
 
 impl<'r> Runner<'r> {

@@ -1,10 +1,10 @@
 //! Judges a run by what its scenario expects, and a scenario over all its seeds.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tribunal_common::ObsKind;
-use tribunal_contract::Span;
+use tribunal_contract::{SortedMap, SortedSet, Span};
 use tribunal_language::Expect;
 use tribunal_language::plan::Plan;
 use tribunal_model::Property;
@@ -54,14 +54,14 @@ pub struct Tally {
     /// Whether the runs must show what the scenario asks for.
     required: bool,
     violated: u64,
-    shown: BTreeMap<Property, u64>,
-    reached: BTreeSet<ObsKind>,
-    fates: BTreeMap<u32, Fate>,
+    shown: SortedMap<Property, u64>,
+    reached: SortedSet<ObsKind>,
+    fates: SortedMap<u32, Fate>,
     simulated: u64,
     wall: Duration,
     operations: u64,
     faults: u64,
-    hashes: BTreeMap<u64, u64>,
+    hashes: SortedMap<u64, u64>,
 }
 
 impl Tally {
@@ -73,21 +73,21 @@ impl Tally {
             expect: expect.clone(),
             required,
             violated: 0,
-            shown: BTreeMap::new(),
-            reached: BTreeSet::new(),
-            fates: BTreeMap::new(),
+            shown: SortedMap::new(),
+            reached: SortedSet::new(),
+            fates: SortedMap::new(),
             simulated: 0,
             wall: Duration::ZERO,
             operations: 0,
             faults: 0,
-            hashes: BTreeMap::new(),
+            hashes: SortedMap::new(),
         }
     }
 
     /// Adds a run, in any order.
     pub fn add(&mut self, run: &RunOutcome) {
         self.violated += u64::from(run.verdict == Verdict::Violated);
-        let shown: BTreeSet<Property> = run.expected.iter().map(|violation| violation.property).collect();
+        let shown: SortedSet<Property> = run.expected.iter().map(|violation| violation.property).collect();
         for property in shown {
             *self.shown.entry(property).or_default() += 1;
         }

@@ -1,9 +1,7 @@
 //! Offsets of a group that are committed with a transaction (KIP-447).
 
-use std::collections::BTreeMap;
-
 use tribunal_common::{ClientObs, Obs};
-use tribunal_contract::Effects;
+use tribunal_contract::{Effects, SortedMap};
 use tribunal_protocol::Str;
 use tribunal_protocol::messages::txn_offset_commit_request::{
     TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
@@ -46,7 +44,7 @@ pub(crate) enum Step {
 pub(crate) struct Offsets {
     pub(crate) group: GroupMetadata,
     /// The next offset of each partition, with the leader epoch of the last record before it.
-    pub(crate) next: BTreeMap<(Str, i32), (i64, i32)>,
+    pub(crate) next: SortedMap<(Str, i32), (i64, i32)>,
     pub(crate) step: Step,
 }
 

@@ -2,7 +2,8 @@
 //!
 //! The places and the sentences are those of Java's `SchemaCompatibility`, which clients see in refusals.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use tribunal_contract::{SortedMap, SortedSet};
 
 use super::depth::MAX_DEPTH;
 use super::{Field, Named, Primitive, Schema, Shape, Type};
@@ -187,8 +188,8 @@ impl Comparison<'_> {
             }
             (Shape::Enum { symbols, default: None }, Shape::Enum { symbols: wrote, .. }) => {
                 self.steps += symbols.len() + wrote.len();
-                let symbols: BTreeSet<&String> = symbols.iter().collect();
-                let missing: BTreeSet<&str> =
+                let symbols: SortedSet<&String> = symbols.iter().collect();
+                let missing: SortedSet<&str> =
                     wrote.iter().filter(|symbol| !symbols.contains(symbol)).map(String::as_str).collect();
                 if !missing.is_empty() {
                     let missing = missing.into_iter().collect::<Vec<_>>().join(", ");
@@ -197,7 +198,7 @@ impl Comparison<'_> {
             }
             (Shape::Record { fields, .. }, Shape::Record { fields: wrote, .. }) => {
                 self.steps += wrote.len().max(fields.iter().map(|field| 1 + field.aliases.len()).sum());
-                let wrote: BTreeMap<&String, &Field> = wrote.iter().map(|field| (&field.name, field)).collect();
+                let wrote: SortedMap<&String, &Field> = wrote.iter().map(|field| (&field.name, field)).collect();
                 for (place, field) in fields.iter().enumerate() {
                     let source = core::iter::once(&field.name).chain(&field.aliases).find_map(|name| wrote.get(name));
                     self.at("fields", |at| {

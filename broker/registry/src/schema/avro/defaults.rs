@@ -1,6 +1,6 @@
 //! Whether the default values of fields fit their types.
 
-use std::collections::BTreeMap;
+use tribunal_contract::SortedMap;
 
 use super::{Primitive, Schema, Shape, Type};
 use crate::json::Json;
@@ -58,7 +58,7 @@ impl Schema {
                 (Shape::Enum { .. } | Shape::Fixed(_), Json::String(_)) => true,
                 (Shape::Record { fields, .. }, Json::Object(members)) => {
                     *steps += (fields.len() + members.len()) / 8;
-                    let members: BTreeMap<_, _> = members.iter().map(|(name, value)| (name, value)).collect();
+                    let members: SortedMap<_, _> = members.iter().map(|(name, value)| (name, value)).collect();
                     fields.iter().all(|field| match members.get(&field.name) {
                         Some(value) => self.accepts(&field.kind, value, steps),
                         // That default is checked on its own. Following it would not end in a recursive record.

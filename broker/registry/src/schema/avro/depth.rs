@@ -2,7 +2,7 @@
 //!
 //! The parser bounds the depth of a text. But records that stand side by side in it may form a chain of any length by name.
 
-use std::collections::BTreeSet;
+use tribunal_contract::SortedSet;
 
 use super::{Schema, Shape, Type};
 use crate::json::Json;
@@ -23,14 +23,14 @@ impl Schema {
 
     /// A type with the definitions of all named types inside it.
     pub(super) fn spelled_out(&self, kind: &Type) -> Result<Json, String> {
-        if !self.is_within(kind, MAX_DEPTH, &mut BTreeSet::new()) {
+        if !self.is_within(kind, MAX_DEPTH, &mut SortedSet::new()) {
             return Err(format!("more than {MAX_DEPTH} types are inside each other"));
         }
-        Ok(self.write(kind, None, &mut BTreeSet::new(), false))
+        Ok(self.write(kind, None, &mut SortedSet::new(), false))
     }
 
     /// Visits the types in the order of [`Schema::write`], which defines each name where it first occurs.
-    fn is_within(&self, kind: &Type, levels: usize, known: &mut BTreeSet<usize>) -> bool {
+    fn is_within(&self, kind: &Type, levels: usize, known: &mut SortedSet<usize>) -> bool {
         let Some(levels) = levels.checked_sub(1) else { return false };
         match kind {
             Type::Primitive(..) => true,

@@ -1,6 +1,7 @@
 //! Turns JSON into Avro types, by the rules of Java's parser (Avro 1.12).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use tribunal_contract::SortedSet;
 
 use super::{Field, Name, Named, Primitive, Props, Shape, Type, check_name, name_of, primitive, text};
 use crate::json::Json;
@@ -58,7 +59,7 @@ impl Parser {
     }
 
     fn union(&mut self, branches: &[Json], space: Option<&str>) -> Result<Type, String> {
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let mut types = Vec::new();
         for branch in branches {
             let branch = self.parse(branch, space)?;
@@ -129,7 +130,7 @@ impl Parser {
 
     fn fields(&mut self, json: &Json, space: Option<&str>) -> Result<Vec<Field>, String> {
         let fields = json.get("fields").and_then(Json::as_array);
-        let mut names = BTreeSet::new();
+        let mut names = SortedSet::new();
         let mut parsed = Vec::new();
         for field in fields.ok_or_else(|| format!("Record has no fields: {json}"))? {
             let name = field.get("name").and_then(Json::as_str).ok_or_else(|| format!("No field name: {field}"))?;
@@ -178,7 +179,7 @@ fn enumeration(json: &Json) -> Result<Shape, String> {
         return Err(format!("Enum has no symbols: {json}"));
     }
     let symbols = strings(json, "symbols")?;
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     for symbol in &symbols {
         check_name(symbol)?;
         if !seen.insert(symbol) {

@@ -9,8 +9,6 @@ mod cost;
 mod sentence;
 mod values;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use self::content::{Array, Object};
 use self::values::{above, below, has_all, limit, numbers, strings};
 use super::references::{Resolver, address};
@@ -18,6 +16,7 @@ use super::shape::{Criterion, Kind, Part, Shape};
 use super::{Place, Schema};
 use crate::json::Json;
 use crate::schema::MAX_DIFFERENCES;
+use tribunal_contract::{SortedMap, SortedSet};
 
 /// A change that may make an old document invalid.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,7 +45,7 @@ struct Comparison<'a> {
     /// Whether `old` and `new` are exchanged, as inside `not`.
     turned: bool,
     /// The result for each pair. A pair that is being compared counts as compatible, so that recursion ends.
-    known: BTreeMap<Pair, Differences>,
+    known: SortedMap<Pair, Differences>,
     depth: usize,
     steps: usize,
     /// The work so far, see [`cost`].
@@ -61,7 +60,7 @@ impl Schema {
             old: &before,
             new: &after,
             turned: false,
-            known: BTreeMap::new(),
+            known: SortedMap::new(),
             depth: 0,
             steps: 0,
             work: 0,
@@ -243,7 +242,7 @@ impl<'a> Comparison<'a> {
             .map(|old| (0..news.len()).filter(|new| self.parts(old, &news[*new]).is_empty()).collect())
             .collect();
         let mut taken = vec![None; news.len()];
-        let matched = (0..olds.len()).filter(|old| assign(*old, &edges, &mut taken, &mut BTreeSet::new())).count();
+        let matched = (0..olds.len()).filter(|old| assign(*old, &edges, &mut taken, &mut SortedSet::new())).count();
         if matched < olds.len().min(news.len()) {
             found.extend(one("COMBINED_TYPE_SUBSCHEMAS_CHANGED"));
         }
@@ -262,7 +261,7 @@ impl<'a> Comparison<'a> {
                 found.extend(at(&format!("required/{name}"), one("REQUIRED_ATTRIBUTE_ADDED")));
             }
         }
-        let names: BTreeSet<&str> = before.properties.keys().chain(after.properties.keys()).copied().collect();
+        let names: SortedSet<&str> = before.properties.keys().chain(after.properties.keys()).copied().collect();
         for name in names {
             let differences = match (before.properties.get(name), after.properties.get(name)) {
                 (Some(old), Some(new)) => self.schemas(Some(*old), Some(*new)),
@@ -340,7 +339,7 @@ impl<'a> Comparison<'a> {
         let of = |place: Place<'a>| {
             let keywords = ["dependencies", "dependentRequired", "dependentSchemas"];
             let objects = keywords.into_iter().filter_map(|name| place.json.get(name)?.as_object());
-            objects.flatten().map(|(name, value)| (name.as_str(), value)).collect::<BTreeMap<&str, &'a Json>>()
+            objects.flatten().map(|(name, value)| (name.as_str(), value)).collect::<SortedMap<&str, &'a Json>>()
         };
         let (before, after) = (of(old), of(new));
         let mut found = Vec::new();
@@ -437,7 +436,7 @@ impl<'a> Comparison<'a> {
 }
 
 /// Finds a partner for `old`, if need be by giving others a new one. Returns whether there is one.
-fn assign(old: usize, edges: &[Vec<usize>], taken: &mut [Option<usize>], tried: &mut BTreeSet<usize>) -> bool {
+fn assign(old: usize, edges: &[Vec<usize>], taken: &mut [Option<usize>], tried: &mut SortedSet<usize>) -> bool {
     if let Some(&free) = edges[old].iter().find(|new| taken[**new].is_none()) {
         taken[free] = Some(old);
         return true;
@@ -458,6 +457,6 @@ fn distinct(parts: Vec<Part<'_>>) -> Vec<Part<'_>> {
         // Implied parts all belong to one schema.
         Part::Shape(shape) => (String::new(), Some(shape.tag())),
     };
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     parts.into_iter().filter(|part| seen.insert(key(part))).collect()
 }

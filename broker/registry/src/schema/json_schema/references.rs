@@ -1,7 +1,7 @@
 //! Follows `$ref`. Members, anchors and targets are indexed, so that many references do not each search a document.
 
 use std::cell::{OnceCell, RefCell};
-use std::collections::BTreeMap;
+use tribunal_contract::SortedMap;
 
 use super::{Place, Schema};
 use crate::json::Json;
@@ -9,7 +9,7 @@ use crate::json::Json;
 /// The longest chain of references that only lead to references.
 const MAX_HOPS: usize = 64;
 
-type Index<'a> = BTreeMap<&'a str, &'a Json>;
+type Index<'a> = SortedMap<&'a str, &'a Json>;
 
 pub(super) struct Resolver<'a> {
     schema: &'a Schema,
@@ -20,9 +20,9 @@ pub(super) struct Resolver<'a> {
     /// The anchors of each document.
     anchors: Vec<OnceCell<Index<'a>>>,
     /// The members of objects, by the object's address.
-    members: RefCell<BTreeMap<usize, Index<'a>>>,
+    members: RefCell<SortedMap<usize, Index<'a>>>,
     /// The next step from each schema, by its address.
-    hops: RefCell<BTreeMap<usize, Hop<'a>>>,
+    hops: RefCell<SortedMap<usize, Hop<'a>>>,
 }
 
 #[derive(Clone, Copy)]

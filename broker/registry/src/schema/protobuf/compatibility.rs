@@ -3,10 +3,9 @@
 //! `protoc` has no such rules. Fields are found by their numbers, as on the wire, so they may be renamed, added and
 //! removed. Types of one group, such as `int32` and `bool`, may replace each other. Only what breaks a reader is reported.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use protox::prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use protox::prost_reflect::prost_types::{DescriptorProto, FieldDescriptorProto};
+use tribunal_contract::{SortedMap, SortedSet};
 
 use super::Schema;
 use super::print::is_map_entry;
@@ -27,13 +26,13 @@ struct Message<'a> {
     is_proto3: bool,
 }
 
-type Messages<'a> = BTreeMap<String, Message<'a>>;
+type Messages<'a> = SortedMap<String, Message<'a>>;
 
 struct Comparison<'a> {
     old: Messages<'a>,
     new: Messages<'a>,
     /// The pairs of messages that are being compared or have been, by their full names.
-    seen: BTreeSet<(String, String)>,
+    seen: SortedSet<(String, String)>,
     depth: usize,
     is_too_deep: bool,
     path: Vec<String>,
@@ -49,7 +48,7 @@ impl Schema {
         let mut comparison = Comparison {
             old: old.messages(),
             new: self.messages(),
-            seen: BTreeSet::new(),
+            seen: SortedSet::new(),
             depth: 0,
             is_too_deep: false,
             path: Vec::new(),
@@ -104,7 +103,7 @@ impl Comparison<'_> {
     }
 
     fn types(&mut self, old: &[DescriptorProto], new: &[DescriptorProto], scopes: (&str, &str)) {
-        let new: BTreeSet<&str> = new.iter().map(DescriptorProto::name).collect();
+        let new: SortedSet<&str> = new.iter().map(DescriptorProto::name).collect();
         for before in old.iter().filter(|message| !is_map_entry(message)) {
             self.at(before.name(), |at| match new.contains(before.name()) {
                 false => at.differ("MESSAGE_REMOVED"),
@@ -132,9 +131,9 @@ impl Comparison<'_> {
         let (before, after) = (numbered(old.proto), numbered(new.proto));
         self.exclusive(&before, &after);
         let kept = before.iter().filter(|(number, _)| after.contains_key(number));
-        let kept: BTreeSet<&str> = kept.filter_map(|(_, (_, oneof))| oneof.as_deref()).collect();
-        let oneofs: BTreeSet<&str> = new.proto.oneof_decl.iter().map(|oneof| oneof.name()).collect();
-        let numbers: BTreeSet<i32> = before.keys().chain(after.keys()).copied().collect();
+        let kept: SortedSet<&str> = kept.filter_map(|(_, (_, oneof))| oneof.as_deref()).collect();
+        let oneofs: SortedSet<&str> = new.proto.oneof_decl.iter().map(|oneof| oneof.name()).collect();
+        let numbers: SortedSet<i32> = before.keys().chain(after.keys()).copied().collect();
         for number in numbers {
             match (before.get(&number), after.get(&number)) {
                 // A oneof that is gone with all its members is no loss for a reader.
@@ -161,12 +160,12 @@ impl Comparison<'_> {
 
     /// Reports fields that could be set together and now exclude each other.
     fn exclusive(&mut self, before: &Fields<'_>, after: &Fields<'_>) {
-        let mut oneofs: BTreeMap<&String, Vec<i32>> = BTreeMap::new();
+        let mut oneofs: SortedMap<&String, Vec<i32>> = SortedMap::new();
         for (number, (_, oneof)) in after {
             oneof.iter().for_each(|oneof| oneofs.entry(oneof).or_default().push(*number));
         }
         for (oneof, members) in oneofs {
-            let mut origins = BTreeSet::new();
+            let mut origins = SortedSet::new();
             let mut moved = 0;
             for number in members {
                 match before.get(&number) {
@@ -270,7 +269,7 @@ enum Scalar {
 }
 
 /// The fields of a message by their numbers, each with its oneof.
-type Fields<'a> = BTreeMap<i32, (&'a FieldDescriptorProto, Option<String>)>;
+type Fields<'a> = SortedMap<i32, (&'a FieldDescriptorProto, Option<String>)>;
 
 fn numbered(message: &DescriptorProto) -> Fields<'_> {
     let oneof = |field: &FieldDescriptorProto| {

@@ -1,12 +1,11 @@
 //! The text of a Protobuf file, in the layout of Confluent's registry. No crate writes `.proto` files.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use protox::prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use protox::prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, ServiceDescriptorProto,
     UninterpretedOption,
 };
+use tribunal_contract::{SortedMap, SortedSet};
 
 use super::literals::{Form, Setting, file_options, interpreted};
 
@@ -14,7 +13,7 @@ use super::literals::{Form, Setting, file_options, interpreted};
 const MAX_FIELD: i32 = (1 << 29) - 1;
 
 /// The messages that are declared beside a field, by name.
-type Scope<'a> = BTreeMap<&'a str, &'a DescriptorProto>;
+type Scope<'a> = SortedMap<&'a str, &'a DescriptorProto>;
 
 struct Printer<'a> {
     out: String,
@@ -374,14 +373,14 @@ fn by_name(messages: &[DescriptorProto]) -> Scope<'_> {
 }
 
 /// The names of the messages that these fields declare as groups.
-fn groups<'a>(fields: impl Iterator<Item = &'a FieldDescriptorProto>) -> BTreeSet<&'a str> {
+fn groups<'a>(fields: impl Iterator<Item = &'a FieldDescriptorProto>) -> SortedSet<&'a str> {
     fields.filter(|field| field.r#type() == Type::Group).map(|field| last(field.type_name())).collect()
 }
 
 /// Whether a compiled message has a map's entry before another nested message. Its sender counts the entry in message
 /// indexes, and readers count the messages of the text, so the text must declare the entry.
 fn entries_shift_indexes(message: &DescriptorProto) -> bool {
-    let entries: BTreeSet<_> =
+    let entries: SortedSet<_> =
         message.nested_type.iter().filter(|one| is_map_entry(one)).map(|one| one.name()).collect();
     let mut maps = message.field.iter().filter(|field| entries.contains(last(field.type_name())));
     // Only a compiler names an entry in full.

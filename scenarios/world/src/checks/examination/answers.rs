@@ -1,9 +1,9 @@
 //! What a broker says about a replica, compared with the replica's batches.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 use tribunal_common::TopicIdPartition;
+use tribunal_contract::SortedMap;
 use tribunal_protocol::messages::describe_log_dirs_request::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use tribunal_protocol::messages::describe_producers_request::{DescribeProducersRequest, TopicRequest};
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
@@ -81,7 +81,7 @@ pub(super) fn producers(replica: &Replica, stored: &Stored, recent: Option<i64>,
         _ => None,
     };
     let known = answer.ok_or("does not answer DescribeProducers")?.active_producers;
-    let mut last = BTreeMap::new();
+    let mut last = SortedMap::new();
     for (.., header) in stored.batches().filter(|(.., header)| header.producer_id >= 0) {
         last.insert(header.producer_id, header);
     }

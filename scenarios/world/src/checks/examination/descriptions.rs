@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use tribunal_common::{PartitionState, TopicIdPartition};
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedMap};
 use tribunal_core::MetadataImage;
 use tribunal_language::plan::Plan;
 use tribunal_language::{Action, Topic};
@@ -27,7 +27,7 @@ const OF_THE_TOPIC: i8 = 1;
 type Altered<'a> = Option<&'a BTreeMap<(Str, Str), Str>>;
 
 /// The partitions that a broker knows, each with its committed state if the broker has that one.
-pub(super) type States = BTreeMap<TopicIdPartition, Option<PartitionState>>;
+pub(super) type States = SortedMap<TopicIdPartition, Option<PartitionState>>;
 
 pub(super) fn states(image: &MetadataImage, committed: &BTreeMap<TopicIdPartition, PartitionState>) -> States {
     let state = |id, epoch| committed.get(&id).filter(|state| state.partition_epoch == epoch).cloned();
@@ -36,7 +36,7 @@ pub(super) fn states(image: &MetadataImage, committed: &BTreeMap<TopicIdPartitio
 
 /// The pages of DescribeTopicPartitions have every partition once, as it was committed (KIP-966).
 pub(super) fn partitions(states: &States, ask: Ask<'_>) -> Finding {
-    let mut left: BTreeMap<_, _> = states.iter().collect();
+    let mut left: SortedMap<_, _> = states.iter().collect();
     let (mut cursor, response_partition_limit) = (None, states.len() as i32 / 3 + 1);
     for _ in 0..=states.len() {
         let request = DescribeTopicPartitionsRequest { topics: Vec::new(), response_partition_limit, cursor };

@@ -1,8 +1,7 @@
 //! files-agree: the indexes of a log say what its batches say, in Kafka's formats, and nothing is left behind.
 
-use std::collections::BTreeSet;
-
 use bytes::Buf;
+use tribunal_contract::SortedSet;
 use tribunal_records::ControlType;
 use tribunal_sim::NodeDisk;
 
@@ -21,7 +20,7 @@ pub(super) fn indexes(folder: &Folder, stored: &Stored, interval: u32) -> Findin
             return Err(format!("has {base:020}{suffix} without its segment"));
         }
     }
-    let mut open = BTreeSet::new();
+    let mut open = SortedSet::new();
     for (n, segment) in stored.0.iter().enumerate() {
         let stem = format!("{:020}.", segment.base);
         let judge = |suffix: &str, by: &mut dyn FnMut(&[u8]) -> Finding| {
@@ -81,7 +80,7 @@ fn times(segment: &Segment, bytes: &[u8], indexed: &[usize]) -> Finding {
 
 /// Each entry is an abort marker of the segment, and each marker after records of its producer has an entry (KIP-98). `open`
 /// has the producers with records that no marker has followed yet.
-fn aborted(segment: &Segment, bytes: &[u8], open: &mut BTreeSet<i64>) -> Finding {
+fn aborted(segment: &Segment, bytes: &[u8], open: &mut SortedSet<i64>) -> Finding {
     let entry = |bytes: &[u8]| ((&bytes[2..]).get_i64(), (&bytes[18..]).get_i64());
     let mut entries = entries(bytes, 34)?.map(entry).peekable();
     for (position, header) in segment.batches.iter().filter(|(_, header)| header.attributes.is_transactional()) {

@@ -1,14 +1,13 @@
 //! The batches of a replica as its files have them. Nothing of the broker's log is used to read them.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
+use tribunal_contract::SortedMap;
 use tribunal_records::{Batch, BatchHeader, BatchHeaders, Record};
 use tribunal_sim::NodeDisk;
 
 /// The files of a partition's folder, by name.
 #[derive(Clone)]
-pub(super) struct Folder(pub(super) BTreeMap<String, Bytes>);
+pub(super) struct Folder(pub(super) SortedMap<String, Bytes>);
 
 impl Folder {
     pub(super) fn read(disk: &NodeDisk, dir: &str) -> Folder {

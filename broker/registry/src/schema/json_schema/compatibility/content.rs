@@ -2,17 +2,17 @@
 //! others.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
 
 use regex_lite::{Regex, RegexBuilder};
+use tribunal_contract::{SortedMap, SortedSet};
 
 use super::super::{Place, Resolver};
 use super::cost;
 use crate::json::Json;
 
 pub(super) struct Object<'a> {
-    pub(super) properties: BTreeMap<&'a str, Place<'a>>,
-    pub(super) required: BTreeSet<&'a str>,
+    pub(super) properties: SortedMap<&'a str, Place<'a>>,
+    pub(super) required: SortedSet<&'a str>,
     /// The schemas of properties whose name fits a pattern.
     pub(super) patterns: Vec<(&'a str, Place<'a>)>,
     /// The patterns, once a name is looked up. `None` fits nothing.

@@ -1,6 +1,6 @@
 //! Keywords that restrict single values: bounds, patterns and enumerations.
 
-use std::collections::BTreeSet;
+use tribunal_contract::SortedSet;
 
 use super::{Differences, at, one};
 use crate::json::Json;
@@ -34,7 +34,7 @@ pub(super) fn above(old: f64, new: f64) -> bool {
 
 /// Whether `set` has each value of `of`.
 pub(super) fn has_all(set: &[Json], of: &[Json]) -> bool {
-    let set: BTreeSet<String> = set.iter().map(Json::to_string).collect();
+    let set: SortedSet<String> = set.iter().map(Json::to_string).collect();
     of.iter().all(|value| set.contains(&value.to_string()))
 }
 
