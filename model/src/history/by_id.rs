@@ -47,7 +47,7 @@ mod tests {
     proptest! {
         #[test]
         fn it_answers_as_a_map_does_whatever_the_order_of_ids(ids in prop::collection::vec((0..2_u32, 0..40_u64), 0..80)) {
-            let (mut ours, mut map) = (ById::new(), BTreeMap::new());
+            let (mut ours, mut map) = (ById::new(), std::collections::BTreeMap::new());
             for (entry, (node, id)) in ids.into_iter().enumerate() {
                 ours.insert(NodeId(node), id, entry);
                 map.insert((node, id), entry);

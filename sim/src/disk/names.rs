@@ -531,8 +531,8 @@ mod tests {
             seed in any::<u64>(),
         ) {
             let mut names = Names::default();
-            let mut was: BTreeMap<String, BTreeSet<Option<u32>>> = (0..6).map(|n| (path(n), [None].into())).collect();
-            let mut above: BTreeSet<bool> = [false].into();
+            let mut was: SortedMap<String, SortedSet<Option<u32>>> = (0..6).map(|n| (path(n), [None].into())).collect();
+            let mut above: SortedSet<bool> = [false].into();
             for (file, op) in (0u32..).zip(ops) {
                 match op {
                     Op::Create(n) => drop(names.insert(&path(n), file)),

@@ -168,7 +168,7 @@ mod tests {
             range: bool,
         ) {
             let ids = ids(subscriptions.len());
-            let topics = |at: usize| -> BTreeSet<Uuid> {
+            let topics = |at: usize| -> SortedSet<Uuid> {
                 let wanted = if alike { &subscriptions[0] } else { &subscriptions[at] };
                 wanted.iter().copied().filter(|topic| counts.contains_key(topic)).collect()
             };
@@ -209,7 +209,7 @@ mod tests {
     #[test]
     fn range_gives_the_first_members_one_more() {
         let ids = ids(2);
-        let topics = BTreeSet::from([Uuid(1)]);
+        let topics = SortedSet::from([Uuid(1)]);
         let members: Vec<_> =
             ids.iter().map(|id| Subscriber { id, instance: None, topics: topics.clone(), before: None }).collect();
         let assigned = assign(ServerAssignor::Range, &members, &BTreeMap::from([(Uuid(1), 3)]));

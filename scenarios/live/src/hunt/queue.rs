@@ -177,7 +177,7 @@ mod tests {
         }
         let singles: Vec<&Injection> = order.iter().take_while(|schedule| schedule.len() == 1).flatten().collect();
         assert_eq!(singles[0].fault, Fault::LostResponse);
-        assert_eq!(singles.iter().map(|one| one.nth).collect::<BTreeSet<_>>(), [1, 5, 9].into());
+        assert_eq!(singles.iter().map(|one| one.nth).collect::<SortedSet<_>>(), [1, 5, 9].into());
         assert_eq!(order[singles.len()], [singles[0].clone(), singles[0].clone()]);
         assert_eq!((queue.too_slow.len(), queue.too_slow[0][0].fault), (3, Fault::SlowResponse(30_500)));
         assert!(queue.seeds.is_empty());
@@ -187,7 +187,7 @@ mod tests {
     fn parts_divide_the_single_faults() {
         let [whole, one, two] = [(1, 1), (1, 2), (2, 2)].map(|part| queue(part).known);
         assert!(one.is_disjoint(&two) && !one.is_empty() && !two.is_empty());
-        assert_eq!(&one | &two, whole);
+        assert_eq!(SortedSet::from_iter(one.iter().chain(&two).cloned()), whole);
     }
 
     #[test]

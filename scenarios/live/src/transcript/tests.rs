@@ -33,7 +33,7 @@ impl Talk {
 
     fn hear(&mut self, event: &Event<Message, BrokerInput>) {
         let at = Time(self.transcript.now().0 + 1);
-        self.transcript.heard((at, BROKER), event, &"shop".into(), &BTreeMap::new());
+        self.transcript.heard((at, BROKER), event, &"shop".into(), &SortedMap::new());
     }
 
     fn call(&mut self, version: i16, request: impl Into<RequestBody>, answer: impl Into<ResponseBody>) {
@@ -42,7 +42,7 @@ impl Talk {
         self.transcript.sent(
             BROKER,
             &(CONN, Message::Response { version, body: answer.into() }),
-            &BTreeMap::new(),
+            &SortedMap::new(),
             |_, _, _, _| (),
         );
     }
