@@ -203,7 +203,7 @@ fn settings_and_voters_are_those_of_the_plan() {
         &Scenario::parse(Source::new("altered.toml", text)).unwrap_or_else(|wrong| panic!("{wrong}")),
         0,
     );
-    let after = |altered: Option<&SortedMap<_, _>>, retention: &str, config_type, own: &str| {
+    let after = |altered: Option<&std::collections::BTreeMap<_, _>>, retention: &str, config_type, own: &str| {
         let all = [
             ("min.insync.replicas", "1"),
             ("unclean.leader.election.enable", "false"),
@@ -222,7 +222,7 @@ fn settings_and_voters_are_those_of_the_plan() {
         let answer = configs::DescribeConfigsResponse { results, ..Default::default() };
         descriptions::settings(&plan, altered, NodeId(1), &mut |_, _| Some(answer.clone().into()))
     };
-    let altered = SortedMap::from([(("orders".into(), "retention.ms".into()), "7000".into())]);
+    let altered = std::collections::BTreeMap::from([(("orders".into(), "retention.ms".into()), "7000".into())]);
     assert_eq!(after(Some(&altered), "7000", 2, ""), Ok(()));
     says(after(Some(&altered), "5000", 2, ""), "as 5000, and it was set to 7000");
     says(after(Some(&altered), "7000", 2, "node.id"), "node.id as a setting of orders, and nobody has set it");
