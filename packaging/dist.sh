@@ -113,11 +113,7 @@ target=${CARGO_TARGET_DIR:-target}
 out=${out:-$target/dist}
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)
 platform=$(uname -m)-$(uname -s | tr '[:upper:]' '[:lower:]')
-if [[ -z $binary ]]; then
-    # Cargo would write the profile `dist` to target/dist, among the packages.
-    cargo build --profile dist --locked --target-dir "$target/dist-build"
-    binary=$target/dist-build/dist/tribunal
-fi
+[[ -n $binary ]] || binary=$(packaging/optimise.sh)
 reported=$("$binary" --version) || fail "cannot run $binary; give --binary a build of tribunal for this machine"
 [[ "$reported " == "tribunal $version"[\ +]* ]] || fail "$binary is \"${reported%%$'\n'*}\", but this checkout is tribunal $version"
 

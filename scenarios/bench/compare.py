@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the CPU time of builds, tests, runs and shrinking at HEAD, as ratios to an earlier commit.
 
-Both commits run the earlier one's scenarios and plans. It takes over an hour on two cores, and about 20 GB.
+Both commits run the earlier one's scenarios and plans. It needs Linux, over an hour on two cores, and about 20 GB.
 """
 
 import argparse
@@ -9,15 +9,14 @@ import json
 import os
 import re
 import shutil
-import statistics
 import subprocess
 import sys
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-ROUNDS = 3
 VIOLATED = 100
 QUIET = ["--no-report", "--message-format", "json"]
 # With an example among its targets, Cargo picks the features of `cargo test`, and so reuses that build.
@@ -88,28 +87,37 @@ class Side:
         return figures
 
 
+def together(folder: Path, binaries: list[Path], *arguments: str | Path) -> list[tuple[float, str]]:
+    """Runs the binaries at once on one core, so that changes in the machine's speed affect all of them."""
+    core = str(min(os.sched_getaffinity(0)))
+
+    def one(index: int) -> tuple[float, str]:
+        own = folder.with_name(f"runs-{index}")
+        own.mkdir(exist_ok=True)
+        return timed(own, "taskset", "-c", core, binaries[index], *arguments, codes=(0, VIOLATED))
+
+    with ThreadPoolExecutor(len(binaries)) as pool:
+        return list(pool.map(one, range(len(binaries))))
+
+
 def show(name: str, before: float, after: float) -> None:
     print(f"| {name} | {before:.1f} | {after:.1f} | {after / before:.2f} |", flush=True)
 
 
 def compare_runs(old: Side, builds: dict[str, Path]) -> None:
     catalog = sorted(old.folder.glob("scenarios/catalog/*.toml"))
-    for name, files, seeds in [("standard scenario", [old.folder / "scenarios/bench/standard.toml"], 50), ("catalog", catalog, 3)]:
-        times: dict[Path, list[float]] = {}
-        for binary in [old.binary, *builds.values()] * ROUNDS:
-            # A few seeds may miss what a scenario must sometimes reach.
-            seconds, output = timed(old.folder, binary, "run", *files, "--seeds", f"0..{seeds}", "-j", "1", "--no-fail-fast", *QUIET,
-                                    codes=(0, VIOLATED))
-            if output.count('"type":"run"') != seeds * len(files):
-                sys.exit(f"error: {binary} did not make every run of the {name}")
-            times.setdefault(binary, []).append(seconds)
-        for build, binary in builds.items():
-            show(f"{name}, {build}", statistics.median(times[old.binary]), statistics.median(times[binary]))
+    for name, files, seeds in [("standard scenario", [old.folder / "scenarios/bench/standard.toml"], 100), ("catalog", catalog, 3)]:
+        run = ["--seeds", f"2..{2 + seeds}", "-j", "1", "--no-fail-fast", *QUIET]
+        results = together(old.folder, [old.binary, *builds.values()], "run", *files, *run)
+        if any(output.count('"type":"run"') != seeds * len(files) for _, output in results):
+            sys.exit(f"error: a binary did not make every run of the {name}; see {old.folder.parent}/runs-*.log")
+        for build, (seconds, _) in zip(builds, results[1:], strict=True):
+            show(f"{name}, {build}", results[0][0], seconds)
 
 
 def compare_shrinking(old: Side, new: Side, every: int) -> None:
     known = re.findall(r'\[(\S+)]="(\S+) (\S+)"', (old.folder / ".ci/bugs.sh").read_text())[::every]
-    pairs = []
+    pairs, sizes = [], []
     for bug, seeds, scenario in known:
         _, output = timed(old.folder, old.binary, "run", scenario, "--bug", bug, "--seeds", seeds, "-j", "1", *QUIET, codes=(VIOLATED,))
         found = json.loads(next(line for line in output.splitlines() if '"verdict":"violated"' in line))
@@ -117,15 +125,20 @@ def compare_shrinking(old: Side, new: Side, every: int) -> None:
         if '"verdict":"violated"' not in timed(old.folder, new.binary, "run", plan, "--bug", bug, *QUIET, codes=(0, VIOLATED))[1]:
             print(f"{bug}: left out, because its plan holds at HEAD", file=sys.stderr)
             continue
-        pairs.append([timed(old.folder, side.binary, "shrink", plan, "--bug", bug, codes=(0, VIOLATED))[0] for side in (old, new)])
+        results = together(old.folder, [old.binary, new.binary], "shrink", plan, "--bug", bug, "--message-format", "json")
+        pairs.append([seconds for seconds, _ in results])
+        shrunk = [json.loads(next(line for line in output.splitlines() if '"type":"shrunk"' in line)) for _, output in results]
+        sizes.append([(one["faults"][1], one["operations"][1]) for one in shrunk])
+        print(f"{bug}: seconds {pairs[-1]}; faults and records left {sizes[-1]}", file=sys.stderr)
     show(f"shrinking {len(pairs)} findings", sum(pair[0] for pair in pairs), sum(pair[1] for pair in pairs))
+    print(f"\nShrunk plans at HEAD: {sum(after > before for before, after in sizes)} larger, {sum(after < before for before, after in sizes)} smaller.")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", type=Path, help="a new folder outside the checkout, for two clones and their builds")
     parser.add_argument("--base", default="846490e0", help="the earlier commit (default: %(default)s)")
-    parser.add_argument("--packaged", type=Path, help="also measure this packaged binary")
+    parser.add_argument("--packaged", type=Path, help="also measure this result of packaging/optimise.sh")
     parser.add_argument("--every", type=int, default=1, choices=range(1, 11), metavar="N", help="shrink only every Nth planted bug")
     parser.add_argument("--resume", action="store_true", help="keep the builds that an interrupted run has measured")
     args = parser.parse_args()
