@@ -35,7 +35,7 @@ mod view;
 use std::collections::VecDeque;
 
 use tribunal_common::{Obs, TopicIdPartition};
-use tribunal_contract::{ConnId, NodeId, SortedMap, Span, Time};
+use tribunal_contract::{ConnId, NodeId, Span, Time};
 use tribunal_model::{CauseStep, Check, Entity, Findings, Property, Seen, Subject, Violation};
 use tribunal_protocol::{ApiKey, Message, RequestBody, ResponseBody};
 
@@ -54,6 +54,10 @@ pub const SPECIFICATIONS: [Property; 8] = [
     Property::ProducerSpec,
     Property::TransactionSpec,
 ];
+
+fn index_of(property: Property) -> Option<usize> {
+    SPECIFICATIONS.iter().position(|one| *one == property)
+}
 
 /// What is wrong, if anything.
 type Finding = Result<(), String>;
@@ -91,7 +95,8 @@ struct Process {
 /// The comparisons so far.
 #[derive(Default)]
 struct Tally {
-    cases: SortedMap<Property, u64>,
+    /// In the order of `SPECIFICATIONS`.
+    cases: [u64; SPECIFICATIONS.len()],
     /// The first violation of each property. Later ones mostly follow from it.
     found: VecDeque<Violation>,
     broken: Vec<Property>,
@@ -105,7 +110,7 @@ enum About {
 
 impl Tally {
     fn judge(&mut self, view: &View<'_>, property: Property, about: impl FnOnce() -> About, finding: Finding) {
-        *self.cases.entry(property).or_default() += 1;
+        self.cases[index_of(property).expect("a specification")] += 1;
         let Some(text) = finding.err().filter(|_| !self.broken.contains(&property)) else { return };
         self.broken.push(property);
         let (names, at, node) = (view.truth.names(), view.at, view.node);
@@ -258,6 +263,6 @@ impl Check for Oracles {
     }
 
     fn cases(&self, property: Property) -> Option<u64> {
-        SPECIFICATIONS.contains(&property).then(|| self.tally.cases.get(&property).copied().unwrap_or(0))
+        Some(self.tally.cases[index_of(property)?])
     }
 }

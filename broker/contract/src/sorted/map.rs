@@ -11,6 +11,9 @@ use super::iter::{IntoIter, IntoKeys, Iter, IterMut, Keys, Values};
 /// The most entries of a chunk, and so the most that an insertion or a removal moves.
 const CHUNK: usize = if cfg!(test) { 8 } else { 128 };
 
+/// The most entries that are searched one by one.
+const FEW: usize = if cfg!(test) { 4 } else { 12 };
+
 /// The index of a chunk, and an index in it.
 type Place = (usize, usize);
 
@@ -74,24 +77,35 @@ impl<K, V> SortedMap<K, V> {
     }
 
     /// The place of a key, or else where it belongs.
-    #[inline(never)]
+    #[inline]
     fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Place, Place>
     where
         K: Borrow<Q>,
     {
-        let chunk = self.earlier.partition_point(|chunk| chunk[chunk.len() - 1].0.borrow().cmp(key).is_lt());
-        let entries = self.chunk(chunk);
-        let (mut low, mut high) = (0, entries.len());
-        // Unlike `binary_search`, this ends at a match. Most maps have a few entries with long keys.
-        while low < high {
-            let middle = (low + high) / 2;
-            match entries[middle].0.borrow().cmp(key) {
-                Ordering::Less => low = middle + 1,
-                Ordering::Equal => return Ok((chunk, middle)),
-                Ordering::Greater => high = middle,
+        if self.last.len() > FEW || !self.earlier.is_empty() {
+            return self.search(key);
+        }
+        let mut index = 0;
+        while index < self.last.len() {
+            match key.cmp(self.last[index].0.borrow()) {
+                Ordering::Greater => index += 1,
+                Ordering::Equal => return Ok((0, index)),
+                Ordering::Less => break,
             }
         }
-        Err((chunk, low))
+        Err((0, index))
+    }
+
+    #[inline(never)]
+    fn search<Q: Ord + ?Sized>(&self, key: &Q) -> Result<Place, Place>
+    where
+        K: Borrow<Q>,
+    {
+        let chunk = self.earlier.partition_point(|chunk| chunk[chunk.len() - 1].0.borrow().cmp(key).is_lt());
+        match self.chunk(chunk).binary_search_by(|entry| entry.0.borrow().cmp(key)) {
+            Ok(index) => Ok((chunk, index)),
+            Err(index) => Err((chunk, index)),
+        }
     }
 
     fn places<Q: Ord + ?Sized>(&self, range: impl RangeBounds<Q>) -> (Place, Place)
