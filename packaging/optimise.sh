@@ -28,7 +28,8 @@ compile "-Cprofile-generate=$runs/profiles"
 "$binary" hunt --seeds 0..200 -j 1 --out "$runs"
 # Code that no training run executes is optimised for size, so the model checker and real brokers get one too.
 "$binary" check replica --out "$runs"
-"$binary" run leader-crash-keeps-acknowledged-records --world processes --seed 0 --out "$runs"
+# A process that is killed writes no profile.
+"$binary" run rolling-restart-loses-nothing --world processes --seed 0 --out "$runs"
 "$(rustc --print target-libdir)/../bin/llvm-profdata" merge "$runs/profiles" -o "$build/runs.profdata"
 compile "-Cprofile-use=$build/runs.profdata"
 
