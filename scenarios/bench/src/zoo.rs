@@ -6,11 +6,12 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use tribunal_common::Bug;
-use tribunal_hunt::shrink::{self, Size};
-use tribunal_hunt::{HuntOptions, HuntReporter, hunt};
+use tribunal_hunt::internal::{hunt, shrink};
+use tribunal_hunt::shrink::{MAX_RUNS, Size};
+use tribunal_hunt::{HuntOptions, HuntReporter};
 use tribunal_language::Seeds;
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
-use tribunal_world::run::{RunError, World};
+use tribunal_world::internal::{RunError, World};
 
 use super::BenchError;
 
@@ -89,7 +90,7 @@ fn one(bug: Bug, nth: u64, world: &dyn World) -> Result<Option<Find>, RunError> 
     };
     let hunted = hunt(&[], &options, world, &AtomicBool::new(false), &mut Quiet)?;
     let Some(first) = hunted.failures.first() else { return Ok(None) };
-    let Some(shrunk) = shrink::shrink(&first.plan, &options.bugs, shrink::MAX_RUNS, world)? else {
+    let Some(shrunk) = shrink(&first.plan, &options.bugs, MAX_RUNS, world)? else {
         return Err(RunError::new(format!("{}: seed {:#x} does not fail again", bug.id(), first.plan.seed)));
     };
     Ok(Some(Find {

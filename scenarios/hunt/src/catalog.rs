@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
-use tribunal_language::plan::Plan;
-use tribunal_language::{Diagnostics, Scenario, Workload, files};
+use tribunal_language::files;
+use tribunal_language::internal::{Diagnostics, Plan, Scenario, Workload};
 use tribunal_sim::stable_hash;
 
 use crate::shrink::Size;
@@ -53,7 +53,7 @@ fn cost(scenario: &Scenario) -> u64 {
     let plan = Plan::generate(scenario, 0);
     let has_group = plan.workloads.iter().any(|workload| matches!(workload, Workload::Group(_)));
     let has_registry = plan.workloads.iter().any(|workload| matches!(workload, Workload::Registry(_)));
-    let records = Size::of(&plan).operations * if has_group { RECORD_OF_A_GROUP } else { 1 };
+    let records = Size::of_plan(&plan).operations * if has_group { RECORD_OF_A_GROUP } else { 1 };
     EMPTY_RUN + records + u64::from(has_registry) * SECOND_OF_REGISTRIES * plan.duration.as_millis() / 1_000
 }
 

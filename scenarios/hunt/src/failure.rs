@@ -4,12 +4,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tribunal_common::Bug;
-use tribunal_language::Scenario;
 use tribunal_language::command::CommandLine;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::{Plan, Scenario};
 use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{FailureRecord, FirstFailure};
-use tribunal_world::run::{
+use tribunal_world::internal::{
     EndsAt, How, Reporter, RunError, RunOptions, RunOutcome, RunRequest, ScenarioOutcome, Signature, Subject, Summary,
     Violation, World, execute, judge, run_caught,
 };

@@ -6,12 +6,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use tribunal_common::ObsKind;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Scenario, Source};
+use tribunal_language::internal::{Plan, Scenario, Source};
 use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
 use tribunal_sim::stable_hash;
-use tribunal_world::run::{EndsAt, How, RunError, Trial, World, judge, run_caught};
+use tribunal_world::internal::{EndsAt, How, RunError, Trial, World, judge, run_caught};
 
 use super::catalog::Catalog;
 use super::failure::{Failure, explained};
@@ -192,7 +191,7 @@ impl<'h> Hunter<'h> {
             true => Scenario::parse(Source::new(&*name, space::real::scenario(seed, &name))),
             false => Ok(self.pool.next(seed, &name)),
         };
-        let written = drawn.and_then(|drawn| space::written(&drawn, &path.display().to_string()));
+        let written = drawn.and_then(|drawn| space::whole::written(&drawn, &path.display().to_string()));
         written.map(Arc::new).map_err(|wrong| RunError::new(format!("seed {seed:#x} drew no valid scenario:\n{wrong}")))
     }
 
@@ -246,9 +245,9 @@ impl<'h> Hunter<'h> {
             };
             self.record.runs.insert(format!("{seed:#x}"), run);
         }
-        for (property, outcome, cases) in trial.outcomes() {
-            let sums = self.shard.properties.entry(property.to_owned()).or_default().entry(outcome).or_default();
-            *sums = [sums[0] + 1, sums[1] + cases];
+        for one in &trial.outcomes {
+            let sums = self.shard.properties.entry(one.property.clone()).or_default().entry(one.outcome).or_default();
+            *sums = [sums[0] + 1, sums[1] + one.cases];
         }
         self.shard.runs += 1;
         self.shard.cpu_s += cpu.as_secs_f64();

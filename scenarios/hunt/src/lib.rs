@@ -14,13 +14,17 @@
 //! | drawn scenarios | `space.rs`, `space/shape.rs`, `space/clients.rs`, `space/actions.rs`, `space/unrest.rs` |
 //! | failures and their signatures | `failure.rs` |
 //! | the passes of shrinking | `shrink/passes.rs`, `shrink/ddmin.rs` |
+//! | the API of our own crates, and its released form | `internal.rs`, `compat.rs` |
 //! | sweeps | `sweep.rs` |
 //!
 //! The crate does not know which world runs its plans.
 
 mod catalog;
+mod compat;
 mod failure;
 mod hunter;
+#[doc(hidden)]
+pub mod internal;
 mod mutate;
 mod pool;
 pub mod shrink;
@@ -36,9 +40,8 @@ use tribunal_language::Seeds;
 use tribunal_model::Property;
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
 
-pub use failure::Failure;
+pub use compat::{Failure, Hunted, hunt};
 pub(crate) use failure::explained;
-pub use hunter::{Hunted, hunt};
 
 /// The number of seeds of a round.
 pub const ROUND: usize = 32;

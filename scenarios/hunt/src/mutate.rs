@@ -3,8 +3,8 @@
 use proptest::strategy::{Strategy, ValueTree};
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use tribunal_contract::Span;
+use tribunal_language::internal::{Fault, Scenario, ScenarioFault, Trigger};
 use tribunal_language::plan::Stream;
-use tribunal_language::{Fault, Scenario, ScenarioFault, Trigger};
 
 use super::space::dice::Dice;
 use super::space::{self, Shape, groups};
@@ -42,10 +42,10 @@ fn change_one(child: &mut Scenario, stream: &mut Stream, seed: u64) {
             let (a, b) = (stream.below(faults) as usize, stream.below(faults) as usize);
             swap_actions(&mut child.faults, a, b);
         }
-        6 => child.cluster.truncation = space::draw(seed, &child.name).cluster.truncation,
+        6 => child.cluster.truncation = space::whole::draw(seed, &child.name).cluster.truncation,
         7 => {
             // Another cluster of the same shape.
-            let other = space::draw(seed, &child.name).cluster;
+            let other = space::whole::draw(seed, &child.name).cluster;
             let cluster = &mut child.cluster;
             (cluster.session_timeout, cluster.heartbeat_interval) = (other.session_timeout, other.heartbeat_interval);
             (cluster.replica_lag, cluster.leader_rebalance) = (other.replica_lag, other.leader_rebalance);
@@ -121,7 +121,7 @@ fn swap_actions(faults: &mut [ScenarioFault], a: usize, b: usize) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tribunal_language::{Action, AlterTopic};
+    use tribunal_language::internal::{Action, AlterTopic};
 
     #[test]
     fn no_neighbour_refuses_the_records_of_a_pipeline() {
@@ -130,7 +130,7 @@ mod tests {
             let (trigger, action) = (Trigger::At(TIMES.0), Action::AlterTopic(what));
             ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0 })
         };
-        let mut drawn = (0..).map(|seed| space::draw(seed, "parent"));
+        let mut drawn = (0..).map(|seed| space::whole::draw(seed, "parent"));
         let mut parent = drawn.find(|scenario| scenario.topics.iter().any(|topic| topic.name == "results")).unwrap();
         parent.faults = vec![limit("results"), limit("orders")];
         space::make_right(&mut parent);
@@ -140,10 +140,10 @@ mod tests {
     #[test]
     fn neighbours_are_valid_and_always_the_same() {
         for seed in 0..300 {
-            let parent = space::draw(seed / 10, "parent");
+            let parent = space::whole::draw(seed / 10, "parent");
             let child = neighbour(&parent, seed, "child");
             assert_eq!(neighbour(&parent, seed, "child"), child);
-            let read = space::written(&child, "child.toml");
+            let read = space::whole::written(&child, "child.toml");
             assert!(read.is_ok(), "seed {seed}: {}\n{}", read.unwrap_err(), child.to_toml());
         }
     }

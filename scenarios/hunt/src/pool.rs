@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{mutate, space};
-use tribunal_language::Scenario;
+use tribunal_language::internal::Scenario;
 use tribunal_language::plan::Stream;
 use tribunal_world::run::{Mark, Marks};
 
@@ -30,7 +30,7 @@ impl Pool {
         let mut stream = Stream::new(seed, "hunt", 0);
         let parents = self.parents.len() as u64;
         if parents == 0 || !stream.percent(NEIGHBOURS) {
-            return space::draw(seed, name);
+            return space::whole::draw(seed, name);
         }
         let reach = if stream.percent(50) { parents.min(NEWEST) } else { parents };
         let parent = &self.parents[(parents - 1 - stream.below(reach)) as usize];

@@ -13,16 +13,17 @@ use super::target::{Partition, rack_name};
 use super::units::{After, SpanRange};
 use super::workload::Workload;
 
-mod annexed;
 mod clients;
 mod faults;
 mod groups;
 mod listeners;
 pub(crate) mod live;
+mod objectives;
 mod outboxes;
 mod overlaps;
 mod registry;
 mod requests;
+mod settings;
 pub(crate) mod totals;
 
 /// The checked contents that scenarios and plans share.
@@ -119,7 +120,8 @@ pub(crate) fn setup(cx: &mut Context, setup: &Setup<'_>) {
     }
     faults::check(cx, setup);
     expect(cx, setup);
-    annexed::check(cx, setup);
+    settings::check(cx, setup);
+    objectives::check(cx, setup);
     totals::check(cx, setup);
 }
 

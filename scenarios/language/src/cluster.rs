@@ -3,9 +3,9 @@
 use tribunal_common::{CleanupPolicy, FlushPolicy, RarePath, TruncationMode};
 use tribunal_contract::Span;
 
-use super::annex::{Calibration, Defaults};
+use super::calibration::Calibration;
 use super::keys::{Keys, Visitor};
-use super::settings;
+use super::settings::{Configurable, Defaults, Settings};
 use super::units::{After, SpanRange};
 
 /// The maximum number of brokers. The simulator was measured with fewer.
@@ -87,6 +87,24 @@ pub struct Cluster {
     pub fault_atlas: bool,
     /// The rare paths that brokers and clients sometimes take.
     pub rare_paths: Vec<RarePath>,
+    /// The settings by Kafka's names that have no key of their own.
+    pub settings: Settings,
+    /// A file of such settings. It is none after parsing, which applies the file.
+    pub settings_file: Option<String>,
+    /// The timeouts that apply where the file gives none; none is the short ones.
+    pub defaults: Option<Defaults>,
+    /// The given settings of all tables that have no effect.
+    pub ignored_settings: Vec<String>,
+    /// The number of replicas of the internal topics; none is 3, or all brokers if there are fewer.
+    pub internal_replication: Option<u32>,
+    /// The bandwidth of a machine over all its links, in bytes per second; none is unlimited.
+    pub machine_bandwidth: Option<u64>,
+    /// The additional latency between brokers of different racks.
+    pub rack_latency: Option<SpanRange>,
+    /// The times that `tribunal calibrate` has measured.
+    pub calibration: Option<Calibration>,
+    /// The number of clients that fuzz every API; none is 0.
+    pub fuzz_clients: Option<u32>,
 }
 
 impl Default for Cluster {
@@ -127,6 +145,15 @@ impl Default for Cluster {
             clock_skew: Span::ZERO,
             fault_atlas: true,
             rare_paths: Vec::new(),
+            settings: Settings::default(),
+            settings_file: None,
+            defaults: None,
+            ignored_settings: Vec::new(),
+            internal_replication: None,
+            machine_bandwidth: None,
+            rack_latency: None,
+            calibration: None,
+            fuzz_clients: None,
         }
     }
 }
@@ -161,15 +188,31 @@ impl Cluster {
     pub fn controller_ids(&self) -> impl Iterator<Item = u32> + use<> {
         1..=self.controllers
     }
+
+    /// The broker settings that are passed on by Kafka's names: `settings` and `internal_replication`.
+    pub fn broker_settings(&self) -> Settings {
+        let mut settings = self.settings.clone();
+        if let Some(replicas) = self.internal_replication {
+            settings.set("offsets.topic.replication.factor", replicas);
+            settings.set("transaction.state.log.replication.factor", replicas);
+        }
+        settings
+    }
+
+    /// Whether any client fuzzes the APIs.
+    pub fn is_fuzzed(&self) -> bool {
+        self.fuzz_clients.is_some_and(|clients| clients > 0)
+    }
 }
 
 impl Keys for Cluster {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
-        v.annexed::<Defaults>(
+        v.key(
             "defaults",
             "\"kafka\" gives brokers and clients Kafka's timeouts instead of the \"short\" ones listed here.",
+            &mut self.defaults,
         );
-        settings::keys(v);
+        self.settings_keys(v);
         v.key("brokers", "Number of brokers. Their ids are 1, 2, 3 and so on.", &mut self.brokers);
         v.key(
             "controllers",
@@ -229,9 +272,10 @@ impl Keys for Cluster {
             "Interval at which leadership moves back to preferred replicas, or \"never\"; Kafka's is 300s.",
             &mut self.leader_rebalance,
         );
-        v.annexed::<u32>(
+        v.key(
             "internal_replication",
             "Replicas of __consumer_offsets and __transaction_state; 3, or all brokers if there are fewer.",
+            &mut self.internal_replication,
         );
         v.key("offsets_partitions", "offsets.topic.num.partitions; Kafka's is 50", &mut self.offsets_partitions);
         v.key(
@@ -268,17 +312,20 @@ impl Keys for Cluster {
         );
         v.key("latency", "Latency of a message from one node to another.", &mut self.latency);
         v.key("bandwidth", "Bytes per second from one node to another; unlimited if left out.", &mut self.bandwidth);
-        v.annexed::<u64>(
+        v.key(
             "machine_bandwidth",
             "Bytes per second that each machine can send, and receive, over all its links.",
+            &mut self.machine_bandwidth,
         );
-        v.annexed::<SpanRange>(
+        v.key(
             "rack_latency",
             "Latency that a message between brokers of different racks takes in addition.",
+            &mut self.rack_latency,
         );
-        v.annexed::<Calibration>(
+        v.key(
             "calibration",
             "Times that `tribunal calibrate` has measured. Only the simulator uses them.",
+            &mut self.calibration,
         );
         v.key("sync_latency", "Duration of a sync of the disk.", &mut self.sync_latency);
         v.key(
@@ -301,16 +348,19 @@ impl Keys for Cluster {
             "Rare paths that brokers and clients sometimes take; `tribunal list rare-paths` lists them.",
             &mut self.rare_paths,
         );
-        v.annexed::<u32>(
+        v.key(
             "fuzz_clients",
             "Number of clients that send valid and invalid requests of every API, for the specifications to check.",
+            &mut self.fuzz_clients,
         );
         v.key(
             "clock_skew",
             "How far a broker's clock may be off, in either direction; drawn from the seed for each broker.",
             &mut self.clock_skew,
         );
-        v.annexed::<Vec<String>>("ignored_settings", "In a plan: the given settings that have no effect.");
+        let mut ignored = Some(std::mem::take(&mut self.ignored_settings)).filter(|names| !names.is_empty());
+        v.key("ignored_settings", "In a plan: the given settings that have no effect.", &mut ignored);
+        self.ignored_settings = ignored.unwrap_or_default();
     }
 }
 
@@ -351,6 +401,10 @@ pub struct Topic {
     pub max_compaction_lag_ms: Option<u64>,
     /// `delete.retention.ms`; none is Kafka's 24 hours.
     pub delete_retention_ms: Option<u64>,
+    /// The settings by Kafka's names that have no key of their own.
+    pub settings: Settings,
+    /// A file of such settings. It is none after parsing, which applies the file.
+    pub settings_file: Option<String>,
 }
 
 /// `delete.retention.ms` of a topic that does not say: Kafka's 24 hours.
@@ -384,6 +438,8 @@ impl Default for Topic {
             min_compaction_lag_ms: None,
             max_compaction_lag_ms: None,
             delete_retention_ms: None,
+            settings: Settings::default(),
+            settings_file: None,
         }
     }
 }
@@ -391,7 +447,7 @@ impl Default for Topic {
 impl Keys for Topic {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
         v.required("name", "Name of the topic.", &mut self.name);
-        settings::keys(v);
+        self.settings_keys(v);
         v.key("partitions", "Number of partitions.", &mut self.partitions);
         v.key("replication", "Number of replicas of each partition.", &mut self.replication);
         v.key("min_insync", "min.insync.replicas", &mut self.min_insync);

@@ -4,12 +4,13 @@ use toml::Spanned;
 use toml::de::DeValue;
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_model::Property;
+use tribunal_model::{Excuse, Property};
 use tribunal_protocol::ApiKey;
 
 use super::action::{defaults, tables};
 use super::keys::{Context, Keys, Value, Visitor, read_inline, write_inline};
-use super::units::{quote, read_str, word_value};
+use super::objectives::Objectives;
+use super::units::{quote, read_str, string_value, word_value};
 
 /// The expectations of a scenario. Invariants are always judged, unless they are expected or allowed to break.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -28,6 +29,10 @@ pub struct Expect {
     pub sometimes: Vec<ObsKind>,
     /// How often an observation or a request may occur in a run.
     pub at_most: Vec<AtMost>,
+    /// The anomalies that are accepted where their cause is observed.
+    pub excuses: Option<Vec<Excuse>>,
+    /// The service objectives.
+    pub objectives: Objectives,
 }
 
 /// `{ topic = "audit", properties = ["lost-write"] }`
@@ -139,6 +144,8 @@ impl Default for Expect {
             eventually: Eventually::default(),
             sometimes: Vec::new(),
             at_most: Vec::new(),
+            excuses: None,
+            objectives: Objectives::default(),
         }
     }
 }
@@ -182,7 +189,7 @@ impl Keys for Expect {
             "Properties that runs may break on partitions of a topic; they are counted.",
             &mut self.allow_on,
         );
-        v.annexed::<Vec<tribunal_model::Excuse>>("excuse", "Anomalies that Kafka has too, accepted only where their cause is observed, such as [\"unclean-election\"].");
+        v.key("excuse", "Anomalies that Kafka has too, accepted only where their cause is observed, such as [\"unclean-election\"].", &mut self.excuses);
         v.key("eventually", "Progress that is required after healing.", &mut self.eventually);
         v.key("sometimes", "Observations that at least one run over the seeds must reach.", &mut self.sometimes);
         v.key(
@@ -190,7 +197,7 @@ impl Keys for Expect {
             "How often an `event` or a `request` may occur in a run, or `from` one time `until` another: its `count`.",
             &mut self.at_most,
         );
-        super::objectives::keys(v);
+        self.objectives.keys(v);
     }
 }
 
@@ -251,4 +258,15 @@ impl Expect {
         let Expect { never, must, allow, .. } = self;
         never.retain(|name| !must.contains(name) && !allow.contains(name));
     }
+}
+
+string_value! {
+    Excuse, "the name of an excuse", parse_excuse, |rule: &Excuse| rule.name().to_owned();
+}
+
+fn parse_excuse(text: &str) -> Result<Excuse, String> {
+    let optional = || Excuse::ALL.iter().copied().filter(|rule| !rule.is_standing());
+    optional()
+        .find(|rule| rule.name() == text)
+        .ok_or_else(|| crate::nearest::suggestion(text, &Vec::from_iter(optional().map(Excuse::name))))
 }

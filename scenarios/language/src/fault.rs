@@ -9,7 +9,7 @@ use super::member_action::{Decommission, Join, Reassign, Unregister};
 use super::nearest::suggestion;
 use super::network_action::{Cut, Direction, Reset, SlowLink};
 use super::random::RandomFaults;
-use super::request_options::RequestKeys;
+use super::request_action::RequestFault;
 use super::topic_action::{AlterTopic, DeleteRecords, RecreateTopic};
 use super::trigger::{Condition, Trigger};
 use super::units::After;
@@ -45,12 +45,6 @@ pub enum ScenarioFault {
     Random(RandomFaults),
 }
 
-impl ScenarioFault {
-    pub(crate) fn once(&self) -> Option<&Fault> {
-        if let ScenarioFault::Once(fault) = self { Some(fault) } else { None }
-    }
-}
-
 /// The default duration of a pause, a slow disk, a slow link and similar faults.
 const DEFAULT_FOR: Span = Span::from_secs(2);
 
@@ -74,7 +68,7 @@ struct FaultKeys {
     pause: Option<Pause>,
     reassign: Option<Reassign>,
     recreate_topic: Option<RecreateTopic>,
-    request: Option<RequestKeys>,
+    request: Option<RequestFault>,
     reset: Option<Reset>,
     restart_loop: Option<RestartLoop>,
     rolling_restart: Option<RollingRestart>,
@@ -341,7 +335,7 @@ impl FaultKeys {
             Action::Partition { what, heal } => (keys.partition, keys.heal_after) = (Some(what), Some(heal)),
             Action::Pause { what, lasts } => (keys.pause, keys.lasts) = (Some(what), Some(lasts)),
             Action::Reassign(what) => keys.reassign = Some(what),
-            Action::Request(what) => keys.request = Some(RequestKeys::of(&what)),
+            Action::Request(what) => keys.request = Some(what),
             Action::Reset(what) => keys.reset = Some(what),
             Action::RestartLoop(what) => keys.restart_loop = Some(what),
             Action::RollingRestart(what) => keys.rolling_restart = Some(what),
@@ -358,7 +352,7 @@ impl FaultKeys {
 
 /// Requires that an alteration changes at least one setting.
 fn alter_topic(cx: &mut Context, table: &Table<'_>, alter: AlterTopic) -> Option<AlterTopic> {
-    let AlterTopic { topic: _, partitions, retention_ms, retention_bytes, max_message_bytes } = &alter;
+    let AlterTopic { topic: _, partitions, retention_ms, retention_bytes, max_message_bytes, min_insync: _ } = &alter;
     if partitions.is_none()
         && retention_ms.is_none()
         && retention_bytes.is_none()

@@ -6,6 +6,7 @@ use tribunal_contract::Span;
 
 use super::keys::{Context, Keys, Value, Visitor};
 use super::listener::Listener;
+use super::settings::{Configurable, Settings};
 use super::units::{SpanRange, quote, read_str, word_value};
 use super::workload::{From, Isolation};
 
@@ -62,6 +63,12 @@ pub struct Group {
     pub fetch_max_wait: Span,
     /// `request.timeout.ms`.
     pub request_timeout: Span,
+    /// `transaction.timeout.ms`; none is `max_poll_interval`.
+    pub transaction_timeout: Option<Span>,
+    /// The settings by Kafka's names that have no key of their own.
+    pub settings: Settings,
+    /// A file of such settings. It is none after parsing, which applies the file.
+    pub settings_file: Option<String>,
 }
 
 /// The protocol of the members.
@@ -142,6 +149,9 @@ impl Default for Group {
             metadata_max_age: Span::from_secs(5),
             fetch_max_wait: Span::from_millis(500),
             request_timeout: Span::from_secs(2),
+            transaction_timeout: None,
+            settings: Settings::default(),
+            settings_file: None,
         }
     }
 }
@@ -218,10 +228,11 @@ impl Keys for Group {
         );
         v.key("metadata_max_age", "metadata.max.age.ms; Kafka's is 5min", &mut self.metadata_max_age);
         v.key("fetch_max_wait", "fetch.max.wait.ms", &mut self.fetch_max_wait);
-        crate::settings::keys(v);
-        v.annexed::<Span>(
+        self.settings_keys(v);
+        v.key(
             "transaction_timeout",
             "transaction.timeout.ms, with commit \"transaction\"; `max_poll_interval` if left out.",
+            &mut self.transaction_timeout,
         );
         v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);
     }

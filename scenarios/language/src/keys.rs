@@ -10,9 +10,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
-use super::annex::Texts;
 use super::diagnostic::{Diagnostic, Diagnostics};
-use super::live::Live;
 use super::nearest::suggestion;
 use super::source::Source;
 
@@ -29,10 +27,6 @@ pub(crate) trait Keys: Default {
 pub(crate) trait Visitor {
     /// Visits an optional key; `field` has its default.
     fn key<T: Value>(&mut self, name: &'static str, about: &'static str, field: &mut T);
-    /// Visits an optional key that has no field. Its value is kept in the [annex](crate::annex).
-    fn annexed<T: Value>(&mut self, name: &'static str, about: &'static str) {
-        self.key(name, about, &mut None::<T>);
-    }
 
     /// Visits a required key.
     fn required<T: Value>(&mut self, name: &'static str, about: &'static str, field: &mut T);
@@ -80,8 +74,6 @@ pub(crate) struct Context {
     /// Whether the file is a plan, in which everything is explicit, or a scenario.
     pub(crate) plan: bool,
     pub(crate) clients: Clients,
-    pub(crate) live: Live,
-    pub(crate) annexed: Texts,
     /// The size of the files of settings that were read.
     pub(crate) settings_bytes: usize,
     pub(crate) spans: BTreeMap<String, Range<usize>>,
@@ -105,8 +97,6 @@ impl Context {
             source,
             plan,
             clients: Clients::Workloads,
-            live: Live::default(),
-            annexed: Texts::new(),
             settings_bytes: 0,
             spans: BTreeMap::new(),
             diagnostics: Diagnostics::default(),
@@ -323,12 +313,6 @@ struct Reader<'r, 't> {
 }
 
 impl Visitor for Reader<'_, '_> {
-    fn annexed<T: Value>(&mut self, name: &'static str, _: &'static str) {
-        let mut value: Option<T> = None;
-        self.table.take(self.cx, name, &mut value);
-        self.cx.annex(&self.table.path, name, value.write());
-    }
-
     fn key<T: Value>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
         self.table.take(self.cx, name, field);
     }
@@ -379,16 +363,9 @@ pub(crate) struct Writer {
     out: String,
     /// The keys of the inline table that is being written, if any.
     inline: Option<Vec<String>>,
-    annexed: Texts,
-    /// The path of the table that is being written.
-    path: String,
 }
 
 impl Writer {
-    pub(crate) fn with(annexed: Texts) -> Writer {
-        Writer { annexed, ..Writer::default() }
-    }
-
     pub(crate) fn finish(self) -> String {
         self.out
     }
@@ -401,11 +378,7 @@ impl Writer {
     }
 
     fn line(&mut self, name: &str, text: Option<String>) {
-        let Some(mut text) = text else { return };
-        if let Some(more) = self.annexed.get(&format!("{}.{name}", self.path)) {
-            let more: String = more.iter().map(|(name, text)| format!(", {name} = {text}")).collect();
-            text.insert_str(text.len() - " }".len(), &more);
-        }
+        let Some(text) = text else { return };
         match &mut self.inline {
             Some(entries) => entries.push(format!("{name} = {text}")),
             None => self.out += &format!("{name} = {text}\n"),
@@ -421,10 +394,6 @@ pub(crate) fn write_inline<T: Keys + Clone>(value: &T) -> String {
 }
 
 impl Visitor for Writer {
-    fn annexed<T: Value>(&mut self, name: &'static str, _: &'static str) {
-        self.line(name, self.annexed.get(&self.path).and_then(|table| table.get(name)).cloned());
-    }
-
     fn key<T: Value>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
         self.line(name, field.write());
     }
@@ -434,8 +403,7 @@ impl Visitor for Writer {
     }
 
     fn tables<T: Entry>(&mut self, name: &'static str, _: &'static str, field: &mut Vec<T>) {
-        for (index, entry) in field.iter().enumerate() {
-            self.path = format!("{name}[{index}]");
+        for entry in field {
             self.out += &format!("\n[[{name}]]\n");
             entry.write(self);
         }
@@ -443,7 +411,6 @@ impl Visitor for Writer {
 
     fn table<T: Keys>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
         let before = self.out.len();
-        self.path = name.to_owned();
         self.out += &format!("\n[{name}]\n");
         let header = self.out.len();
         field.keys(self);

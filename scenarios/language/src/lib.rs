@@ -11,8 +11,9 @@
 //! | the keys of tables, with meaning, default and unit | `cluster.rs`, `workload/producer.rs`, `workload/consumer.rs`, `group.rs`, `expect.rs`, `units.rs` |
 //! | applications whose records fail | `listener.rs`, `recovery.rs`, `workload/outbox.rs`, `retries.rs` |
 //! | faults: actions, triggers, targets | `action.rs`, `disk_action.rs`, `network_action.rs`, `member_action.rs`, `request_action.rs`, `trigger.rs`, `target.rs` |
-//! | the tables of live clusters | `live.rs`, `request_options.rs` |
-//! | reading and writing keys | `keys.rs`, `annex.rs` |
+//! | the tables of live clusters | `live_tables.rs` |
+//! | reading and writing keys | `keys.rs`, `key_by_name.rs` |
+//! | the types that our crates work on, and their released forms | `internal.rs`, `compat/mod.rs` |
 //! | settings by Kafka's names; service objectives | `settings.rs`, `settings/names.rs`, `objectives.rs` |
 //! | checks, and the form of their messages | `check.rs`, `check/faults.rs`, `diagnostic.rs` |
 //! | users' text in logs and terminals | `text.rs` |
@@ -23,21 +24,24 @@
 //! file is meant for the simulated one or for a cluster that real clients connect to ([`Scenario::parse_live`]).
 
 mod action;
-#[doc(hidden)]
-pub mod annex;
 pub mod build;
+mod calibration;
 pub(crate) mod check;
 mod cluster;
 pub mod command;
+mod compat;
 mod diagnostic;
 mod disk_action;
 mod expect;
 mod fault;
 pub mod files;
 mod group;
+#[doc(hidden)]
+pub mod internal;
+mod key_by_name;
 pub(crate) mod keys;
 mod listener;
-pub mod live;
+mod live_tables;
 mod member_action;
 mod names;
 pub mod nearest;
@@ -50,7 +54,6 @@ mod recovery;
 mod reference;
 mod registry;
 mod request_action;
-mod request_options;
 mod retries;
 mod scenario;
 #[doc(hidden)]
@@ -67,43 +70,40 @@ mod trigger;
 pub(crate) mod units;
 mod workload;
 
-pub use action::{
-    Action, Clock, Crash, Elect, Election, Pause, Power, RestartLoop, RollingRestart, Shutdown, SlowCpu, Stop,
+pub use action::{Elect, Election, Power, Stop};
+pub use cluster::MAX_BROKERS;
+#[doc(hidden)]
+pub use compat::annex;
+pub use compat::{
+    ACTIONS, Action, AlterTopic, Clock, Cluster, Condition, Consumer, Corrupt, Crash, Cut, Decommission, DiskFault,
+    Expect, Fault, FaultKind, FullDisk, Group, Join, Pause, Places, Producer, RandomFaults, RequestFault, Reset,
+    RestartLoop, RollingRestart, Scenario, ScenarioFault, Shutdown, SlowCpu, SlowDisk, SlowLink, StallDisk, Target,
+    Topic, Trigger, Unregister, Workload, live, parse_target,
 };
-pub use cluster::{Cluster, MAX_BROKERS, Topic};
 pub use diagnostic::{Diagnostic, DiagnosticRecord, Diagnostics};
-pub use disk_action::{
-    Corrupt, Corruption, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, FullDisk, SlowDisk, StallDisk,
-};
-pub use expect::{AllowOn, AtMost, Eventually, Expect, Milestone};
-pub use fault::{ACTIONS, Fault, ScenarioFault};
-pub use group::{Assignor, Commit, Group, Protocol};
+pub use disk_action::{Corruption, DiskErrorKind, DiskLoss, DiskOperation};
+pub use expect::{AllowOn, AtMost, Eventually, Milestone};
+pub use group::{Assignor, Commit, Protocol};
 pub use listener::{Failures, Listener};
-pub use member_action::{Decommission, Join, Reassign, Unregister};
+pub use member_action::Reassign;
 pub use names::{OBSERVATIONS, Observation, parse_bug};
-pub use network_action::{Cut, Direction, Reset, Shape, SlowLink};
-pub use random::{FaultKind, RandomFaults};
+pub use network_action::{Direction, Shape};
 pub use records::{FileRecord, MAX_RECORDS, checksum, parse_records};
 pub use recovery::{ErrorHandler, Recovery, RetryTopics};
 pub use reference::{faults, reference};
 pub use registry::{Registries, SCHEMAS};
-pub use request_action::RequestFault;
 pub use retries::Retries;
-pub use scenario::{Places, Scenario};
 pub use source::{Position, Source};
 pub use sweep::{Sweep, SweepPoint};
-pub use target::{ClientKind, Partition, Target, parse_partition, parse_target};
+pub use target::{ClientKind, Partition, parse_partition};
 pub use template::template;
-pub use topic_action::{AlterTopic, Before, DeleteRecords, RecreateTopic};
+pub use topic_action::{Before, DeleteRecords, RecreateTopic};
 pub use tribunal_common::ObsKind as ObservationName;
 pub use tribunal_model::Property as PropertyName;
-pub use trigger::{Condition, Trigger};
 pub use units::{
     After, Offset, Rate, Seeds, SizeRange, SpanRange, parse_rate, parse_seed, parse_seeds, parse_size, parse_span,
     parse_span_range,
 };
-pub use workload::{
-    Acks, Consumer, From, Isolation, Outbox, Partitioner, Partitions, Producer, RecordKeys, Serializer, Store, Workload,
-};
+pub use workload::{Acks, From, Isolation, Outbox, Partitioner, Partitions, RecordKeys, Serializer, Store};
 
 pub(crate) use scenario::{parse_file, resolve_producer};

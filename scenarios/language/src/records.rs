@@ -6,7 +6,7 @@ mod times;
 
 use std::sync::Arc;
 
-pub(crate) use self::columns::Columns;
+pub use self::columns::Columns;
 use self::dialect::{Table, is_named};
 use self::times::Spelling;
 use super::diagnostic::{Diagnostic, Diagnostics};

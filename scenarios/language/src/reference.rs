@@ -9,7 +9,7 @@ use super::member_action::{Decommission, Join, Reassign, Unregister};
 use super::network_action::{Cut, Reset, SlowLink};
 use super::random::RandomFaults;
 use super::recovery::{ErrorHandler, RetryTopics};
-use super::request_options::RequestKeys;
+use super::request_action::RequestFault;
 use super::scenario::ScenarioKeys;
 use super::topic_action::{AlterTopic, DeleteRecords, RecreateTopic};
 use super::trigger::WhenKeys;
@@ -34,7 +34,7 @@ pub fn reference() -> String {
     section::<Cut>(&mut out, "partition = { … }");
     section::<Reset>(&mut out, "reset = { … }");
     section::<SlowLink>(&mut out, "slow_link = { … }");
-    section::<RequestKeys>(&mut out, "request = { … }");
+    section::<RequestFault>(&mut out, "request = { … }");
     section::<DiskFault>(&mut out, "disk = { … }");
     section::<SlowDisk>(&mut out, "slow_disk = { … }");
     section::<StallDisk>(&mut out, "stall_disk = { … }");
@@ -53,7 +53,7 @@ pub fn reference() -> String {
     section::<Eventually>(&mut out, "eventually = { … } of [expect]");
     section::<AtMost>(&mut out, "at_most = [{ … }] of [expect]");
     section::<super::objectives::Percentiles>(&mut out, "latency = { … } and delivery_latency = { … } of [expect]");
-    section::<super::annex::Calibration>(&mut out, "calibration = { … } of [cluster]");
+    section::<super::calibration::Calibration>(&mut out, "calibration = { … } of [cluster]");
     out += TARGETS;
     out
 }

@@ -13,15 +13,14 @@ use super::diagnostic::{Diagnostic, Diagnostics};
 use super::expect::Expect;
 use super::fault::ScenarioFault;
 use super::keys::{Clients, Context, Keys, Table, Visitor, Writer, read_keys};
-use super::live::Live;
-use super::records::{Columns, checksum, parse_columns};
+use super::live_tables::Live;
+use super::records::{checksum, parse_columns};
 use super::source::Source;
 use super::sweep::{Sweep, SweepKeys};
 use super::target::Target;
 use super::units::{LONGEST, Rate, Seeds};
 use super::workload::{Producer, Workload};
-use crate::files;
-use crate::{annex, settings};
+use crate::{files, settings};
 
 /// A scenario file that has been read and checked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +29,7 @@ pub struct Scenario {
     pub path: String,
     /// The name: the promise that the scenario checks.
     pub name: String,
-    /// A description in a sentence; may be empty. Keys without a field follow it, so show [`Scenario::description`].
+    /// A description in a sentence; may be empty.
     pub about: String,
     /// The seeds that `run` uses.
     pub seeds: Seeds,
@@ -48,6 +47,8 @@ pub struct Scenario {
     pub expect: Expect,
     /// The sweep of a key over several values, for `tribunal sweep`; none if the file has none.
     pub sweep: Option<Sweep>,
+    /// The tables that only a live cluster has.
+    pub live: Live,
 }
 
 /// The default seeds.
@@ -109,7 +110,7 @@ impl Scenario {
     pub fn parse_live(source: Source) -> Result<(Scenario, Places), Diagnostics> {
         let mut cx = Context { clients: Clients::Real, ..Context::new(source, false) };
         let scenario = Scenario::read(&mut cx, false)?;
-        Ok((scenario, Places { source: cx.source, spans: cx.spans, live: cx.live }))
+        Ok((scenario, Places { source: cx.source, spans: cx.spans }))
     }
 
     /// Parses a scenario. With `swept`, also parses the scenario at each value of its sweep.
@@ -137,7 +138,7 @@ impl Scenario {
 
     /// The scenario as a file with every key. Parsing the file gives a scenario with the same runs.
     pub fn to_toml(&self) -> String {
-        let mut writer = Writer::with(self.annexed());
+        let mut writer = Writer::default();
         let mut workloads = self.workloads.clone();
         for workload in &mut workloads {
             if let Workload::Producer(producer) = workload {
@@ -155,7 +156,7 @@ impl Scenario {
         }
         ScenarioKeys {
             name: self.name.clone(),
-            about: self.description().to_owned(),
+            about: self.about.clone(),
             seeds: Some(self.seeds),
             duration: Some(self.duration),
             cluster: self.cluster.clone(),
@@ -164,7 +165,7 @@ impl Scenario {
             faults,
             expect: self.expect.clone(),
             sweep: SweepKeys::default(),
-            live: Live::default(),
+            live: self.live.clone(),
         }
         .keys(&mut writer);
         writer.finish()
@@ -191,15 +192,9 @@ impl Scenario {
 pub struct Places {
     source: Source,
     spans: BTreeMap<String, Range<usize>>,
-    live: Live,
 }
 
 impl Places {
-    /// The tables that only a live cluster has.
-    pub fn live(&self) -> &Live {
-        &self.live
-    }
-
     /// Whether the file has a key, given by its path, such as `fault[0].crash.power`.
     pub fn has(&self, path: &str) -> bool {
         self.spans.contains_key(path)
@@ -238,7 +233,6 @@ impl ScenarioKeys {
     fn resolve(mut self, cx: &mut Context) -> Scenario {
         settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect);
         check::live::check(cx, &self.live);
-        cx.live = Live { requests: std::mem::take(&mut cx.live.requests), ..self.live };
         if !cx.has("cluster.controllers") {
             self.cluster.controllers = self.cluster.default_controllers();
         }
@@ -258,7 +252,7 @@ impl ScenarioKeys {
         Scenario {
             path: cx.source.name().to_owned(),
             name: self.name,
-            about: annex::pack(&self.about, &cx.annexed, &self.workloads, self.faults.iter().map(ScenarioFault::once)),
+            about: self.about,
             seeds: self.seeds.unwrap_or(DEFAULT_SEEDS),
             duration: self.duration.unwrap_or(end),
             cluster: self.cluster,
@@ -267,6 +261,7 @@ impl ScenarioKeys {
             faults: self.faults,
             expect: self.expect,
             sweep: None,
+            live: self.live,
         }
     }
 }
@@ -301,7 +296,6 @@ pub(crate) fn resolve_producer(cx: &mut Context, path: &str, producer: &mut Prod
         producer.lasts = producer.lasts.or(rest).or(Some(DEFAULT_DURATION));
         return;
     };
-    let (file, columns) = Columns::split(&file);
     // A duration until the file is read, so that an unreadable file causes one mistake only.
     producer.lasts = producer.lasts.or(Some(Span(1)));
     let at = format!("{path}.file");
@@ -315,7 +309,7 @@ pub(crate) fn resolve_producer(cx: &mut Context, path: &str, producer: &mut Prod
             cx.error_at(&format!("{path}.{key}"), format!("`{key}` does not go with `file`"), why);
         }
     }
-    let source = match files::load_beside(cx.source.name(), file) {
+    let source = match files::load_beside(cx.source.name(), &file) {
         Ok(source) => source,
         Err(why) => return cx.error_at(&at, format!("cannot read {file}"), why.to_string()),
     };
@@ -324,11 +318,11 @@ pub(crate) fn resolve_producer(cx: &mut Context, path: &str, producer: &mut Prod
         let label = format!("it hashes to {found} now");
         return cx.error_at(&format!("{path}.file_checksum"), format!("{file} is not what it was ({noted})"), label);
     }
-    producer.file = Some(Columns::join(source.name(), columns.as_ref()));
+    producer.file = Some(source.name().to_owned());
     let longest = producer.rate.is_none().then_some(LONGEST);
     match parse_columns(
         &source,
-        &columns.unwrap_or_default(),
+        &producer.columns.clone().unwrap_or_default(),
         producer.serializer,
         longest,
         producer.null_value.as_deref(),

@@ -17,15 +17,16 @@ use tribunal_contract::Span;
 
 use self::names::Meaning;
 pub use self::names::{Scope, is_name};
-use crate::annex::{self, Defaults};
-use crate::keys::{Context, Entry, Keys, Value, Visitor, wrong_type};
-use crate::{Cluster, Commit, Expect, Protocol, Topic, Workload};
+use crate::internal::{Cluster, Commit, Consumer, Expect, Group, Producer, Protocol, Topic, Workload};
+use crate::key_by_name;
+use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
+use crate::units::{quote, read_str, word_value};
 
 /// The bytes of an inline name, and of a value with an effect. Both are copied: to nested names, and to other tables.
 const MAX_LENGTH: usize = 1 << 10;
 
 /// Values by Kafka's names.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Settings(pub BTreeMap<String, String>);
 
 impl Settings {
@@ -88,13 +89,34 @@ impl Value for Settings {
     }
 }
 
-pub(crate) fn keys<V: Visitor>(v: &mut V) {
-    v.annexed::<Settings>("settings", "A table of settings by Kafka's names. The other keys win over it.");
-    v.annexed::<String>(
-        "settings_file",
-        "A .properties file of such settings, relative to this file. `settings` wins over it.",
-    );
+/// A table that takes settings by Kafka's names.
+pub(crate) trait Configurable: Keys {
+    /// Its fields `settings` and `settings_file`.
+    fn settings(&mut self) -> (&mut Settings, &mut Option<String>);
+
+    /// Shows these two keys to the visitor.
+    fn settings_keys<V: Visitor>(&mut self, v: &mut V) {
+        let (settings, file) = self.settings();
+        v.key("settings", "A table of settings by Kafka's names. The other keys win over it.", settings);
+        v.key(
+            "settings_file",
+            "A .properties file of such settings, relative to this file. `settings` wins over it.",
+            file,
+        );
+    }
 }
+
+macro_rules! configurable {
+    ($($type:ident),*) => {$(
+        impl Configurable for $type {
+            fn settings(&mut self) -> (&mut Settings, &mut Option<String>) {
+                (&mut self.settings, &mut self.settings_file)
+            }
+        }
+    )*};
+}
+
+configurable!(Cluster, Consumer, Group, Producer, Topic);
 
 /// A setting with its place.
 #[derive(Clone)]
@@ -124,18 +146,14 @@ pub(crate) fn resolve(
     workloads: &mut [Workload],
     expect: &mut Expect,
 ) {
-    if cx.annexed.is_empty() {
-        return;
-    }
-    let is_kafka = annex::get(&cx.annexed, "cluster", "defaults") == Some(Defaults::Kafka);
-    let ignored =
-        BTreeSet::from_iter(annex::get::<Vec<String>>(&cx.annexed, "cluster", "ignored_settings").unwrap_or_default());
+    let is_kafka = cluster.defaults == Some(Defaults::Kafka);
+    let ignored = BTreeSet::from_iter(cluster.ignored_settings.drain(..));
     let mut resolver = Resolver { cx, is_kafka, has_settings: false, ignored, files: file::Files::new() };
     let is_own = resolver.cx.has("cluster.offsets_min_insync");
     let of_brokers = resolver.table("cluster", Scope::Broker, cluster, Givens::new());
     // Kafka caps min.insync.replicas at the number of replicas.
     if !is_own {
-        let replicas = annex::Annex::of(&resolver.cx.annexed, 0, 0).brokers.get("offsets.topic.replication.factor");
+        let replicas = cluster.broker_settings().get("offsets.topic.replication.factor");
         cluster.offsets_min_insync =
             cluster.offsets_min_insync.min(replicas.unwrap_or(cluster.first_brokers().min(3)).max(1));
     }
@@ -160,7 +178,7 @@ pub(crate) fn resolve(
             Workload::Consumer(consumer) => drop(resolver.table(&path, Scope::Consumer, consumer, Givens::new())),
             Workload::Group(group) => {
                 let scope = if group.commit == Commit::Transaction { Scope::Pipeline } else { Scope::Group };
-                let given = resolver.given(&path, scope);
+                let given = resolver.given(&path, scope, group);
                 let named = given.get("group.protocol").filter(|_| !resolver.cx.has(&format!("{path}.protocol")));
                 let is_new = named
                     .map_or(group.protocol == Protocol::Consumer, |given| given.value.eq_ignore_ascii_case("consumer"));
@@ -181,8 +199,7 @@ pub(crate) fn resolve(
     if is_kafka || resolver.has_settings {
         defaults::allow_for_timeouts(resolver.cx, cluster, workloads, &mut expect.eventually);
     }
-    let ignored = Vec::from_iter(resolver.ignored);
-    cx.annex("cluster", "ignored_settings", ignored.write().filter(|_| !ignored.is_empty()));
+    cluster.ignored_settings = Vec::from_iter(resolver.ignored);
 }
 
 /// The broker settings that are defaults of another table. Alphabetical order lets `.ms` win over `.minutes` and `.hours`, as in Kafka.
@@ -196,8 +213,8 @@ fn inherited(of_brokers: &Givens, rename: impl Fn(&str, &str) -> Option<(String,
 }
 
 impl Resolver<'_> {
-    fn table(&mut self, path: &str, scope: Scope, table: &mut impl Keys, mut all: Givens) -> Givens {
-        all.extend(self.given(path, scope));
+    fn table(&mut self, path: &str, scope: Scope, table: &mut impl Configurable, mut all: Givens) -> Givens {
+        all.extend(self.given(path, scope, table));
         self.apply(path, scope, table, all.clone());
         all
     }
@@ -207,13 +224,13 @@ impl Resolver<'_> {
     }
 
     /// The valid settings of a table that have an effect.
-    fn given(&mut self, path: &str, scope: Scope) -> Givens {
-        let mut all = self.read_file(path, scope).unwrap_or_else(|why| {
+    fn given(&mut self, path: &str, scope: Scope, table: &mut impl Configurable) -> Givens {
+        let (settings, file) = table.settings();
+        let mut all = self.read_file(path, file.take(), scope).unwrap_or_else(|why| {
             self.cx.error_at(&format!("{path}.settings_file"), "cannot read the settings", why);
             Givens::new()
         });
-        self.cx.annex(path, "settings_file", None);
-        for (name, value) in annex::get::<Settings>(&self.cx.annexed, path, "settings").unwrap_or_default().0 {
+        for (name, value) in std::mem::take(&mut settings.0) {
             let given = Given { value, range: self.cx.span(&format!("{path}.settings.{name}")), origin: None };
             all.insert(name, given);
         }
@@ -239,7 +256,7 @@ impl Resolver<'_> {
         self.cx.error(given.range.clone(), format!("a wrong value of `{name}`{origin}"), why);
     }
 
-    fn apply(&mut self, path: &str, scope: Scope, table: &mut impl Keys, mut all: Givens) {
+    fn apply(&mut self, path: &str, scope: Scope, table: &mut impl Configurable, mut all: Givens) {
         for (name, value) in defaults::of(scope).filter(|_| self.is_kafka) {
             all.entry(name.to_owned()).or_insert_with(|| self.default(value));
         }
@@ -248,9 +265,7 @@ impl Resolver<'_> {
             match scope.meaning(&name, &given.value) {
                 Ok(Meaning::Key(key, text)) if !self.cx.has(&format!("{path}.{key}")) => {
                     self.cx.spans.insert(format!("{path}.{key}"), given.range.clone());
-                    let mut setter = Setter { cx: self.cx, path, key, text, result: Ok(()) };
-                    table.keys(&mut setter);
-                    setter.result.unwrap_or_else(|why| self.refuse(&name, &given, why));
+                    key_by_name::set(table, key, &text).unwrap_or_else(|why| self.refuse(&name, &given, why));
                 }
                 Ok(Meaning::Passed) => {
                     self.cx.spans.insert(format!("{path}.settings.{name}"), given.range);
@@ -260,33 +275,20 @@ impl Resolver<'_> {
                 Err(why) => self.refuse(&name, &given, why),
             }
         }
-        self.cx.annex(path, "settings", passed.write());
+        *table.settings().0 = passed;
     }
 }
 
-/// Sets one key of a table to a value in TOML.
-struct Setter<'s> {
-    cx: &'s mut Context,
-    path: &'s str,
-    key: &'static str,
-    text: String,
-    result: Result<(), String>,
+/// The timeouts that apply where a file gives none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum Defaults {
+    /// Shortened, so that a brief run sees several failovers.
+    #[default]
+    Short,
+    /// Those of Apache Kafka 4.1 and its Java clients.
+    Kafka,
 }
 
-impl Visitor for Setter<'_> {
-    fn key<T: Value>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
-        if name == self.key {
-            self.result = annex::parse(&self.text).map(|value| *field = value);
-        }
-    }
-
-    fn annexed<T: Value>(&mut self, name: &'static str, _: &'static str) {
-        if name == self.key {
-            self.result = annex::parse(&self.text).map(|value: T| self.cx.annex(self.path, name, value.write()));
-        }
-    }
-
-    fn required<T: Value>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
-    fn tables<T: Entry>(&mut self, _: &'static str, _: &'static str, _: &mut Vec<T>) {}
-    fn table<T: Keys>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
+word_value! {
+    Defaults, "\"short\" or \"kafka\"", { "short" => Defaults::Short, "kafka" => Defaults::Kafka };
 }

@@ -216,7 +216,7 @@ fn replaced(source: &Source, places: &[(Range<usize>, usize)], texts: &[String])
 
 #[cfg(test)]
 mod tests {
-    use crate::{Scenario, Source};
+    use crate::internal::{Scenario, Source};
 
     const FILE: &str = r#"
 name = "swept"

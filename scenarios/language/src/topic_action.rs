@@ -29,7 +29,7 @@ pub enum Before {
     Share(u32),
 }
 
-/// `alter_topic = { topic, partitions, retention_ms, retention_bytes, max_message_bytes }`
+/// `alter_topic = { topic, partitions, retention_ms, retention_bytes, max_message_bytes, min_insync }`
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub struct AlterTopic {
     /// The topic.
@@ -42,6 +42,8 @@ pub struct AlterTopic {
     pub retention_bytes: Option<u64>,
     /// The new `max.message.bytes`; none leaves it unchanged.
     pub max_message_bytes: Option<u64>,
+    /// The new `min.insync.replicas`; none leaves it unchanged.
+    pub min_insync: Option<u32>,
 }
 
 /// `recreate_topic = { topic }`
@@ -67,10 +69,10 @@ tables! {
     AlterTopic, "a table such as { topic = \"orders\", retention_ms = 1000 }", |this, v| {
         v.required("topic", "The topic.", &mut this.topic);
         v.key("partitions", "Number of partitions from then on; they cannot become fewer.", &mut this.partitions);
-        v.annexed::<u32>("min_insync", "min.insync.replicas from then on");
         v.key("retention_ms", "retention.ms from then on", &mut this.retention_ms);
         v.key("retention_bytes", "retention.bytes from then on", &mut this.retention_bytes);
         v.key("max_message_bytes", "max.message.bytes from then on", &mut this.max_message_bytes);
+        v.key("min_insync", "min.insync.replicas from then on", &mut this.min_insync);
     };
 }
 

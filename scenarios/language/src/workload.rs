@@ -14,6 +14,7 @@ use super::group::Group;
 use super::keys::{Context, Entry, Keys, Table, Value, Visitor, Writer, read_keys};
 use super::listener::{Listener, OF_TABLES};
 use super::registry::Registries;
+use super::settings::Settings;
 use super::units::{quote, read_str, word_value};
 
 /// A group of clients and what they do.
@@ -59,6 +60,21 @@ impl Workload {
             Workload::Producer(producer) => producer.clients,
             Workload::Registry(registry) => registry.registries,
         }
+    }
+
+    /// The client settings that are passed on by Kafka's names: `settings`, and the optional keys that stand for one.
+    pub fn client_settings(&self) -> Settings {
+        let (settings, name, span) = match self {
+            Workload::Consumer(one) => (&one.settings, "metadata.max.age.ms", one.metadata_max_age),
+            Workload::Group(one) => (&one.settings, "transaction.timeout.ms", one.transaction_timeout),
+            Workload::Producer(one) => (&one.settings, "metadata.max.age.ms", one.metadata_max_age),
+            Workload::Registry(_) => return Settings::default(),
+        };
+        let mut settings = settings.clone();
+        if let Some(span) = span {
+            settings.set(name, span.as_millis());
+        }
+        settings
     }
 }
 
@@ -141,7 +157,7 @@ word_value! {
 
 impl Workload {
     /// A compacted topic that the records of `topic` reach: that topic itself, or one to which pipelines pass their keys on.
-    pub fn compacted_end<'a>(all: &[Workload], topics: &'a [crate::Topic], topic: &str) -> Option<&'a str> {
+    pub fn compacted_end<'a>(all: &[Workload], topics: &'a [crate::internal::Topic], topic: &str) -> Option<&'a str> {
         let mut reached = vec![topic];
         while let Some(next) = all.iter().find_map(|workload| match workload {
             Workload::Group(group) if group.topics.iter().any(|from| reached.contains(&from.as_str())) => {

@@ -3,12 +3,12 @@
 use tokio::time::Instant;
 use tribunal_contract::DiskError;
 use tribunal_host::wall_clock;
-use tribunal_language::{
+use tribunal_language::internal::{
     Action, After, Before, Cut, DeleteRecords, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, Power, Stop, Target,
 };
 use tribunal_server::Death;
 use tribunal_server::faults::{self, End, Slowness};
-use tribunal_world::creatable_topic;
+use tribunal_world::internal::creatable_topic;
 
 use crate::dock::{Dock, Task, real};
 use crate::errands::Errand;
@@ -19,8 +19,8 @@ use crate::undo::Undo;
 const MID_STEP_WITHIN: std::time::Duration = std::time::Duration::from_millis(250);
 
 impl Dock {
-    pub(crate) fn alter_topic(&mut self, alter: &tribunal_language::AlterTopic, min_insync: Option<u32>) -> String {
-        Errand::alter(alter, min_insync).into_iter().for_each(|errand| self.run_errand("alter_topic", errand));
+    pub(crate) fn alter_topic(&mut self, alter: &tribunal_language::internal::AlterTopic) -> String {
+        Errand::alter(alter, alter.min_insync).into_iter().for_each(|errand| self.run_errand("alter_topic", errand));
         format!("alter_topic {}", alter.topic)
     }
 
@@ -51,7 +51,7 @@ impl Dock {
         };
         let done = |brokers: &[i32]| format!("{name} {}", named(brokers));
         match action {
-            Action::AlterTopic(alter) => Ok(self.alter_topic(alter, None)),
+            Action::AlterTopic(alter) => Ok(self.alter_topic(alter)),
             Action::Clock(clock) => {
                 let brokers = meant(self, &clock.broker)?;
                 for host in brokers.iter().filter_map(|id| self.cluster.host(*id)) {

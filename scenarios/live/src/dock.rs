@@ -9,9 +9,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::time::Instant;
 use tribunal_contract::{SortedMap, SortedSet, Span};
 use tribunal_host::{lock, wall_clock};
-use tribunal_language::live::Live;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Action, Stop, Trigger};
+use tribunal_language::internal::{Action, Live, Plan, Stop, Trigger};
 use tribunal_model::Property;
 use tribunal_server::faults::{Effect, End, RequestFault};
 use tribunal_server::{Cluster, Death};
@@ -140,7 +138,7 @@ impl Dock {
     /// Takes a cluster that is ready. From now on times count, and triggers watch. `say` is told in a line what happens.
     pub fn open(cluster: Cluster, judges: Judges, script: &Script, say: impl Fn(&str) + Send + 'static) -> Dock {
         judges.look().open(wall_clock());
-        if script.live().requests.iter().any(|(_, request, options)| needs_log(request, options)) {
+        if script.plan.request_faults().any(|(_, request)| needs_log(request)) {
             cluster.network().log();
         }
         let (handle, jobs) = unbounded_channel();
@@ -263,9 +261,6 @@ impl Dock {
                 let line = if planned.line > 0 { format!(", line {}", planned.line) } else { String::new() };
                 let done = match &planned.action {
                     Action::Request(request) => Ok(self.arm_planned(planned.line, request)),
-                    Action::AlterTopic(alter) => {
-                        Ok(self.alter_topic(alter, self.plan.annex().min_insync.remove(&fault)))
-                    }
                     action => self.act(action, subject, chance),
                 };
                 match done {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use tribunal_language::{AlterTopic, Elect, Election, Partition, Reassign};
+use tribunal_language::internal::{AlterTopic, Elect, Election, Partition, Reassign};
 use tribunal_protocol::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use tribunal_protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;

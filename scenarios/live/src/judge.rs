@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tribunal_common::{ClientObs, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet, Time};
-use tribunal_language::{Condition, Target, Trigger};
+use tribunal_language::internal::{Condition, Target, Trigger};
 use tribunal_model::{Acknowledgements, Groups, Invariants, ModelConfig, Names, Reached, Transactions, Violation};
 use tribunal_protocol::{Message, Str, Uuid};
 use tribunal_reports::{ReportError, RunFolder, VerdictRecord};
@@ -159,7 +159,7 @@ impl Judge {
             groups: Groups::of_strangers(),
             transactions: Transactions::default(),
             acknowledgements: script.names_lost_write().then(Acknowledgements::default),
-            triggers: Triggers::new(plan),
+            triggers: Triggers::of(plan),
             of: of.collect(),
             partitions: BTreeMap::new(),
             gone: SortedSet::new(),

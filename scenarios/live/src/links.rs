@@ -1,7 +1,7 @@
 //! The links that a fault of the network concerns.
 
 use tribunal_contract::NodeId;
-use tribunal_language::{Cut, Direction, Target};
+use tribunal_language::internal::{Cut, Direction, Target};
 use tribunal_server::faults::End;
 use tribunal_world::shaped;
 

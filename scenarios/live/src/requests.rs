@@ -5,8 +5,7 @@ use std::sync::Arc;
 use tokio::sync::mpsc::unbounded_channel;
 use tribunal_faults::Rule;
 use tribunal_host::{lock, wall_clock};
-use tribunal_language::RequestFault;
-use tribunal_language::live::RequestOptions;
+use tribunal_language::internal::RequestFault;
 use tribunal_protocol::ApiKey;
 use tribunal_server::faults::{self, Effect, Hold};
 use tribunal_world::requests::rule_of;
@@ -32,9 +31,8 @@ impl Dock {
 
     /// Arms the request fault at this line of the scenario.
     pub(crate) fn arm_planned(&mut self, line: u32, request: &RequestFault) -> String {
-        let mut unarmed = self.live.requests.iter().enumerate().filter(|(index, _)| !self.armed.contains_key(index));
-        let index =
-            unarmed.find(|(_, (at, other, _))| *at == line && other == request).map_or(usize::MAX, |(index, _)| index);
+        let is_it = |(index, planned)| !self.armed.contains_key(&index) && planned == (line, request);
+        let index = self.plan.request_faults().enumerate().position(is_it).unwrap_or(usize::MAX);
         let (fault, what) = self.arm(request);
         self.armed.extend(fault.map(|fault| (index, fault)));
         what
@@ -54,27 +52,27 @@ impl Dock {
 
     /// Returns the fault, unless it is a release, and a description.
     pub(crate) fn arm(&mut self, request: &RequestFault) -> (Option<Arc<faults::RequestFault>>, String) {
-        let (options, applied) = (&request.split().1, request.applied);
+        let applied = request.applied;
         let Rule { api, version, topic, partition, group, client_id, nth, times, effect, partial, percent } =
             rule_of(request);
         let (name, hold) = match effect {
-            _ if options.release == Some(true) => {
+            _ if request.release == Some(true) => {
                 self.release(api);
                 return (None, format!("request {} (release)", api.name()));
             }
-            _ if let Some(kind) = options.event => {
+            _ if let Some(kind) = request.event => {
                 let (hold, held) = unbounded_channel();
-                tokio::spawn(Event { kind, applied, down: options.down }.serve(self.handle.clone(), held));
+                tokio::spawn(Event { kind, applied, down: request.down }.serve(self.handle.clone(), held));
                 (kind.name(), Hold::Until(hold))
             }
-            _ if options.late.is_some() => ("late".into(), Hold::Disconnected),
-            _ if options.hold == Some(true) => ("hold".into(), Hold::Disconnected),
+            _ if request.late.is_some() => ("late".into(), Hold::Disconnected),
+            _ if request.hold == Some(true) => ("hold".into(), Hold::Disconnected),
             Effect::Delay(_) => ("delay".into(), if applied { Hold::Response } else { Hold::Request }),
             Effect::Error { error, .. } => (error.name().into(), Hold::Request),
             Effect::Throttle(_) => ("throttle".into(), Hold::Request),
             Effect::Close { .. } => ("close".into(), Hold::Request),
         };
-        if needs_log(request, options) {
+        if needs_log(request) {
             self.cluster.network().log();
         }
         let fault = Arc::new(faults::RequestFault {
@@ -105,8 +103,7 @@ impl Dock {
 }
 
 /// Whether a fault depends on earlier requests: for group members, or for names by their order.
-pub(crate) fn needs_log(request: &RequestFault, options: &RequestOptions) -> bool {
-    let (request, _) = request.split();
+pub(crate) fn needs_log(request: &RequestFault) -> bool {
     let mut names = [&request.client_id, &request.topic, &request.group].into_iter().flatten();
-    options.event.is_some() || names.any(|name| name.starts_with('#'))
+    request.event.is_some() || names.any(|name| name.starts_with('#'))
 }

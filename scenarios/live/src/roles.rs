@@ -2,7 +2,7 @@
 
 use tribunal_common::{PartitionState, TopicIdPartition};
 use tribunal_core::partition_of;
-use tribunal_language::{Partition, Target};
+use tribunal_language::internal::{Partition, Target};
 use tribunal_protocol::Str;
 
 use crate::judge::Judge;

@@ -6,17 +6,15 @@ use std::path::Path;
 use tribunal_common::{Bug, ObsKind};
 use tribunal_contract::Span;
 use tribunal_language::files::{self, LoadError};
-use tribunal_language::live::Live;
-use tribunal_language::plan::Plan;
-use tribunal_language::{
-    Action, Condition, Diagnostic, Diagnostics, DiskLoss, FaultKind, Places, Scenario, ScenarioFault, Source, Target,
-    Trigger, Workload,
+use tribunal_language::internal::{
+    Action, Condition, Diagnostic, Diagnostics, DiskLoss, FaultKind, Live, Places, Plan, Scenario, ScenarioFault,
+    Source, Target, Trigger, Workload,
 };
 use tribunal_model::{Property, PropertyKind};
 use tribunal_protocol::Str;
 use tribunal_server::admin::NewTopic;
 use tribunal_server::{ClusterConfig, Member};
-use tribunal_world::broker_config;
+use tribunal_world::internal::broker_config;
 
 use crate::service::apps::{aimed_at_process, is_declared};
 
@@ -119,7 +117,7 @@ impl Script {
                     if let Trigger::When(condition) = &fault.trigger {
                         wrong.extend(condition_mistake(&places, &path, condition));
                     }
-                    wrong.extend(action_mistake(&places, &path, &fault.action));
+                    wrong.extend(action_mistake(&places, &scenario.live, &path, &fault.action));
                 }
                 ScenarioFault::Random(random) => {
                     let beyond = [FaultKind::Corrupt, FaultKind::HalfOpen, FaultKind::OldDisk];
@@ -130,7 +128,7 @@ impl Script {
                 }
             }
         }
-        for (index, topic) in places.live().serve.create.iter().flatten().enumerate() {
+        for (index, topic) in scenario.live.serve.create.iter().flatten().enumerate() {
             let why = topic.parse::<NewTopic>().err();
             wrong.extend(why.map(|why| places.mistake(&format!("serve.create[{index}]"), "this is no topic", why)));
         }
@@ -155,7 +153,7 @@ impl Script {
 
     /// The tables that only a live cluster has.
     pub fn live(&self) -> &Live {
-        self.places.live()
+        &self.plan.live
     }
 
     /// The topics of `[serve] create`.
@@ -208,7 +206,7 @@ impl Script {
         settings.transactions.topic_replication_factor = usual.transactions.topic_replication_factor;
         settings.transactions.topic_min_isr = usual.transactions.topic_min_isr;
         settings.transactions.version = cluster.transaction_version as i16;
-        tribunal_world::apply_settings(&self.plan, &mut settings);
+        tribunal_world::internal::apply_settings(&self.plan, &mut settings);
         config.settings = settings;
         config.controllers = Some(cluster.controllers as usize);
         let racks = config.members.iter_mut().zip(&cluster.racks);
@@ -235,10 +233,10 @@ pub(crate) fn stranger(places: &Places, path: &str) -> Diagnostic {
     places.mistake(path, "the clients of a live cluster are programs of their own", label)
 }
 
-fn action_mistake(places: &Places, path: &str, action: &Action) -> Option<Diagnostic> {
+fn action_mistake(places: &Places, live: &Live, path: &str, action: &Action) -> Option<Diagnostic> {
     let at = |key: &str| format!("{path}.{}.{key}", action.name());
     if let Some((target, ..)) = aimed_at_process(action).filter(|_| places.has("app[0]")) {
-        if !is_declared(&places.live().apps, target) {
+        if !is_declared(&live.apps, target) {
             let label = "name an [[app]], or one of its instances from 0, such as \"app:billing/0\"";
             return Some(places.mistake(&at("broker"), format!("there is no process `{target}`"), label));
         }

@@ -1,8 +1,8 @@
 //! What a live run has shown, against what its file expects.
 
-use tribunal_language::Expect;
+use tribunal_language::internal::Expect;
 use tribunal_model::Property;
-use tribunal_world::run::counts;
+use tribunal_world::internal::counts;
 
 use crate::judge::Judge;
 

@@ -13,6 +13,7 @@
 //! command that repeats it. For a test with its own applications or properties, that is the test itself with
 //! `TRIBUNAL_SEED`.
 
+mod compat;
 mod entry;
 
 use std::collections::BTreeSet;
@@ -25,12 +26,11 @@ use tribunal_app::{Application, Context, Outcome};
 use tribunal_common::{Bug, Obs};
 use tribunal_contract::{Machine, Span};
 use tribunal_language::command::CommandLine;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Scenario, Seeds, Source, files};
+use tribunal_language::files;
+use tribunal_language::internal::{Plan, Scenario, Seeds, Source};
 use tribunal_protocol::Message;
 use tribunal_reports::Answer;
-use tribunal_world::run::{How, Violation, World, judge, run_caught};
-use tribunal_world::run::{answer_caught, findings_text};
+use tribunal_world::internal::{How, Violation, World, answer_caught, findings_text, judge, run_caught};
 use tribunal_world::{App, AppSpec, Extras, KernelWorld, Watch, WatchSpec};
 
 /// What an application may use, for tests of applications that are async functions.
@@ -61,8 +61,7 @@ pub struct Failed {
 }
 
 impl Trials {
-    /// Trials of a scenario made in code, at its own seeds.
-    pub fn of(scenario: Scenario) -> Trials {
+    fn new(scenario: Scenario) -> Trials {
         let seeds = scenario.seeds;
         Trials { scenario: Arc::new(scenario), seeds, bugs: Vec::new(), extras: Extras::default(), twice: false }
     }
@@ -74,7 +73,7 @@ impl Trials {
     #[track_caller]
     pub fn of_text(text: &str) -> Trials {
         match Scenario::parse_for_apps(Source::new("scenario in a test", text)) {
-            Ok(scenario) => Trials::of(scenario),
+            Ok(scenario) => Trials::new(scenario),
             Err(wrong) => panic!("{wrong}"),
         }
     }
@@ -87,7 +86,7 @@ impl Trials {
     pub fn of_file(path: impl AsRef<Path>) -> Trials {
         let source = files::load(path.as_ref()).unwrap_or_else(|wrong| panic!("{wrong}"));
         match Scenario::parse_for_apps(source) {
-            Ok(scenario) => Trials::of(scenario),
+            Ok(scenario) => Trials::new(scenario),
             Err(wrong) => panic!("{wrong}"),
         }
     }
@@ -288,15 +287,19 @@ fn chosen(own: Seeds) -> Seeds {
 struct TestWorld<'t>(&'t Extras);
 
 impl World for TestWorld<'_> {
-    fn run(&self, plan: &Plan, how: &How<'_>) -> Result<tribunal_world::run::Trial, tribunal_reports::ReportError> {
-        KernelWorld.run_with(plan, how, self.0)
+    fn run(
+        &self,
+        plan: &Plan,
+        how: &How<'_>,
+    ) -> Result<tribunal_world::internal::Trial, tribunal_reports::ReportError> {
+        KernelWorld.trial_with(plan, how, self.0)
     }
 
     fn answer(
         &self,
         plan: &Plan,
         how: &How<'_>,
-    ) -> Result<(tribunal_world::run::Trial, Answer), tribunal_reports::ReportError> {
+    ) -> Result<(tribunal_world::internal::Trial, Answer), tribunal_reports::ReportError> {
         KernelWorld.answer_with(plan, how, self.0)
     }
 }

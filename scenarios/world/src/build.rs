@@ -9,8 +9,7 @@ mod settings;
 use tribunal_common::{Bug, Bugs, CleanupPolicy, FlushPolicy};
 use tribunal_contract::{NodeId, Span};
 use tribunal_core::BrokerConfig;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Action, After, Cluster, Commit, Protocol, SpanRange, Topic, Workload};
+use tribunal_language::internal::{Action, After, Cluster, Commit, Plan, Protocol, SpanRange, Topic, Workload};
 use tribunal_patterns::NodeConfig;
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use tribunal_protocol::{Str, Uuid};
@@ -233,5 +232,5 @@ pub fn consumer_sessions(plan: &Plan) -> (i32, i32) {
     // The fuzzer's members must time out within a run.
     times
         .reduce(|a, b| (a.0.max(b.0), a.1.min(b.1)))
-        .unwrap_or_else(|| if plan.annex().fuzz_clients > 0 { (700, 100) } else { (45_000, 5_000) })
+        .unwrap_or_else(|| if plan.cluster.is_fuzzed() { (700, 100) } else { (45_000, 5_000) })
 }

@@ -21,7 +21,7 @@ use std::rc::Rc;
 use tribunal_common::{TopicIdPartition, TruncationMode};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_core::BrokerInput;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_language::{Partition, Stop};
 use tribunal_protocol::Str;
 use tribunal_sim::{Fault as KernelFault, Kernel, Mode};

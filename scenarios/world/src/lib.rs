@@ -1,6 +1,6 @@
 //! The simulated world: runs a plan on the kernel, with real brokers and clients, and judges it by the properties.
 //!
-//! It takes a [`Plan`] and [`How`] to run it, and returns a [`Trial`]: the violations, the trace hash and, on request,
+//! It takes a [`Plan`](tribunal_language::plan::Plan) and [`How`] to run it, and returns a [`Trial`](run::Trial): the violations, the trace hash and, on request,
 //! a run folder. A run has four phases:
 //!
 //! 1. *Warm-up*: the cluster starts, topics are created and every replica gets in sync. Then the workload's clock is at
@@ -26,6 +26,7 @@
 //! | key figures, findings, their steps and remedies | `phases/answer.rs`, `findings/mod.rs` |
 //! | runs inside turmoil and madsim | `hosted/mod.rs` |
 //! | runs on child processes, such as Apache Kafka's | `real/mod.rs`, `phases/real.rs` |
+//! | the API of our own crates, and its released form | `internal.rs`, `compat/mod.rs` |
 //! | request faults | `requests/mod.rs` |
 //! | the files of a long run | `recording/spool.rs`, `phases/long.rs` |
 //! | replays of the checker's counterexamples | `replay/counterexample.rs`, `replay/script.rs` |
@@ -36,10 +37,13 @@ mod app;
 pub mod apps;
 mod build;
 mod checks;
+mod compat;
 mod faults;
 mod findings;
 mod fuzz;
 pub mod hosted;
+#[doc(hidden)]
+pub mod internal;
 mod node;
 mod phases;
 #[doc(hidden)]
@@ -56,22 +60,22 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
+pub use compat::{StandIn, broker_config, creatable_topic, producers};
 #[doc(hidden)]
-pub use build::{apply_settings, broker_settings, conditions, consumer_sessions};
-pub use build::{broker_config, creatable_topic, producers};
+pub use compat::{apply_settings, broker_settings, conditions, consumer_sessions};
 pub use faults::cuts::shaped;
 pub use faults::triggers::{Fired, Scene, Triggers};
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_reports::{Answer, ReportError};
 
-use crate::run::{How, Trial, World};
+use crate::internal::{How, Trial, World};
 
 pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
 pub use node::{Node, NodeInput, Packet, Report, digest_of};
 pub use recording::footage::{Filmed, Footage};
 pub use replay::counterexample::Script;
 pub use replay::script::{Followed, follow, follow_into};
-pub use stand_in::{Duty, Part, StandIn};
+pub use stand_in::{Duty, Part};
 
 /// Runs plans on the kernel.
 #[derive(Clone, Copy, Debug, Default)]
@@ -79,7 +83,7 @@ pub struct KernelWorld;
 
 impl World for KernelWorld {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        self.run_with(plan, how, &Extras::default())
+        self.trial_with(plan, how, &Extras::default())
     }
 
     fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
@@ -92,7 +96,8 @@ impl KernelWorld {
     ///
     /// # Errors
     /// If writing into the folder fails.
-    pub fn run_with(&self, plan: &Plan, how: &How<'_>, extras: &Extras) -> Result<Trial, ReportError> {
+    #[doc(hidden)]
+    pub fn trial_with(&self, plan: &Plan, how: &How<'_>, extras: &Extras) -> Result<Trial, ReportError> {
         run_plan(plan, how, extras, how.folder.map(|_| Rc::default()).as_ref())
     }
 

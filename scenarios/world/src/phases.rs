@@ -17,9 +17,9 @@ use std::rc::Rc;
 
 use tribunal_client::Isolation;
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::annex::Defaults;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Acks, Action, Condition, DiskLoss, Registries, SCHEMAS, Target, Trigger, Workload};
+use tribunal_language::internal::{
+    Acks, Action, Condition, Defaults, DiskLoss, Plan, Registries, SCHEMAS, Target, Trigger, Workload,
+};
 use tribunal_model::{FUZZED, ModelConfig, Names, Outboxes, Property, Transactions};
 use tribunal_protocol::Str;
 use tribunal_reports::{Answer, ReportError, RunFolder};
@@ -37,9 +37,9 @@ use crate::checks::examination::examine;
 use crate::checks::images::Images;
 use crate::checks::service::{self, LOOK, World};
 use crate::hosted::{Hub, Lent};
+use crate::internal::{How, Trial, Violation};
 use crate::recording::spool::Spool;
 use crate::run::Monitor;
-use crate::run::{How, Trial, Violation};
 use crate::stand_in::TopicIds;
 
 /// A cluster without faults must be up within this time.
@@ -165,7 +165,7 @@ impl<'p> Run<'p> {
         let of_tests = extras.apps.iter().map(|app| app.name.clone());
         let app_names: Vec<String> = of_tests
             .chain(outboxes.iter().map(|app| app.outbox.name.clone()))
-            .chain((plan.annex().fuzz_clients > 0).then(|| FUZZED.to_owned()))
+            .chain(plan.cluster.is_fuzzed().then(|| FUZZED.to_owned()))
             .collect();
         for (node, name) in (auditor.0 + 1..).zip(&app_names) {
             names.node(NodeId(node), name);
@@ -341,7 +341,7 @@ impl<'p> Run<'p> {
         let (plan, brokers) = (self.plan, self.plan.cluster.first_brokers());
         self.real().is_none()
             && plan.topics.iter().any(|topic| topic.replication < brokers)
-            && (!plan.cluster.racks.is_empty() || plan.annex().defaults == Defaults::Kafka)
+            && (!plan.cluster.racks.is_empty() || plan.cluster.defaults == Some(Defaults::Kafka))
             && !self.newest_image().is_some_and(|image| (1..=brokers).all(|id| image.is_active(id as i32)))
     }
 

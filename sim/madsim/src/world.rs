@@ -10,10 +10,10 @@ use madsim::runtime::{Handle, Runtime};
 use madsim::task::NodeId;
 use madsim::time::TimeHandle;
 use send_wrapper::SendWrapper;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_reports::{Answer, ReportError};
 use tribunal_world::hosted::{Hosts, Listener, Local, PORT, Simulator, Socket};
-use tribunal_world::run::{How, Trial, World};
+use tribunal_world::internal::{How, Trial, World};
 
 /// Our nodes have consecutive addresses from here, in a range that tests seldom choose (RFC 2544).
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 1);
@@ -28,7 +28,7 @@ impl World for Madsim {
     }
 
     fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
-        let (hosts, result) = Hosts::of_plan(&Madsim, plan, how)?;
+        let (hosts, result) = Hosts::running(&Madsim, plan, how)?;
         let (mut config, latency) = (madsim::Config::default(), plan.cluster.latency);
         config.net.send_latency =
             Duration::from_nanos(latency.min.as_nanos())..Duration::from_nanos(latency.max.as_nanos() + 1);

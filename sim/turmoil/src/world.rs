@@ -5,10 +5,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::rc::Rc;
 use std::time::Duration;
 
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_reports::{Answer, ReportError};
 use tribunal_world::hosted::{CONTROL_HOST, Hosts, Listener, Local, PORT, Simulator, Socket};
-use tribunal_world::run::{How, Trial, World};
+use tribunal_world::internal::{How, Trial, World};
 use turmoil::Sim;
 use turmoil::net::{TcpListener, TcpStream};
 
@@ -22,7 +22,7 @@ impl World for Turmoil {
     }
 
     fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
-        let (hosts, result) = Hosts::of_plan(&Turmoil, plan, how)?;
+        let (hosts, result) = Hosts::running(&Turmoil, plan, how)?;
         let mut sim = crate::simulation(plan.seed)
             .min_message_latency(Duration::from_nanos(plan.cluster.latency.min.as_nanos()))
             .max_message_latency(Duration::from_nanos(plan.cluster.latency.max.as_nanos()))

@@ -6,10 +6,10 @@ use std::time::Instant;
 
 use tribunal_app::{Application, Context, Error, Span};
 use tribunal_common::{ClientObs, Obs};
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_reports::ReportError;
 use tribunal_world::apps::{MemberAppConfig, ProducerAppConfig};
-use tribunal_world::run::{How, Trial, World};
+use tribunal_world::internal::{How, Trial, World};
 use tribunal_world::{Duty, Extras, KernelWorld, Part, StandIn, broker_nodes};
 
 use crate::runs::{parse, run};
@@ -42,12 +42,12 @@ struct Functions;
 
 impl World for Functions {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        KernelWorld.run_with(plan, how, &Extras { stand_in: Some(Arc::new(Functions)), ..Extras::default() })
+        KernelWorld.trial_with(plan, how, &Extras { stand_in: Some(Arc::new(Functions)), ..Extras::default() })
     }
 }
 
 impl StandIn for Functions {
-    fn process(&self, plan: &Plan, duty: Rc<Duty>) -> Option<Application> {
+    fn process(&self, plan: &tribunal_language::plan::Plan, duty: Rc<Duty>) -> Option<Application> {
         let brokers = broker_nodes(plan.cluster.brokers);
         Some(match duty.part.clone() {
             Part::Producer(config) => Application::new(move |ctx| produce(ctx, *config, duty), brokers),

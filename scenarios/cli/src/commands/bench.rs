@@ -3,12 +3,11 @@
 use std::io::IsTerminal;
 
 use serde::Serialize;
-use tribunal_bench::{
-    Bench, BenchError, BenchOptions, Figure, Find, Goal, Zoo, ZooFigure, compare_worlds, measure, zoo,
-};
+use tribunal_bench::internal::{compare_worlds, measure, zoo};
+use tribunal_bench::{Bench, BenchError, BenchOptions, Figure, Find, Goal, Zoo, ZooFigure};
 use tribunal_common::Bug;
 use tribunal_hunt::shrink::Size;
-use tribunal_world::run::World;
+use tribunal_world::internal::World;
 
 use super::args::{BenchArgs, Benched, MessageFormat, distinct};
 use super::worlds::Worlds;

@@ -9,13 +9,14 @@ use std::path::PathBuf;
 use clap::Args;
 use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
-use tribunal_language::annex::Calibration;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Acks, Expect, Producer, Rate, Scenario, Source, SpanRange, Topic, Workload, files};
+use tribunal_language::files;
+use tribunal_language::internal::{
+    Acks, Calibration, Expect, Plan, Producer, Rate, Scenario, Source, SpanRange, Topic, Workload,
+};
 use tribunal_reports::RunFolder;
 use tribunal_reports::operations::{Operations, Outcome};
 use tribunal_world::KernelWorld;
-use tribunal_world::run::{How, World, counts};
+use tribunal_world::internal::{How, World, counts};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::output::print_line;
@@ -74,9 +75,6 @@ type Failure = Box<dyn std::error::Error>;
 
 fn healthy(scenario: &Scenario, lasts: Span) -> Plan {
     let mut plan = Plan::generate(scenario, 0);
-    for (table, key) in plan.annexed_keys().iter().filter(|(table, _)| table == "expect") {
-        plan.set_annexed(table, key, None);
-    }
     plan.faults.clear();
     plan.expect = Expect { eventually: plan.expect.eventually.clone(), ..Expect::default() };
     let starts = plan
@@ -144,7 +142,7 @@ fn measure(load: &Plan, brief: &Plan, world: &dyn World) -> Result<Calibration, 
     let mut times = Calibration { link: SpanRange::exactly(span(0.001)), ..Calibration::default() };
     let simulate = |plan: &Plan, times: Calibration| {
         let mut plan = plan.clone();
-        plan.set_annexed("cluster", "calibration", Some(times.to_toml()));
+        plan.cluster.calibration = Some(times);
         operations(&KernelWorld, &plan)
     };
     // The scenario's own latencies are in both worlds, and must not be fitted a second time.

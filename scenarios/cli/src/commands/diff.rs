@@ -5,7 +5,7 @@ use std::path::Path;
 use serde::Serialize;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
-use tribunal_world::run::{How, RunError, World, run_caught};
+use tribunal_world::internal::{How, RunError, World, run_caught};
 
 use super::args::{DEFAULT_OUT, MessageFormat};
 use super::hunt_args::DiffArgs;

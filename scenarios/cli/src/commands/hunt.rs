@@ -8,14 +8,15 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use tribunal_hunt::internal::Hunted;
 use tribunal_hunt::shrink;
-use tribunal_hunt::{HuntOptions, HuntReporter, Hunted};
+use tribunal_hunt::{HuntOptions, HuntReporter};
 use tribunal_language::command::CommandLine;
 use tribunal_language::files::LoadError;
-use tribunal_language::{Scenario, Seeds};
+use tribunal_language::internal::{Scenario, Seeds};
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
 use tribunal_reports::{ReportOptions, machine, write_hunt_page};
-use tribunal_world::run::{Refined, RunError, World};
+use tribunal_world::internal::{Refined, RunError, World};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
 use super::hunt_args::{HuntArgs, MachineArgs, Part};
@@ -64,7 +65,7 @@ fn done(
     let options = options(args, folder);
     std::fs::create_dir_all(folder).map_err(|error| RunError::new(format!("{}: {error}", folder.display())))?;
     let mut told = Told::new(output, &options);
-    let mut hunted = tribunal_hunt::hunt(files, &options, world, &INTERRUPTED, &mut told)?;
+    let mut hunted = tribunal_hunt::internal::hunt(files, &options, world, &INTERRUPTED, &mut told)?;
     told.bar.finish_and_clear();
     // The record is saved before anything else is done with the finds.
     hunted.record.write(file)?;

@@ -3,8 +3,8 @@
 use serde::Serialize;
 use tribunal_common::{Bug, ObsKind, RarePath};
 use tribunal_language::files::{catalog, regressions};
-use tribunal_language::plan::Plan;
-use tribunal_language::{Scenario, faults, reference};
+use tribunal_language::internal::{Plan, Scenario};
+use tribunal_language::{faults, reference};
 use tribunal_model::{Property, PropertyKind};
 
 use super::args::MessageFormat;
@@ -115,11 +115,11 @@ pub(super) fn items(what: Listed) -> Vec<Item> {
         Listed::RarePaths => RarePath::ALL.iter().map(|path| item("rare-path", path.name(), path.about())).collect(),
         Listed::Regressions => regressions()
             .filter_map(|source| Plan::parse(source).ok())
-            .map(|plan| item("regression", &plan.scenario, plan.description()))
+            .map(|plan| item("regression", &plan.scenario, &plan.about))
             .collect(),
         Listed::Scenarios => catalog()
             .filter_map(|source| Scenario::parse(source).ok())
-            .map(|scenario| item("scenario", &scenario.name, scenario.description()))
+            .map(|scenario| item("scenario", &scenario.name, &scenario.about))
             .collect(),
     }
 }

@@ -3,10 +3,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use tribunal_language::Scenario;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::{Plan, Scenario};
 use tribunal_reports::{KeyFigures, RunFolder};
-use tribunal_world::run::{
+use tribunal_world::internal::{
     How, Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, World, answer_caught, execute,
 };
 
@@ -29,7 +28,7 @@ pub(super) fn measure(
     }
     let plan = Plan::generate(scenario, seed);
     let (trial, answer) = answer_caught(world, &plan, &How::default())?;
-    Ok(Measured { run: RunOutcome::new(&plan, trial, &[]), figures: answer.figures.unwrap_or_default() })
+    Ok(Measured { run: RunOutcome::of(&plan, trial, &[]), figures: answer.figures.unwrap_or_default() })
 }
 
 /// Writes a run folder with its report below `out`.

@@ -6,6 +6,7 @@ mod broker_settings;
 mod calibrate;
 mod check;
 mod ci;
+mod compat;
 mod configurations;
 mod demo;
 mod diff;
@@ -67,23 +68,13 @@ use tribunal_language::command::CommandLine;
 use tribunal_language::files::{FileError, LoadError};
 use tribunal_language::nearest::nearest;
 use tribunal_language::template;
-use tribunal_world::run::{Reporter, RunOptions, RunRequest, World, execute};
+use tribunal_world::internal::{Reporter, RunOptions, RunRequest, World, execute};
 use worlds::{Chosen, Worlds};
 
+pub use compat::{main, main_with_madsim};
 pub use exit::{EXIT_CODES, Exit};
 pub use json::JsonReporter;
 pub use terminal::TerminalReporter;
-
-/// Runs the command of the process's arguments. `world` runs plans; without it, commands that run plans fail.
-pub fn main(world: Option<&dyn World>) -> ExitCode {
-    dispatch(Worlds { sim: world, madsim: None })
-}
-
-/// The command line of `cargo madsim`.
-#[doc(hidden)]
-pub fn main_with_madsim(madsim: &dyn World) -> ExitCode {
-    dispatch(Worlds { sim: Some(&tribunal_world::KernelWorld), madsim: Some(madsim) })
-}
 
 fn dispatch(worlds: Worlds<'_>) -> ExitCode {
     tribunal_language::build::set_id(crate::BUILD);
@@ -255,7 +246,7 @@ fn new(args: &NewArgs) -> Exit {
     let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     let text = template(&name);
     let source = tribunal_language::Source::new(path.to_string_lossy(), text.clone());
-    if tribunal_language::Scenario::parse(source).is_err() {
+    if tribunal_language::internal::Scenario::parse(source).is_err() {
         say_error(format!("`{name}` cannot be a scenario's name: lower case letters, digits and dashes only"), human);
         return Exit::Usage;
     }

@@ -4,7 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use clap::{Arg, Command, CommandFactory};
-use tribunal_language::{Expect, faults, reference};
+use tribunal_language::internal::Expect;
+use tribunal_language::{faults, reference};
 use tribunal_model::{Property, PropertyKind};
 
 use super::Exit;

@@ -5,7 +5,7 @@ use std::path::Path;
 use tribunal_contract::Span;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::{Trace, TraceEvent};
-use tribunal_world::run::{How, RunError, RunOptions, RunRequest, World, run_caught};
+use tribunal_world::internal::{How, RunError, RunOptions, RunRequest, World, run_caught};
 
 use super::args::{DEFAULT_OUT, ReplayArgs, Until};
 use super::output::print_line;

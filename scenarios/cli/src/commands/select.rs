@@ -7,13 +7,13 @@ use std::sync::Arc;
 
 use tribunal_common::Bug;
 use tribunal_language::files::{self, LoadError};
+use tribunal_language::internal::{Diagnostics, Plan, Scenario, Seeds, Source, parse_seed};
 use tribunal_language::nearest::nearest;
-use tribunal_language::plan::{Plan, is_plan};
-use tribunal_language::{Diagnostics, Scenario, Seeds, Source, parse_seed};
+use tribunal_language::plan::is_plan;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::Trace;
 use tribunal_world::Script;
-use tribunal_world::run::{RunRequest, Subject};
+use tribunal_world::internal::{RunRequest, Subject};
 
 use super::args::{DEFAULT_OUT, SeedArgs};
 

@@ -6,7 +6,7 @@ use tribunal_live::hunt::{Ending, Observed};
 use tribunal_live::{Console, Dock, Environment, Judges, Script, Verdict};
 use tribunal_server::admin::{create, create_topics};
 use tribunal_server::{Cluster, ClusterConfig};
-use tribunal_world::creatable_topic;
+use tribunal_world::internal::creatable_topic;
 
 use super::output::{line_of, note};
 use super::program::Program;

@@ -8,11 +8,12 @@ use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
 use tribunal_common::Bug;
-use tribunal_hunt::shrink::{self, Shrunk, Size};
+use tribunal_hunt::internal::{Shrunk, shrink_while};
+use tribunal_hunt::shrink::Size;
 use tribunal_language::command::CommandLine;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_reports::words::count;
-use tribunal_world::run::{How, RunError, World, answer_caught, findings_text};
+use tribunal_world::internal::{How, RunError, World, answer_caught, findings_text};
 
 use super::args::{MessageFormat, distinct};
 use super::hunt_args::ShrinkArgs;
@@ -43,7 +44,7 @@ pub(super) fn with_progress(
     world: &dyn World,
 ) -> Result<Option<Shrunk>, RunError> {
     let (bar, last_line) = (ProgressBar::new_spinner(), Cell::new(Instant::now()));
-    let shrunk = shrink::shrink_while(plan, bugs, max_runs, world, &|runs, Size { faults, operations, .. }| {
+    let shrunk = shrink_while(plan, bugs, max_runs, world, &|runs, Size { faults, operations, .. }| {
         let text = format!(
             "shrinking: {} and {} after {}",
             count(faults, "fault"),

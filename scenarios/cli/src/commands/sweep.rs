@@ -5,12 +5,13 @@ use std::path::PathBuf;
 
 use indicatif::{ProgressBar, ProgressDrawTarget};
 use serde::Serialize;
-use tribunal_hunt::sweep::{SweepOutcome, SweepRequest};
+use tribunal_hunt::internal::SweepRequest;
+use tribunal_hunt::sweep::SweepOutcome;
 use tribunal_language::files;
-use tribunal_language::{Scenario, Source};
+use tribunal_language::internal::{Scenario, Source};
 use tribunal_reports::ReportOptions;
 use tribunal_reports::compare::Group;
-use tribunal_world::run::World;
+use tribunal_world::internal::World;
 
 use super::args::{DEFAULT_OUT, MessageFormat, SweepArgs};
 use super::output::line_of;

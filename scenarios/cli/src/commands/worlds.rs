@@ -11,8 +11,8 @@ use tribunal_common::Bug;
 use tribunal_language::command::CommandLine;
 use tribunal_live::real::{Brokers, RealWorld};
 use tribunal_reports::ReportError;
-use tribunal_world::hosted::{WORLD_FILE, unsupported};
-use tribunal_world::run::{RunRequest, World};
+use tribunal_world::hosted::{WORLD_FILE, refusal};
+use tribunal_world::internal::{RunRequest, World};
 
 use super::args::Command;
 use super::output::note;
@@ -238,7 +238,7 @@ impl Chosen<'_> {
             Some(brokers) => brokers
                 .refusal(&run.subject.plan())
                 .map(|(place, why)| ReportError::Corrupt { path: place.into(), why }),
-            None => unsupported(self.name(), &run.subject.plan()),
+            None => refusal(self.name(), &run.subject.plan()),
         };
         let refusal =
             |runs: &[RunRequest]| Some((runs[0].subject.path().to_owned(), runs.iter().take(INSPECTED).find_map(why)?));

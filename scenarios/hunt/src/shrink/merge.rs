@@ -1,10 +1,9 @@
 //! Replaces several faults by one of wider reach, or by a setting.
 
 use tribunal_contract::Span;
-use tribunal_language::plan::Plan;
-use tribunal_language::{
-    Action, After, Crash, Cut, Elect, Election, Fault, Power, RestartLoop, RollingRestart, SlowLink, Stop, Target,
-    Trigger,
+use tribunal_language::internal::{
+    Action, After, Crash, Cut, Elect, Election, Fault, Plan, Power, RestartLoop, RollingRestart, SlowLink, Stop,
+    Target, Trigger,
 };
 use tribunal_world::run::RunError;
 

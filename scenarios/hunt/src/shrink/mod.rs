@@ -25,21 +25,19 @@ mod passes;
 mod plain;
 mod real;
 mod seeds;
+pub(crate) mod shrunk;
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 use tribunal_common::Bug;
 use tribunal_contract::Span;
-use tribunal_language::plan::{Found, Plan};
-use tribunal_language::{Source, Workload};
+use tribunal_language::internal::{Plan, Source, Workload};
 use tribunal_model::PropertyKind;
-use tribunal_reports::hunt::ShrinkRecord;
 use tribunal_sim::stable_hash;
-use tribunal_world::run::{EndsAt, How, RunError, Signature, Trial, Violation, World, judge, run_caught};
+use tribunal_world::internal::{EndsAt, How, RunError, Signature, Trial, Violation, World, judge, run_caught};
 
+pub use crate::compat::{Shrunk, shrink};
 use crate::explained;
 use crate::space::groups::drop_orphans;
 
@@ -71,95 +69,6 @@ pub struct Size {
     pub operations: u64,
     /// The number of brokers.
     pub brokers: u64,
-}
-
-/// The result of shrinking.
-#[derive(Clone, Debug)]
-pub struct Shrunk {
-    /// The small plan, including the failure that was found.
-    pub plan: Plan,
-    /// The failure of the small plan.
-    pub violation: Violation,
-    /// The size of the original plan.
-    pub before: Size,
-    /// The size of the small plan.
-    pub after: Size,
-    /// The number of runs.
-    pub runs: u64,
-    /// The time that shrinking took.
-    pub wall: Duration,
-}
-
-/// Shrinks a plan that fails with these bugs planted. None if the plan does not fail.
-///
-/// # Errors
-/// If runs cannot be executed.
-pub fn shrink(plan: &Plan, bugs: &[Bug], max_runs: u64, world: &dyn World) -> Result<Option<Shrunk>, RunError> {
-    shrink_while(plan, bugs, max_runs, world, &|_, _| ControlFlow::Continue(()))
-}
-
-/// The same. `progress` gets the number of runs and the size of the best plan after each attempt, and can end the search.
-///
-/// # Errors
-/// If runs cannot be executed.
-pub fn shrink_while(
-    plan: &Plan,
-    bugs: &[Bug],
-    max_runs: u64,
-    world: &dyn World,
-    progress: &dyn Fn(u64, Size) -> ControlFlow<()>,
-) -> Result<Option<Shrunk>, RunError> {
-    let started = Instant::now();
-    let (Some(violation), _) = explained(plan, bugs, EndsAt::First, world)? else { return Ok(None) };
-    let begin = |is_strict| Search {
-        world,
-        bugs,
-        is_strict,
-        keeps_settings: is_users(plan),
-        progress,
-        size: Size::of(plan),
-        signature: violation.signature.clone(),
-        whole: plan,
-        seeds: SEEDS[0],
-        is_steady: false,
-        best: Plan { found: None, ..plan.clone() },
-        violation: violation.clone(),
-        runs: 1,
-        events: 0,
-        most_events: MOST_EVENTS,
-        refused: BTreeSet::new(),
-        max_runs,
-    };
-    let mut search = begin(bugs.is_empty() || world.is_real());
-    if world.is_real() { real::all(&mut search) } else { passes::all(&mut search) }?;
-    if !search.is_strict && !holds(&search.best, world)? {
-        search = Search { runs: search.runs, ..begin(true) };
-        passes::all(&mut search)?;
-    }
-    search.explain()?;
-    let Search { mut best, violation, runs, .. } = search;
-    // The faults refer to the lines of the plan now, not to those of the scenario.
-    for fault in &mut best.faults {
-        fault.line = 0;
-    }
-    let (again, trace_hash) = explained(&best, bugs, EndsAt::None, world)?;
-    // On real brokers that run says how often the plan fails.
-    let violation = again.filter(|_| world.is_real()).unwrap_or(violation);
-    best.tribunal = tribunal_language::build::id().to_owned();
-    best.found = Some(Found { signature: violation.signature.to_string(), bugs: bugs.to_vec(), trace_hash });
-    let (before, after) = (Size::of(plan), Size::of(&best));
-    Ok(Some(Shrunk { plan: best, violation, before, after, runs, wall: started.elapsed() }))
-}
-
-/// Whether a user has chosen the plan's settings, and neither a hunt nor the catalog.
-fn is_users(plan: &Plan) -> bool {
-    let is_drawn = plan.scenario.strip_prefix("hunt-").is_some_and(|seed| u64::from_str_radix(seed, 16).is_ok());
-    !is_drawn && !plan.path.is_empty() && tribunal_language::files::builtin(&plan.path).is_none()
-}
-
-/// Whether a plan holds without planted bugs.
-fn holds(plan: &Plan, world: &dyn World) -> Result<bool, RunError> {
-    Ok(judge(&plan.expect, run_caught(world, plan, &How::default())?.violations)[0].is_empty())
 }
 
 /// A search for a smaller plan.
@@ -224,7 +133,7 @@ impl Search<'_> {
     /// The distance of a plan from a small one, and its size. A fault counts like ten records, because it is as hard to
     /// understand.
     fn rank_of(plan: &Plan) -> (u64, u64) {
-        let Size { faults, operations, .. } = Size::of(plan);
+        let Size { faults, operations, .. } = Size::of_plan(plan);
         let missed = u64::from(faults > FEW_FAULTS as u64) + u64::from(operations > FEW_RECORDS);
         (missed, faults * 10 + operations)
     }
@@ -261,7 +170,7 @@ impl Search<'_> {
             self.refused.insert(hash);
             return Ok(false);
         };
-        self.size = Size::of(&candidate);
+        self.size = Size::of_plan(&candidate);
         let was_small = self.is_small();
         (self.best, self.violation) = (candidate, violation);
         if !was_small && self.is_small() {
@@ -336,7 +245,7 @@ impl Search<'_> {
 
 impl Size {
     /// The size of a plan.
-    pub fn of(plan: &Plan) -> Size {
+    pub(crate) fn of_plan(plan: &Plan) -> Size {
         let operations = plan.workloads.iter().map(|workload| match workload {
             Workload::Producer(producer) => passes::due(producer).map(|times| times.len() as u64).sum(),
             Workload::Consumer(_) | Workload::Group(_) | Workload::Registry(_) => 0,
@@ -346,73 +255,5 @@ impl Size {
             operations: operations.sum(),
             brokers: u64::from(plan.cluster.brokers),
         }
-    }
-}
-
-impl Shrunk {
-    /// Saves the plan as a regression in a folder. Returns its path.
-    ///
-    /// # Errors
-    /// If the file cannot be written.
-    pub fn save(&self, folder: &Path) -> std::io::Result<PathBuf> {
-        std::fs::create_dir_all(folder)?;
-        let name = format!("{}-{:x}.toml", self.violation.property.name(), self.plan.seed);
-        // Scenarios share seeds and properties, and none may replace the regression of another.
-        let is_taken = Plan::load(&folder.join(&name)).is_ok_and(|other| other.scenario != self.plan.scenario);
-        let path = folder.join(if is_taken { format!("{}-{name}", self.plan.scenario) } else { name });
-        let plan = Plan { path: path.display().to_string(), ..self.plan.clone() };
-        std::fs::write(&path, plan.to_toml())?;
-        Ok(path)
-    }
-
-    /// The result as a hunt's record has it.
-    pub fn record(&self, path: &Path) -> ShrinkRecord {
-        ShrinkRecord {
-            path: path.display().to_string(),
-            faults: [self.before.faults, self.after.faults],
-            operations: [self.before.operations, self.after.operations],
-            brokers: [self.before.brokers, self.after.brokers],
-            runs: self.runs,
-            wall_s: self.wall.as_secs_f64(),
-            signature: self.violation.signature.to_string(),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-
-    use tribunal_reports::ReportError;
-    use tribunal_world::KernelWorld;
-
-    use super::*;
-
-    /// Has a bug of its own in plans with fewer faults, and counts the runs that are not recorded.
-    struct Flawed {
-        bugs: [Bug; 1],
-        faults: usize,
-        runs: AtomicU64,
-    }
-
-    impl World for Flawed {
-        fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-            self.runs.fetch_add((!how.explain).into(), Relaxed);
-            KernelWorld
-                .run(plan, &How { bugs: if plan.faults.len() < self.faults { &self.bugs } else { how.bugs }, ..*how })
-        }
-    }
-
-    #[test]
-    fn the_result_needs_the_planted_bug_and_both_searches_share_the_runs() {
-        let text = include_str!("../../../catalog/fenced-broker-stays-out-of-isr.toml");
-        let scenario = tribunal_language::Scenario::parse(Source::new("fenced.toml", text)).unwrap();
-        let (plan, bugs) = (Plan::generate(&scenario, 0), [Bug::from_id("KIP-841").unwrap()]);
-        let world = Flawed { bugs, faults: plan.faults.len(), runs: AtomicU64::new(0) };
-        let shrunk = shrink(&plan, &bugs, 40, &world).unwrap().unwrap();
-        // Each search may end with a run without the bug.
-        assert!(world.runs.load(Relaxed) <= 42, "{:?} runs", world.runs);
-        assert!(holds(&shrunk.plan, &world).unwrap());
-        assert!(shrunk.after.operations < shrunk.before.operations);
     }
 }

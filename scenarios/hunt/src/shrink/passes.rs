@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use tribunal_contract::Span;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Fault, Producer, Rate, RecordKeys, SizeRange, Source, SpanRange, Trigger, Workload};
+use tribunal_language::internal::{
+    Fault, Plan, Producer, Rate, RecordKeys, SizeRange, Source, SpanRange, Trigger, Workload,
+};
 use tribunal_world::run::RunError;
 
 use super::ddmin::ddmin;

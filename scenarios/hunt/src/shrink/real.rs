@@ -1,7 +1,7 @@
 //! Shrinking on real brokers. A run takes many seconds, so only large parts are tried, each once.
 
 use tribunal_contract::Span;
-use tribunal_language::Workload;
+use tribunal_language::internal::Workload;
 use tribunal_world::run::RunError;
 
 use super::Search;
@@ -25,7 +25,7 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
             search.change(|plan| drop(plan.workloads.remove(index)))?;
         }
     }
-    let halve = |plan: &mut tribunal_language::plan::Plan| {
+    let halve = |plan: &mut tribunal_language::internal::Plan| {
         plan.duration = Span::from_millis(plan.duration.as_millis() / 2);
         for workload in &mut plan.workloads {
             if let Workload::Producer(producer) = workload {

@@ -2,7 +2,9 @@
 
 use proptest::prelude::*;
 use tribunal_contract::Span;
-use tribunal_language::{Acks, Consumer, From, Partitioner, Producer, Rate, RecordKeys, Scenario, SizeRange, Workload};
+use tribunal_language::internal::{
+    Acks, Consumer, From, Partitioner, Producer, Rate, RecordKeys, Scenario, SizeRange, Workload,
+};
 
 use super::dice::Dice;
 use super::millis;

@@ -3,7 +3,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_language::{Action, Condition, Fault, Scenario, ScenarioFault, Target, Trigger};
+use tribunal_language::internal::{Action, Condition, Fault, Scenario, ScenarioFault, Target, Trigger};
 
 use super::commit_steps::stop;
 use super::dice::Dice;

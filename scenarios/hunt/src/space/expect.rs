@@ -1,7 +1,7 @@
 //! The expectations of a scenario.
 
 use tribunal_contract::Span;
-use tribunal_language::{Eventually, Expect, Milestone, Scenario};
+use tribunal_language::internal::{Eventually, Expect, Milestone, Scenario};
 use tribunal_model::Excuse;
 
 /// The time in which a group must read everything, unless its application is slow.
@@ -21,7 +21,6 @@ pub(super) fn expect() -> Expect {
 
 /// A hunt looks for what Kafka would not do, so it accepts every anomaly whose cause is observed.
 pub(super) fn accept_excuses(mut scenario: Scenario) -> Scenario {
-    let names: Vec<&str> = Excuse::ALL.iter().filter(|rule| !rule.is_standing()).map(|rule| rule.name()).collect();
-    scenario.set_annexed("expect", "excuse", Some(format!("{names:?}")));
+    scenario.expect.excuses = Some(Excuse::ALL.iter().copied().filter(|rule| !rule.is_standing()).collect());
     scenario
 }

@@ -3,9 +3,8 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_language::plan::Plan;
-use tribunal_language::{
-    Action, After, AlterTopic, Assignor, Commit, Condition, Crash, Cut, Fault, Group, Pause, Power, Protocol,
+use tribunal_language::internal::{
+    Action, After, AlterTopic, Assignor, Commit, Condition, Crash, Cut, Fault, Group, Pause, Plan, Power, Protocol,
     Registries, Reset, Scenario, ScenarioFault, Shutdown, SlowCpu, SlowLink, SpanRange, Target, Trigger, Workload,
 };
 

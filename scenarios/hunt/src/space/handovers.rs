@@ -5,7 +5,7 @@
 
 use tribunal_common::TruncationMode;
 use tribunal_contract::Span;
-use tribunal_language::{
+use tribunal_language::internal::{
     Acks, Action, Cluster, Consumer, Elect, Election, Fault, From, Partition, Producer, Rate, Reassign, Scenario,
     ScenarioFault, Target, Topic, Trigger, Workload,
 };
@@ -32,7 +32,7 @@ pub(crate) fn draw(seed: u64, name: &str) -> Option<Scenario> {
     let truncation = dice.pick(&[TruncationMode::Fetch, TruncationMode::Lookup]);
     let mut cluster = Cluster { brokers: 4, controllers: 1, truncation, ..Cluster::default() };
     make_patient(&mut cluster);
-    super::vary_paths(seed, &mut cluster);
+    super::whole::vary_paths(seed, &mut cluster);
     let min_insync = dice.pick(&[1, 2]);
     let topic = Topic { name: TOPICS[0].to_owned(), partitions: 1, replication: 3, min_insync, ..Topic::default() };
     let mut scenario = Scenario { name: name.to_owned(), ..without_faults(cluster, vec![topic], clients(dice)) };

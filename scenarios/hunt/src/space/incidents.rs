@@ -1,10 +1,10 @@
 //! The API fuzzer, settings by Kafka's names, failing requests and crashing producers in drawn scenarios.
 
 use tribunal_contract::Span;
-use tribunal_language::settings::Settings;
-use tribunal_language::{
+use tribunal_language::internal::{
     Action, After, ClientKind, Crash, Fault, RequestFault, Scenario, ScenarioFault, Target, Trigger, Workload,
 };
+use tribunal_language::settings::Settings;
 use tribunal_protocol::{ApiKey, ErrorCode};
 
 use super::dice::Dice;
@@ -88,7 +88,7 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     draw(&mut settings, OF_BROKERS, dice);
     let is_fuzzed = dice.percent(FUZZED);
     if is_fuzzed {
-        scenario.set_annexed("cluster", "fuzz_clients", Some(dice.pick(&[3, 4, 6]).to_string()));
+        scenario.cluster.fuzz_clients = Some(dice.pick(&[3, 4, 6]));
         scenario.cluster.cleaner_backoff = scenario.cluster.cleaner_backoff.min(Span::from_millis(300));
         if !has_group {
             draw(&mut settings, OF_GROUPS, dice);
@@ -109,20 +109,18 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     // Without verification a late write opens a transaction that nobody ends (KIP-890).
     scenario.cluster.verify_transactions =
         has_transactions && scenario.cluster.transaction_version == 0 || is_fuzzed || more.percent(85);
-    scenario.set_annexed("cluster", "settings", settings.to_toml());
-    for index in 0..scenario.workloads.len() {
-        let (mut settings, own) = (
-            Settings::default(),
-            match &scenario.workloads[index] {
-                Workload::Producer(producer) if producer.outbox.is_none() => &[OF_PRODUCERS][..],
-                Workload::Consumer(_) => &[OF_READERS],
-                Workload::Group(group) if group.to.is_some() => &[OF_READERS, OF_MEMBERS, OF_PRODUCERS, OF_PIPELINES],
-                Workload::Group(_) => &[OF_READERS, OF_MEMBERS],
-                _ => continue,
-            },
-        );
-        [OF_CLIENTS].iter().chain(own).for_each(|choices| draw(&mut settings, choices, dice));
-        scenario.set_annexed(&format!("workload[{index}]"), "settings", settings.to_toml());
+    scenario.cluster.settings = settings;
+    for workload in &mut scenario.workloads {
+        let (settings, own): (_, &[_]) = match workload {
+            Workload::Producer(producer) if producer.outbox.is_none() => (&mut producer.settings, &[OF_PRODUCERS]),
+            Workload::Consumer(consumer) => (&mut consumer.settings, &[OF_READERS]),
+            Workload::Group(group) if group.to.is_some() => {
+                (&mut group.settings, &[OF_READERS, OF_MEMBERS, OF_PRODUCERS, OF_PIPELINES])
+            }
+            Workload::Group(group) => (&mut group.settings, &[OF_READERS, OF_MEMBERS]),
+            _ => continue,
+        };
+        [OF_CLIENTS].iter().chain(own).for_each(|choices| draw(settings, choices, dice));
     }
     let mut actions = Vec::new();
     if dice.percent(FAILING_REQUESTS) {

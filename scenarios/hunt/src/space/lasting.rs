@@ -6,7 +6,7 @@
 
 use tribunal_common::CleanupPolicy;
 use tribunal_contract::Span;
-use tribunal_language::{
+use tribunal_language::internal::{
     Action, After, AlterTopic, Cluster, Consumer, Cut, Direction, Elect, Election, Partition, Pause, Producer, Rate,
     RecordKeys, RecreateTopic, Scenario, Target, Topic, Workload,
 };
@@ -28,7 +28,7 @@ pub(crate) fn draw(seed: u64, name: &str) -> Option<Scenario> {
         return None;
     }
     let (mut cluster, topic) = (cluster(dice), topic(dice));
-    super::vary_paths(seed, &mut cluster);
+    super::whole::vary_paths(seed, &mut cluster);
     let genes = genes(&topic, cluster.session_timeout, dice);
     let mut scenario = Scenario { name: name.to_owned(), ..without_faults(cluster, vec![topic], clients(dice)) };
     super::transactions::draw(seed, &mut scenario);

@@ -63,10 +63,9 @@ fn cluster_fault(draw: &mut Stream) -> String {
 
 #[cfg(test)]
 mod tests {
-    use tribunal_language::plan::Plan;
-    use tribunal_language::{Scenario, Source};
+    use tribunal_language::internal::{Plan, Scenario, Source};
     use tribunal_world::KernelWorld;
-    use tribunal_world::run::{How, World, judge};
+    use tribunal_world::internal::{How, World, judge};
 
     #[test]
     fn every_scenario_suits_real_brokers_and_holds_in_the_simulator() {

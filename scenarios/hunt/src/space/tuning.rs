@@ -1,7 +1,9 @@
 //! The settings that most scenarios leave at their defaults.
 
 use tribunal_contract::Span;
-use tribunal_language::{Acks, Cluster, Consumer, From, Group, Isolation, Producer, Scenario, Serializer, Workload};
+use tribunal_language::internal::{
+    Acks, Cluster, Consumer, From, Group, Isolation, Producer, Scenario, Serializer, SpanRange, Workload,
+};
 
 use super::dice::Dice;
 
@@ -20,31 +22,31 @@ pub(super) fn draw(seed: u64, scenario: &mut Scenario) {
     if scenario.cluster.flush == Cluster::default().flush {
         tune(dice, &mut scenario.topics[0].flush, &[Some(tribunal_common::FlushPolicy::EveryWrite)]);
     }
-    for index in 0..scenario.workloads.len() {
-        let table = format!("workload[{index}]");
-        let annexed = match &mut scenario.workloads[index] {
+    for workload in &mut scenario.workloads {
+        let span = match workload {
             Workload::Producer(one) => {
                 producer(one, dice);
-                "metadata_max_age"
+                &mut one.metadata_max_age
             }
             Workload::Consumer(one) => {
                 consumer(one, dice);
-                "metadata_max_age"
+                &mut one.metadata_max_age
             }
             Workload::Group(one) => {
                 group(one, dice);
                 if one.to.is_none() {
                     continue;
                 }
-                "transaction_timeout"
+                &mut one.transaction_timeout
             }
             Workload::Registry(_) => continue,
         };
-        scenario.set_annexed(&table, annexed, dice.percent(TUNED).then(|| format!("\"{}s\"", dice.pick(&[2, 6]))));
+        *span = dice.percent(TUNED).then(|| Span::from_secs(dice.pick(&[2, 6])));
     }
-    scenario.set_annexed("cluster", "machine_bandwidth", dice.percent(TUNED).then(|| "100000000".to_owned()));
+    scenario.cluster.machine_bandwidth = dice.percent(TUNED).then_some(100_000_000);
     let are_apart = !scenario.cluster.racks.is_empty() && dice.percent(TUNED);
-    scenario.set_annexed("cluster", "rack_latency", are_apart.then(|| "\"1ms..3ms\"".to_owned()));
+    scenario.cluster.rack_latency =
+        are_apart.then_some(SpanRange { min: Span::from_millis(1), max: Span::from_millis(3) });
 }
 
 fn producer(one: &mut Producer, dice: &mut Dice) {
@@ -89,7 +91,7 @@ mod tests {
 
     #[test]
     fn hunts_draw_the_settings_that_a_scenario_accepts() {
-        let files = Vec::from_iter((0..1_000).map(|seed| crate::space::draw(seed, "drawn").to_toml()));
+        let files = Vec::from_iter((0..1_000).map(|seed| crate::internal::draw(seed, "drawn").to_toml()));
         let mut constant = Vec::new();
         for (scope, mark) in [
             (Scope::Broker, "[cluster]"),

@@ -201,7 +201,7 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
         }
         Action::Request(request) => {
             super::requests::check(cx, &format!("{path}.request"), request);
-            request.split().1.from.iter().for_each(|from| check_target(cx, setup, &at("from"), from));
+            request.from.iter().for_each(|from| check_target(cx, setup, &at("from"), from));
         }
         Action::Reset(reset) => check_pair(cx, setup, &at("between"), &reset.between),
         Action::RestartLoop(restart) => {

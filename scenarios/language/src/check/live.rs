@@ -2,7 +2,7 @@
 
 use super::{bounds, positive};
 use crate::keys::{Clients, Context};
-use crate::live::{Identity, Live};
+use crate::live_tables::{Identity, Live};
 
 const MAX_INSTANCES: u32 = 32;
 

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_model::Property::{AvailabilityObjective, LatencyObjective};
+use tribunal_model::Property;
 
-use super::Plan;
-use crate::{Consumer, Group, Offset, Producer, Scenario, Source, Workload, annex};
+use crate::internal::{Consumer, Group, Offset, Plan, Producer, Scenario, Source, Workload};
 
 impl Plan {
     /// This plan's faults and load, with the cluster, topics, client settings and expectations of a scenario.
@@ -13,41 +12,30 @@ impl Plan {
     /// # Errors
     /// If the plan needs something that the scenario lacks, with the reason.
     pub fn with_settings_of(&self, scenario: &Scenario) -> Result<Plan, String> {
-        let fresh = Plan::generate(scenario, self.seed);
-        let (given, mut texts) = (fresh.annexed(), self.annexed());
-        let mut take = |ours: String, theirs: &str| texts.insert(ours, given.get(theirs).cloned().unwrap_or_default());
+        let mut fresh = Plan::generate(scenario, self.seed);
         let mut workloads = Vec::new();
         for (index, own) in self.workloads.iter().enumerate() {
             // Workloads have no names, so of several on one topic the most similar one is meant.
-            let alike = fresh
-                .workloads
-                .iter()
-                .enumerate()
-                .filter_map(|(place, other)| Some((distance(own, other), place, with_load_of(own, other)?)));
+            let alike =
+                fresh.workloads.iter().filter_map(|other| Some((distance(own, other), with_load_of(own, other)?)));
             let missing = || format!("the scenario has no such client of {} as workload {}", own.topic(), index + 1);
-            let (_, place, workload) = alike.min_by_key(|(distance, ..)| *distance).ok_or_else(missing)?;
-            take(format!("workload[{index}]"), &format!("workload[{place}]"));
+            let (_, workload) = alike.min_by_key(|(distance, ..)| *distance).ok_or_else(missing)?;
             workloads.push(workload);
         }
-        for table in ["cluster", "expect"] {
-            take(table.to_owned(), table);
-        }
         // A share or a percentile of the few records that shrinking has left says nothing, unless the failure was that one.
-        for (key, property) in [
-            ("availability", AvailabilityObjective),
-            ("latency", LatencyObjective),
-            ("delivery_latency", LatencyObjective),
-        ] {
-            if self.found.as_ref().is_some_and(|found| !found.signature.starts_with(property.name())) {
-                texts.entry("expect".to_owned()).or_default().remove(key);
-            }
+        let is_other =
+            |property: Property| self.found.as_ref().is_some_and(|found| !found.signature.starts_with(property.name()));
+        let objectives = &mut fresh.expect.objectives;
+        if is_other(Property::AvailabilityObjective) {
+            objectives.availability = None;
+        }
+        if is_other(Property::LatencyObjective) {
+            (objectives.latency, objectives.delivery_latency) = (None, None);
         }
         let mut clock_offsets = self.clock_offsets.clone();
         clock_offsets.resize(fresh.cluster.brokers as usize, Offset(0));
-        let about = annex::pack(self.description(), &texts, &workloads, self.faults.iter().map(Some));
         let Plan { cluster, topics, expect, tribunal, .. } = fresh;
-        let plan =
-            Plan { about, cluster, clock_offsets, topics, workloads, expect, tribunal, found: None, ..self.clone() };
+        let plan = Plan { cluster, clock_offsets, topics, workloads, expect, tribunal, found: None, ..self.clone() };
         let wrong = Plan::parse(Source::new(self.path.clone(), plan.to_toml()))
             .err()
             .and_then(|wrong| wrong.0.into_iter().next());
@@ -95,6 +83,7 @@ fn with_load_of(load: &Workload, settings: &Workload) -> Option<Workload> {
                 value_size,
                 null_value,
                 file,
+                columns,
                 file_checksum,
                 records,
                 ..
@@ -111,6 +100,7 @@ fn with_load_of(load: &Workload, settings: &Workload) -> Option<Workload> {
                 value_size,
                 null_value,
                 file,
+                columns,
                 file_checksum,
                 records,
                 transactional_id,

@@ -6,16 +6,15 @@ use toml::de::DeTable;
 use tribunal_common::Bug;
 use tribunal_contract::Span;
 
-use super::{Found, Plan};
+use super::Found;
 use crate::check::{self, Checked, Setup};
 use crate::files::{self, LoadError};
-use crate::keys::{Context, Keys, Visitor, Writer};
-use crate::units::{quote, read_str, string_value};
-use crate::{
-    Cluster, Diagnostics, Expect, Offset, ScenarioFault, Source, Topic, Workload, parse_bug, parse_file, parse_seed,
-    resolve_producer,
+use crate::internal::{
+    Cluster, Diagnostics, Expect, Live, Offset, Plan, ScenarioFault, Source, Topic, Workload, parse_bug, parse_seed,
 };
-use crate::{annex, settings};
+use crate::keys::{Clients, Context, Keys, Visitor, Writer};
+use crate::units::{quote, read_str, string_value};
+use crate::{parse_file, resolve_producer, settings};
 
 /// The version of the plan format. The tool writes and reads only this one.
 pub const FORMAT: u32 = 1;
@@ -71,6 +70,7 @@ struct PlanKeys {
     workloads: Vec<Workload>,
     faults: Vec<ScenarioFault>,
     expect: Expect,
+    live: Live,
     signature: Option<String>,
     bugs: Option<Vec<PlantedBug>>,
     trace_hash: Option<Hash>,
@@ -92,6 +92,7 @@ impl Keys for PlanKeys {
         v.table("cluster", "As in a scenario.", &mut self.cluster);
         v.tables("topic", "As in a scenario.", &mut self.topics);
         v.tables("workload", "As in a scenario.", &mut self.workloads);
+        self.live.keys(v);
         v.tables("fault", "As in a scenario, but none at random.", &mut self.faults);
         v.table("expect", "As in a scenario.", &mut self.expect);
     }
@@ -109,13 +110,13 @@ impl Plan {
     /// The plan as a file. Parsing the file gives the same plan.
     pub fn to_toml(&self) -> String {
         let plan = self.clone();
-        let mut writer = Writer::with(self.annexed());
+        let mut writer = Writer::default();
         writer.comment("Everything this run does. Edit it and run it again: tribunal replay FILE");
         PlanKeys {
             format: FORMAT,
             tribunal: plan.tribunal,
             scenario: plan.scenario,
-            about: Some(self.description().to_owned()).filter(|about| !about.is_empty()),
+            about: Some(plan.about).filter(|about| !about.is_empty()),
             path: plan.path,
             seed: Seed(plan.seed),
             duration: plan.duration,
@@ -125,6 +126,7 @@ impl Plan {
             workloads: plan.workloads,
             faults: plan.faults.into_iter().map(ScenarioFault::Once).collect(),
             expect: plan.expect,
+            live: plan.live,
             signature: plan.found.as_ref().map(|found| found.signature.clone()),
             bugs: plan.found.as_ref().map(|found| found.bugs.iter().copied().map(PlantedBug).collect()),
             trace_hash: plan.found.map(|found| Hash(found.trace_hash)),
@@ -163,6 +165,10 @@ impl Plan {
 
 impl PlanKeys {
     fn resolve(mut self, cx: &mut Context) -> Plan {
+        if self.live != Live::default() {
+            cx.clients = Clients::Real;
+        }
+        check::live::check(cx, &self.live);
         settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect);
         if !cx.has("cluster.controllers") {
             self.cluster.controllers = self.cluster.default_controllers();
@@ -201,12 +207,7 @@ impl PlanKeys {
             found,
             tribunal: self.tribunal,
             scenario: self.scenario,
-            about: annex::pack(
-                &self.about.unwrap_or_default(),
-                &cx.annexed,
-                &self.workloads,
-                self.faults.iter().map(ScenarioFault::once),
-            ),
+            about: self.about.unwrap_or_default(),
             path: self.path,
             seed: self.seed.0,
             duration: self.duration,
@@ -216,6 +217,7 @@ impl PlanKeys {
             workloads: self.workloads,
             faults: self.faults.into_iter().filter_map(once).collect(),
             expect: self.expect,
+            live: self.live,
         }
     }
 }
@@ -227,7 +229,7 @@ fn checked(fault: &ScenarioFault) -> Option<Checked<'_>> {
     }
 }
 
-fn once(fault: ScenarioFault) -> Option<crate::Fault> {
+fn once(fault: ScenarioFault) -> Option<crate::internal::Fault> {
     match fault {
         ScenarioFault::Once(fault) => Some(fault),
         ScenarioFault::Random(_) => None,

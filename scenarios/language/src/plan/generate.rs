@@ -2,10 +2,10 @@
 
 use tribunal_contract::Span;
 
-use super::{Plan, Stream};
-use crate::{
+use super::Stream;
+use crate::internal::{
     Action, After, Clock, Corrupt, Corruption, Crash, Cut, Direction, DiskErrorKind, DiskFault, DiskLoss,
-    DiskOperation, Elect, Election, Fault, FaultKind, FullDisk, Offset, Partition, Pause, Power, RandomFaults,
+    DiskOperation, Elect, Election, Fault, FaultKind, FullDisk, Offset, Partition, Pause, Plan, Power, RandomFaults,
     Reassign, Reset, RestartLoop, Scenario, ScenarioFault, Shape, Shutdown, SlowCpu, SlowDisk, SlowLink, SpanRange,
     StallDisk, Stop, Target, Trigger,
 };
@@ -51,6 +51,7 @@ impl Plan {
             faults,
             expect: scenario.expect.clone(),
             found: None,
+            live: scenario.live.clone(),
         }
     }
 }

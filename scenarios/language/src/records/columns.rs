@@ -1,14 +1,13 @@
 //! `columns`: how a scenario names the columns of its CSV file.
 
-use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use toml::de::DeValue;
 
 use crate::keys::{Context, Keys, Value, Visitor, read_inline, write_inline};
 
 /// The file's own column names. `None` is the standard name, and an empty name stands for no column.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Columns {
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Columns {
     key: Option<String>,
     value: Option<String>,
     timestamp: Option<String>,
@@ -23,17 +22,6 @@ impl Columns {
     pub(super) fn names(&self) -> [&str; 4] {
         let own = [&self.key, &self.value, &self.timestamp, &self.headers];
         std::array::from_fn(|at| own[at].as_deref().unwrap_or(Columns::ROLES[at]).trim())
-    }
-
-    /// The path and the columns in `Producer::file`. Programs build that struct with literals, so it cannot get a field.
-    pub(crate) fn split(file: &str) -> (&str, Option<Columns>) {
-        let parts = file.rsplit_once('\0').and_then(|(path, json)| Some((path, serde_json::from_str(json).ok()?)));
-        parts.unwrap_or((file, None))
-    }
-
-    /// The inverse of [`Columns::split`].
-    pub(crate) fn join(path: &str, columns: Option<&Columns>) -> String {
-        columns.map_or_else(|| path.to_owned(), |columns| format!("{path}\0{}", serde_json::json!(columns)))
     }
 }
 

@@ -7,7 +7,7 @@ use tribunal_common::settings::properties::{self, Property};
 
 use super::names::Meaning;
 use super::{Given, Givens, MAX_LENGTH, Resolver, Scope, is_name};
-use crate::{annex, files};
+use crate::files;
 
 /// The number of a file's settings without an effect that are listed. Every plan has that list. Kafka has fewer settings.
 const MAX_LISTED: usize = 400;
@@ -17,8 +17,8 @@ pub(super) type Files = BTreeMap<(PathBuf, Scope), Result<Vec<Property>, String>
 
 impl Resolver<'_> {
     /// The settings with an effect in a table's file.
-    pub(super) fn read_file(&mut self, table: &str, scope: Scope) -> Result<Givens, String> {
-        let Some(file) = annex::get::<String>(&self.cx.annexed, table, "settings_file") else {
+    pub(super) fn read_file(&mut self, table: &str, file: Option<String>, scope: Scope) -> Result<Givens, String> {
+        let Some(file) = file else {
             return Ok(Givens::new());
         };
         let path = Path::new(self.cx.source.name()).parent().unwrap_or(Path::new("")).join(&file);

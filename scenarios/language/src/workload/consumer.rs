@@ -6,6 +6,7 @@ use tribunal_contract::Span;
 
 use crate::keys::{Context, Keys, Value, Visitor};
 use crate::nearest::suggestion;
+use crate::settings::{Configurable, Settings};
 use crate::units::{parse_span, quote, read_str, read_word, show_span, string_value, word_value};
 
 /// Clients that read partitions of a topic. Each client reads all of the partitions.
@@ -33,6 +34,12 @@ pub struct Consumer {
     pub request_timeout: Span,
     /// `isolation.level`.
     pub isolation: Isolation,
+    /// `metadata.max.age.ms`; none is Kafka's 5 minutes.
+    pub metadata_max_age: Option<Span>,
+    /// The settings by Kafka's names that have no key of their own.
+    pub settings: Settings,
+    /// A file of such settings. It is none after parsing, which applies the file.
+    pub settings_file: Option<String>,
 }
 
 /// The partitions that a consumer reads.
@@ -83,6 +90,9 @@ impl Default for Consumer {
             max_partition_fetch_bytes: 1 << 20,
             request_timeout: Span::from_secs(2),
             isolation: Isolation::ReadUncommitted,
+            metadata_max_age: None,
+            settings: Settings::default(),
+            settings_file: None,
         }
     }
 }
@@ -98,8 +108,8 @@ impl Keys for Consumer {
         v.key("fetch_max_wait", "fetch.max.wait.ms", &mut self.fetch_max_wait);
         v.key("fetch_min_bytes", "fetch.min.bytes", &mut self.fetch_min_bytes);
         v.key("max_partition_fetch_bytes", "max.partition.fetch.bytes", &mut self.max_partition_fetch_bytes);
-        crate::settings::keys(v);
-        v.annexed::<Span>("metadata_max_age", "metadata.max.age.ms; 5min if left out.");
+        self.settings_keys(v);
+        v.key("metadata_max_age", "metadata.max.age.ms; 5min if left out.", &mut self.metadata_max_age);
         v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);
         v.key(
             "isolation",

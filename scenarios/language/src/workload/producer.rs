@@ -10,6 +10,7 @@ use super::Outbox;
 use crate::keys::{Context, Keys, Value, Visitor};
 use crate::nearest::suggestion;
 use crate::records::{Columns, FileRecord};
+use crate::settings::{Configurable, Settings};
 use crate::units::{Rate, SizeRange, quote, read_int, read_str, read_word, word_value};
 
 /// Clients that write records to a topic, open loop: they send at their rate, however slow the brokers are.
@@ -73,13 +74,20 @@ pub struct Producer {
     pub outbox: Option<Outbox>,
     /// The text in the file that stands for a null value (a tombstone); none if no value is null.
     pub null_value: Option<String>,
-    /// A CSV file with the records; its path is relative to the scenario file. If the workload has `columns`, they follow
-    /// the path: see [`Producer::file_path`].
+    /// A CSV file with the records; its path is relative to the scenario file.
     pub file: Option<String>,
     /// In a plan: the checksum of the file, so that a changed file is noticed.
     pub file_checksum: Option<String>,
     /// The records of the file.
     pub records: Arc<[FileRecord]>,
+    /// The file's own column names; none if it has the standard ones.
+    pub columns: Option<Columns>,
+    /// `metadata.max.age.ms`; none is Kafka's 5 minutes.
+    pub metadata_max_age: Option<Span>,
+    /// The settings by Kafka's names that have no key of their own.
+    pub settings: Settings,
+    /// A file of such settings. It is none after parsing, which applies the file.
+    pub settings_file: Option<String>,
 }
 
 /// The acknowledgement that a producer waits for.
@@ -167,16 +175,15 @@ impl Default for Producer {
             file: None,
             file_checksum: None,
             records: Arc::new([]),
+            columns: None,
+            metadata_max_age: None,
+            settings: Settings::default(),
+            settings_file: None,
         }
     }
 }
 
 impl Producer {
-    /// The path of the CSV file.
-    pub fn file_path(&self) -> Option<&str> {
-        self.file.as_deref().map(|file| Columns::split(file).0)
-    }
-
     /// Whether the other settings allow idempotence, and if not, which one is to blame: its key, and what it must be.
     pub(crate) fn idempotence(&self) -> Result<(), (&'static str, &'static str)> {
         match self {
@@ -240,8 +247,8 @@ impl Keys for Producer {
         v.key("max_in_flight", "max.in.flight.requests.per.connection", &mut self.max_in_flight);
         v.key("retries", "retries", &mut self.retries);
         v.key("retry_backoff", "retry.backoff.ms", &mut self.retry_backoff);
-        crate::settings::keys(v);
-        v.annexed::<Span>("metadata_max_age", "metadata.max.age.ms; 5min if left out.");
+        self.settings_keys(v);
+        v.key("metadata_max_age", "metadata.max.age.ms; 5min if left out.", &mut self.metadata_max_age);
         v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);
         v.key("delivery_timeout", "delivery.timeout.ms; Kafka's is 120s", &mut self.delivery_timeout);
         v.key(
@@ -270,19 +277,16 @@ impl Keys for Producer {
             "Messages are in a table of the application's database until Kafka has them, such as { name = \"bank\" }.",
             &mut self.outbox,
         );
-        let mut path = self.file_path().map(str::to_owned);
-        let mut columns = self.file.as_deref().and_then(|file| Columns::split(file).1);
         v.key(
             "file",
             "A CSV file with the records, each sent once; header key,value,timestamp and, if wanted, headers.",
-            &mut path,
+            &mut self.file,
         );
         v.key(
             "columns",
             "With `file`: its own names for `key`, `value`, `timestamp` and `headers`, and a `timestamp_format`.",
-            &mut columns,
+            &mut self.columns,
         );
-        self.file = path.map(|path| Columns::join(&path, columns.as_ref()));
         v.key(
             "null_value",
             "With `file`: the value that stands for null (a tombstone), such as \"NULL\" or \"\".",

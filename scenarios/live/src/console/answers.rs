@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use tribunal_language::{Source, Trigger};
+use tribunal_language::internal::{Source, Trigger};
 
 use super::state::{Fault, Recorded, Requests};
 use super::{Ask, Facts, State};

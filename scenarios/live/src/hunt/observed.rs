@@ -70,7 +70,7 @@ impl Dock {
             self.cluster.network().log(),
             started,
             ending,
-            (0..self.live.requests.len()).map(met).collect(),
+            (0..self.plan.request_faults().count()).map(met).collect(),
         );
         Observed { registry_requests: self.registry_requests, ..observed }
     }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, Table, table, value};
-use tribunal_language::{Diagnostics, Source, Workload};
+use tribunal_language::internal::{Diagnostics, Source, Workload};
 
 use super::faults::Fault;
 use super::targets::{Injection, Selector};
@@ -53,7 +53,7 @@ impl Template {
         // The scenario is saved in another folder.
         for (index, workload) in given.plan.workloads.iter().enumerate() {
             if let Workload::Producer(producer) = workload
-                && let Some(file) = producer.file_path()
+                && let Some(file) = producer.file.as_deref()
             {
                 document["workload"][index]["file"] = value(file);
             }
@@ -140,8 +140,12 @@ mod tests {
                 let selector = Selector { api: api.into(), client: Some("a \"b\"\n".into()), ..Selector::default() };
                 let text = template.with(&[Injection { selector, nth: 2, fault }], Duration::from_secs(1));
                 let script = Script::read(Source::new("trial", text)).unwrap_or_else(|wrong| panic!("{wrong}"));
-                assert_eq!(script.live().requests.len() + script.live().outages.len(), 2);
-                assert_eq!(script.live().requests[0].1.nth, 1, "the scenario's own fault stays first");
+                assert_eq!(script.plan.request_faults().count() + script.live().outages.len(), 2);
+                assert_eq!(
+                    script.plan.request_faults().next().unwrap().1.nth,
+                    1,
+                    "the scenario's own fault stays first"
+                );
             }
         }
     }

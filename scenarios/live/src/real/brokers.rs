@@ -5,8 +5,7 @@ use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 use tribunal_common::{Bug, FlushPolicy};
-use tribunal_language::plan::Plan;
-use tribunal_language::{Action, DiskLoss, Power, Protocol, Stop, Workload};
+use tribunal_language::internal::{Action, DiskLoss, Plan, Power, Protocol, Stop, Workload};
 use tribunal_server::ClusterConfig;
 
 use super::adapter::Adapter;

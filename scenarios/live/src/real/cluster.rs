@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use tokio::task::{LocalSet, spawn_local};
 use tribunal_common::{Bug, Obs};
 use tribunal_contract::NodeId;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_model::Property;
 use tribunal_protocol::messages::create_topics_request::CreatableReplicaAssignment;
 use tribunal_protocol::{RequestBody, Str, Uuid};
@@ -23,9 +23,9 @@ use tribunal_security::Acceptor;
 use tribunal_server::faults::RequestLog;
 use tribunal_sim::Fault;
 use tribunal_world::hosted::{self, Local, Simulator, Socket};
+use tribunal_world::internal::{How, Trial};
 use tribunal_world::real::{self, Facts, News, Order};
 use tribunal_world::requests::Armed;
-use tribunal_world::run::{How, Trial};
 
 use super::brokers::{Brokers, Kind};
 use super::links::Links;
@@ -102,7 +102,7 @@ impl Cluster {
             facts: RefCell::new(Facts { notes, program_ended: program.as_ref().map(|_| false), ..Facts::default() }),
             program,
             view: RefCell::default(),
-            links: RefCell::new(Links::new(&plan.cluster, plan.annex().rack_latency)),
+            links: RefCell::new(Links::new(&plan.cluster, plan.cluster.rack_latency)),
             armed: Rc::default(),
             changed: Notify::new(),
             is_upgrading: Cell::new(false),

@@ -205,7 +205,7 @@ impl Release {
     /// Settings decide the feature levels in it, so only runs with the same ones share it.
     fn format(&self, cluster: &Cluster, node: &Node, config: &Path) -> Result<(), String> {
         let transaction_version = cluster.plan.cluster.transaction_version;
-        let settings = (Vec::from_iter(settings::given(cluster)), cluster.plan.annex().brokers.0);
+        let settings = (Vec::from_iter(settings::given(cluster)), cluster.plan.cluster.broker_settings().0);
         let (formatted, data) = (self.cached("formatted", (transaction_version, settings, &self.jvm)), node.data());
         if !formatted.exists() {
             let mut tool = self.main(node, Vec::new())?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedMap, Span};
-use tribunal_language::{Cluster, SpanRange};
+use tribunal_language::internal::{Cluster, SpanRange};
 use tribunal_sim::Fault;
 
 use crate::dock::real;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use tribunal_common::FlushPolicy;
 use tribunal_contract::SortedMap;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_model::Property;
 use tribunal_records::BatchHeader;
 

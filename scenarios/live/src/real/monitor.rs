@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use tribunal_common::{Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_host::Versions;
-use tribunal_language::Action;
+use tribunal_language::internal::Action;
 use tribunal_model::Property;
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};

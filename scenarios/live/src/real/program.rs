@@ -4,13 +4,11 @@ use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use tribunal_common::Bug;
-use tribunal_language::live::Live;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::{Action, Diagnostics, Live, Plan, Scenario, Source, Target};
 use tribunal_language::text::message;
-use tribunal_language::{Action, Diagnostics, Scenario, Source, Target};
 use tribunal_security::Acceptor;
 use tribunal_server::admin::{NewTopic, create_topics};
-use tribunal_world::run::{How, judge};
+use tribunal_world::internal::{How, judge};
 
 use super::Brokers;
 use super::cluster::{Cluster, Program, READY_WITHIN, TICK, block_on};
@@ -55,7 +53,7 @@ impl Session {
     /// If it has mistakes, or tables that only brokers in one process have.
     pub fn read(source: Source) -> Result<Session, Diagnostics> {
         let (scenario, places) = Scenario::parse_live(source)?;
-        let (mut plan, live) = (Plan::generate(&scenario, scenario.seeds.start), places.live().clone());
+        let (mut plan, live) = (Plan::generate(&scenario, scenario.seeds.start), scenario.live.clone());
         let tables = ["app[0]", "delivery[0]", "registry_outage[0]", "serve.registry"]
             .into_iter()
             .filter(|table| places.has(table));
@@ -63,7 +61,7 @@ impl Session {
         let mut wrong: Vec<_> =
             tables.map(|table| places.mistake(table, "this needs brokers in one process", label)).collect();
         for (index, fault) in scenario.faults.iter().enumerate() {
-            let tribunal_language::ScenarioFault::Once(fault) = fault else { continue };
+            let tribunal_language::internal::ScenarioFault::Once(fault) = fault else { continue };
             let is_of_links =
                 matches!(fault.action, Action::Partition { .. } | Action::Reset(_) | Action::SlowLink { .. });
             let is_out_of_reach = |target: &&Target| {

@@ -43,7 +43,7 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
     texts.extend(cluster.racks.get(node.id.index() - 1).map(|rack| ("broker.rack", rack.clone())));
     // As in the simulator, a workload is never refused for its timeouts or timestamps. A user's program gets Kafka's defaults.
     if all.program.is_none() {
-        let (session, heartbeat) = tribunal_world::consumer_sessions(&all.plan);
+        let (session, heartbeat) = tribunal_world::internal::consumer_sessions(&all.plan);
         numbers.extend([
             ("group.consumer.heartbeat.interval.ms", heartbeat as u64),
             ("group.consumer.min.heartbeat.interval.ms", 1),
@@ -54,7 +54,7 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
         ]);
         texts.extend([("auto.create.topics.enable", "false".into()), ("log.retention.ms", "-1".into())]);
     }
-    let passed = all.plan.annex().brokers;
+    let passed = all.plan.cluster.broker_settings();
     if let Some(replicas) = passed.get::<u64>("transaction.state.log.replication.factor") {
         numbers.push(("transaction.state.log.min.isr", replicas.min(2)));
     }

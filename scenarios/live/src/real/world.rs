@@ -8,12 +8,11 @@ use std::sync::{Mutex, OnceLock};
 use tempfile::TempDir;
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_host::lock;
-use tribunal_language::Action;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::{Action, Plan};
 use tribunal_model::Property;
 use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_world::hosted::WORLD_FILE;
-use tribunal_world::run::{EndsAt, How, Signature, Trial, World, counts};
+use tribunal_world::internal::{EndsAt, How, Signature, Trial, World, counts};
 
 use super::cluster::{Cluster, block_on};
 use super::logs::copy_tree;

@@ -5,8 +5,8 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
+use tribunal_language::internal::{Action, After, Target};
 use tribunal_language::live::App;
-use tribunal_language::{Action, After, Target};
 
 use crate::dock::real;
 use crate::process::Process;

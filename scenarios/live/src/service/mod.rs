@@ -56,7 +56,7 @@ impl Dock {
         self.apps = Apps::new(&self.live.apps, environment, one_stream);
         self.apps.supervise()?;
         let (cluster, deliveries) = (self.handle.clone(), self.live.deliveries.clone());
-        Ok(Some(Service { cluster, deliveries, producers: tribunal_world::producers(&self.plan) }))
+        Ok(Some(Service { cluster, deliveries, producers: tribunal_world::internal::producers(&self.plan) }))
     }
 
     /// Whether a process may still be starting, because nothing was fetched since its start.

@@ -7,7 +7,7 @@ use tribunal_reports::{
     FORMAT, FaultRecord, NodeRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord, VerdictRecord,
 };
 use tribunal_world::Filmed;
-use tribunal_world::run::{Violation, counts};
+use tribunal_world::internal::{Violation, counts};
 
 use super::Transcript;
 use crate::Script;
@@ -56,7 +56,7 @@ impl Transcript {
             let defaults = "those of the recorded brokers; your clients have their own".to_owned();
             folder.write_conditions(&tribunal_reports::Conditions {
                 defaults,
-                ..tribunal_world::conditions(&script.plan, settings)
+                ..tribunal_world::internal::conditions(&script.plan, settings)
             })?;
         }
         let (mut lines, mut faults) = (folder.faults()?, 0);
@@ -130,7 +130,7 @@ impl Transcript {
         });
         RunRecord {
             format: RUN_FORMAT,
-            about: script.plan.description().to_owned(),
+            about: script.plan.about.clone(),
             zero_ns: judge.zero.unwrap_or_default().0,
             healed_s: None,
             end_s,

@@ -9,9 +9,8 @@ use tribunal_client::{
 };
 use tribunal_common::{Bugs, ServerAssignor, lanes};
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::plan::Plan;
-use tribunal_language::{
-    Commit, Consumer, From, Group, Partitions, Producer, Protocol, RecordKeys, Registries, Serializer, Workload,
+use tribunal_language::internal::{
+    Commit, Consumer, From, Group, Partitions, Plan, Producer, Protocol, RecordKeys, Registries, Serializer, Workload,
 };
 use tribunal_protocol::Str;
 use tribunal_records::Header;
@@ -31,7 +30,8 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
     let brokers = broker_nodes(&plan.cluster);
     let mut clients = Vec::new();
     let (mut producers, mut consumers) = (0, 0);
-    for (workload, given) in plan.workloads.iter().zip(&plan.annex().workloads) {
+    for workload in &plan.workloads {
+        let given = &workload.client_settings();
         match workload {
             Workload::Producer(Producer { outbox: Some(_), .. }) => {}
             Workload::Producer(producer) => {

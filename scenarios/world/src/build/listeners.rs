@@ -2,8 +2,7 @@
 
 use tribunal_client::ProducerConfig;
 use tribunal_common::{Bugs, lanes};
-use tribunal_language::plan::Plan;
-use tribunal_language::{Group, Listener, Recovery};
+use tribunal_language::internal::{Group, Listener, Plan, Recovery};
 use tribunal_patterns::{BackOff, Classifier, ListenerConfig, NodeConfig};
 
 use super::ClientConfig;

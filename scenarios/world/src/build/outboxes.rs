@@ -2,8 +2,7 @@
 
 use tribunal_common::Bugs;
 use tribunal_contract::Span;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Outbox, Producer, Store, Workload};
+use tribunal_language::internal::{Outbox, Plan, Producer, Store, Workload};
 use tribunal_model::OutboxPromise;
 use tribunal_outbox::{PollerConfig, Retries};
 
@@ -15,8 +14,7 @@ use crate::apps::outbox::OutboxApp;
 pub(crate) fn outboxes(plan: &Plan, bugs: Bugs) -> Vec<(OutboxApp, OutboxPromise)> {
     // Their values are numbered after those of all other producers.
     let first: u32 = plan.workloads.iter().map(Workload::clients).sum();
-    let outboxes = (first..)
-        .zip(plan.workloads.iter().zip(plan.annex().workloads).filter_map(|(one, given)| Some((one.outbox()?, given))));
+    let outboxes = (first..).zip(plan.workloads.iter().filter_map(|one| Some((one.outbox()?, one.client_settings()))));
     let build = |(number, ((producer, outbox), given)): (u32, ((&Producer, &Outbox), _))| {
         let mut config = producer_app(plan, producer, 0, number, &broker_nodes(&plan.cluster));
         super::settings::apply_to_producer(&given, &mut config.client);

@@ -1,13 +1,11 @@
-//! Applies the keys of a plan's annex to brokers, clients and the network.
+//! Applies a plan's optional keys and Kafka settings to brokers, clients and the network.
 
 use tribunal_client::{ConsumerConfig, NetConfig, ProducerConfig};
 use tribunal_common::BrokerConfig;
 use tribunal_common::settings::{self, Support};
 use tribunal_contract::Span;
-use tribunal_language::annex::Defaults;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::{Action, Cluster, Defaults, Group, Plan, Topic, Workload};
 use tribunal_language::settings::Settings;
-use tribunal_language::{Action, Cluster, Group, Topic, Workload};
 use tribunal_reports::Conditions;
 use tribunal_sim::{Config, Latency, Range};
 
@@ -15,7 +13,7 @@ use super::{broker_config, latency, range};
 
 /// Sets the broker settings that `[cluster]` has no key for. They were checked when the file was read.
 pub fn apply_settings(plan: &Plan, cfg: &mut BrokerConfig) {
-    for (name, value) in plan.annex().brokers.0 {
+    for (name, value) in plan.cluster.broker_settings().0 {
         match settings::broker(&name).map(|known| known.support) {
             Some(Support::Field(_, set)) => _ = set(cfg, &value),
             _ => cfg.given.push((name.into(), value.into())),
@@ -33,21 +31,21 @@ pub fn broker_settings(plan: &Plan) -> BrokerConfig {
 }
 
 pub(super) fn apply_to_kernel(plan: &Plan, config: &mut Config) {
-    let (annex, cluster, net) = (plan.annex(), &plan.cluster, &mut config.net);
-    if annex.defaults == Defaults::Kafka {
+    let (cluster, net) = (&plan.cluster, &mut config.net);
+    if cluster.defaults == Some(Defaults::Kafka) {
         // Linux retransmits for 15 minutes and probes an idle peer after 2 hours, so Kafka's own timeouts fire first.
         (net.tcp_timeout, net.keepalive) = (Range::millis(900_000, 930_000), Range::millis(7_200_000, 7_200_000));
         // socket.connection.setup.timeout.ms, with its jitter.
         net.connect_timeout = Range::millis(8_000, 12_000);
     }
-    net.machines.bandwidth = annex.machine_bandwidth;
+    net.machines.bandwidth = cluster.machine_bandwidth;
     // Node 0 is the admin client, and the brokers follow it.
-    if let Some(between) = annex.rack_latency {
+    if let Some(between) = cluster.rack_latency {
         let zones = cluster.racks.iter().map(|rack| cluster.racks.iter().position(|first| first == rack));
         (net.machines.zones, net.machines.between_zones) =
             ([None].into_iter().chain(zones).collect(), Some(latency(between)));
     }
-    if let Some(measured) = annex.calibration {
+    if let Some(measured) = cluster.calibration {
         net.machines.slow_lane = Some((tribunal_common::lanes::QUORUM_FETCH, latency(measured.metadata)));
         net.machines.overhead = Some(latency(measured.link));
         net.machines.service =
@@ -63,9 +61,9 @@ pub(super) fn apply_to_kernel(plan: &Plan, config: &mut Config) {
 
 /// The longest time of a message and of a sync without faults.
 pub(crate) fn slowest(plan: &Plan) -> (Span, Span) {
-    let (annex, cluster) = (plan.annex(), &plan.cluster);
+    let cluster = &plan.cluster;
     let (measured, racks) =
-        (annex.calibration.unwrap_or_default(), annex.rack_latency.map_or(Span::ZERO, |range| range.max));
+        (cluster.calibration.unwrap_or_default(), cluster.rack_latency.map_or(Span::ZERO, |range| range.max));
     (
         cluster.latency.max + racks + measured.link.max + measured.service.max + measured.metadata.max,
         cluster.sync_latency.max.max(measured.sync.max),
@@ -74,23 +72,17 @@ pub(crate) fn slowest(plan: &Plan) -> (Span, Span) {
 
 /// The bytes a second that a link carries while a client reads from all brokers.
 pub(crate) fn bandwidth(plan: &Plan) -> Option<u64> {
-    let shared = plan.annex().machine_bandwidth.map(|all| all.div_ceil(plan.cluster.brokers.into()));
+    let shared = plan.cluster.machine_bandwidth.map(|all| all.div_ceil(plan.cluster.brokers.into()));
     shared.into_iter().chain(plan.cluster.bandwidth).min()
 }
 
 /// The lowest `min.insync.replicas` that a topic has at any time. Only that much is promised for the whole run.
 pub(crate) fn least_insync(plan: &Plan, topic: &Topic) -> u32 {
-    let is_own =
-        |index: usize| matches!(&plan.faults[index].action, Action::AlterTopic(alter) if alter.topic == topic.name);
-    // Reading the annex for every topic would take quadratic time.
-    if !(0..plan.faults.len()).any(is_own) {
-        return topic.min_insync;
-    }
-    plan.annex()
-        .min_insync
-        .into_iter()
-        .filter(|(index, _)| is_own(*index))
-        .fold(topic.min_insync, |least, (_, then)| least.min(then))
+    let altered = plan.faults.iter().filter_map(|fault| match &fault.action {
+        Action::AlterTopic(alter) if alter.topic == topic.name => alter.min_insync,
+        _ => None,
+    });
+    altered.fold(topic.min_insync, u32::min)
 }
 
 pub(crate) fn transaction_timeout(group: &Group, given: &Settings) -> Span {
@@ -142,7 +134,7 @@ pub(super) fn apply_to_consumer(given: &Settings, client: &mut ConsumerConfig) {
 
 /// The timeouts that decide how long an outage lasts, for the report.
 pub fn conditions(plan: &Plan, brokers: &BrokerConfig) -> Conditions {
-    let (annex, mut timeouts) = (plan.annex(), Vec::new());
+    let mut timeouts = Vec::new();
     let mut add = |whose: &str, spans: &[(&str, Span)]| {
         timeouts.extend(spans.iter().map(|(name, span)| (whose.to_owned(), (*name).to_owned(), span.as_millis())))
     };
@@ -157,7 +149,7 @@ pub fn conditions(plan: &Plan, brokers: &BrokerConfig) -> Conditions {
             ("group.initial.rebalance.delay.ms", Span::from_millis(brokers.groups.initial_rebalance_delay_ms as u64)),
         ],
     );
-    for (workload, given) in plan.workloads.iter().zip(&annex.workloads) {
+    for workload in &plan.workloads {
         let (whose, mut spans, transaction) = match workload {
             Workload::Producer(one) => (
                 format!("producer to {}", one.topic),
@@ -175,14 +167,14 @@ pub fn conditions(plan: &Plan, brokers: &BrokerConfig) -> Conditions {
                     ("heartbeat.interval.ms", one.heartbeat_interval),
                     ("max.poll.interval.ms", one.max_poll_interval),
                 ],
-                one.to.as_ref().map(|_| transaction_timeout(one, given)),
+                one.to.as_ref().map(|_| transaction_timeout(one, &workload.client_settings())),
             ),
             Workload::Registry(_) => continue,
         };
         spans.extend(transaction.map(|timeout| ("transaction.timeout.ms", timeout)));
         add(&whose, &spans);
     }
-    let defaults = match annex.defaults {
+    let defaults = match plan.cluster.defaults.unwrap_or_default() {
         Defaults::Kafka => "Kafka's defaults, except where the scenario sets one",
         Defaults::Short => {
             "shorter than Kafka's, except where the scenario sets one; defaults = \"kafka\" gives the real ones"

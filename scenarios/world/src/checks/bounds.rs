@@ -2,7 +2,7 @@
 
 use tribunal_common::{ObsKind, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::{AtMost, Eventually, Expect};
+use tribunal_language::internal::{AtMost, Eventually, Expect};
 use tribunal_model::{Names, Property, Violation};
 use tribunal_protocol::ApiKey;
 

@@ -7,8 +7,7 @@ use std::rc::Rc;
 use tribunal_common::{ClientKind, ClientObs, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_core::partition_of;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Action, Commit, Expect, Fault, From, Group, Topic, Workload};
+use tribunal_language::internal::{Action, Commit, Expect, Fault, From, Group, Plan, Topic, Workload};
 use tribunal_model::{
     Checks, Excuses, GroupPromise, Groups, Invariants, ListenerPromise, Listeners, ModelConfig, Objectives, Property,
     Reached, Refinement, Truth, Violation,
@@ -24,11 +23,11 @@ use crate::checks::coverage::{Coverage, Known};
 use crate::faults::eligible::Eligible;
 use crate::faults::triggers::{Scene, Triggers};
 use crate::findings::Events;
+use crate::internal::{EndsAt, How, counts};
 use crate::node::{Node, NodeInput, Packet, Report};
 use crate::real::Cluster;
 use crate::recording::records::Series;
 use crate::requests::{Armed, Gate};
-use crate::run::{EndsAt, How, counts};
 
 /// The judge of one run.
 pub(crate) struct Court {
@@ -132,20 +131,19 @@ impl Court {
 
     pub(crate) fn new(config: ModelConfig, weak: Vec<NodeId>, plan: &Plan, how: &How<'_>) -> Court {
         let record = how.folder.is_some() || how.explain;
-        let annex = plan.annex();
         let checks = Checks {
             service: Some(crate::checks::service::judge(plan)),
             refinement: how.refinement.then(Refinement::new),
             groups: Groups::new(promises(plan)).with_retention(least_retention(plan)),
             listeners: Listeners::new(listeners(plan)),
-            objectives: Some(annex.objectives).filter(|all| !all.is_empty()).map(Objectives::new),
+            objectives: Some(plan.expect.objectives.all()).filter(|all| !all.is_empty()).map(Objectives::new),
             oracles: Some(Oracles::new(plan.cluster.brokers)),
             schemas: plan
                 .workloads
                 .iter()
                 .any(|workload| matches!(workload, Workload::Registry(_)))
                 .then(|| Schemas::new(crate::apps::schemas::incompatible())),
-            excuses: Excuses::new(annex.excuses, weak),
+            excuses: Excuses::new(plan.expect.excuses.clone().unwrap_or_default(), weak),
             ..Checks::new(Invariants::new(config))
         };
         Court {
@@ -166,7 +164,7 @@ impl Court {
             warm_up: Reached::new(),
             counts: Counts::default(),
 
-            triggers: Triggers::new(plan),
+            triggers: Triggers::of(plan),
             partitions: BTreeMap::new(),
             eligible: Eligible::default(),
             gone: SortedSet::new(),

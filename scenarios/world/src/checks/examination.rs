@@ -20,8 +20,7 @@ mod tests;
 use tribunal_common::{TopicIdPartition, lanes};
 use tribunal_contract::{ConnId, Event, NodeId, SortedMap};
 use tribunal_core::Broker;
-use tribunal_language::Action;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::{Action, Plan};
 use tribunal_model::{Names, Property, Violation};
 use tribunal_protocol::{Message, RequestBody, ResponseBody};
 

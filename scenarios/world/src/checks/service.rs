@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::plan::Plan;
-use tribunal_language::{Acks, Action, After, Cluster, From, Group, Isolation, Partitioner, Producer, Topic, Workload};
+use tribunal_language::internal::{
+    Acks, Action, After, Cluster, From, Group, Isolation, Partitioner, Plan, Producer, Topic, Workload,
+};
 use tribunal_model::{Begin, Kept, Limits, Promises, Scene, Service, TopicFacts};
 use tribunal_protocol::{Str, Uuid};
 
@@ -86,7 +87,8 @@ pub(crate) fn judge(plan: &Plan) -> Service {
     service.set_racks(plan.cluster.broker_ids().map(NodeId).zip(plan.cluster.racks.iter().cloned()));
     // The limit of the check allows for a sweep every second.
     let sweep = build::broker_settings(plan).transactions.abort_interval - Span::from_secs(1);
-    for (workload, given) in plan.workloads.iter().zip(&plan.annex().workloads) {
+    for workload in &plan.workloads {
+        let given = &workload.client_settings();
         let (ids, timeout) = match workload {
             Workload::Producer(producer) => (producer.transactional_ids(), producer.transaction_timeout),
             Workload::Group(group) if group.to.is_some() => (
@@ -110,7 +112,7 @@ fn limits(plan: &Plan) -> Limits {
     // `messages` allows for a backoff of a second.
     let fetch = brokers.replica_socket_timeout() + (brokers.replica_fetch_backoff - Span::from_secs(1)).times(3);
     let backoffs =
-        plan.annex().workloads.into_iter().flat_map(|given| given.0).filter(|(name, _)| name.contains("backoff"));
+        plan.workloads.iter().flat_map(|one| one.client_settings().0).filter(|(name, _)| name.contains("backoff"));
     let backoff = Span::from_millis(backoffs.filter_map(|(_, millis)| millis.parse().ok()).max().unwrap_or(0));
     let client =
         producers(plan).map(|producer| producer.request_timeout + producer.retry_backoff + producer.linger + backoff);

@@ -1,8 +1,7 @@
 //! The effect of each fault on the kernel.
 
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::plan::Plan;
-use tribunal_language::{Action, After, Crash, DiskLoss, Election, Power, Target};
+use tribunal_language::internal::{Action, After, Crash, DiskLoss, Election, Plan, Power, Target};
 use tribunal_protocol::Str;
 use tribunal_sim::{Fault as KernelFault, stable_hash};
 
@@ -43,7 +42,7 @@ impl Faults {
         };
         match &plan.faults[index].action {
             Action::AlterTopic(alter) => {
-                for command in alter_topic(alter, plan.annex().min_insync.remove(&index)) {
+                for command in alter_topic(alter) {
                     kernel.input(ADMIN, NodeInput::Admin(command));
                 }
             }

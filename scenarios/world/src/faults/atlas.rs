@@ -53,8 +53,7 @@ use std::collections::BTreeMap;
 
 use tribunal_common::{FlushPolicy, METADATA_LOG, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
-use tribunal_language::Action;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::{Action, Plan};
 use tribunal_model::Scene;
 use tribunal_protocol::{Str, Uuid};
 
@@ -115,7 +114,7 @@ pub(crate) struct Atlas {
 
 impl Atlas {
     pub(crate) fn new(plan: &Plan) -> Atlas {
-        let topic = |topic: &tribunal_language::Topic| {
+        let topic = |topic: &tribunal_language::internal::Topic| {
             let flushed = topic.flush.unwrap_or(plan.cluster.flush) == FlushPolicy::EveryWrite;
             (Str::from(topic.name.as_str()), (flushed, crate::build::least_insync(plan, topic).min(topic.replication)))
         };
@@ -484,7 +483,7 @@ impl Atlas {
 /// The least `min.insync.replicas` of the internal topics. A partition with one replica is spared every loss anyway.
 fn internal_min_insync(plan: &Plan) -> u32 {
     let transactions = crate::build::broker_settings(plan).transactions;
-    let is_set = plan.annex().brokers.0.keys().any(|name| name.starts_with("transaction.state.log."));
+    let is_set = plan.cluster.broker_settings().0.keys().any(|name| name.starts_with("transaction.state.log."));
     let own =
         if is_set && transactions.topic_replication_factor > 1 { transactions.topic_min_isr as u32 } else { u32::MAX };
     own.min(plan.cluster.offsets_min_insync)

@@ -2,8 +2,7 @@
 //! never changes a run.
 
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::plan::Plan;
-use tribunal_language::{Action, After};
+use tribunal_language::internal::{Action, After, Plan};
 
 use crate::run::Struck;
 

@@ -1,7 +1,6 @@
 //! Admin requests on topics: DeleteRecords, AlterConfigs, CreatePartitions, and topics that are deleted and created again.
 
-use tribunal_language::plan::Plan;
-use tribunal_language::{AlterTopic, Before, DeleteRecords};
+use tribunal_language::internal::{AlterTopic, Before, DeleteRecords, Plan};
 use tribunal_protocol::Str;
 
 use crate::apps::AdminInput;
@@ -63,10 +62,10 @@ impl Faults {
 }
 
 /// The admin commands for new settings and more partitions of a topic.
-pub(crate) fn alter_topic(alter: &AlterTopic, min_insync: Option<u32>) -> impl Iterator<Item = AdminInput> {
+pub(crate) fn alter_topic(alter: &AlterTopic) -> impl Iterator<Item = AdminInput> {
     let topic = Str::from(alter.topic.as_str());
     let configs = [
-        ("min.insync.replicas", min_insync.map(u64::from)),
+        ("min.insync.replicas", alter.min_insync.map(u64::from)),
         ("retention.ms", alter.retention_ms),
         ("retention.bytes", alter.retention_bytes),
         ("max.message.bytes", alter.max_message_bytes),

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use tribunal_common::{ClientObs, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::NodeId;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Condition, Partition, Trigger};
+use tribunal_language::internal::{Condition, Partition, Plan, Trigger};
 
 /// A fault whose condition came true.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,7 +43,8 @@ pub struct Triggers {
 
 impl Triggers {
     /// The conditions of a plan's faults.
-    pub fn new(plan: &Plan) -> Triggers {
+    #[doc(hidden)]
+    pub fn of(plan: &Plan) -> Triggers {
         let armed = plan.faults.iter().enumerate().filter_map(|(fault, planned)| match &planned.trigger {
             Trigger::At(_) => None,
             Trigger::When(condition) => Some(Armed { fault, condition: condition.clone(), partition: None, count: 0 }),

@@ -1,8 +1,7 @@
 //! Why a verdict may promise less than it seems to.
 
 use tribunal_contract::{SortedMap, SortedSet, Span};
-use tribunal_language::plan::Plan;
-use tribunal_language::{Acks, Action, Workload};
+use tribunal_language::internal::{Acks, Action, Plan, Workload};
 use tribunal_model::{Excused, History, OpKind, PropertyKind};
 use tribunal_reports::words::{duration, list};
 

@@ -2,7 +2,7 @@
 
 use tribunal_common::{ClientObs, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
-use tribunal_language::{Action, Group, Producer, Protocol};
+use tribunal_language::internal::{Action, Group, Producer, Protocol};
 use tribunal_protocol::ErrorCode;
 use tribunal_reports::words::count;
 use tribunal_sim::Lifecycle;
@@ -203,15 +203,12 @@ impl Facts<'_> {
         if self.names.of_topic(id) == Some(OFFSETS) {
             return Some(self.plan.cluster.offsets_min_insync);
         }
-        let (topic, altered) = (self.topic(id)?, self.plan.annex().min_insync);
-        let mut changes = self.faults.iter().filter(|fault| {
-            fault.began <= at && matches!(&self.plan.faults[fault.fault].action, Action::AlterTopic(alter) if alter.topic == topic.name)
+        let topic = self.topic(id)?;
+        let altered = self.faults.iter().rev().find_map(|fault| match &self.plan.faults[fault.fault].action {
+            Action::AlterTopic(alter) if fault.began <= at && alter.topic == topic.name => alter.min_insync,
+            _ => None,
         });
-        Some(
-            changes
-                .rfind(|fault| altered.contains_key(&fault.fault))
-                .map_or(topic.min_insync, |fault| altered[&fault.fault]),
-        )
+        Some(altered.unwrap_or(topic.min_insync))
     }
 
     fn error(&self, &Event { at, node, .. }: &Event, obs: &ClientObs, one: &Scoped<'_>) -> Option<Candidate> {

@@ -1,7 +1,7 @@
 //! Faults as steps of a finding.
 
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
-use tribunal_language::{
+use tribunal_language::internal::{
     Action, Crash, Cut, Direction, DiskErrorKind, DiskLoss, Election, Power, RequestFault, Stop, Target,
 };
 use tribunal_reports::words::{count, duration, list};
@@ -261,14 +261,13 @@ fn span(span: Span) -> String {
 }
 
 fn request_text(request: &RequestFault) -> String {
-    let (request, options) = request.split();
     let effect = match () {
         () if let Some(error) = request.error => format!("answered with {}", error.name()),
         () if let Some(time) = request.throttle => format!("throttled for {}", span(time)),
-        () if let Some(time) = request.delay.or(options.late) => format!("delayed by {}", span(time)),
-        () if let Some(event) = options.event => format!("followed by a {}", event.name()),
-        () if options.hold == Some(true) => "held back".to_owned(),
-        () if options.release == Some(true) => "no longer held back".to_owned(),
+        () if let Some(time) = request.delay.or(request.late) => format!("delayed by {}", span(time)),
+        () if let Some(event) = request.event => format!("followed by a {}", event.name()),
+        () if request.hold == Some(true) => "held back".to_owned(),
+        () if request.release == Some(true) => "no longer held back".to_owned(),
         () => "disconnected without a response".to_owned(),
     };
     let (api, applied) = (request.api.name(), if request.applied { " after taking effect" } else { "" });

@@ -17,9 +17,8 @@ use std::collections::BTreeMap;
 
 use tribunal_common::{METADATA_LOG, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
-use tribunal_language::plan::Plan;
-use tribunal_language::{
-    Action, Crash, DeleteRecords, DiskLoss, Elect, Group, Power, Producer, Reassign, Topic, Workload,
+use tribunal_language::internal::{
+    Action, Crash, DeleteRecords, DiskLoss, Elect, Group, Plan, Power, Producer, Reassign, Topic, Workload,
 };
 use tribunal_model::{Entity, LostRecords, Names, Property, PropertyKind, Waits};
 use tribunal_reports::Finding;
@@ -28,7 +27,7 @@ use tribunal_reports::words::spell_brokers;
 pub(crate) use self::events::Events;
 use self::harm::Class;
 use crate::faults::fault_log::Happened;
-use crate::run::{Violation, counts};
+use crate::internal::{Violation, counts};
 
 /// A fault can still cause a wait that begins this long after its end, while the cluster recovers.
 const AFTERMATH: Span = Span::from_secs(3);

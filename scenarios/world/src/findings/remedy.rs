@@ -4,12 +4,11 @@
 
 use tribunal_common::{Bug, FlushPolicy};
 use tribunal_contract::Span;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Acks, Source, Topic, Workload};
+use tribunal_language::internal::{Acks, Plan, Source, Topic, Workload};
 use tribunal_reports::words::{count, duration, list};
 use tribunal_reports::{Answer, Finding, KeyFigures, ReportError};
 
-use crate::run::{EndsAt, How, Trial, World, answer_caught, judge};
+use crate::internal::{EndsAt, How, Trial, World, answer_caught, judge};
 
 /// The most reruns for one run, and the events that they may cost together.
 const MOST_RERUNS: u64 = 5;

@@ -2,7 +2,7 @@
 
 use tribunal_common::FlushPolicy;
 use tribunal_contract::NodeId;
-use tribunal_language::Action;
+use tribunal_language::internal::Action;
 use tribunal_model::Measure;
 
 use super::harm::Class;

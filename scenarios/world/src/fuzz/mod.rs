@@ -12,7 +12,8 @@ mod writes;
 use tribunal_common::{DynFx, Obs, timers};
 use tribunal_contract::{ConnId, Disk, Effects, Event, Lane, Machine, NodeId, SortedMap, Span, Time, TimerId};
 use tribunal_core::partition_of;
-use tribunal_language::plan::{Plan, Stream};
+use tribunal_language::internal::Plan;
+use tribunal_language::plan::Stream;
 use tribunal_protocol::messages::find_coordinator_request::FindCoordinatorRequest;
 use tribunal_protocol::messages::metadata_response::MetadataResponseTopic;
 use tribunal_protocol::{Message, RequestBody, ResponseBody, Str, Uuid};
@@ -152,7 +153,7 @@ impl Fuzzer {
         let (kinds, ids) =
             (known.pick(&["ccco", "nnno", "cnto", "ttto", "ttfi", "tiff", "cnotif"]), known.pick(&[1, 2, 3]));
         let mut actors: Vec<Box<dyn Actor>> = vec![Box::new(admin::Admin::default())];
-        for kind in kinds.chars().cycle().take(plan.annex().fuzz_clients as usize) {
+        for kind in kinds.chars().cycle().take(plan.cluster.fuzz_clients.unwrap_or(0) as usize) {
             let id = Str::from(known.pick(&IDS[..ids]));
             actors.push(match kind {
                 'c' | 'n' | 'o' => Box::new(groups::Member::new(&mut known, id, kind)),

@@ -9,16 +9,16 @@ use send_wrapper::SendWrapper;
 use tribunal_app::Application;
 use tribunal_common::{Bug, TopicIdPartition};
 use tribunal_contract::NodeId;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_reports::{ReportOptions, RunFolder, write_report};
 use tribunal_sim::Fault;
 
 use super::host::Host;
-use super::{Builder, Client, Hosts, Hub, Local, PORT, Simulator, Slot, WORLD_FILE, unsupported};
+use super::{Builder, Client, Hosts, Hub, Local, PORT, Simulator, Slot, WORLD_FILE, refusal};
 use crate::checks::court;
 use crate::faults::SimKernel;
+use crate::internal::{How, RunOutcome, Violation, judge};
 use crate::phases::Run;
-use crate::run::{How, RunOutcome, Violation, judge};
 use crate::{App, Extras, Node, broker_nodes};
 
 /// A run in which every checked property held.
@@ -145,7 +145,7 @@ impl Kafka {
 impl Kafka {
     pub fn new(simulator: &'static dyn Simulator, seed: u64, builder: Builder) -> Result<Kafka, Failure> {
         let (plan, bugs) = builder.plan(seed)?;
-        if let Some(error) = unsupported(simulator.name(), &plan) {
+        if let Some(error) = refusal(simulator.name(), &plan) {
             return Err(Failure::new(error));
         }
         let (hub, result) = (Hub::new(simulator, &plan, true), Slot::default());
@@ -219,7 +219,7 @@ async fn run(hub: Rc<Hub>, plan: &Plan, bugs: &[Bug], builder: &Builder) -> Resu
     };
     let run = Run::new(plan, &How { bugs, explain: true, ..How::default() }, &Extras::default(), Some(hub));
     let trial = run.finish(&mut make_folder).await.map_err(Failure::new)?;
-    let outcome = RunOutcome::new(plan, trial, bugs);
+    let outcome = RunOutcome::of(plan, trial, bugs);
     let replay = match world {
         "madsim" => format!("MADSIM_TEST_SEED={seed} cargo test"),
         _ => format!("TRIBUNAL_SEED={seed:#x} cargo test"),

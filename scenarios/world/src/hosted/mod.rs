@@ -19,8 +19,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
-use tribunal_language::Action;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::{Action, Plan};
 use tribunal_reports::{Answer, ReportError, RunFolder};
 
 pub use self::builder::Builder;
@@ -29,8 +28,9 @@ pub use self::embedded::{Checked, Failure, Kafka};
 pub(crate) use self::host::Host;
 pub(crate) use self::hub::{Hub, Lent};
 use crate::Extras;
+pub use crate::compat::unsupported;
+use crate::internal::{How, Trial};
 use crate::phases::Run;
-use crate::run::{How, Trial};
 
 /// The port at which brokers listen.
 pub const PORT: u16 = 9092;
@@ -83,12 +83,13 @@ impl Hosts {
     ///
     /// # Errors
     /// If the plan is [`unsupported`], or the folder cannot be written.
-    pub fn of_plan(
+    #[doc(hidden)]
+    pub fn running<T: From<Trial> + 'static>(
         simulator: &'static dyn Simulator,
         plan: &Plan,
         how: &How<'_>,
-    ) -> Result<(Hosts, Slot<Result<Trial, ReportError>>), ReportError> {
-        if let Some(error) = unsupported(simulator.name(), plan) {
+    ) -> Result<(Hosts, Slot<Result<T, ReportError>>), ReportError> {
+        if let Some(error) = refusal(simulator.name(), plan) {
             return Err(error);
         }
         how.folder.map(|folder| folder.write_text(WORLD_FILE, simulator.name())).transpose()?;
@@ -102,7 +103,7 @@ impl Hosts {
             let mut run = Run::new(&plan, &how, &Extras::default(), Some(shared));
             run.answer_into(&cell);
             let trial = run.finish(&mut |_| Ok(folder.clone())).await;
-            slot.replace(Some(trial));
+            slot.replace(Some(trial.map(T::from)));
             None
         };
         Ok((Hosts { answer, ..Hosts::new(hub, Box::pin(phases)) }, result))
@@ -145,7 +146,8 @@ impl Hosts {
 }
 
 /// The first thing in a plan that needs our own simulator's network, with its line.
-pub fn unsupported(world: &str, plan: &Plan) -> Option<ReportError> {
+#[doc(hidden)]
+pub fn refusal(world: &str, plan: &Plan) -> Option<ReportError> {
     let fault = plan.faults.iter().find_map(|fault| match &fault.action {
         Action::SlowLink { .. } => Some(("slow_link", fault.line)),
         Action::Reset(reset) if reset.half_open => Some(("half_open", fault.line)),
@@ -155,12 +157,11 @@ pub fn unsupported(world: &str, plan: &Plan) -> Option<ReportError> {
     let (key, place) = match fault {
         Some((key, line)) => (key, format!("{}:{line}", plan.path)),
         None => {
-            let annex = plan.annex();
             let keys = [
                 plan.cluster.bandwidth.map(|_| "cluster.bandwidth"),
-                annex.machine_bandwidth.map(|_| "cluster.machine_bandwidth"),
-                annex.rack_latency.map(|_| "cluster.rack_latency"),
-                annex.calibration.map(|_| "cluster.calibration"),
+                plan.cluster.machine_bandwidth.map(|_| "cluster.machine_bandwidth"),
+                plan.cluster.rack_latency.map(|_| "cluster.rack_latency"),
+                plan.cluster.calibration.map(|_| "cluster.calibration"),
             ];
             (keys.into_iter().flatten().next()?, plan.path.clone())
         }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use tribunal_contract::NodeId;
-use tribunal_language::{Producer, Workload};
+use tribunal_language::internal::{Producer, Workload};
 use tribunal_model::{Account, Promises, Property, Wait};
 use tribunal_reports::{Answer, KeyFigures, Outage};
 

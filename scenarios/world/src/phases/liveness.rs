@@ -3,7 +3,7 @@
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_core::MetadataImage;
-use tribunal_language::{Group, SCHEMAS, Workload};
+use tribunal_language::internal::{Group, SCHEMAS, Workload};
 use tribunal_model::{Entity, Progress, Property, Subject, Violation};
 use tribunal_patterns::ListenerNode;
 use tribunal_protocol::{ErrorCode, Str};

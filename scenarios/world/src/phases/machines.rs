@@ -6,7 +6,7 @@ use std::rc::Rc;
 use tribunal_common::Bug;
 use tribunal_contract::{NodeId, Span};
 use tribunal_core::Broker;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_patterns::{ListenerNode, NodeConfig};
 use tribunal_protocol::Str;
 
@@ -72,7 +72,7 @@ impl Machines {
         let has_transactions = build::has_transactions(plan)
             || !self.extras.apps.is_empty()
             || self.is_embedded
-            || plan.annex().fuzz_clients > 0;
+            || plan.cluster.is_fuzzed();
         cfg.transactions.version = if has_transactions { plan.cluster.transaction_version as i16 } else { 0 };
         let upgrade = self.upgrades.borrow().get(&node).copied().unwrap_or_default();
         cfg.truncation = upgrade.truncation.unwrap_or(cfg.truncation);
@@ -118,6 +118,6 @@ impl Machines {
     fn stand_in(&self, part: impl FnOnce() -> Part, incarnation: u32) -> Option<Node> {
         let stand_in = self.extras.stand_in.as_ref()?;
         let duty = Rc::new(Duty::new(part(), incarnation, self.topics.clone()));
-        Some(Node::StandIn(App::function(stand_in.process(&self.plan, duty.clone())?), duty))
+        Some(Node::StandIn(App::function(stand_in.start(&self.plan, duty.clone())?), duty))
     }
 }

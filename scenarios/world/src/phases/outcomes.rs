@@ -2,13 +2,13 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::SortedMap;
-use tribunal_language::{Commit, Expect, From, Workload};
+use tribunal_language::internal::{Commit, Expect, From, Workload};
 use tribunal_model::{Check, Gap, Measured, Promises, Property, PropertyKind};
 use tribunal_reports::{Outcome, PropertyRecord, thousands};
 
 use super::Run;
+use crate::internal::{Violation, counts};
 use crate::real;
-use crate::run::{Violation, counts};
 
 impl Run<'_> {
     /// A record for each property, the violated ones first.

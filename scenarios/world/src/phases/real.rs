@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{Span, Time};
-use tribunal_language::{Commit, Target, Workload};
+use tribunal_language::internal::{Commit, Target, Workload};
 use tribunal_model::{Property, Violation};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Mode, Ran};
@@ -115,7 +115,7 @@ impl Run<'_> {
     pub(super) fn find_stuck_stable_offset(&mut self) -> bool {
         let Some((real, since)) = self.real().zip(self.final_ends_at) else { return false };
         let timeouts =
-            self.plan.workloads.iter().zip(self.plan.annex().workloads).filter_map(
+            self.plan.workloads.iter().zip(self.plan.workloads.iter().map(Workload::client_settings)).filter_map(
                 |(workload, given)| match workload {
                     Workload::Producer(producer) if producer.transactional_id.is_some() => {
                         Some(producer.transaction_timeout)

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::plan::Plan;
-use tribunal_language::{Action, Topic, Workload};
+use tribunal_language::internal::{Action, Plan, Topic, Workload};
 use tribunal_model::{CycleStep, Names, Pipeline, Promises, Property, PropertyKind};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_reports::{
@@ -18,11 +17,11 @@ use crate::build::{self, ADMIN};
 use crate::checks::coverage::Coverage;
 use crate::checks::service::{self, ClientNodes};
 use crate::findings::Measures;
+use crate::internal::{Trial, Violation};
 use crate::node::Node;
 use crate::recording::explain::{Observations, snapshots};
 use crate::recording::records;
 use crate::recording::spool::{MAX_EXPLAINED, Spool};
-use crate::run::{Trial, Violation};
 
 impl Run<'_> {
     /// Judges what needs the whole run, and writes the folder.
@@ -151,7 +150,7 @@ impl Run<'_> {
         notes.extend(
             idle.map(|one| format!("the objective for {} had nothing to measure", one.objective.measure.name())),
         );
-        let ignored = self.plan.annex().ignored;
+        let ignored = &self.plan.cluster.ignored_settings;
         notes.extend((!ignored.is_empty()).then(|| format!("settings without effect: {}", ignored.join(", "))));
         let mut told: Vec<Violation> =
             violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
@@ -192,9 +191,11 @@ impl Run<'_> {
         }
         // A specification fails first, but the harm that follows says more to a user.
         told.sort_by_key(|one| tribunal_oracles::SPECIFICATIONS.contains(&one.property));
-        if self.kernel.judge().coverage.is_some() {
-            notes.push(Trial::note_of(&self.outcomes(&told, &promises, &measured)));
-        }
+        let outcomes = if self.kernel.judge().coverage.is_some() {
+            self.outcomes(&told, &promises, &measured)
+        } else {
+            Vec::new()
+        };
         let court = self.kernel.judge_mut();
         let (marks, acks) = court.coverage.take().map(Coverage::finish).unwrap_or_default();
         let court = self.kernel.judge();
@@ -211,6 +212,7 @@ impl Run<'_> {
             reached: court.reached.iter().filter(|(_, count)| *count > 0).map(|(kind, _)| kind).collect(),
             limit: self.limit,
             notes,
+            outcomes,
         })
     }
 
@@ -242,7 +244,7 @@ impl Run<'_> {
         let reached = self.kernel.judge().reached.iter().filter(|(_, count)| *count > 0);
         folder.write_run(&RunRecord {
             format: RUN_FORMAT,
-            about: plan.description().to_owned(),
+            about: plan.about.clone(),
             zero_ns: self.zero.0,
             healed_s: self.healed.map(|healed| records::seconds(healed, self.zero)),
             end_s: records::seconds(end, self.zero),

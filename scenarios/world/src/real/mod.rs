@@ -12,7 +12,7 @@ use std::task::Waker;
 
 use tribunal_common::{Obs, TopicIdPartition};
 use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Time, TimerId};
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_model::{Names, Property};
 use tribunal_protocol::{Message, RequestBody, Str, Uuid};
 use tribunal_reports::ReportError;
@@ -22,9 +22,9 @@ pub use self::support::unsupported;
 pub(crate) use self::support::{is_checked, is_observed, notes};
 use crate::Extras;
 use crate::hosted::{Host, Hub, Simulator};
+use crate::internal::{How, Trial};
 use crate::phases::Run;
 use crate::requests::Armed;
-use crate::run::{How, Trial};
 
 /// The name of the node that stands for the clients of a user's program.
 pub const FOREIGN: &str = "foreign clients";

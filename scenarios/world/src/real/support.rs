@@ -2,16 +2,15 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::SortedSet;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Action, Cluster, Condition, DiskLoss, Fault, Trigger, Workload};
+use tribunal_language::internal::{Action, Cluster, Condition, DiskLoss, Fault, Plan, Trigger, Workload};
 use tribunal_model::{Property, PropertyKind};
 
 /// The first thing in a plan that real brokers do not allow, and its line. The line is 0 for a workload.
 pub fn unsupported(plan: &Plan) -> Option<(String, u32)> {
     let has_registry = plan.workloads.iter().any(|workload| matches!(workload, Workload::Registry(_)));
     let of_fault = plan.faults.iter().find_map(|fault| Some((format!("`{}`", unsupported_key(fault)?), fault.line)));
-    let shared = plan.annex().machine_bandwidth.map(|_| ("`machine_bandwidth`".to_owned(), 0));
-    let fuzzed = (plan.annex().fuzz_clients > 0).then(|| ("`fuzz_clients`".to_owned(), 0));
+    let shared = plan.cluster.machine_bandwidth.map(|_| ("`machine_bandwidth`".to_owned(), 0));
+    let fuzzed = plan.cluster.is_fuzzed().then(|| ("`fuzz_clients`".to_owned(), 0));
     of_fault.or(shared).or(fuzzed).or(has_registry.then(|| ("a registry workload".to_owned(), 0)))
 }
 

@@ -10,8 +10,7 @@ use std::time::Duration;
 
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span};
 use tribunal_faults::{Effect, Instead, Names, Request, Rule, Session, Verdict, subjects};
-use tribunal_language::RequestFault;
-use tribunal_language::live::RequestOptions;
+use tribunal_language::internal::RequestFault;
 use tribunal_protocol::{ApiKey, RequestBody, Str};
 
 pub(crate) use self::gate::Gate;
@@ -21,14 +20,14 @@ pub const UNTIL_RELEASE: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
 
 /// The rule of a fault.
 pub fn rule_of(request: &RequestFault) -> Rule {
-    let (RequestFault { api, topic, group, client_id, applied, .. }, options) = request.split();
+    let RequestFault { api, topic, group, client_id, applied, .. } = request.clone();
     let time = |span: Span| Duration::from_nanos(span.as_nanos());
-    let effect = match (request.error, request.throttle, request.delay.or(options.late)) {
+    let effect = match (request.error, request.throttle, request.delay.or(request.late)) {
         (Some(error), ..) => Effect::Error { error, applied },
         (_, Some(throttle), _) => Effect::Throttle(time(throttle)),
         (.., Some(delay)) => Effect::Delay(time(delay)),
-        _ if options.hold == Some(true) => Effect::Delay(UNTIL_RELEASE),
-        _ if options.event.is_some() => Effect::Delay(Duration::ZERO),
+        _ if request.hold == Some(true) => Effect::Delay(UNTIL_RELEASE),
+        _ if request.event.is_some() => Effect::Delay(Duration::ZERO),
         _ => Effect::Close { applied },
     };
     Rule {
@@ -41,8 +40,8 @@ pub fn rule_of(request: &RequestFault) -> Rule {
         nth: request.nth.into(),
         times: if request.times == 0 { u64::MAX } else { request.times.into() },
         effect,
-        partial: options.partial == Some(true),
-        percent: options.percent.map_or(100, u64::from),
+        partial: request.partial == Some(true),
+        percent: request.percent.map_or(100, u64::from),
     }
 }
 
@@ -75,8 +74,7 @@ struct Fault {
     /// Its index in the plan.
     index: usize,
     rule: Rule,
-    options: RequestOptions,
-    applied: bool,
+    request: RequestFault,
     /// `None` for every client.
     senders: Option<Vec<NodeId>>,
     matched: u64,
@@ -141,8 +139,8 @@ impl Armed {
         let verdict = fault.rule.verdict(request, &self.names)?;
         let wait = match verdict.delay {
             None => Wait::No,
-            _ if fault.options.late.is_some() || fault.options.hold == Some(true) => Wait::Late,
-            _ if fault.applied && fault.options.event.is_none() => Wait::Response,
+            _ if fault.request.late.is_some() || fault.request.hold == Some(true) => Wait::Late,
+            _ if fault.request.applied && fault.request.event.is_none() => Wait::Response,
             _ => Wait::Request,
         };
         let (api, client_id) = (request.api, request.client_id.to_owned());

@@ -1,9 +1,8 @@
 //! Arms request faults, and schedules what follows when one affects a request.
 
 use tribunal_contract::{NodeId, Span};
+use tribunal_language::internal::{Action, Plan, RequestFault, Stop, Target};
 use tribunal_language::live::RequestEvent;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Action, RequestFault, Stop, Target};
 use tribunal_protocol::messages::{ConsumerGroupHeartbeatRequest, LeaveGroupRequest};
 use tribunal_protocol::{ApiKey, Message};
 
@@ -43,25 +42,18 @@ impl Faults {
         request: &RequestFault,
         resolve: (Option<NodeId>, u64),
     ) {
-        let (options, armed) = (request.split().1, &mut *kernel.judge().requests.borrow_mut());
-        if options.release == Some(true) {
+        let armed = &mut *kernel.judge().requests.borrow_mut();
+        if request.release == Some(true) {
             armed.faults.retain(|fault| fault.rule.api != request.api);
             armed.waiting.retain(|_, held| held.api != request.api);
             armed.begun.insert(index);
             return self.log.begin(kernel.now(), index, Vec::new());
         }
-        let senders = match &options.from {
+        let senders = match &request.from {
             Some(from) => Some(self.resolve(kernel, from, resolve.0, resolve.1)),
             None => BETWEEN_BROKERS.contains(&request.api).then(|| self.brokers.clone()),
         };
-        armed.faults.push(Fault {
-            index,
-            rule: rule_of(request),
-            options,
-            applied: request.applied,
-            senders,
-            matched: 0,
-        });
+        armed.faults.push(Fault { index, rule: rule_of(request), request: request.clone(), senders, matched: 0 });
     }
 
     /// Lets one affected request go on. With `None`, ends every request fault.
@@ -103,15 +95,15 @@ impl Faults {
     /// Begins the event of a request's fault. Returns the time for which the request waits, if that is known.
     fn follow(&mut self, plan: &Plan, kernel: &mut SimKernel, affected: &Affected) -> Option<Span> {
         let Action::Request(request) = &plan.faults[affected.fault].action else { return None };
-        let (options, node) = (request.split().1, affected.broker);
-        match options.event {
+        let node = affected.broker;
+        match request.event {
             // With `applied` the broker serves the request, and dies before a follower has fetched from it.
             Some(RequestEvent::Failover) => {
                 let links: Vec<_> =
                     self.brokers.iter().filter(|peer| **peer != node).map(|peer| (*peer, node)).collect();
                 let links = [links.iter().map(|(peer, _)| (node, *peer)).collect(), links].concat();
                 let at = kernel.now() + if request.applied { TAKES_EFFECT } else { Span::ZERO };
-                let down = options.down.unwrap_or(plan.cluster.session_timeout + plan.cluster.fetch_timeout);
+                let down = request.down.unwrap_or(plan.cluster.session_timeout + plan.cluster.fetch_timeout);
                 self.cut(kernel, &links);
                 self.schedule(kernel, at, Task::Stop { node, stop: Stop::Kill, down, truncation: None });
                 let resets = self.brokers.iter().map(|&b| tribunal_sim::Fault::Reset { a: node, b, lane: None });
@@ -124,7 +116,7 @@ impl Faults {
                 expire_sessions(kernel, &affected.client_id);
                 Some(TAKES_EFFECT)
             }
-            None => request.delay.or(options.late).or(request.throttle),
+            None => request.delay.or(request.late).or(request.throttle),
         }
     }
 }

@@ -8,15 +8,16 @@ use std::sync::{Mutex, PoisonError, mpsc};
 use std::time::Instant;
 
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_model::Property;
 use tribunal_reports::{Answer, ReportError, ReportOptions, RunFolder, write_report};
 
 use super::hints::hints;
 use super::outcome::{RunOutcome, Summary, Trial, Verdict, Violation};
 use super::panics::caught;
+use super::request::{RunRequest, Subject};
 use super::tally::{Tally, judge};
-use super::{How, Reporter, RunOptions, RunRequest, Subject};
+use super::{How, Reporter, RunOptions};
 use crate::findings::remedy;
 
 /// Something that can run a plan.
@@ -28,7 +29,6 @@ pub trait World: Sync {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError>;
 
     /// The same, with the run's key figures and findings. Without a folder they are empty, unless a world overrides this.
-    #[doc(hidden)]
     fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
         Ok((self.run(plan, how)?, how.folder.map(RunFolder::read_answer).transpose()?.unwrap_or_default()))
     }
@@ -143,7 +143,6 @@ pub fn run_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<Trial
 }
 
 /// The same, with the run's answer.
-#[doc(hidden)]
 pub fn answer_caught(world: &dyn World, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
     caught(|| world.answer(plan, how)).unwrap_or_else(|said| Ok((panicked(said), Answer::default())))
 }
@@ -180,7 +179,7 @@ impl<'r> Gathered<'r> {
         let mut of_request = Vec::new();
         for RunRequest { subject, required, .. } in requests {
             let place = *places.entry((subject.path(), subject.scenario())).or_insert_with(|| {
-                let tally = Tally::new(subject.scenario(), subject.path(), subject.expect(), *required);
+                let tally = Tally::of(subject.scenario(), subject.path(), subject.expect(), *required);
                 scenarios.push(Gathering { tally, open: 0 });
                 scenarios.len() - 1
             });
@@ -288,7 +287,7 @@ impl<'r> Runner<'r> {
         let differs = |hash: &u64| *hash != trial.trace_hash && trial.limit.is_none();
         let other_hash = hashes.into_iter().find(differs);
         let recorded = request.recorded.filter(differs);
-        let outcome = RunOutcome::new(plan, trial, &self.options.bugs);
+        let outcome = RunOutcome::of(plan, trial, &self.options.bugs);
         let mut outcome = RunOutcome {
             path: request.subject.path().to_owned(),
             verdict: match () {

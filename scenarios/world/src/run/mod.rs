@@ -1,95 +1,37 @@
 //! Runs: requests, results, and their judgement by what the scenario expects.
 //!
-//! [`execute`] executes requests on as many threads as there are jobs. A [`World`] runs one plan; it knows neither
+//! [`execute()`] executes requests on as many threads as there are jobs. A [`World`] runs one plan; it knows neither
 //! other runs nor what is expected. [`Tally`] judges a scenario over all its seeds.
 
-mod execute;
+pub(crate) mod execute;
 mod hints;
 mod marks;
 mod monitor;
-mod outcome;
+pub(crate) mod outcome;
 mod panics;
+pub(crate) mod request;
 mod seeds;
-mod tally;
+pub(crate) mod tally;
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use tribunal_common::Bug;
 use tribunal_contract::Span;
-use tribunal_language::plan::Plan;
 use tribunal_language::text;
-use tribunal_language::{Expect, Scenario};
 use tribunal_model::Property;
 use tribunal_reports::{Answer, Finding, RunFolder};
 
-pub use execute::{Refined, RunError, World, answer_caught, execute, run_caught};
+pub use crate::compat::{Refined, RunRequest, Subject, Trial, World, counts, execute, judge, run_caught};
+pub use execute::RunError;
 pub use marks::{Mark, MarkClass, Marks};
 pub(crate) use monitor::Monitor;
 #[doc(hidden)]
 pub use monitor::{guard_memory, show_progress};
-pub use outcome::{
-    AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Trial, Verdict, Violation,
-};
+pub use outcome::{AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Verdict, Violation};
 pub use seeds::seeds;
+pub use tally::Tally;
 pub(crate) use tally::fates;
-pub use tally::{Tally, counts, judge};
-
-/// A request to run a plan.
-#[derive(Clone, Debug)]
-pub struct RunRequest {
-    /// The plan to run.
-    pub subject: Subject,
-    /// For a replay: the trace hash that it must have.
-    pub recorded: Option<u64>,
-    /// Whether the requests include all the scenario's own seeds. Then the runs together must show what the scenario
-    /// asks for.
-    pub required: bool,
-}
-
-/// The plan to run. A scenario's plan is made when it is needed, so that thousands of plans need not be kept in memory.
-#[derive(Clone, Debug)]
-pub enum Subject {
-    /// A plan, and the path of its file.
-    Plan(Arc<Plan>, String),
-    /// A scenario with a seed.
-    Seed(Arc<Scenario>, u64),
-}
-
-impl Subject {
-    /// The plan.
-    pub fn plan(&self) -> Arc<Plan> {
-        match self {
-            Subject::Plan(plan, _) => plan.clone(),
-            Subject::Seed(scenario, seed) => Arc::new(Plan::generate(scenario, *seed)),
-        }
-    }
-
-    /// The scenario's name.
-    pub fn scenario(&self) -> &str {
-        match self {
-            Subject::Plan(plan, _) => &plan.scenario,
-            Subject::Seed(scenario, _) => &scenario.name,
-        }
-    }
-
-    /// The path of its file.
-    pub fn path(&self) -> &str {
-        match self {
-            Subject::Plan(_, path) => path,
-            Subject::Seed(scenario, _) => &scenario.path,
-        }
-    }
-
-    /// Its expectations.
-    pub fn expect(&self) -> &Expect {
-        match self {
-            Subject::Plan(plan, _) => &plan.expect,
-            Subject::Seed(scenario, _) => &scenario.expect,
-        }
-    }
-}
 
 /// How a world runs a plan. Only the bugs and the end of the run change what happens.
 #[derive(Clone, Copy, Debug, Default)]

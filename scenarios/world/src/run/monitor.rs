@@ -6,8 +6,8 @@ use std::sync::{LazyLock, OnceLock};
 use std::time::{Duration, Instant};
 
 use tribunal_contract::Span;
+use tribunal_language::internal::Plan;
 use tribunal_language::parse_size;
-use tribunal_language::plan::Plan;
 use tribunal_language::text::one_line;
 
 const LOOK: Duration = Duration::from_millis(50);

@@ -8,10 +8,10 @@ use std::time::Duration;
 use tribunal_common::{Bug, ObsKind};
 use tribunal_contract::{NodeId, Span};
 use tribunal_language::command::CommandLine;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::Plan;
 use tribunal_model::Property;
 use tribunal_reports::causal::ChainStep;
-use tribunal_reports::{CycleRecord, Outcome, PropertyRecord, VerdictRecord, ViolationRecord};
+use tribunal_reports::{CycleRecord, PropertyRecord, VerdictRecord, ViolationRecord};
 
 use super::marks::Marks;
 
@@ -87,6 +87,8 @@ pub struct Trial {
     pub marks: Marks,
     /// The acknowledgement latency, if marks were asked for and records were acknowledged.
     pub acks: Option<AckLatency>,
+    /// What became of each property, if marks were asked for.
+    pub outcomes: Vec<PropertyRecord>,
 }
 
 /// A fault that happened.
@@ -96,7 +98,7 @@ pub struct Struck {
     pub fault: usize,
     /// When it began, counted from the workload's zero.
     pub at: Span,
-    /// The nodes that each of [`Action::targets`](tribunal_language::Action::targets) resolved to.
+    /// The nodes that each of [`Action::targets`](tribunal_language::internal::Action::targets) resolved to.
     pub meant: Vec<Vec<NodeId>>,
     /// Whether the fault atlas left out all of it.
     pub is_left_out: bool,
@@ -191,8 +193,8 @@ pub struct RunOutcome {
 impl RunOutcome {
     /// The outcome of a trial by itself, without a folder or another run to compare with.
     #[doc(hidden)]
-    pub fn new(plan: &Plan, trial: Trial, bugs: &[Bug]) -> RunOutcome {
-        let [violations, expected, allowed] = super::judge(&plan.expect, trial.violations);
+    pub fn of(plan: &Plan, trial: Trial, bugs: &[Bug]) -> RunOutcome {
+        let [violations, expected, allowed] = super::tally::judge(&plan.expect, trial.violations);
         RunOutcome {
             scenario: plan.scenario.clone(),
             path: plan.path.clone(),
@@ -215,7 +217,7 @@ impl RunOutcome {
             fates: super::tally::fates(plan, &trial.struck),
             reached: trial.reached,
             limit: trial.limit,
-            notes: trial.notes.into_iter().filter(|note| !note.starts_with(OUTCOMES)).collect(),
+            notes: trial.notes,
             bugs: bugs.to_vec(),
             of_seed: true,
             identical: false,
@@ -384,35 +386,5 @@ impl Summary {
             Verdict::NotReproduced => &mut self.not_reproduced,
             Verdict::NotDeterministic => &mut self.not_deterministic,
         } += 1;
-    }
-}
-
-/// Programs build a [`Trial`] by its fields, so the outcomes that a hunt adds up are one of its notes.
-const OUTCOMES: &str = "outcomes: ";
-
-impl Trial {
-    pub(crate) fn note_of(outcomes: &[PropertyRecord]) -> String {
-        outcomes.iter().fold(OUTCOMES.to_owned(), |note, one| {
-            note + &format!("{},{},{};", one.property, one.outcome.text(), one.cases)
-        })
-    }
-
-    /// Each property's outcome and number of cases, if the run has measured coverage.
-    #[doc(hidden)]
-    pub fn outcomes(&self) -> impl Iterator<Item = (&str, Outcome, u64)> {
-        use Outcome::{Excused, Held, NotChecked, NotExercised, Off, Violated};
-        self.notes.iter().filter_map(|note| note.strip_prefix(OUTCOMES)).flat_map(|all| all.split(';')).filter_map(
-            |one| {
-                let (property, (outcome, cases)) =
-                    one.split_once(',').and_then(|(property, rest)| Some((property, rest.split_once(',')?)))?;
-                Some((
-                    property,
-                    [Violated, Excused, Held, NotExercised, NotChecked, Off]
-                        .into_iter()
-                        .find(|known| known.text() == outcome)?,
-                    cases.parse().ok()?,
-                ))
-            },
-        )
     }
 }

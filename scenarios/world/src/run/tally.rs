@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use tribunal_common::ObsKind;
 use tribunal_contract::{SortedMap, SortedSet, Span};
-use tribunal_language::Expect;
-use tribunal_language::plan::Plan;
+use tribunal_language::internal::{Expect, Plan};
 use tribunal_model::Property;
 
 use super::outcome::{Fate, RunOutcome, ScenarioOutcome, Struck, Verdict, Violation};
@@ -66,7 +65,8 @@ pub struct Tally {
 
 impl Tally {
     /// A tally without runs. `required` says whether the runs will include all the scenario's own seeds.
-    pub fn new(scenario: &str, path: &str, expect: &Expect, required: bool) -> Tally {
+    #[doc(hidden)]
+    pub fn of(scenario: &str, path: &str, expect: &Expect, required: bool) -> Tally {
         Tally {
             scenario: scenario.to_owned(),
             path: path.to_owned(),

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use clap::Args;
 use tribunal_language::parse_seed;
-use tribunal_world::run::{RunError, World};
+use tribunal_world::internal::{RunError, World};
 
 use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, parse_count};
 use super::{Exit, say_error};

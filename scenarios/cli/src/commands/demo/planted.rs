@@ -6,12 +6,13 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use tribunal_common::Bug;
-use tribunal_hunt::shrink;
-use tribunal_hunt::{HuntOptions, HuntReporter, hunt};
+use tribunal_hunt::internal::{hunt, shrink};
+use tribunal_hunt::shrink::MAX_RUNS;
+use tribunal_hunt::{HuntOptions, HuntReporter};
 use tribunal_language::Seeds;
 use tribunal_language::command::CommandLine;
 use tribunal_reports::hunt::{FailureRecord, HuntRecord};
-use tribunal_world::run::{How, RunError, World, run_caught};
+use tribunal_world::internal::{How, RunError, World, run_caught};
 
 use super::{DemoArgs, HUMAN};
 use crate::commands::{Exit, hunt_text, print, say_error};
@@ -42,7 +43,7 @@ pub(super) fn show(args: &DemoArgs, world: &dyn World, out: PathBuf) -> Result<E
         return Ok(Exit::NotReproduced);
     };
     print("3. The plan is shrunk: everything that is not needed to fail in the same way is removed\n");
-    let Some(shrunk) = shrink::shrink(&failure.plan, &options.bugs, shrink::MAX_RUNS, world)? else {
+    let Some(shrunk) = shrink(&failure.plan, &options.bugs, MAX_RUNS, world)? else {
         say_error("the run does not fail again", HUMAN);
         return Ok(Exit::NotReproduced);
     };
@@ -67,7 +68,7 @@ pub(super) fn show(args: &DemoArgs, world: &dyn World, out: PathBuf) -> Result<E
     print(&format!("next: {}\n", CommandLine::new("replay").path(&path).finish()));
     let plan: Arc<_> = Arc::new(shrunk.plan);
     let without = run_caught(world, &plan, &How::default())?;
-    let [violations, ..] = tribunal_world::run::judge(&plan.expect, without.violations);
+    let [violations, ..] = tribunal_world::internal::judge(&plan.expect, without.violations);
     print(if violations.is_empty() { "Without the bug the same plan holds.\n" } else { "" });
     Ok(if identical && violations.is_empty() { Exit::AllHeld } else { Exit::NotReproduced })
 }

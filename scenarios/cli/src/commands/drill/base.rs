@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use tribunal_language::{Diagnostics, Scenario, Source};
+use tribunal_language::internal::{Diagnostics, Scenario, Source};
 
 use super::draft::Draft;
 use super::{load, reduce};

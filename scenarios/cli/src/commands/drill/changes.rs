@@ -3,7 +3,7 @@
 use toml_edit::{Array, InlineTable};
 use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
-use tribunal_language::{Acks, Protocol, Scenario, Topic, Workload};
+use tribunal_language::internal::{Acks, Protocol, Scenario, Topic, Workload};
 use tribunal_reports::words::list;
 
 use super::base::Base;

@@ -1,7 +1,7 @@
 //! A scenario file that is being edited.
 
 use toml_edit::{ArrayOfTables, DocumentMut, InlineTable, Item, Value};
-use tribunal_language::{Diagnostics, Scenario, Source};
+use tribunal_language::internal::{Diagnostics, Scenario, Source};
 
 /// The tables of a scenario as they were written, so that a generated file has only the keys that somebody chose.
 #[derive(Clone, Debug, Default)]

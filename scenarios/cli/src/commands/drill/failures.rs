@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 use toml_edit::{Array, InlineTable};
 use tribunal_contract::Span;
-use tribunal_language::{Acks, Group, Scenario, Seeds, Topic, Workload};
+use tribunal_language::internal::{Acks, Group, Scenario, Seeds, Topic, Workload};
 
 use super::base::Base;
 use super::draft::{Draft, seconds, table};

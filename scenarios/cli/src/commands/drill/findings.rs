@@ -1,7 +1,6 @@
 //! Says what a failure did in its worst run, and why.
 
-use tribunal_language::plan::Plan;
-use tribunal_language::{Acks, Scenario};
+use tribunal_language::internal::{Acks, Scenario};
 use tribunal_reports::thousands;
 use tribunal_reports::words::{count, list};
 
@@ -88,7 +87,7 @@ pub(super) fn stop_cause(failure: &Failure, runs: &Runs<'_>, scenario: &Scenario
 }
 
 pub(super) fn offsets_replication(scenario: &Scenario) -> u32 {
-    let given = Plan::generate(scenario, 0).annex().brokers.get("offsets.topic.replication.factor");
+    let given = scenario.cluster.broker_settings().get("offsets.topic.replication.factor");
     given.unwrap_or(scenario.cluster.brokers.min(3))
 }
 

@@ -1,7 +1,7 @@
 //! Makes sure that every topic is written and read throughout a drill.
 
 use toml_edit::{Array, InlineTable};
-use tribunal_language::{Producer, SCHEMAS, Scenario, Workload};
+use tribunal_language::internal::{Producer, SCHEMAS, Scenario, Workload};
 use tribunal_reports::words::list;
 
 use super::base::{Base, Origin};

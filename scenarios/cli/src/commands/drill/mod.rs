@@ -26,7 +26,7 @@ use tribunal_language::files::{FileError, LoadError};
 use tribunal_language::{Seeds, Source, parse_seeds};
 use tribunal_reports::ReportError;
 use tribunal_reports::cases::Suite;
-use tribunal_world::run::{RunError, RunRequest, Subject};
+use tribunal_world::internal::{RunError, RunRequest, Subject};
 
 use self::base::{Base, Origin};
 use self::failures::{Failure, Kind};

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use tribunal_language::{Scenario, Seeds};
+use tribunal_language::internal::{Scenario, Seeds};
 use tribunal_reports::RunFolder;
 use tribunal_reports::data::Data;
-use tribunal_world::run::{RunError, World};
+use tribunal_world::internal::{RunError, World};
 
 use super::base::Base;
 use super::changes::{Change, candidates};

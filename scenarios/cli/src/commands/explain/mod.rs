@@ -11,9 +11,9 @@ mod properties;
 use serde::Serialize;
 use tribunal_common::{Bug, ObsKind, RarePath};
 use tribunal_language::files::{catalog, regressions, sweeps};
+use tribunal_language::internal::{Plan, Scenario};
 use tribunal_language::nearest::nearest;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Scenario, faults, reference};
+use tribunal_language::{faults, reference};
 use tribunal_model::Property;
 
 use super::args::MessageFormat;
@@ -95,8 +95,7 @@ fn explanations(name: &str) -> Vec<Explanation> {
         let path = source.name().to_owned();
         if let Ok(scenario) = Scenario::parse(source) {
             let command = if path.contains("/sweeps/") { "sweep" } else { "run" };
-            let text =
-                format!("{}\nFile: {path}\nNext: tribunal {command} {}\n", scenario.description(), scenario.name);
+            let text = format!("{}\nFile: {path}\nNext: tribunal {command} {}\n", scenario.about, scenario.name);
             all.push(explanation("scenario", &scenario.name, text));
         }
     }
@@ -105,7 +104,7 @@ fn explanations(name: &str) -> Vec<Explanation> {
         let story: Vec<&str> = source.text().lines().map_while(|line| line.strip_prefix("# ")).collect();
         let story = story.join("\n");
         if let Ok(plan) = Plan::parse(source) {
-            let text = format!("{story}\nNow: {}\nFile: {path}\nNext: tribunal replay {path}\n", plan.description());
+            let text = format!("{story}\nNow: {}\nFile: {path}\nNext: tribunal replay {path}\n", plan.about);
             all.push(explanation("regression", &plan.scenario, text));
         }
     }

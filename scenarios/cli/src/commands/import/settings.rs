@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use toml_edit::Value;
 use tribunal_common::settings;
+use tribunal_language::internal::{Scenario, Source};
 use tribunal_language::settings::{Scope, is_name};
-use tribunal_language::{Scenario, Source};
 
 use super::is_in;
 use super::model::{Cluster, Deployment, Entries, Entry, Node, Role, is_unresolved};

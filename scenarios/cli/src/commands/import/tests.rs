@@ -4,7 +4,7 @@ mod compose;
 mod output;
 mod production;
 
-use tribunal_language::{Scenario, Source};
+use tribunal_language::internal::{Scenario, Source};
 
 struct Imported {
     scenario: Scenario,

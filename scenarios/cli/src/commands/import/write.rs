@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use tribunal_language::internal::{Scenario, Source};
 use tribunal_language::settings::Scope;
-use tribunal_language::{Scenario, Source};
 
 use super::model::{Cluster, Deployment, Entries, Topic};
 use super::remarks::{Remarks, counted, joined};

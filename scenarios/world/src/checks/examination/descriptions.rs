@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use tribunal_common::{PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_core::MetadataImage;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Action, Topic};
+use tribunal_language::internal::{Action, Plan, Topic};
 use tribunal_protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use tribunal_protocol::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
 use tribunal_protocol::messages::describe_topic_partitions_request::{Cursor, DescribeTopicPartitionsRequest};
@@ -123,10 +122,8 @@ fn given(plan: &Plan, topic: &Topic, altered: Altered<'_>) -> BTreeMap<Str, Vec<
         given.extend(own.map(|((_, key), value)| (key.clone(), vec![value.clone()])));
         return given;
     }
-    let commands = plan.faults.iter().enumerate().filter_map(|(index, fault)| match &fault.action {
-        Action::AlterTopic(alter) if alter.topic == topic.name => {
-            Some(topic_actions::alter_topic(alter, plan.annex().min_insync.remove(&index)))
-        }
+    let commands = plan.faults.iter().filter_map(|fault| match &fault.action {
+        Action::AlterTopic(alter) if alter.topic == topic.name => Some(topic_actions::alter_topic(alter)),
         _ => None,
     });
     for command in commands.flatten() {

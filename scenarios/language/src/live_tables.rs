@@ -9,13 +9,10 @@ use tribunal_contract::Span;
 
 use crate::action::defaults;
 use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
-use crate::request_action::RequestFault;
-pub use crate::request_options::{RequestEvent, RequestOptions};
 use crate::units::{quote, read_str, string_value, word_value};
 
-/// What a scenario says beyond its [`Scenario`](crate::Scenario).
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
+/// The tables that only a live cluster has.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Live {
     /// `[serve]`.
     pub serve: Serve,
@@ -25,12 +22,10 @@ pub struct Live {
     pub deliveries: Vec<Delivery>,
     /// `[[registry_outage]]`.
     pub outages: Vec<RegistryOutage>,
-    /// Every request fault in the order of the file, with its line and its options.
-    pub requests: Vec<(u32, RequestFault, RequestOptions)>,
 }
 
 /// Flags of `tribunal serve`, so that a file reproduces a run without them.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Serve {
     /// Values of `--create`.
@@ -46,7 +41,7 @@ pub struct Serve {
 }
 
 /// Processes that Tribunal starts and supervises.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct App {
     /// The name in `app:NAME`.
@@ -62,7 +57,7 @@ pub struct App {
 }
 
 /// What must become of the records of an input topic.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Delivery {
     /// The input topic.
@@ -108,7 +103,7 @@ pub enum Identity {
 }
 
 /// A time in which the schema registry responds with status 503.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct RegistryOutage {
     /// The first HTTP request that fails, from 1.

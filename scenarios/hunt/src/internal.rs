@@ -1,0 +1,9 @@
+//! Hunts, shrinking and sweeps of the working forms of scenarios and plans.
+//!
+//! This module is for Tribunal's own crates, and changes in any release.
+
+pub use crate::failure::Failure;
+pub use crate::hunter::{Hunted, hunt};
+pub use crate::shrink::shrunk::{Shrunk, shrink, shrink_while};
+pub use crate::space::whole::{draw, written};
+pub use crate::sweep::request::SweepRequest;

@@ -1,0 +1,109 @@
+//! Draws whole scenarios from the parts of the space.
+
+use proptest::prelude::*;
+use proptest::strategy::ValueTree;
+use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+use tribunal_common::RarePath;
+use tribunal_language::internal::{Cluster, Diagnostics, Scenario, Source};
+
+use super::shape::shape;
+use super::{
+    clients, compaction, deletions, dice, faults, groups, incidents, keep_topics, listeners, lookups, of, outboxes,
+    pipelines, recovery_points, registries, transactions, tuning,
+    unrest::{self},
+    zombies,
+};
+
+/// The percentage of scenarios about one partition with changing leaders.
+const UNREST: u64 = 30;
+
+/// The percentage of scenarios whose followers always use fetch sessions.
+const FETCH_SESSIONS: u64 = 50;
+
+/// The scenario that a seed draws from the space. The same seed always draws the same one. `name` becomes its name.
+pub fn draw(seed: u64, name: &str) -> Scenario {
+    let mut bytes = [0; 32];
+    for (n, chunk) in bytes.chunks_mut(8).enumerate() {
+        chunk.copy_from_slice(&tribunal_sim::stable_hash(&(seed, n as u64, "space")).to_le_bytes());
+    }
+    let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &bytes);
+    let mut runner = TestRunner::new_with_rng(Config::default(), rng);
+    // No strategy here rejects a value.
+    let is_unrest = tribunal_sim::stable_hash(&(seed, "unrest")) % 100 < UNREST;
+    let drawn = match is_unrest {
+        true => unrest().new_tree(&mut runner).map(|tree| tree.current()),
+        false => scenario().new_tree(&mut runner).map(|tree| tree.current()),
+    };
+    let scenario = drawn.unwrap_or_else(|reason| unreachable!("the space rejects nothing: {reason}"));
+    let mut cluster = scenario.cluster;
+    vary_paths(seed, &mut cluster);
+    // With 1, the fault atlas leaves out nearly every loss of power once a client has needed a coordinator.
+    cluster.offsets_min_insync = dice::Dice::new(seed, "internal topics").pick(&[1, 2]).min(cluster.first_brokers());
+    let mut scenario = Scenario { name: name.to_owned(), cluster, ..scenario };
+    compaction::add(seed, &mut scenario);
+    clients::partition_by_key(seed, &mut scenario);
+    groups::add(seed, &mut scenario);
+    lookups::draw(seed, &mut scenario);
+    transactions::draw(seed, &mut scenario);
+    registries::add(seed, &mut scenario);
+    listeners::add(seed, &mut scenario);
+    pipelines::add(seed, &mut scenario);
+    transactions::complete(seed, &mut scenario);
+    groups::shorten_retention(seed, &mut scenario);
+    recovery_points::rot(seed, &mut scenario);
+    outboxes::add(seed, &mut scenario);
+    zombies::add(seed, &mut scenario);
+    deletions::interrupt(seed, &mut scenario);
+    incidents::add(seed, &mut scenario);
+    tuning::draw(seed, &mut scenario);
+    keep_topics(&mut scenario);
+    scenario
+}
+
+/// Sends brokers down paths that a small cluster would not take.
+pub(super) fn vary_paths(seed: u64, cluster: &mut Cluster) {
+    cluster.rare_paths = rare_paths(seed);
+    // Drawn scenarios have few partitions, and sessions would never be used.
+    if tribunal_sim::stable_hash(&(seed, "fetch sessions")) % 100 < FETCH_SESSIONS {
+        (cluster.fetch_sessions_from, cluster.consumer_sessions_from) = (0, 0);
+    }
+}
+
+/// The rare paths of a seed: none for half of the seeds, otherwise some. They are drawn apart from the strategies, so
+/// that a new path does not change what a seed draws otherwise.
+fn rare_paths(seed: u64) -> Vec<RarePath> {
+    let drawn = tribunal_sim::stable_hash(&(seed, "rare paths"));
+    let switched_on = |path: &RarePath| drawn & 1 == 1 && drawn >> (1 + *path as u8) & 1 == 1;
+    RarePath::ALL.iter().copied().filter(switched_on).collect()
+}
+
+/// The scenario as it is run. It is parsed from the text of its file, so that lines are known and the run is the one of
+/// the file.
+///
+/// # Errors
+/// If the space has drawn an invalid scenario, which is a bug of the space.
+pub fn written(scenario: &Scenario, path: &str) -> Result<Scenario, Diagnostics> {
+    Scenario::parse(Source::new(path, scenario.to_toml()))
+}
+
+/// Scenarios with faults of all kinds.
+pub fn scenario() -> impl Strategy<Value = Scenario> {
+    shape().prop_flat_map(|shape| {
+        let storm = prop::option::weighted(0.15, faults::storm(&shape));
+        let genes = faults::genes(&shape);
+        of(shape, genes, storm)
+    })
+}
+
+/// Scenarios in which a partition's leaders change while its replicas differ in their logs and in what they know.
+pub fn unrest() -> impl Strategy<Value = Scenario> {
+    (shape(), unrest::manner()).prop_flat_map(|(shape, manner)| {
+        let shape = manner.shape(shape);
+        let genes = unrest::genes(&shape);
+        let scenario = of(shape, genes, Just(None));
+        scenario.prop_map(move |mut scenario| {
+            manner.cluster(&mut scenario.cluster);
+            scenario
+        })
+    })
+}

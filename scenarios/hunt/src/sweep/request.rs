@@ -1,0 +1,130 @@
+//! Executes a sweep.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use tribunal_language::internal::{Diagnostics, Scenario, Seeds, Sweep};
+use tribunal_reports::RunFolder;
+use tribunal_reports::compare::{Comparison, Group};
+use tribunal_world::internal::{
+    Kept, RunError, RunOptions, RunOutcome, RunRequest, Subject, Summary, Verdict, World, execute,
+};
+
+use super::SweepOutcome;
+
+/// A request for a sweep.
+#[derive(Clone, Debug)]
+pub struct SweepRequest {
+    /// The scenario with the sweep.
+    pub scenario: Scenario,
+    /// The seeds; none uses the scenario's own.
+    pub seeds: Option<Seeds>,
+    /// The number of runs at a time.
+    pub jobs: NonZeroUsize,
+    /// The folder of the comparison. Run folders are removed once they have been read.
+    pub out: PathBuf,
+}
+
+/// The maximum number of runs of a sweep. Their figures are all in memory.
+const MAX_RUNS: u64 = 1_000_000;
+
+impl SweepRequest {
+    /// Executes all runs. Calls `done` after each, on the thread of the run.
+    ///
+    /// # Errors
+    /// If the scenario has no sweep, or a folder cannot be written or read.
+    pub fn run(&self, world: &dyn World, done: &(dyn Fn() + Sync)) -> Result<SweepOutcome, RunError> {
+        self.runs()?;
+        let sweep = self.sweep()?;
+        let points = self.points(sweep)?;
+        let seeds: Vec<u64> = self.seeds.unwrap_or(self.scenario.seeds).iter().collect();
+        let runs: Vec<(usize, u64)> =
+            (0..points.len()).flat_map(|n| seeds.iter().map(move |seed| (n, *seed))).collect();
+        let next = AtomicUsize::new(0);
+        let results = Mutex::new(BTreeMap::new());
+        std::thread::scope(|scope| {
+            for _ in 0..self.jobs.get().min(runs.len().max(1)) {
+                scope.spawn(|| {
+                    while let Some(&(point, seed)) = runs.get(next.fetch_add(1, Ordering::Relaxed)) {
+                        let result = self.one(&sweep.points[point].value, point, &points[point], seed, world);
+                        done();
+                        results.lock().unwrap_or_else(PoisonError::into_inner).insert((point, seed), result);
+                    }
+                });
+            }
+        });
+        let mut outcome = SweepOutcome {
+            comparison: Comparison {
+                title: self.scenario.name.clone(),
+                about: self.scenario.about.clone(),
+                knob: sweep.knob.clone(),
+                groups: sweep.points.iter().map(|point| Group::new(point.value.clone())).collect(),
+            },
+            summary: Summary { requested: runs.len() as u64, ..Summary::default() },
+            violated: Vec::new(),
+        };
+        for ((point, seed), result) in results.into_inner().unwrap_or_else(PoisonError::into_inner) {
+            let (run, group) = result?;
+            outcome.summary.count(run.verdict);
+            if run.verdict == Verdict::Violated {
+                let what: Vec<&str> = run.violations.iter().map(|violation| violation.property.name()).collect();
+                outcome.violated.push((sweep.points[point].value.clone(), seed, what.join(", ")));
+            }
+            outcome.comparison.groups[point].merge(group);
+        }
+        Ok(outcome)
+    }
+
+    /// The number of runs.
+    ///
+    /// # Errors
+    /// If the scenario has no sweep, or too many runs.
+    pub fn runs(&self) -> Result<u64, RunError> {
+        let seeds = self.seeds.unwrap_or(self.scenario.seeds).count();
+        match seeds.saturating_mul(self.sweep()?.points.len() as u64) {
+            runs @ ..=MAX_RUNS => Ok(runs),
+            runs => Err(RunError::new(format!("{runs} runs are more than the limit of {MAX_RUNS}: narrow --seeds"))),
+        }
+    }
+
+    fn sweep(&self) -> Result<&Sweep, RunError> {
+        let missing = || RunError::new(format!("{}: there is no [sweep]", self.scenario.path));
+        self.scenario.sweep.as_ref().ok_or_else(missing)
+    }
+
+    fn points(&self, sweep: &Sweep) -> Result<Vec<Arc<Scenario>>, RunError> {
+        let wrong = |wrong: Diagnostics| RunError::new(wrong.to_string());
+        sweep.points.iter().map(|point| Scenario::parse(point.source.clone()).map(Arc::new).map_err(wrong)).collect()
+    }
+
+    /// Executes a run, takes its figures, and removes its folder.
+    fn one(
+        &self,
+        value: &str,
+        point: usize,
+        scenario: &Arc<Scenario>,
+        seed: u64,
+        world: &dyn World,
+    ) -> Result<(RunOutcome, Group), RunError> {
+        let out = self.out.join("runs").join(point.to_string());
+        let request = RunRequest { subject: Subject::Seed(scenario.clone(), seed), recorded: None, required: false };
+        // Each run has a parent folder of its own, so that parallel runs do not share a `latest`.
+        let options = RunOptions::quiet(out.join(format!("{seed:#x}")));
+        let mut kept = Kept::default();
+        execute(&[request], &options, world, &mut kept)?;
+        let run = kept.runs.pop().ok_or_else(|| RunError::new("a run was not reported".to_owned()))?;
+        let mut group = Group::new(value.to_owned());
+        if let Some(folder) = &run.folder {
+            group.add_folder(&RunFolder::open(folder)?)?;
+        }
+        remove(&options.out)?;
+        Ok((run, group))
+    }
+}
+
+fn remove(path: &Path) -> Result<(), RunError> {
+    std::fs::remove_dir_all(path).map_err(|error| RunError::new(format!("{}: {error}", path.display())))
+}

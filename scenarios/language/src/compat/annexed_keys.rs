@@ -1,0 +1,114 @@
+//! Copies the keys of the annex from and to the fields of a working form. The lists are those of c53790ad, and never grow.
+
+use std::collections::BTreeMap;
+
+use super::annex::Texts;
+use crate::internal::{Action, Cluster, Expect, Fault, Plan, Scenario, ScenarioFault, Workload};
+use crate::key_by_name;
+use crate::keys::{Entry, Keys, Value, Visitor};
+
+type Names = &'static [&'static str];
+
+const OF_CLUSTER: Names = &[
+    "calibration",
+    "defaults",
+    "fuzz_clients",
+    "ignored_settings",
+    "internal_replication",
+    "machine_bandwidth",
+    "rack_latency",
+    "settings",
+];
+const OF_EXPECT: Names =
+    &["availability", "consumer_lag", "delivery_latency", "excuse", "latency", "longest_outage", "rebalance_time"];
+const OF_CLIENT: Names = &["metadata_max_age", "settings"];
+const OF_GROUP: Names = &["settings", "transaction_timeout"];
+
+/// The tables that have such keys, each with its path and the keys' names.
+pub(super) struct Tables<'t>(Vec<(String, Names, &'t mut dyn Table)>);
+
+impl<'t> Tables<'t> {
+    pub(super) fn of_scenario(scenario: &'t mut Scenario) -> Tables<'t> {
+        let faults = scenario
+            .faults
+            .iter_mut()
+            .map(|fault| if let ScenarioFault::Once(fault) = fault { Some(fault) } else { None });
+        Tables::new(&mut scenario.cluster, &mut scenario.expect, &mut scenario.workloads, faults)
+    }
+
+    pub(super) fn of_plan(plan: &'t mut Plan) -> Tables<'t> {
+        Tables::new(&mut plan.cluster, &mut plan.expect, &mut plan.workloads, plan.faults.iter_mut().map(Some))
+    }
+
+    fn new(
+        cluster: &'t mut Cluster,
+        expect: &'t mut Expect,
+        workloads: &'t mut [Workload],
+        faults: impl Iterator<Item = Option<&'t mut Fault>>,
+    ) -> Tables<'t> {
+        let mut all =
+            Tables(vec![("cluster".to_owned(), OF_CLUSTER, cluster), ("expect".to_owned(), OF_EXPECT, expect)]);
+        for (index, workload) in workloads.iter_mut().enumerate() {
+            let path = format!("workload[{index}]");
+            match workload {
+                Workload::Consumer(consumer) => all.0.push((path, OF_CLIENT, consumer)),
+                Workload::Group(group) => all.0.push((path, OF_GROUP, group)),
+                Workload::Producer(producer) => all.0.push((path, OF_CLIENT, producer)),
+                _ => {}
+            }
+        }
+        for (index, fault) in faults.enumerate() {
+            if let Some(Fault { action: Action::AlterTopic(alter), .. }) = fault {
+                all.0.push((format!("fault[{index}].alter_topic"), &["min_insync"], alter));
+            }
+        }
+        all
+    }
+
+    pub(super) fn texts(self) -> Texts {
+        self.0.into_iter().map(|(path, names, table)| (path, table.texts(names))).collect()
+    }
+
+    pub(super) fn set(self, texts: &Texts) {
+        for (path, names, table) in self.0 {
+            let given = texts.get(&path).into_iter().flatten().filter(|(key, _)| names.contains(&key.as_str()));
+            given.for_each(|(key, text)| table.set(key, text));
+        }
+    }
+}
+
+/// [`Keys`] as a trait object.
+trait Table {
+    fn texts(&mut self, names: Names) -> BTreeMap<String, String>;
+    fn set(&mut self, key: &str, text: &str);
+}
+
+impl<T: Keys> Table for T {
+    fn texts(&mut self, names: Names) -> BTreeMap<String, String> {
+        let mut getter = Getter { names, texts: BTreeMap::new() };
+        self.keys(&mut getter);
+        getter.texts
+    }
+
+    fn set(&mut self, key: &str, text: &str) {
+        // As in the release, a wrong value counts as none.
+        _ = key_by_name::set(self, key, text);
+    }
+}
+
+struct Getter {
+    names: Names,
+    texts: BTreeMap<String, String>,
+}
+
+impl Visitor for Getter {
+    fn key<T: Value>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
+        if self.names.contains(&name) {
+            self.texts.extend(field.write().map(|text| (name.to_owned(), text)));
+        }
+    }
+
+    fn required<T: Value>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
+    fn tables<T: Entry>(&mut self, _: &'static str, _: &'static str, _: &mut Vec<T>) {}
+    fn table<T: Keys>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
+}

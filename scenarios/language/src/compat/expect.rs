@@ -1,0 +1,46 @@
+//! The released form of `[expect]`.
+
+use tribunal_common::ObsKind;
+use tribunal_model::Property;
+
+use super::convert::{Released, Unreleased, fields};
+use crate::{AllowOn, AtMost, Eventually};
+
+/// The expectations of a scenario. Invariants are always judged, unless they are expected or allowed to break.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Expect {
+    /// Anomalies of the history that fail a run.
+    pub never: Vec<Property>,
+    /// Properties that at least one run over the seeds must break. These violations are reported as expected.
+    pub must: Vec<Property>,
+    /// Properties that runs may break. The violations are counted.
+    pub allow: Vec<Property>,
+    /// Properties that runs may break on partitions of some topics.
+    pub allow_on: Vec<AllowOn>,
+    /// The required progress in the liveness phase.
+    pub eventually: Eventually,
+    /// Observations that at least one run over the seeds must reach.
+    pub sometimes: Vec<ObsKind>,
+    /// How often an observation or a request may occur in a run.
+    pub at_most: Vec<AtMost>,
+}
+
+fields!(Expect: never, must, allow, allow_on, eventually, sometimes, at_most);
+
+impl Expect {
+    /// Whether a property may break, everywhere or on the partitions of this topic.
+    pub fn allows(&self, property: Property, topic: Option<&str>) -> bool {
+        self.to_working().allows(property, topic)
+    }
+
+    /// Whether the scenario says anything about a property.
+    pub fn names(&self, property: Property) -> bool {
+        self.to_working().names(property)
+    }
+
+    /// Removes the defaults that contradict what the file expects or allows.
+    pub fn yield_defaults(&mut self) {
+        let Expect { never, must, allow, .. } = self;
+        never.retain(|name| !must.contains(name) && !allow.contains(name));
+    }
+}

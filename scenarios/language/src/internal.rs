@@ -1,0 +1,28 @@
+//! The working forms of scenarios and plans, in which every key is a field.
+//!
+//! This module is for Tribunal's own crates: its types gain fields and variants in any release. Each name below replaces the
+//! released form that the crate's root has under that name. All other names are the root's.
+
+pub use crate::action::{Action, Clock, Crash, Pause, RestartLoop, RollingRestart, Shutdown, SlowCpu};
+pub use crate::calibration::Calibration;
+pub use crate::cluster::{Cluster, Topic};
+pub use crate::compat::{Released, Unreleased};
+pub use crate::disk_action::{Corrupt, DiskFault, FullDisk, SlowDisk, StallDisk};
+pub use crate::expect::Expect;
+pub use crate::fault::{ACTIONS, Fault, ScenarioFault};
+pub use crate::group::Group;
+pub use crate::live_tables::Live;
+pub use crate::member_action::{Decommission, Join, Unregister};
+pub use crate::network_action::{Cut, Reset, SlowLink};
+pub use crate::objectives::{Objectives, Percentiles, Share};
+pub use crate::plan::contents::Plan;
+pub use crate::random::{FaultKind, RandomFaults};
+pub use crate::records::Columns;
+pub use crate::request_action::RequestFault;
+pub use crate::scenario::{Places, Scenario};
+pub use crate::settings::Defaults;
+pub use crate::target::{Target, parse_target};
+pub use crate::topic_action::AlterTopic;
+pub use crate::trigger::{Condition, Trigger};
+pub use crate::workload::{Consumer, Producer, Workload};
+pub use crate::*;

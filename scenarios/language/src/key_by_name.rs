@@ -1,0 +1,39 @@
+//! Sets a key of a table by its name, from a value in TOML.
+
+use toml::de::DeValue;
+
+use crate::Source;
+use crate::keys::{Context, Entry, Keys, Value, Visitor};
+
+/// Sets an optional key. An error says what is wrong with the value.
+pub(crate) fn set(table: &mut impl Keys, key: &str, text: &str) -> Result<(), String> {
+    let mut setter = Setter { key, text, result: Ok(()) };
+    table.keys(&mut setter);
+    setter.result
+}
+
+/// Reads a value from its text in TOML.
+pub(crate) fn parse<T: Value>(text: &str) -> Result<T, String> {
+    let mut cx = Context::new(Source::new("", ""), true);
+    let value = DeValue::parse(text).ok().and_then(|value| T::read(&mut cx, "value", &value));
+    let label = cx.diagnostics.0.pop().map(|wrong| wrong.label).filter(|label| !label.is_empty());
+    value.ok_or_else(|| label.unwrap_or_else(|| format!("expected {}", T::FORM)))
+}
+
+struct Setter<'s> {
+    key: &'s str,
+    text: &'s str,
+    result: Result<(), String>,
+}
+
+impl Visitor for Setter<'_> {
+    fn key<T: Value>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
+        if name == self.key {
+            self.result = parse(self.text).map(|value| *field = value);
+        }
+    }
+
+    fn required<T: Value>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
+    fn tables<T: Entry>(&mut self, _: &'static str, _: &'static str, _: &mut Vec<T>) {}
+    fn table<T: Keys>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
+}
