@@ -43,7 +43,7 @@ pub type Coordinator = Runtime<Groups>;
 
 /// What groups share in a coordinator.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Desk {
+pub struct GroupsShared {
     /// The answers that are collected from parts for several groups.
     pub(crate) gathers: SortedMap<ConnId, Gather>,
     /// Time limits that differ from the broker's.
@@ -59,12 +59,12 @@ impl Coordinator {
 
     /// Answers a request about several groups once all parts are there.
     pub(crate) fn finish_gather(&mut self, conn: ConnId, replicas: &Replicas, io: &mut DynIo<'_>) {
-        finish(&mut self.desk.gathers, conn, replicas, io);
+        finish(&mut self.shared.gathers, conn, replicas, io);
     }
 
     /// Replaces the time limits of the groups that have their own.
     pub fn set_timings(&mut self, timings: Timings) {
-        self.desk.timings = timings;
+        self.shared.timings = timings;
     }
 
     /// The error for a marker, if the partition accepts none: until this broker coordinates the groups of the partition,
@@ -93,7 +93,7 @@ impl Coordinator {
 
     /// Forgets the collected answer for a closed connection. The client's members stay until their sessions end.
     pub fn on_conn_down(&mut self, conn: ConnId) {
-        self.desk.gathers.remove(&conn);
+        self.shared.gathers.remove(&conn);
     }
 }
 
@@ -101,7 +101,7 @@ impl Tenant for Groups {
     type Alarm = Alarm;
     type Then = Then;
     type Reply = Reply;
-    type Desk = Desk;
+    type Desk = GroupsShared;
 
     const TOPIC: &'static str = OFFSETS_TOPIC;
     const TIMERS: Timers =
@@ -153,22 +153,22 @@ impl Tenant for Groups {
         Some(Obs::CoordinatorUnloaded { partition, epoch })
     }
 
-    fn loaded<D: Disk, F: Fx>(&mut self, _: At, desk: &mut Self::Desk, io: &Io<'_, D, F>) -> Steps<Groups> {
-        step(io, &desk.timings, |cx, out| self.loaded(cx, out))
+    fn loaded<D: Disk, F: Fx>(&mut self, _: At, shared: &mut GroupsShared, io: &Io<'_, D, F>) -> Steps<Groups> {
+        step(io, &shared.timings, |cx, out| self.loaded(cx, out))
     }
 
     fn on_alarm<D: Disk, F: Fx>(
         &mut self,
         alarm: &Alarm,
         _: At,
-        desk: &mut Self::Desk,
+        shared: &mut GroupsShared,
         replicas: &Replicas,
         io: &Io<'_, D, F>,
     ) -> Steps<Groups> {
-        step(io, &desk.timings, |cx, out| self.on_alarm(alarm, &Known(replicas), cx, out))
+        step(io, &shared.timings, |cx, out| self.on_alarm(alarm, &Known(replicas), cx, out))
     }
 
-    fn expire<D: Disk, F: Fx>(&mut self, _: At, _: &mut Self::Desk, io: &Io<'_, D, F>) -> Steps<Groups> {
+    fn expire<D: Disk, F: Fx>(&mut self, _: At, _: &mut GroupsShared, io: &Io<'_, D, F>) -> Steps<Groups> {
         step(io, NO_TIMINGS, |cx, out| Groups::expire(self, cx, out))
     }
 
@@ -180,7 +180,13 @@ impl Tenant for Groups {
         Groups::appended(self, then);
     }
 
-    fn committed<D: Disk, F: Fx>(&mut self, then: Then, _: At, _: &mut Self::Desk, io: &Io<'_, D, F>) -> Steps<Groups> {
+    fn committed<D: Disk, F: Fx>(
+        &mut self,
+        then: Then,
+        _: At,
+        _: &mut GroupsShared,
+        io: &Io<'_, D, F>,
+    ) -> Steps<Groups> {
         step(io, NO_TIMINGS, |cx, out| self.committed(then, cx, out))
     }
 
@@ -189,24 +195,24 @@ impl Tenant for Groups {
         then: Then,
         error: ErrorCode,
         _: At,
-        desk: &mut Self::Desk,
+        shared: &mut GroupsShared,
         io: &Io<'_, D, F>,
     ) -> Steps<Groups> {
-        step(io, &desk.timings, |cx, out| self.refused(then, as_answer(error), cx, out))
+        step(io, &shared.timings, |cx, out| self.refused(then, as_answer(error), cx, out))
     }
 
     fn too_late(then: &mut Then, error: ErrorCode) -> Option<(Ticket, Reply)> {
         then.too_late(error)
     }
 
-    fn unload(&mut self, error: ErrorCode, _: At, _: &mut Self::Desk) -> Steps<Groups> {
+    fn unload(&mut self, error: ErrorCode, _: At, _: &mut GroupsShared) -> Steps<Groups> {
         let mut out = Out::default();
         Groups::unload(self, error, &mut out);
         steps(out, 0)
     }
 
     fn deliver<D: Disk, F: Fx>(
-        desk: &mut Self::Desk,
+        shared: &mut GroupsShared,
         ticket: Ticket,
         reply: Reply,
         replicas: &Replicas,
@@ -223,9 +229,9 @@ impl Tenant for Groups {
             Reply::TransactionalCommit(response) => response.into(),
             Reply::OffsetDelete(response) => response.into(),
             part @ (Reply::Fetch(_) | Reply::Delete(_)) => {
-                let Some(gather) = desk.gathers.get_mut(&ticket.conn) else { return };
+                let Some(gather) = shared.gathers.get_mut(&ticket.conn) else { return };
                 gather.add(ticket.part, part);
-                return finish(&mut desk.gathers, ticket.conn, replicas, io);
+                return finish(&mut shared.gathers, ticket.conn, replicas, io);
             }
         };
         io.net.reply(io.fx, ticket.conn, body);

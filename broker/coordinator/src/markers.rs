@@ -214,8 +214,8 @@ impl Runtime<Transactions> {
         io: &mut Io<'_, D, F>,
     ) {
         erase!(io);
-        while mem::take(&mut self.desk.sender.due) {
-            for (key, gone) in self.desk.sender.pump(&leader, io) {
+        while mem::take(&mut self.shared.sender.due) {
+            for (key, gone) in self.shared.sender.pump(&leader, io) {
                 for partition in gone.partitions.iter() {
                     self.marked(&key, &gone, partition, replicas, io);
                 }
@@ -225,7 +225,7 @@ impl Runtime<Transactions> {
 
     /// Whether there is something to send.
     pub fn has_markers_due(&self) -> bool {
-        self.desk.sender.due
+        self.shared.sender.due
     }
 
     /// Handles the answer to a WriteTxnMarkers that was sent to a broker.
@@ -238,9 +238,9 @@ impl Runtime<Transactions> {
     ) {
         erase!(io);
         let ResponseBody::WriteTxnMarkers(response) = body else { return self.on_markers_failed(broker, io) };
-        let Some(sent) = self.desk.sender.calls.remove(&broker) else { return };
+        let Some(sent) = self.shared.sender.calls.remove(&broker) else { return };
         io.fx.cancel_timer(timer(broker));
-        self.desk.sender.due = true;
+        self.shared.sender.due = true;
         let errors = errors(response);
         let mut failed = false;
         for (key, mut markers) in sent {
@@ -259,31 +259,31 @@ impl Runtime<Transactions> {
             }
             if !given_up && !markers.partitions.is_empty() {
                 failed = true;
-                self.desk.sender.again(key, markers);
+                self.shared.sender.again(key, markers);
             }
         }
         if failed {
-            self.desk.sender.rest(broker, io);
+            self.shared.sender.rest(broker, io);
         }
     }
 
     /// Handles a WriteTxnMarkers that will not be answered.
     pub fn on_markers_failed<D: Disk, F: Fx>(&mut self, broker: i32, io: &mut Io<'_, D, F>) {
         erase!(io);
-        self.desk.sender.failed(broker, io);
-        self.desk.sender.due = true;
+        self.shared.sender.failed(broker, io);
+        self.shared.sender.due = true;
     }
 
     /// Handles timers of class `TRANSACTION_MARKERS`: a broker has not answered in time, or has rested.
     pub fn on_markers_timer<D: Disk, F: Fx>(&mut self, id: TimerId, io: &mut Io<'_, D, F>) {
         erase!(io);
         let broker = id.index as i32 - 1;
-        self.desk.sender.due = true;
-        if self.desk.sender.calls.contains_key(&broker) {
+        self.shared.sender.due = true;
+        if self.shared.sender.calls.contains_key(&broker) {
             io.net.abandon(io.fx, NodeId(broker as u32), lanes::MARKERS);
-            self.desk.sender.failed(broker, io);
+            self.shared.sender.failed(broker, io);
         } else {
-            self.desk.sender.resting.remove(&broker);
+            self.shared.sender.resting.remove(&broker);
         }
     }
 
@@ -298,7 +298,7 @@ impl Runtime<Transactions> {
         let Some(found) = self.shards.get_mut(shard).filter(|found| found.epoch == markers.epoch) else { return };
         let at = found.at();
         let state = &mut found.state;
-        let steps = step(at, &mut self.desk, io, |cx, out| {
+        let steps = step(at, &mut self.shared, io, |cx, out| {
             state.marked(id, markers.producer, topic, *partition, cx, out);
         });
         self.perform(*shard, steps, replicas, io);

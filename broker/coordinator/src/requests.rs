@@ -91,7 +91,7 @@ impl Coordinator {
         };
         let Some(shard) = self.shards.get_mut(&partition) else { return Answer::Close };
         let ticket = Ticket { conn, part: 0 };
-        let (mut cx, mut out) = (context(io, &self.desk.timings), Out::default());
+        let (mut cx, mut out) = (context(io, &self.shared.timings), Out::default());
         cx.caller = io.fx.caller(conn);
         let (groups, topics) = (&mut shard.state, &Known(replicas));
         // Members of both protocols may share a group.
@@ -143,7 +143,7 @@ impl Coordinator {
             return Ok(());
         }
         let mut out = Out::default();
-        shard.state.end_empty_consumer_group(group, &Known(replicas), context(io, &self.desk.timings), &mut out);
+        shard.state.end_empty_consumer_group(group, &Known(replicas), context(io, &self.shared.timings), &mut out);
         self.perform(partition, steps(out, io.now.as_millis()), replicas, io);
         match self.shards.get(&partition) {
             Some(shard) if !shard.state.is_empty_consumer_group(group) => Ok(()),
@@ -191,7 +191,7 @@ impl Coordinator {
                 Ok(partition) => self.shards[&partition].state.describe_consumer_group(
                     id,
                     &Known(replicas),
-                    context(io, &self.desk.timings),
+                    context(io, &self.shared.timings),
                 ),
                 Err(error) => refuse(error),
             };
@@ -230,11 +230,11 @@ impl Coordinator {
         names.dedup();
         let results = names.iter().map(|group| DeletableGroupResult { group_id: group.clone(), error_code: 0 });
         let parts = Parts::Delete(results.collect());
-        self.desk.gathers.insert(conn, Gather { version, missing: names.len(), parts });
+        self.shared.gathers.insert(conn, Gather { version, missing: names.len(), parts });
         for (part, group) in names.iter().enumerate() {
             let ticket = Ticket { conn, part: part as u32 };
             match self.serving(group, replicas) {
-                Err(error) => Groups::deliver(&mut self.desk, ticket, Reply::Delete(error), replicas, io),
+                Err(error) => Groups::deliver(&mut self.shared, ticket, Reply::Delete(error), replicas, io),
                 Ok(partition) => {
                     let mut out = Out::default();
                     if let Some(shard) = self.shards.get_mut(&partition) {
@@ -266,12 +266,12 @@ impl Coordinator {
         let refused = groups.iter_mut().map(|group| (unknown_topics(group, version, replicas), Default::default()));
         let parts = Parts::Fetch(refused.collect());
         groups.iter_mut().for_each(limit_repeats);
-        self.desk.gathers.insert(conn, Gather { version, missing: groups.len(), parts });
+        self.shared.gathers.insert(conn, Gather { version, missing: groups.len(), parts });
         for (part, group) in groups.iter().enumerate() {
             let ticket = Ticket { conn, part: part as u32 };
             match self.serving(&group.group_id, replicas) {
                 Err(error) => Groups::deliver(
-                    &mut self.desk,
+                    &mut self.shared,
                     ticket,
                     Reply::Fetch(fetch_refused(group, version, error)),
                     replicas,

@@ -61,7 +61,7 @@ impl Coordinator {
             RequestBody::OffsetCommit(_) | RequestBody::SyncGroup(_) | RequestBody::TxnOffsetCommit(_) => false,
             _ => return Ok(()),
         };
-        let (room, step) = (&mut self.desk.room, bound / STEPS);
+        let (room, step) = (&mut self.shared.room, bound / STEPS);
         if room.added >= step {
             *room = Room { weight: self.shards.values().map(|shard| shard.state.weight()).sum(), added: 0 };
         }

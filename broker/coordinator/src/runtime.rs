@@ -10,7 +10,7 @@ use tribunal_replica::{Notices, Replicas};
 use crate::alarms::Alarms;
 use crate::partition_of;
 use crate::shard::{Parked, Phase, Shard};
-use crate::tenant::{Steps, Tenant};
+use crate::tenant::{Shared, Steps, Tenant};
 
 /// The number of bytes of a log that are read in one step.
 const LOAD_BYTES: usize = 1 << 20;
@@ -23,13 +23,13 @@ const READ_AGAIN: Span = Span::from_secs(1);
 pub struct Runtime<T: Tenant> {
     pub(crate) shards: SortedMap<i32, Shard<T>>,
     alarms: Alarms<T>,
-    pub(crate) desk: T::Desk,
+    pub(crate) shared: Shared<T>,
     expires: bool,
 }
 
 impl<T: Tenant> Default for Runtime<T> {
     fn default() -> Runtime<T> {
-        Runtime { shards: SortedMap::new(), alarms: Alarms::default(), desk: T::Desk::default(), expires: false }
+        Runtime { shards: SortedMap::new(), alarms: Alarms::default(), shared: Default::default(), expires: false }
     }
 }
 
@@ -152,7 +152,7 @@ impl<T: Tenant> Runtime<T> {
         let mut steps = Steps::default();
         if shard.phase == Phase::Catching && high_watermark(shard, replicas) >= shard.end {
             shard.phase = Phase::Serving;
-            steps = shard.state.loaded(shard.at(), &mut self.desk, io);
+            steps = shard.state.loaded(shard.at(), &mut self.shared, io);
             if let Some(loaded) = shard.state.loaded_obs(shard.id, shard.epoch) {
                 io.fx.observe(loaded);
             }
@@ -172,7 +172,7 @@ impl<T: Tenant> Runtime<T> {
         for mut parked in shard.parked.drain(..) {
             replies.extend(T::too_late(&mut parked.then, ErrorCode::NotCoordinator));
         }
-        let steps = shard.state.unload(ErrorCode::NotCoordinator, shard.at(), &mut self.desk);
+        let steps = shard.state.unload(ErrorCode::NotCoordinator, shard.at(), &mut self.shared);
         replies.extend(steps.replies);
         for class in [T::TIMERS.load, T::TIMERS.write] {
             io.fx.cancel_timer(TimerId { class, index: partition as u32 });
@@ -186,7 +186,7 @@ impl<T: Tenant> Runtime<T> {
             self.alarms.set(partition, alarm, None, io);
         }
         for (ticket, reply) in replies {
-            T::deliver(&mut self.desk, ticket, reply, replicas, io);
+            T::deliver(&mut self.shared, ticket, reply, replicas, io);
         }
     }
 
@@ -202,7 +202,7 @@ impl<T: Tenant> Runtime<T> {
                     self.alarms.set(partition, alarm, after, io);
                 }
                 for (ticket, reply) in steps.replies {
-                    T::deliver(&mut self.desk, ticket, reply, replicas, io);
+                    T::deliver(&mut self.shared, ticket, reply, replicas, io);
                 }
                 for (batch, then) in steps.writes {
                     queue.extend(self.write(partition, batch, then, replicas, io));
@@ -214,7 +214,7 @@ impl<T: Tenant> Runtime<T> {
                 break;
             }
             if let Some(parked) = shard.parked.pop_front() {
-                let mut steps = shard.state.committed(parked.then, shard.at(), &mut self.desk, io);
+                let mut steps = shard.state.committed(parked.then, shard.at(), &mut self.shared, io);
                 steps.observed.iter_mut().for_each(|observed| place(observed, parked.required));
                 queue.push_back(steps);
             }
@@ -245,7 +245,7 @@ impl<T: Tenant> Runtime<T> {
                 self.park(partition, required, then, io);
                 None
             }
-            Err(error) => Some(shard.state.refused(then, error, shard.at(), &mut self.desk, io)),
+            Err(error) => Some(shard.state.refused(then, error, shard.at(), &mut self.shared, io)),
         }
     }
 
@@ -274,7 +274,7 @@ impl<T: Tenant> Runtime<T> {
         }
         let Some((partition, alarm)) = self.alarms.take(id.index) else { return };
         let Some(shard) = self.shards.get_mut(&partition) else { return };
-        let steps = shard.state.on_alarm(&alarm, shard.at(), &mut self.desk, replicas, io);
+        let steps = shard.state.on_alarm(&alarm, shard.at(), &mut self.shared, replicas, io);
         self.perform(partition, steps, replicas, io);
     }
 
@@ -285,7 +285,7 @@ impl<T: Tenant> Runtime<T> {
         }
         for partition in self.all_serving() {
             if let Some(shard) = self.shards.get_mut(&partition) {
-                let steps = shard.state.expire(shard.at(), &mut self.desk, io);
+                let steps = shard.state.expire(shard.at(), &mut self.shared, io);
                 self.perform(partition, steps, replicas, io);
             }
         }
@@ -305,7 +305,7 @@ impl<T: Tenant> Runtime<T> {
             arm_write::<T>(partition, io);
         }
         for (ticket, reply) in late {
-            T::deliver(&mut self.desk, ticket, reply, replicas, io);
+            T::deliver(&mut self.shared, ticket, reply, replicas, io);
         }
     }
 }

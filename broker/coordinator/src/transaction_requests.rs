@@ -115,13 +115,13 @@ impl Runtime<Transactions> {
             Ok((_, None)) => return Answer::Close,
             Err(error) => {
                 let (ticket, reply) = asker.answer(Err(error));
-                Transactions::deliver(&mut self.desk, ticket, reply, replicas, io);
+                Transactions::deliver(&mut self.shared, ticket, reply, replicas, io);
                 return Answer::Later;
             }
         };
         let at = shard.at();
         let state = &mut shard.state;
-        let steps = step(at, &mut self.desk, io, |cx, out| act(state, replicas, cx, out));
+        let steps = step(at, &mut self.shared, io, |cx, out| act(state, replicas, cx, out));
         self.perform(partition, steps, replicas, io);
         Answer::Later
     }
@@ -140,7 +140,7 @@ impl Runtime<Transactions> {
                 if gather.missing == 0 {
                     return Answer::Now(gather.finish().into());
                 }
-                self.desk.gathers.insert(conn, gather);
+                self.shared.gathers.insert(conn, gather);
                 request.transactions
             }
             _ => vec![AddPartitionsToTxnTransaction {

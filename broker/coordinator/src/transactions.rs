@@ -17,7 +17,7 @@ pub type TransactionCoordinator = Runtime<Transactions>;
 
 /// The state that the shards of transactions share.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub struct Desk {
+pub struct TransactionsShared {
     /// Answers that are made of the parts of several transactions.
     pub(crate) gathers: SortedMap<ConnId, Gather>,
     /// Markers on their way to leaders.
@@ -33,23 +33,23 @@ pub struct Desk {
 impl TransactionCoordinator {
     /// Forgets the collected answer for a closed connection.
     pub fn on_conn_down(&mut self, conn: ConnId) {
-        self.desk.gathers.remove(&conn);
+        self.shared.gathers.remove(&conn);
     }
 
     /// Whether the coordinator has no producer id at hand. If one is missing already, `Some(true)`.
     pub fn lacks_id(&self) -> Option<bool> {
-        self.desk.spare_id.is_none().then_some(self.desk.wants_id)
+        self.shared.spare_id.is_none().then_some(self.shared.wants_id)
     }
 
     /// Gives the coordinator a producer id that no producer has.
     pub fn give_id(&mut self, producer_id: i64) {
-        self.desk.spare_id = Some(producer_id);
-        self.desk.wants_id = false;
+        self.shared.spare_id = Some(producer_id);
+        self.shared.wants_id = false;
     }
 
     /// Tells the coordinator the cluster's level of `transaction.version`.
     pub fn set_level(&mut self, level: i16) {
-        self.desk.level = level;
+        self.shared.level = level;
     }
 }
 
@@ -57,7 +57,7 @@ impl Tenant for Transactions {
     type Alarm = Alarm;
     type Then = Then;
     type Reply = Reply;
-    type Desk = Desk;
+    type Desk = TransactionsShared;
 
     const TOPIC: &'static str = TRANSACTIONS_TOPIC;
     const TIMERS: Timers =
@@ -94,9 +94,14 @@ impl Tenant for Transactions {
         None
     }
 
-    fn loaded<D: Disk, F: Fx>(&mut self, at: At, desk: &mut Desk, io: &Io<'_, D, F>) -> Steps<Transactions> {
+    fn loaded<D: Disk, F: Fx>(
+        &mut self,
+        at: At,
+        shared: &mut TransactionsShared,
+        io: &Io<'_, D, F>,
+    ) -> Steps<Transactions> {
         let mut observed: Vec<Obs> = self.iter().map(|(id, known)| moved(id, &known.entry)).collect();
-        let mut steps = step(at, desk, io, |cx, out| self.loaded(cx, out));
+        let mut steps = step(at, shared, io, |cx, out| self.loaded(cx, out));
         steps.observed.append(&mut observed);
         steps
     }
@@ -105,15 +110,20 @@ impl Tenant for Transactions {
         &mut self,
         alarm: &Alarm,
         at: At,
-        desk: &mut Desk,
+        shared: &mut TransactionsShared,
         _: &Replicas,
         io: &Io<'_, D, F>,
     ) -> Steps<Transactions> {
-        step(at, desk, io, |cx, out| self.on_alarm(alarm, cx, out))
+        step(at, shared, io, |cx, out| self.on_alarm(alarm, cx, out))
     }
 
-    fn expire<D: Disk, F: Fx>(&mut self, at: At, desk: &mut Desk, io: &Io<'_, D, F>) -> Steps<Transactions> {
-        step(at, desk, io, |cx, out| Transactions::expire(self, cx, out))
+    fn expire<D: Disk, F: Fx>(
+        &mut self,
+        at: At,
+        shared: &mut TransactionsShared,
+        io: &Io<'_, D, F>,
+    ) -> Steps<Transactions> {
+        step(at, shared, io, |cx, out| Transactions::expire(self, cx, out))
     }
 
     fn appended(&mut self, _: &Then) {}
@@ -122,14 +132,14 @@ impl Tenant for Transactions {
         &mut self,
         then: Then,
         at: At,
-        desk: &mut Desk,
+        shared: &mut TransactionsShared,
         io: &Io<'_, D, F>,
     ) -> Steps<Transactions> {
         let observed = match &then {
             Then::Move { id, to, .. } => Some(moved(id, to)),
             Then::Forget { .. } => None,
         };
-        let mut steps = step(at, desk, io, |cx, out| self.committed(then, cx, out));
+        let mut steps = step(at, shared, io, |cx, out| self.committed(then, cx, out));
         steps.observed.extend(observed);
         steps
     }
@@ -139,36 +149,42 @@ impl Tenant for Transactions {
         then: Then,
         error: ErrorCode,
         at: At,
-        desk: &mut Desk,
+        shared: &mut TransactionsShared,
         io: &Io<'_, D, F>,
     ) -> Steps<Transactions> {
         let error = as_answer(error);
-        step(at, desk, io, |cx, out| self.refused(then, error, cx, out))
+        step(at, shared, io, |cx, out| self.refused(then, error, cx, out))
     }
 
     fn too_late(then: &mut Then, error: ErrorCode) -> Option<(Ticket, Reply)> {
         then.too_late(error)
     }
 
-    fn unload(&mut self, _: ErrorCode, at: At, desk: &mut Desk) -> Steps<Transactions> {
-        desk.sender.forget(at.partition);
+    fn unload(&mut self, _: ErrorCode, at: At, shared: &mut TransactionsShared) -> Steps<Transactions> {
+        shared.sender.forget(at.partition);
         let mut out = Out::default();
         Transactions::unload(self, &mut out);
         Steps { alarms: out.alarms, ..Steps::default() }
     }
 
-    fn deliver<D: Disk, F: Fx>(desk: &mut Desk, ticket: Ticket, reply: Reply, _: &Replicas, io: &mut Io<'_, D, F>) {
+    fn deliver<D: Disk, F: Fx>(
+        shared: &mut TransactionsShared,
+        ticket: Ticket,
+        reply: Reply,
+        _: &Replicas,
+        io: &mut Io<'_, D, F>,
+    ) {
         erase!(io);
         let body: ResponseBody = match reply {
             Reply::Init(response) => response.into(),
             Reply::Offsets(response) => response.into(),
             Reply::End(response) => response.into(),
-            Reply::Partitions(result) => match desk.gathers.get_mut(&ticket.conn) {
+            Reply::Partitions(result) => match shared.gathers.get_mut(&ticket.conn) {
                 Some(gather) => {
                     if !gather.add(result) {
                         return;
                     }
-                    let Some(gather) = desk.gathers.remove(&ticket.conn) else { return };
+                    let Some(gather) = shared.gathers.remove(&ticket.conn) else { return };
                     gather.finish().into()
                 }
                 None => one_transaction(result).into(),
@@ -197,21 +213,21 @@ fn moved(id: &Str, entry: &Entry) -> Obs {
 /// One step of the machine.
 pub(crate) fn step<D: Disk, F: Fx>(
     at: At,
-    desk: &mut Desk,
+    shared: &mut TransactionsShared,
     io: &Io<'_, D, F>,
     act: impl FnOnce(Context<'_>, &mut Out),
 ) -> Steps<Transactions> {
     let now_ms = io.now.as_millis();
     let (cfg, bugs) = (&io.cfg.transactions, io.cfg.bugs);
-    let cx = Context { now_ms, cfg, level: desk.level, spare_id: desk.spare_id, bugs };
+    let cx = Context { now_ms, cfg, level: shared.level, spare_id: shared.spare_id, bugs };
     let mut out = Out::default();
     act(cx, &mut out);
     if out.took_id {
-        desk.spare_id = None;
+        shared.spare_id = None;
     }
-    desk.wants_id |= out.wants_id;
+    shared.wants_id |= out.wants_id;
     for markers in out.markers {
-        desk.sender.send(at, markers);
+        shared.sender.send(at, markers);
     }
     let writes = out.writes.into_iter().map(|write| (batch(&write, now_ms), write.then));
     Steps { observed: Vec::new(), alarms: out.alarms, replies: out.replies, writes: writes.collect() }

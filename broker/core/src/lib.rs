@@ -40,7 +40,9 @@ mod verify;
 pub use api::{api_versions, find_coordinator, metadata, serves_clients};
 pub use broker::{Broker, BrokerInput};
 pub use publish::{Unpublished, observe_change, set_strays_aside};
-pub use transactions::Desk;
+pub use transactions::TransactionParts;
+/// The released name of [`TransactionParts`].
+pub use transactions::TransactionParts as Desk;
 pub use tribunal_common::{BrokerConfig, Bug, Bugs, FlushPolicy, Obs, TruncationMode};
 pub use tribunal_controller::MetadataImage;
 /// The partition of `__consumer_offsets` that a group belongs to.

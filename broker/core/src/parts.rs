@@ -257,7 +257,7 @@ impl Member for Parts {
             | RequestBody::EndTxn(_)
             | RequestBody::DescribeTransactions(_)
             | RequestBody::ListTransactions(_)) => self.transaction_request(conn, version, body, io),
-            RequestBody::WriteTxnMarkers(request) => self.desk().write_markers(conn, request, io),
+            RequestBody::WriteTxnMarkers(request) => self.transaction_parts().write_markers(conn, request, io),
             // Only the quorum's leader knows the progress of the other members.
             body @ RequestBody::DescribeQuorum(_) if is_clients(conn) && self.leader != Some(io.cfg.node_id) => {
                 self.forwarder.forward(conn, version, body, self.leader, io)
@@ -301,7 +301,7 @@ impl Member for Parts {
                 continue;
             }
             if self.transactions.has_markers_due() {
-                self.desk().send_markers(io);
+                self.transaction_parts().send_markers(io);
                 continue;
             }
             if let Some((conn, version, body)) = io.net.next_ready() {

@@ -44,8 +44,8 @@ impl Parts {
 }
 
 impl Verifying for Parts {
-    fn desk(&mut self) -> Desk<'_> {
-        Desk {
+    fn desk(&mut self) -> TransactionParts<'_> {
+        TransactionParts {
             image: &self.image,
             replicas: &mut self.replicas,
             coordinator: &mut self.coordinator,
@@ -57,7 +57,7 @@ impl Verifying for Parts {
 
 /// The parts of a broker that take part in transactions.
 #[derive(Debug)]
-pub struct Desk<'a> {
+pub struct TransactionParts<'a> {
     /// The committed metadata that the broker has applied.
     pub image: &'a MetadataImage,
     /// The partition replicas.
@@ -70,7 +70,7 @@ pub struct Desk<'a> {
     pub verifier: &'a mut Verifier,
 }
 
-impl Desk<'_> {
+impl TransactionParts<'_> {
     /// Sends markers to the leaders of their partitions.
     pub fn send_markers<D: Disk, F: Fx>(self, io: &mut Io<'_, D, F>) {
         self.transactions.send_markers(|topic, at| leader(self.image, topic, at), self.replicas, io);

@@ -20,7 +20,7 @@ use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody, Str};
 use tribunal_records::NO_SEQUENCE;
 use tribunal_replica::{Beginner, Guarded, OFFSETS_TOPIC, Replicas, TRANSACTIONS_TOPIC};
 
-use crate::transactions::Desk;
+use crate::transactions::TransactionParts;
 
 /// The version of AddPartitionsToTxn between brokers.
 const VERSION: i16 = 5;
@@ -133,8 +133,13 @@ fn may_pass(error: ErrorCode) -> bool {
 /// A composition of parts that has transactions confirmed before it appends to them: a broker, or the replicas of the model
 /// checker.
 pub trait Verifying: Member {
-    /// The parts that take part in it.
-    fn desk(&mut self) -> Desk<'_>;
+    /// The released name of [`Verifying::transaction_parts`], and the one to implement.
+    fn desk(&mut self) -> TransactionParts<'_>;
+
+    /// The parts that take part in transactions.
+    fn transaction_parts(&mut self) -> TransactionParts<'_> {
+        self.desk()
+    }
 
     /// Serves a Produce that names a transactional id.
     fn produce_in_transaction<D: Disk, F: Fx>(
@@ -146,7 +151,7 @@ pub trait Verifying: Member {
     ) -> Answer {
         let is_asked = io.cfg.transactions.verify || version >= PRODUCE_ADDS_SINCE;
         let bumps = version >= PRODUCE_ADDS_SINCE;
-        let replicas = self.desk().replicas;
+        let replicas = self.transaction_parts().replicas;
         let guarded = if is_asked { replicas.guard_produce(version, &mut request, bumps) } else { None };
         match guarded {
             Some((producer, partitions)) if !partitions.is_empty() => {
@@ -169,7 +174,7 @@ pub trait Verifying: Member {
     ) -> Answer {
         let (id, epoch) = (request.producer_id, request.producer_epoch);
         let producer = Beginner { id, epoch, bumps: version >= COMMIT_ADDS_SINCE };
-        let Desk { image, replicas, coordinator, .. } = self.desk();
+        let TransactionParts { image, replicas, coordinator, .. } = self.transaction_parts();
         let count = replicas.partition_count(OFFSETS_TOPIC);
         let topic = image.topic_by_name(&Str::from_static(OFFSETS_TOPIC)).map(|topic| topic.id);
         // The coordinator refuses an empty group id before anything else is looked at, as Kafka does.
@@ -191,7 +196,7 @@ pub trait Verifying: Member {
 
     /// Keeps a request until the coordinator of its transaction has answered.
     fn hold<D: Disk, F: Fx>(&mut self, conn: ConnId, held: Held, io: &mut Io<'_, D, F>) -> Answer {
-        self.desk().verifier.held.insert(conn, held);
+        self.transaction_parts().verifier.held.insert(conn, held);
         self.ask_for(conn, io);
         Answer::Later
     }
@@ -199,7 +204,7 @@ pub trait Verifying: Member {
     /// Asks the coordinator of the transaction of a held request.
     fn ask_for<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) {
         erase!(io);
-        let Desk { image, verifier, .. } = self.desk();
+        let TransactionParts { image, verifier, .. } = self.transaction_parts();
         let Some(held) = verifier.held.get(&conn) else { return };
         match transaction_coordinator(image, &held.transactional_id) {
             Some(broker) => {
@@ -212,14 +217,14 @@ pub trait Verifying: Member {
 
     /// Handles `TRANSACTION_EARLY`: the changes that the coordinator was making may be over.
     fn on_early_waited<D: Disk, F: Fx>(&mut self, tries: u32, io: &mut Io<'_, D, F>) {
-        for conn in self.desk().verifier.early.remove(&(tries as u8)).unwrap_or_default() {
+        for conn in self.transaction_parts().verifier.early.remove(&(tries as u8)).unwrap_or_default() {
             self.ask_for(conn, io);
         }
     }
 
     /// Sends the questions that wait for a broker, unless others are in flight. A transaction has one question at a time.
     fn ask<D: Disk, F: Fx>(&mut self, broker: NodeId, io: &mut Io<'_, D, F>) {
-        let verifier = self.desk().verifier;
+        let verifier = self.transaction_parts().verifier;
         if verifier.asked.contains_key(&broker) {
             return;
         }
@@ -257,8 +262,8 @@ pub trait Verifying: Member {
         let ResponseBody::AddPartitionsToTxn(response) = body else { return self.on_check_failed(broker, io) };
         io.fx.cancel_timer(timer(broker));
         let whole = ErrorCode::from_code(response.error_code);
-        for conn in self.desk().verifier.asked.remove(&broker).unwrap_or_default() {
-            let Some(held) = self.desk().verifier.held.get(&conn) else { continue };
+        for conn in self.transaction_parts().verifier.asked.remove(&broker).unwrap_or_default() {
+            let Some(held) = self.transaction_parts().verifier.held.get(&conn) else { continue };
             let of_id = |result: &&AddPartitionsToTxnResult| result.transactional_id == held.transactional_id;
             let result = response.results_by_transaction.iter().find(of_id).cloned().unwrap_or_default();
             let error = |topic: &Str, partition: i32| {
@@ -281,7 +286,7 @@ pub trait Verifying: Member {
 
     /// Keeps a request until the coordinator may have changed its transaction.
     fn wait_for_change<D: Disk, F: Fx>(&mut self, conn: ConnId, io: &mut Io<'_, D, F>) {
-        let verifier = self.desk().verifier;
+        let verifier = self.transaction_parts().verifier;
         let Some(held) = verifier.held.get_mut(&conn) else { return };
         let after = ASK_AGAIN.times(1 << held.tries);
         held.tries += 1;
@@ -297,7 +302,7 @@ pub trait Verifying: Member {
     fn on_check_failed<D: Disk, F: Fx>(&mut self, broker: NodeId, io: &mut Io<'_, D, F>) {
         erase!(io);
         io.fx.cancel_timer(timer(broker));
-        for conn in self.desk().verifier.asked.remove(&broker).unwrap_or_default() {
+        for conn in self.transaction_parts().verifier.asked.remove(&broker).unwrap_or_default() {
             self.unhold(conn, |_, _| ErrorCode::NetworkException, io);
         }
         self.ask(broker, io);
@@ -312,8 +317,8 @@ pub trait Verifying: Member {
 
     /// Serves a request whose question is answered, with an error for each partition that is not confirmed.
     fn unhold<D: Disk, F: Fx>(&mut self, conn: ConnId, error: impl Fn(&Str, i32) -> ErrorCode, io: &mut Io<'_, D, F>) {
-        let Some(held) = self.desk().verifier.held.remove(&conn) else { return };
-        let Desk { replicas, coordinator, .. } = self.desk();
+        let Some(held) = self.transaction_parts().verifier.held.remove(&conn) else { return };
+        let TransactionParts { replicas, coordinator, .. } = self.transaction_parts();
         let mut refused = BTreeMap::new();
         for (topic, guarded) in &held.partitions {
             let answered = error(topic, guarded.partition.partition);

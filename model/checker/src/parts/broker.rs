@@ -7,7 +7,7 @@ use tribunal_contract::{ConnId, Disk, DiskError, Lane, NodeId, SyncOp, TimerId};
 use tribunal_controller::{MetadataImage, TRANSACTION_VERSION};
 use tribunal_coordinator::{Coordinator, TransactionCoordinator};
 use tribunal_core::{
-    Desk, Unpublished, Verifier, Verifying, api_versions, find_coordinator, metadata, set_strays_aside,
+    TransactionParts, Unpublished, Verifier, Verifying, api_versions, find_coordinator, metadata, set_strays_aside,
 };
 use tribunal_protocol::messages::InitProducerIdResponse;
 use tribunal_protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
@@ -95,8 +95,8 @@ impl Replica {
 }
 
 impl Verifying for Replica {
-    fn desk(&mut self) -> Desk<'_> {
-        Desk {
+    fn desk(&mut self) -> TransactionParts<'_> {
+        TransactionParts {
             image: &self.image,
             replicas: &mut self.replicas,
             coordinator: &mut self.coordinator,
@@ -163,7 +163,7 @@ impl Member for Replica {
             RequestBody::Produce(request) if request.transactional_id.is_some() => {
                 self.produce_in_transaction(conn, version, request, io)
             }
-            RequestBody::WriteTxnMarkers(request) => self.desk().write_markers(conn, request, io),
+            RequestBody::WriteTxnMarkers(request) => self.transaction_parts().write_markers(conn, request, io),
             RequestBody::InitProducerId(request) if request.transactional_id.is_none() => {
                 let producer_id = self.next_producer_id(io);
                 Answer::Now(InitProducerIdResponse { producer_id, producer_epoch: 0, ..Default::default() }.into())
@@ -246,7 +246,7 @@ impl Member for Replica {
                 self.coordinator.follow(&notices, &mut self.replicas, io);
                 self.transactions.follow(&notices, &mut self.replicas, io);
             } else if self.transactions.has_markers_due() {
-                self.desk().send_markers(io);
+                self.transaction_parts().send_markers(io);
             } else {
                 match io.net.next_local() {
                     Some(Local::Request(conn, version, body)) => self.serve(conn, version, body, io),

@@ -1,7 +1,7 @@
 //! Starts shrinking again from the whole plan. A part that was removed early may be what would have allowed to remove
 //! more.
 
-use super::fewer::subsets;
+use super::fault_subsets::subsets;
 use super::seeds::with_seed;
 use super::{FEW_FAULTS, Search, passes};
 use tribunal_language::internal::Plan;

@@ -17,13 +17,13 @@
 
 mod afresh;
 mod ddmin;
-mod few;
-mod fewer;
+mod fault_subsets;
 mod merge;
 mod named;
 mod passes;
 mod plain;
 mod real;
+mod record_subsets;
 mod seeds;
 pub(crate) mod shrunk;
 

@@ -10,7 +10,7 @@ use tribunal_world::run::RunError;
 
 use super::ddmin::ddmin;
 use super::seeds::with_seeds;
-use super::{SEEDS, Search, afresh, few, fewer, merge, named, plain};
+use super::{SEEDS, Search, afresh, fault_subsets, merge, named, plain, record_subsets};
 
 /// Repeats all passes until none removes anything, and tries harder if the plan is not small then.
 pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
@@ -49,14 +49,14 @@ pub(super) fn less(search: &mut Search<'_>) -> Result<(), RunError> {
         sizes(search)?;
         partitions(search)?;
         steady(search)?;
-        few::records(search)?;
+        record_subsets::records(search)?;
         faults(search)?;
         merge::all(search)?;
         named::narrow(search)?;
-        fewer::faults(search)?;
+        fault_subsets::faults(search)?;
         workloads(search)?;
         records(search)?;
-        few::halves(search)?;
+        record_subsets::halves(search)?;
         if search.best == before || search.is_over() {
             return Ok(());
         }
@@ -146,10 +146,10 @@ fn cut_at(plan: &mut Plan, end: Span) {
 /// Lowers the count of conditions, so that faults wait for the first occurrence or an earlier one.
 fn sooner(search: &mut Search<'_>) -> Result<(), RunError> {
     for place in 0..search.best.faults.len() {
-        if search.change(|plan| few::wait_for(&mut plan.faults[place], 1))? {
+        if search.change(|plan| record_subsets::wait_for(&mut plan.faults[place], 1))? {
             continue;
         }
-        while search.change(|plan| few::wait_for_half(&mut plan.faults[place]))? {}
+        while search.change(|plan| record_subsets::wait_for_half(&mut plan.faults[place]))? {}
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ use tribunal_sim::{Config, Fault, Judge, Kernel, Lifecycle, Machines, Place, Sto
 
 use crate::Script;
 use crate::node::{Inner, Packet, Report, translate};
-use crate::replay::film::{Ended, Faults, Film, Recorded};
+use crate::replay::folder::{Ended, Faults, Recorded, ReplayedRun};
 
 /// The result of following a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,8 +61,8 @@ pub fn follow_into(script: &Script, folder: &RunFolder, path: &str) -> Result<Fo
     let zero = stage.kernel.now();
     let (followed, ended) = stage.follow(script);
     let faults = std::mem::take(&mut stage.faults);
-    let film = Film { kernel: &stage.kernel, config: &stage.config, faults, zero, ended };
-    film.write(script, folder, path).map_err(|error| error.to_string())?;
+    let replayed = ReplayedRun { kernel: &stage.kernel, config: &stage.config, faults, zero, ended };
+    replayed.write(script, folder, path).map_err(|error| error.to_string())?;
     Ok(followed)
 }
 

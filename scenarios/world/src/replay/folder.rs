@@ -74,7 +74,7 @@ pub(crate) struct Ended {
 }
 
 /// A schedule that was followed.
-pub(crate) struct Film<'f> {
+pub(crate) struct ReplayedRun<'f> {
     pub(crate) kernel: &'f Kernel<Actor, Bench>,
     pub(crate) config: &'f CheckConfig,
     pub(crate) faults: Faults,
@@ -82,7 +82,7 @@ pub(crate) struct Film<'f> {
     pub(crate) ended: Option<Ended>,
 }
 
-impl Film<'_> {
+impl ReplayedRun<'_> {
     /// Writes the folder; `path` is the path of the schedule's file.
     pub(crate) fn write(&self, script: &Script, folder: &RunFolder, path: &str) -> Result<(), ReportError> {
         let (names, zero) = (self.names(), self.zero);

@@ -38,7 +38,7 @@ impl Stage {
                 self.input(node, Progress::record(&self.config));
                 progress.wrote(node, self);
             }
-            if !self.calm() {
+            if !self.step_without_faults() {
                 break;
             }
         }
@@ -68,7 +68,7 @@ impl Stage {
     }
 
     /// Performs the next step of a cluster without faults. Timers come last. Returns false if nothing can happen.
-    fn calm(&mut self) -> bool {
+    fn step_without_faults(&mut self) -> bool {
         let members: Vec<NodeId> = self.members().collect();
         let happened = members.iter().any(|node| self.returns(*node))
             || self.kernel.happen_next()

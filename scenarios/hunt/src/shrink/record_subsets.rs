@@ -9,7 +9,7 @@ use super::seeds::{with_seed, with_seeds};
 use super::{FEW_RECORDS, Search};
 
 /// The numbers of records to try, one after the other, as long as the plan has more.
-const FEW: [usize; 3] = [1, 3, 8];
+const SIZES: [usize; 3] = [1, 3, 8];
 /// The greatest number of faults, and of steps of the causal chain, around which records are kept.
 const MOST_ANCHORS: usize = 6;
 
@@ -18,7 +18,7 @@ const MOST_ANCHORS: usize = 6;
 /// one changes too much.
 pub(super) fn records(search: &mut Search<'_>) -> Result<(), RunError> {
     let listed: Vec<Workload> = search.best.workloads.clone().into_iter().flat_map(by_time).collect();
-    if times(&listed).len() <= FEW[FEW.len() - 1] || listed.iter().any(is_rated) {
+    if times(&listed).len() <= SIZES[SIZES.len() - 1] || listed.iter().any(is_rated) {
         return Ok(());
     }
     search.explain()?;
@@ -82,7 +82,7 @@ fn sets(search: &Search<'_>, listed: &[Workload]) -> Vec<Vec<(usize, Span)>> {
     // epochs.
     let before = places.iter().flat_map(|&place| near(place, 1)[0].clone()).collect();
     let around = places.iter().flat_map(|&place| near(place, 1).concat()).collect();
-    let [one, more @ ..] = FEW;
+    let [one, more @ ..] = SIZES;
     let mut sets: Vec<Vec<(usize, Span)>> = of_count(one)
         .into_iter()
         .chain([before, around])
