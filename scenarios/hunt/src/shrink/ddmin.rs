@@ -1,5 +1,7 @@
 //! Delta debugging.
 
+use super::chunks::{Start, remove_chunks};
+
 /// The greatest number of parts of a list. Smaller parts would remove so little at a time that the rest stays long.
 const MOST_PIECES: usize = 64;
 
@@ -17,18 +19,9 @@ pub(super) fn ddmin<T: Clone, E>(items: Vec<T>, mut test: impl FnMut(&[T]) -> Re
     let mut pieces = 2;
     while best.len() > 1 {
         let size = best.len().div_ceil(pieces);
-        let mut taken = false;
-        let mut from = 0;
-        while from < best.len() {
-            let until = (from + size).min(best.len());
-            let rest: Vec<T> = best[..from].iter().chain(&best[until..]).cloned().collect();
-            if !rest.is_empty() && test(&rest)? {
-                best = rest;
-                taken = true;
-            } else {
-                from = until;
-            }
-        }
+        let rest = remove_chunks(&best, size, Start::Front, |rest| Ok(!rest.is_empty() && test(rest)?))?;
+        let taken = rest.len() < best.len();
+        best = rest;
         match () {
             () if (size == 1 || pieces >= MOST_PIECES) && !taken => break,
             () if taken => pieces = pieces.min(best.len()).max(2),

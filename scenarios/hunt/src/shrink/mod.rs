@@ -16,6 +16,7 @@
 //! The number of runs and of steps in them are the only bounds, so a plan shrinks to the same plan on every machine.
 
 mod afresh;
+pub(crate) mod chunks;
 mod ddmin;
 mod fault_subsets;
 mod merge;

@@ -1,10 +1,11 @@
 //! Shrinking on real brokers. A run takes many seconds, so only large parts are tried, each once.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::Workload;
+use tribunal_language::internal::{Plan, Workload};
 use tribunal_world::run::RunError;
 
 use super::Search;
+use super::chunks::{Start, remove_chunks};
 
 /// The limit on the number of runs.
 const MAX_RUNS: u64 = 30;
@@ -13,9 +14,8 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
     search.max_runs = search.max_runs.min(MAX_RUNS);
     let mut chunk = search.best.faults.len().div_ceil(2);
     while chunk > 0 {
-        for start in (0..search.best.faults.len()).step_by(chunk).rev() {
-            search.change(|plan| drop(plan.faults.drain(start..plan.faults.len().min(start + chunk))))?;
-        }
+        let faults = search.best.faults.clone();
+        remove_chunks(&faults, chunk, Start::Back, |rest| search.change(|plan| plan.faults = rest.to_vec()))?;
         chunk /= 2;
     }
     for index in (0..search.best.workloads.len()).rev() {
@@ -25,7 +25,7 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
             search.change(|plan| drop(plan.workloads.remove(index)))?;
         }
     }
-    let halve = |plan: &mut tribunal_language::internal::Plan| {
+    let halve = |plan: &mut Plan| {
         plan.duration = Span::from_millis(plan.duration.as_millis() / 2);
         for workload in &mut plan.workloads {
             if let Workload::Producer(producer) = workload {

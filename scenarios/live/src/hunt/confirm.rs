@@ -3,6 +3,7 @@
 use std::fs;
 use std::time::{Duration, Instant};
 
+use tribunal_hunt::internal::{Start, remove_chunks};
 use tribunal_language::command::CommandLine;
 use tribunal_reports::program_hunt::Finding;
 use tribunal_sim::stable_hash;
@@ -42,19 +43,20 @@ impl Hunter<'_> {
     /// Removes each fault that the failure does not need.
     pub(super) fn shrink(
         &self,
-        mut schedule: Schedule,
+        schedule: Schedule,
         mut trial: Trial,
         kind: &str,
     ) -> Result<(Schedule, Trial), Problem> {
-        for place in (0..schedule.len()).rev() {
-            let fewer = [&schedule[..place], &schedule[place + 1..]].concat();
+        let schedule = remove_chunks(&schedule, 1, Start::Back, |rest| -> Result<bool, Problem> {
             if self.options.shrink
-                && !fewer.is_empty()
-                && let Some(Some(failed)) = self.fails(&fewer, kind)?
+                && !rest.is_empty()
+                && let Some(Some(failed)) = self.fails(rest, kind)?
             {
-                (schedule, trial) = (fewer, failed);
+                trial = failed;
+                return Ok(true);
             }
-        }
+            Ok(false)
+        })?;
         Ok((schedule, trial))
     }
 

@@ -1,0 +1,46 @@
+//! One pass over a list that removes the chunks that a failure does not need.
+
+/// The end of the list at which a pass starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Start {
+    /// The first chunk.
+    Front,
+    /// The last chunk, which may be shorter.
+    Back,
+}
+
+/// Tries the list without each chunk of `size` elements once. A chunk stays out if the rest passes `test`.
+///
+/// # Errors
+/// Those of `test`.
+///
+/// # Panics
+/// If `size` is 0.
+pub fn remove_chunks<T: Clone, E>(
+    items: &[T],
+    size: usize,
+    start: Start,
+    mut test: impl FnMut(&[T]) -> Result<bool, E>,
+) -> Result<Vec<T>, E> {
+    let mut chunks: Vec<&[T]> = items.chunks(size).collect();
+    for nth in 0..chunks.len() {
+        let place = if start == Start::Front { nth } else { chunks.len() - 1 - nth };
+        let removed = std::mem::take(&mut chunks[place]);
+        if !test(&chunks.concat())? {
+            chunks[place] = removed;
+        }
+    }
+    Ok(chunks.concat())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_start_decides_which_sufficient_chunk_stays() {
+        let left = |start| remove_chunks(&[1, 2, 3, 4, 5], 2, start, |rest| Ok::<_, ()>(!rest.is_empty()));
+        assert_eq!(left(Start::Front), Ok(vec![5]));
+        assert_eq!(left(Start::Back), Ok(vec![1, 2]));
+    }
+}
