@@ -11,11 +11,11 @@
 //! | for | open |
 //! |---|---|
 //! | the rounds of a hunt | `hunter.rs`, `catalog.rs`, `pool.rs`, `mutate.rs` |
-//! | drawn scenarios | `space.rs`, `space/shape.rs`, `space/clients.rs`, `space/actions.rs`, `space/unrest.rs` |
+//! | drawn scenarios | `space/whole.rs`, `space.rs`, `space/shape.rs`, `space/clients.rs`, `space/actions.rs`, `space/unrest.rs` |
 //! | failures and their signatures | `failure.rs` |
 //! | the passes of shrinking | `shrink/passes.rs`, `shrink/ddmin.rs` |
 //! | the API of our own crates, and its released form | `internal.rs`, `compat.rs` |
-//! | sweeps | `sweep.rs` |
+//! | sweeps | `sweep/request.rs` |
 //!
 //! The crate does not know which world runs its plans.
 

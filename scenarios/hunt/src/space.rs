@@ -248,7 +248,9 @@ fn storm_of_cuts(fault: &ScenarioFault) -> Option<(Span, Span)> {
 
 #[cfg(test)]
 mod tests {
-    use super::whole::{draw, written};
+    use tribunal_language::Source;
+
+    use super::whole::{draw, scenario, unrest, written};
     use super::*;
     use tribunal_common::ObsKind;
     use tribunal_language::internal::{Condition, Plan};

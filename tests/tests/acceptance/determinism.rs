@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use tribunal::language::Source;
-use tribunal::plan::Plan;
-use tribunal::run::{How, Trial, World};
+use tribunal::language::internal::Plan;
 use tribunal::world::KernelWorld;
+use tribunal::world::internal::{How, Trial, World};
 use tribunal_reports::RunFolder;
 use tribunal_tests::{run, scenario};
 

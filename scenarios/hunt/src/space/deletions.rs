@@ -38,7 +38,7 @@ pub(super) fn interrupt(seed: u64, scenario: &mut Scenario) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::space;
+    use crate::internal::draw;
 
     #[test]
     fn drawn_faults_strike_at_steps_of_deletions() {
@@ -46,7 +46,7 @@ mod tests {
             let ScenarioFault::Once(Fault { trigger: Trigger::When(condition), .. }) = fault else { return false };
             matches!(condition, Condition::Observed { event, .. } if STEPS.contains(event))
         };
-        let with = (0..500).filter(|seed| space::draw(*seed, "drawn").faults.iter().any(waits)).count();
+        let with = (0..500).filter(|seed| draw(*seed, "drawn").faults.iter().any(waits)).count();
         assert!((10..60).contains(&with), "{with} of 500");
     }
 }

@@ -109,7 +109,7 @@ mod tests {
         assert!((150..250).contains(&drawn.len()), "{} of 1,000", drawn.len());
         for (parent, seed) in drawn.into_iter().zip(0..) {
             for scenario in [mutate::neighbour(&parent, seed, "child"), parent] {
-                space::written(&scenario, "drawn.toml")
+                space::whole::written(&scenario, "drawn.toml")
                     .unwrap_or_else(|wrong| panic!("{wrong}\n{}", scenario.to_toml()));
             }
         }

@@ -178,8 +178,8 @@ mod tests {
         assert!((240..360).contains(&drawn.len()), "{} of 2,000", drawn.len());
         for (parent, seed) in drawn.iter().zip(0..) {
             assert!(parent.duration > LASTS);
-            space::written(parent, "drawn.toml").unwrap();
-            space::written(&mutate::neighbour(parent, seed, "child"), "drawn.toml").unwrap();
+            space::whole::written(parent, "drawn.toml").unwrap();
+            space::whole::written(&mutate::neighbour(parent, seed, "child"), "drawn.toml").unwrap();
         }
     }
 }

@@ -1,5 +1,6 @@
 //! The released form of a scenario.
 
+use std::mem::take;
 use std::path::Path;
 
 use tribunal_contract::Span;
@@ -100,7 +101,9 @@ impl Scenario {
     /// The places are for a world that cannot do all that the file asks for.
     pub fn parse_live(source: Source) -> Result<(Scenario, Places), Diagnostics> {
         let (mut working, places) = internal::Scenario::parse_live(source.clone())?;
-        let internal::Live { serve, apps, deliveries, outages, .. } = std::mem::take(&mut working.live);
+        // The places carry these tables, so they do not count as lost.
+        let internal::Live { serve, apps, deliveries, outages, .. } = &mut working.live;
+        let (serve, apps, deliveries, outages) = (take(serve), take(apps), take(deliveries), take(outages));
         let scenario = Scenario::of_file(&working, &source)?;
         let requests = scenario.faults.iter().filter_map(ScenarioFault::once).filter_map(|fault| match &fault.action {
             Action::Request(request) => Some((fault.line, request.clone(), request.split().1)),

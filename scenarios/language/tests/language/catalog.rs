@@ -3,8 +3,7 @@
 use std::path::Path;
 
 use tribunal_language::files::catalog;
-use tribunal_language::plan::Plan;
-use tribunal_language::{Expect, Scenario, ScenarioFault};
+use tribunal_language::internal::{Expect, Plan, Scenario, ScenarioFault};
 
 fn all() -> Vec<Scenario> {
     catalog().map(|source| Scenario::parse(source).unwrap_or_else(|wrong| panic!("{wrong}"))).collect()

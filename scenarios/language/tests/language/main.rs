@@ -4,3 +4,4 @@ mod catalog;
 mod diagnostics;
 mod plans;
 mod records;
+mod released;

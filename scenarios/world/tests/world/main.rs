@@ -6,4 +6,5 @@ mod expectations;
 mod names;
 mod notes;
 mod rare_paths;
+mod released;
 mod requests;
