@@ -4,6 +4,7 @@ pub(crate) mod actions;
 pub(crate) mod atlas;
 pub(crate) mod cuts;
 pub(crate) mod disk_faults;
+pub(crate) mod effects;
 pub(crate) mod eligible;
 pub(crate) mod fault_log;
 pub(crate) mod healing;
@@ -47,8 +48,10 @@ pub(super) enum Task {
     Fault { fault: usize, subject: Option<NodeId> },
     /// Ends a cut.
     Uncut(Vec<(NodeId, NodeId)>),
-    /// Ends any other fault.
-    Undo(Vec<KernelFault>),
+    /// Ends the settings that were imposed with this token.
+    Lift(usize),
+    /// Resets the connections between a broker and the others.
+    Disconnect(NodeId),
     /// Leaves a broker down for good once it has stopped, if the atlas allows that then. If not, the broker restarts.
     Bury(NodeId),
     /// Checks the progress of a broker's decommission, and continues it.
@@ -109,6 +112,9 @@ pub(super) struct Faults {
     pub(super) renewed: BTreeSet<tribunal_protocol::Uuid>,
     /// The number of cuts on each link, so that the end of one cut does not heal a link that another still severs.
     pub(super) cuts: BTreeMap<(NodeId, NodeId), u32>,
+    pub(super) effects: effects::Effects,
+    /// For each node, the number of faults that keep it down and will start it again.
+    pub(super) stops: SortedMap<NodeId, u32>,
     /// The clock offset of each broker, in nanoseconds.
     pub(super) clocks: SortedMap<NodeId, i64>,
     /// Brokers that stay down by the plan, also in the liveness phase.
@@ -146,6 +152,8 @@ impl Faults {
             ids: BTreeMap::new(),
             renewed: BTreeSet::new(),
             cuts: BTreeMap::new(),
+            effects: Vec::new(),
+            stops: SortedMap::new(),
             clocks: SortedMap::new(),
             buried: Vec::new(),
             absent: plan.cluster.later_ids().map(NodeId).collect(),
@@ -201,13 +209,9 @@ impl Faults {
         match task {
             Task::Fault { fault, subject } => self.act(plan, kernel, fault, subject),
             Task::Uncut(links) => self.uncut(kernel, &links),
-            Task::Undo(faults) => {
-                for fault in faults {
-                    if let KernelFault::DiskCapacity { node, bytes: None } = fault {
-                        self.atlas.spare(kernel, node);
-                    }
-                    kernel.apply(fault);
-                }
+            Task::Lift(token) => self.lift(kernel, token),
+            Task::Disconnect(a) => {
+                self.brokers.iter().for_each(|&b| _ = kernel.apply(KernelFault::Reset { a, b, lane: None }))
             }
             Task::Drain { node, look } => self.drain(plan, kernel, node, look),
             Task::Bury(node) => self.bury(kernel, node),
@@ -242,8 +246,7 @@ impl Faults {
                         kernel.apply(fault);
                     }
                 }
-                let at = kernel.now() + down;
-                self.schedule(kernel, at, Task::Restart(node));
+                self.keep_down(kernel, node, kernel.now() + down);
             }
         }
     }
@@ -254,9 +257,17 @@ impl Faults {
         self.brokers.iter().filter(is_due).any(|node| !facts.serving.contains(node))
     }
 
-    /// Restarts a broker, or waits until it has stopped. A broker that stays down for good is left alone.
+    /// Schedules the restart of a node that a fault has stopped.
+    pub(super) fn keep_down(&mut self, kernel: &mut SimKernel, node: NodeId, until: Time) {
+        *self.stops.entry(node).or_default() += 1;
+        self.schedule(kernel, until, Task::Restart(node));
+    }
+
+    /// Restarts a broker, or waits until it has stopped. One that another fault keeps down is left alone.
     fn restart(&mut self, kernel: &mut SimKernel, node: NodeId) {
-        if self.buried.contains(&node) || kernel.judge().returned.contains(&node) {
+        let stops = self.stops.entry(node).or_insert(1);
+        *stops -= 1;
+        if *stops > 0 || self.buried.contains(&node) || kernel.judge().returned.contains(&node) {
             return;
         }
         match kernel.mode(node) {
@@ -266,10 +277,7 @@ impl Faults {
                 }
                 kernel.apply(KernelFault::Restart { node });
             }
-            Mode::Running | Mode::Paused => {
-                let at = kernel.now() + RESTART_POLL;
-                self.schedule(kernel, at, Task::Restart(node));
-            }
+            Mode::Running | Mode::Paused => self.keep_down(kernel, node, kernel.now() + RESTART_POLL),
         }
     }
 

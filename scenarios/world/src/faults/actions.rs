@@ -131,9 +131,7 @@ impl Faults {
                     }
                     self.atlas.doom(kernel, node, true);
                     let bytes = Some(kernel.disk(node).used().saturating_add(what.free));
-                    kernel.apply(KernelFault::DiskCapacity { node, bytes });
-                    let undo = KernelFault::DiskCapacity { node, bytes: None };
-                    self.schedule(kernel, now + *lasts, Task::Undo(vec![undo]));
+                    self.impose(kernel, [KernelFault::DiskCapacity { node, bytes }], now + *lasts);
                 }
             }
             Action::Partition { what, heal } => {
@@ -160,9 +158,8 @@ impl Faults {
             }
             Action::Pause { what, lasts } => {
                 for node in scene(self, &what.broker) {
-                    kernel.apply(KernelFault::Pause { node });
+                    self.impose(kernel, [KernelFault::Pause { node }], now + *lasts);
                     kernel.judge_mut().checks.outboxes.on_pause(node, now + *lasts);
-                    self.schedule(kernel, now + *lasts, Task::Undo(vec![KernelFault::Resume { node }]));
                 }
             }
             // It begins at its first request.
@@ -215,40 +212,31 @@ impl Faults {
             }
             Action::SlowCpu { what, lasts } => {
                 for node in scene(self, &what.broker) {
-                    kernel.apply(KernelFault::SlowCpu { node, nanos: what.event.as_nanos() });
-                    self.schedule(kernel, now + *lasts, Task::Undo(vec![KernelFault::SlowCpu { node, nanos: 0 }]));
+                    self.impose(kernel, [KernelFault::SlowCpu { node, nanos: what.event.as_nanos() }], now + *lasts);
                 }
             }
             Action::StallDisk { what, lasts } => {
                 for node in scene(self, &what.broker) {
-                    kernel.apply(KernelFault::DiskStall { node, stalled: true });
-                    let undo = KernelFault::DiskStall { node, stalled: false };
-                    self.schedule(kernel, now + *lasts, Task::Undo(vec![undo]));
+                    self.impose(kernel, [KernelFault::DiskStall { node, stalled: true }], now + *lasts);
                 }
             }
             Action::SlowDisk { what, lasts } => {
+                let percent = what.factor.saturating_mul(100);
                 for node in scene(self, &what.broker) {
-                    kernel.apply(KernelFault::SyncLatency { node, percent: what.factor.saturating_mul(100) });
-                    let undo = KernelFault::SyncLatency { node, percent: 100 };
-                    self.schedule(kernel, now + *lasts, Task::Undo(vec![undo]));
+                    self.impose(kernel, [KernelFault::SyncLatency { node, percent }], now + *lasts);
                 }
             }
             Action::SlowLink { what, lasts } => {
                 let [from, to] = [scene(self, &what.between[0]), scene(self, &what.between[1])];
-                let mut undo = Vec::new();
-                for (&from, &to) in from.iter().flat_map(|from| to.iter().map(move |to| (from, to))) {
-                    if from == to {
-                        continue;
-                    }
-                    let slow = Some(latency(what.latency));
-                    kernel.apply(KernelFault::LinkLatency { from, to, both: true, latency: slow });
-                    undo.push(KernelFault::LinkLatency { from, to, both: true, latency: None });
-                    if let Some(bytes_per_second) = what.bandwidth.map(Some) {
-                        kernel.apply(KernelFault::LinkBandwidth { from, to, both: true, bytes_per_second });
-                        undo.push(KernelFault::LinkBandwidth { from, to, both: true, bytes_per_second: None });
-                    }
-                }
-                self.schedule(kernel, now + *lasts, Task::Undo(undo));
+                let (latency, bytes_per_second) = (Some(latency(what.latency)), what.bandwidth);
+                let links = from.iter().flat_map(|&from| to.iter().map(move |&to| (from, to)));
+                let faults = links.filter(|(from, to)| from != to).flat_map(|(from, to)| {
+                    let narrow = KernelFault::LinkBandwidth { from, to, both: true, bytes_per_second };
+                    [KernelFault::LinkLatency { from, to, both: true, latency }]
+                        .into_iter()
+                        .chain(bytes_per_second.and(Some(narrow)))
+                });
+                self.impose(kernel, faults, now + *lasts);
             }
         }
     }
@@ -263,7 +251,7 @@ impl Faults {
 
     fn restart_after(&mut self, kernel: &mut SimKernel, node: NodeId, restart: After, now: Time) {
         match restart {
-            After::Span(span) => self.schedule(kernel, now + span, Task::Restart(node)),
+            After::Span(span) => self.keep_down(kernel, node, now + span),
             After::Never => self.bury(kernel, node),
         }
     }

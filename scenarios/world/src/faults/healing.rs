@@ -13,6 +13,8 @@ impl Faults {
         self.tasks.iter_mut().for_each(|task| *task = None);
         self.release(kernel, None);
         self.cuts.clear();
+        self.effects.clear();
+        self.stops.clear();
         kernel.apply(KernelFault::HealAll);
         let apps: Vec<NodeId> = self.apps.iter().map(|(_, node)| *node).collect();
         let clients: Vec<NodeId> =

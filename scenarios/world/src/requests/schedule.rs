@@ -106,8 +106,7 @@ impl Faults {
                 let down = request.down.unwrap_or(plan.cluster.session_timeout + plan.cluster.fetch_timeout);
                 self.cut(kernel, &links);
                 self.schedule(kernel, at, Task::Stop { node, stop: Stop::Kill, down, truncation: None });
-                let resets = self.brokers.iter().map(|&b| tribunal_sim::Fault::Reset { a: node, b, lane: None });
-                self.schedule(kernel, at, Task::Undo(resets.collect()));
+                self.schedule(kernel, at, Task::Disconnect(node));
                 self.schedule(kernel, at + TAKES_EFFECT, Task::Uncut(links));
                 Some(if request.applied { Span::ZERO } else { TAKES_EFFECT })
             }

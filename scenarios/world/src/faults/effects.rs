@@ -1,0 +1,71 @@
+//! Faults that change a setting of a node or a link for some time.
+//!
+//! A setting follows from all faults that are active on it: the strongest holds. So the end of one leaves the others in effect.
+
+use tribunal_contract::{NodeId, Time};
+use tribunal_sim::Fault;
+
+use crate::faults::{Faults, SimKernel, Task};
+
+/// The active faults, each with the token of the task that ends it.
+pub(crate) type Effects = Vec<(usize, Fault)>;
+
+/// The fault that restores what this one sets, and how severe this one is.
+fn opposite(fault: Fault) -> (Fault, u64) {
+    let scarcity = |amount: Option<u64>| u64::MAX - amount.unwrap_or(u64::MAX);
+    match fault {
+        Fault::DiskCapacity { node, bytes } => (Fault::DiskCapacity { node, bytes: None }, scarcity(bytes)),
+        Fault::DiskStall { node, .. } => (Fault::DiskStall { node, stalled: false }, 0),
+        Fault::LinkBandwidth { from, to, both, bytes_per_second } => {
+            (Fault::LinkBandwidth { from, to, both, bytes_per_second: None }, scarcity(bytes_per_second))
+        }
+        Fault::LinkLatency { from, to, both, latency } => {
+            let mean = latency.map_or(0, |latency| (latency.min + latency.tail).as_nanos());
+            (Fault::LinkLatency { from, to, both, latency: None }, mean)
+        }
+        Fault::Pause { node } => (Fault::Resume { node }, 0),
+        Fault::SlowCpu { node, nanos } => (Fault::SlowCpu { node, nanos: 0 }, nanos),
+        Fault::SyncLatency { node, percent } => (Fault::SyncLatency { node, percent: 100 }, percent.into()),
+        _ => unreachable!("{fault:?} changes no setting"),
+    }
+}
+
+/// What a fault sets. Those of links set both directions.
+fn setting(fault: Fault) -> (&'static str, [Option<NodeId>; 2]) {
+    let [a, b] = fault.nodes();
+    (fault.label(), [a.min(b), a.max(b)])
+}
+
+impl Faults {
+    /// Applies these faults until the given time.
+    pub(crate) fn impose(&mut self, kernel: &mut SimKernel, faults: impl IntoIterator<Item = Fault>, until: Time) {
+        let token = self.tasks.len();
+        for fault in faults {
+            self.effects.push((token, fault));
+            kernel.apply(self.strongest(fault).unwrap_or(fault));
+        }
+        self.schedule(kernel, until, Task::Lift(token));
+    }
+
+    /// Ends the faults of one call of [`Faults::impose`].
+    pub(crate) fn lift(&mut self, kernel: &mut SimKernel, token: usize) {
+        for (_, ended) in Vec::from_iter(self.effects.extract_if(.., |(of, _)| *of == token)) {
+            let (restored, severity) = opposite(ended);
+            match self.strongest(ended) {
+                Some(other) if opposite(other).1 < severity => _ = kernel.apply(other),
+                Some(_) => {}
+                None => {
+                    if let Fault::DiskCapacity { node, .. } = ended {
+                        self.atlas.spare(kernel, node);
+                    }
+                    kernel.apply(restored);
+                }
+            }
+        }
+    }
+
+    fn strongest(&self, like: Fault) -> Option<Fault> {
+        let same = self.effects.iter().map(|(_, fault)| *fault).filter(|fault| setting(*fault) == setting(like));
+        same.max_by_key(|fault| opposite(*fault).1)
+    }
+}
