@@ -132,7 +132,12 @@ impl Groups {
 
     /// The judge of groups that nobody has described, such as those of real clients.
     pub fn of_strangers() -> Groups {
-        Groups { judges_all: true, ..Groups::default() }
+        Groups::default().with_unknown_groups()
+    }
+
+    /// Also judges the coordinators of groups that have made no promise.
+    pub fn with_unknown_groups(self) -> Groups {
+        Groups { judges_all: true, ..self }
     }
 
     /// Also judges that no offset expires sooner than this after its commit, by the world's clock.

@@ -264,6 +264,11 @@ impl Cluster {
         self.seat(broker).is_some_and(Seat::is_up)
     }
 
+    /// Why the process of a broker has ended by itself, if it has.
+    pub fn why_ended(&self, broker: i32) -> Option<String> {
+        self.seat(broker)?.running.as_ref()?.ended.borrow().clone()
+    }
+
     /// Whether the controller has unfenced the running process of a broker.
     pub fn serves(&self, broker: i32) -> bool {
         let running = self.seat(broker).filter(|seat| seat.is_up()).and_then(|seat| seat.running.as_ref());

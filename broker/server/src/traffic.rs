@@ -49,7 +49,7 @@ impl Default for Traffic {
 
 impl Traffic {
     /// Notes the answer to a request that the broker took up at `asked`.
-    pub(crate) fn note(&self, answer: &ResponseBody, asked: Instant, now: Instant) {
+    pub fn note(&self, answer: &ResponseBody, asked: Instant, now: Instant) {
         let second = (now - self.began).as_secs();
         let mut apis = lock(&self.apis);
         let Counts { requests, errors, seconds } = apis.entry(answer.api_key()).or_default();

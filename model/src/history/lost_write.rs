@@ -91,7 +91,11 @@ impl Acknowledgements {
             let there = partition.replica(newest.node).and_then(|replica| replica.log.batch_at(offset));
             (newest.end <= offset || there.is_some_and(|batch| batch.mark.epoch != epoch)).then(|| {
                 let cause = truth.loss(id, offset, at).map(|loss| loss.cause).unwrap_or_default();
-                lost_write(truth.names(), id, (offset, at), &format!("absent after epoch {epoch}"), cause)
+                let subjects = vec![crate::Subject { records: Some((id, offset, offset)), entity: None }];
+                Violation {
+                    subjects,
+                    ..lost_write(truth.names(), id, (offset, at), &format!("absent after epoch {epoch}"), cause)
+                }
             })
         });
         lost.collect()

@@ -205,6 +205,12 @@ impl Places {
         let range = self.spans.get(path).cloned().unwrap_or_default();
         Diagnostic { source: self.source.clone(), range, message: message.into(), label: label.into(), help: None }
     }
+
+    /// The value at this path as it is written.
+    #[doc(hidden)]
+    pub fn text(&self, path: &str) -> Option<&str> {
+        self.source.text().get(self.spans.get(path)?.clone())
+    }
 }
 
 /// Reads the tables of a file. None if the file is not TOML; the mistake is in `cx`.

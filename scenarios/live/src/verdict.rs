@@ -2,9 +2,9 @@
 
 use tribunal_language::internal::Expect;
 use tribunal_model::Property;
-use tribunal_world::internal::counts;
-
-use crate::judge::Judge;
+use tribunal_reports::REAL_BROKERS;
+use tribunal_reports::words::spell_brokers;
+use tribunal_world::run::{RunOutcome, Tally, Violation};
 
 /// The result of a live run.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -21,45 +21,34 @@ pub struct Verdict {
     pub unjudged: Vec<Property>,
     /// The number of faults that have struck.
     pub faults: usize,
-    /// The planned faults that had no effect, each with the reason, in sentences.
+    /// The planned faults that had no effect, each with the reason, and the run's other notes, in sentences.
     pub unstruck: Vec<String>,
     /// The brokers that had to be killed at the end.
     pub killed: Vec<i32>,
 }
 
 impl Verdict {
-    pub(crate) fn of(judge: &mut Judge, expect: &Expect, late: Option<String>) -> Verdict {
-        judge.conclude();
-        let mut verdict = Verdict { judged: judge.judges, ..Verdict::default() };
-        for violation in &judge.violations {
-            let (topic, sentence) = judge.tell(violation);
-            match counts(expect, violation.property, topic.as_deref()) {
-                true => verdict.violations.push((violation.property.name().to_owned(), sentence)),
-                false => verdict.allowed += 1,
-            }
+    /// Puts the outcome of a run into sentences. It is the only run of its scenario, so it must show all that `expect` asks for.
+    pub(crate) fn of(run: &RunOutcome, expect: &Expect) -> Verdict {
+        let mut tally = Tally::of(&run.scenario, &run.path, expect, true);
+        tally.add(run);
+        let whole = tally.finish();
+        let unshown =
+            whole.never_shown.iter().map(|property| format!("`{property}` was not violated, but `must` requires it"));
+        let unreached = whole.never_reached.iter().map(|kind| format!("`{}` did not happen", kind.name()));
+        let sentence = |one: &Violation| match one.cause.is_empty() {
+            true => one.detail.clone(),
+            false => format!("{} ({})", one.detail, spell_brokers(&one.cause, &[])),
+        };
+        Verdict {
+            judged: true,
+            violations: run.violations.iter().map(|one| (one.property.name().to_owned(), sentence(one))).collect(),
+            allowed: run.expected.len() + run.allowed.len(),
+            missing: unshown.chain(unreached).collect(),
+            faults: run.faults as usize,
+            unstruck: run.notes.iter().filter(|note| !note.starts_with(REAL_BROKERS)).cloned().collect(),
+            ..Verdict::default()
         }
-        if let Some(partition) = late {
-            verdict.missing.push(format!("{partition} is still not in sync after the faults have ended"));
-        }
-        for property in &expect.must {
-            if !judge.violations.iter().any(|violation| violation.property == *property) {
-                verdict.missing.push(format!("`{property}` was not violated, but `must` requires it"));
-            }
-        }
-        for kind in &expect.sometimes {
-            if judge.reached.count(*kind) == 0 {
-                verdict.missing.push(format!("`{}` did not happen", kind.name()));
-            }
-        }
-        for limit in &expect.at_most {
-            let Some(event) = limit.event else { continue };
-            let count = judge.reached.count(event);
-            if count > limit.count {
-                let message = format!("`{}` happened {count} times, at most {} are allowed", event.name(), limit.count);
-                verdict.missing.push(message);
-            }
-        }
-        verdict
     }
 
     /// A line that names what the file forbids and nobody has judged, if there is any.

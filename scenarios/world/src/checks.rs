@@ -6,4 +6,5 @@ pub(crate) mod court;
 pub(crate) mod coverage;
 pub(crate) mod examination;
 pub(crate) mod images;
+pub(crate) mod reported;
 pub(crate) mod service;

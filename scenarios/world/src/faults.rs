@@ -10,6 +10,7 @@ pub(crate) mod fault_log;
 pub(crate) mod healing;
 pub(crate) mod membership;
 pub(crate) mod moves;
+pub(crate) mod served;
 pub(crate) mod targets;
 pub(crate) mod topic_actions;
 pub(crate) mod triggers;
@@ -21,14 +22,13 @@ use std::rc::Rc;
 
 use tribunal_common::{TopicIdPartition, TruncationMode};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
-use tribunal_core::BrokerInput;
 use tribunal_language::internal::Plan;
 use tribunal_language::{Partition, Stop};
 use tribunal_protocol::Str;
 use tribunal_sim::{Fault as KernelFault, Kernel, Mode};
 
-use super::node::{Node, NodeInput};
-use super::real::Order;
+use super::node::Node;
+use super::real::Program;
 use crate::checks::court::Court;
 use crate::faults::atlas::{Atlas, Damage};
 use crate::faults::fault_log::FaultLog;
@@ -50,6 +50,10 @@ pub(super) enum Task {
     Uncut(Vec<(NodeId, NodeId)>),
     /// Ends the settings that were imposed with this token.
     Lift(usize),
+    /// Takes back a jump of a clock by so many nanoseconds, and ends its drift if it began one.
+    SetClock { node: NodeId, nanos: i64, drifts: bool },
+    /// Marks the end of a fault of an app, which its supervisor performs.
+    AppReturns,
     /// Resets the connections between a broker and the others.
     Disconnect(NodeId),
     /// Leaves a broker down for good once it has stopped, if the atlas allows that then. If not, the broker restarts.
@@ -123,6 +127,9 @@ pub(super) struct Faults {
     pub(super) absent: SortedSet<NodeId>,
     /// The broker that each zombie was.
     pub(super) zombies: SortedMap<NodeId, NodeId>,
+    pub(super) program: Option<Rc<dyn Program>>,
+    /// The tokens of the tasks that have no time, and wait for the console.
+    pub(super) held: SortedSet<usize>,
     pub(super) seed: u64,
     /// The number of faults that happened.
     pub(super) count: u64,
@@ -158,6 +165,8 @@ impl Faults {
             buried: Vec::new(),
             absent: plan.cluster.later_ids().map(NodeId).collect(),
             zombies: SortedMap::new(),
+            program: None,
+            held: SortedSet::new(),
             seed: plan.seed,
             count: 0,
         }
@@ -209,6 +218,13 @@ impl Faults {
         match task {
             Task::Fault { fault, subject } => self.act(plan, kernel, fault, subject),
             Task::Uncut(links) => self.uncut(kernel, &links),
+            Task::SetClock { node, nanos, drifts } => {
+                self.move_clock(kernel, node, nanos.saturating_neg());
+                if drifts {
+                    kernel.apply(KernelFault::ClockDrift { node, ppm: 0 });
+                }
+            }
+            Task::AppReturns => {}
             Task::Lift(token) => self.lift(kernel, token),
             Task::Disconnect(a) => {
                 self.brokers.iter().for_each(|&b| _ = kernel.apply(KernelFault::Reset { a, b, lane: None }))
@@ -253,7 +269,11 @@ impl Faults {
 
     fn is_any_restarting(&self, kernel: &SimKernel) -> bool {
         let Some(facts) = kernel.judge().real.as_ref().map(|real| real.facts().borrow()) else { return false };
-        let is_due = |node: &&NodeId| !self.buried.contains(node) && !self.absent.contains(node);
+        let returns = |node: &NodeId| {
+            self.stops.get(node).is_some_and(|stops| *stops > 0)
+                || !matches!(kernel.mode(*node), Mode::Down | Mode::Off)
+        };
+        let is_due = |node: &&NodeId| !self.buried.contains(node) && returns(node);
         self.brokers.iter().filter(is_due).any(|node| !facts.serving.contains(node))
     }
 
@@ -306,8 +326,5 @@ impl Faults {
 
 /// Begins the controlled shutdown of a broker.
 pub(super) fn shut_down(kernel: &mut SimKernel, node: NodeId) {
-    match &kernel.judge().real {
-        Some(real) => real.perform(Order::ShutDown(node)),
-        None => kernel.input(node, NodeInput::Broker(BrokerInput::Shutdown)),
-    }
+    kernel.judge().cluster.clone().shut_down(kernel, node);
 }

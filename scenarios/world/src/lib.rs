@@ -36,7 +36,10 @@
 mod app;
 pub mod apps;
 mod build;
+#[doc(hidden)]
+pub mod capabilities;
 mod checks;
+mod cluster;
 mod compat;
 mod faults;
 mod findings;
@@ -72,7 +75,7 @@ use crate::internal::{How, Trial, World};
 
 pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
 pub use node::{Node, NodeInput, Packet, Report, digest_of};
-pub use recording::footage::{Filmed, Footage};
+pub use recording::footage::{Filmed, Footage, tell};
 pub use replay::counterexample::Script;
 pub use replay::script::{Followed, follow, follow_into};
 pub use stand_in::{Duty, Part};

@@ -9,6 +9,7 @@ mod oracles;
 mod outboxes;
 mod outcomes;
 mod real;
+mod served;
 mod verdict;
 
 use std::cell::{Cell, RefCell};
@@ -26,15 +27,18 @@ use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_sim::{Fault, Kernel, Ran};
 
 use self::machines::Machines;
+pub use self::served::Control;
 use super::app::{AppSpec, Extras};
 use super::build::{self, ADMIN, ClientConfig};
 use super::faults::Faults;
 use super::node::Node;
 use crate::apps::outbox::OutboxApp;
+use crate::capabilities::{Capabilities, Feature};
 use crate::checks::bounds::Counts;
 use crate::checks::court::Court;
 use crate::checks::examination::examine;
 use crate::checks::images::Images;
+use crate::checks::reported::{ACKS_ALL, ACKS_ONE};
 use crate::checks::service::{self, LOOK, World};
 use crate::hosted::{Hub, Lent};
 use crate::internal::{How, Trial, Violation};
@@ -57,6 +61,7 @@ pub(super) struct Run<'p> {
     /// The other simulator, if one carries the run.
     hub: Option<Rc<Hub>>,
     faults: Faults,
+    served: served::Served,
     producers: Vec<NodeId>,
     idempotent: BTreeSet<NodeId>,
     /// The consumers with `isolation.level=read_committed`.
@@ -158,7 +163,7 @@ impl<'p> Run<'p> {
         let auditor = NodeId(prober.0 + 1);
         names.node(prober, "prober");
         names.node(auditor, "auditor");
-        acks_all.push(prober);
+        acks_all.extend([prober, ACKS_ALL]);
         let outboxes = build::outboxes(plan, build::planted(how.bugs)).into_iter();
         let (outboxes, promises): (Vec<_>, Vec<_>) = outboxes.map(|(app, promise)| (Rc::new(app), promise)).unzip();
         let outbox_nodes = (auditor.0 + 1 + extras.apps.len() as u32..).map(NodeId);
@@ -171,7 +176,7 @@ impl<'p> Run<'p> {
             names.node(NodeId(node), name);
         }
         let voters = plan.cluster.controller_ids().map(|id| id as i32).collect();
-        let weak = producers.iter().copied().filter(|node| !acks_all.contains(node)).collect();
+        let weak = producers.iter().copied().filter(|node| !acks_all.contains(node)).chain([ACKS_ONE]).collect();
         let config = ModelConfig { voters, acks_all, names: names.clone() };
         let mut court = Court::new(config, weak, plan, how);
         let is_embedded = hub.as_ref().is_some_and(|hub| hub.is_embedded);
@@ -183,9 +188,11 @@ impl<'p> Run<'p> {
         if let Some(real) = &real {
             (court.checks.service, court.gate, court.requests, court.real) =
                 (None, None, real.requests(), Some(real.clone()));
-            (court.checks.has_truth, court.checks.oracles) = (false, None);
-            court.checks.has_history = real.facts().borrow().program_ended.is_none();
+            (court.checks.has_truth, court.checks.oracles) = (real.capabilities().has(Feature::Internals), None);
+            court.cluster = Rc::new(real.clone());
         }
+        let program = hub.as_ref().and_then(|hub| hub.program.clone());
+        program.iter().for_each(|program| court.serve(plan, program.serving()));
         court.auditor = Some(auditor);
         court.watches = extras.watches.iter().map(|watch| (watch.name.clone(), (watch.make)())).collect();
         court.checks.transactions = Transactions::new(read_committed(plan, &clients, first_client, auditor));
@@ -194,6 +201,10 @@ impl<'p> Run<'p> {
         let read_committed = read_committed(plan, &clients, first_client, auditor);
         let mut faults = Faults::new(plan, brokers, producers.clone(), consumers.clone(), groups.clone());
         faults.apps = app_names.into_iter().zip((auditor.0 + 1..).map(NodeId)).collect();
+        if program.as_ref().is_some_and(|program| !program.serving().probes) {
+            faults.atlas.keep_only_copies();
+        }
+        faults.program = program;
         let (made, topics): (Rc<RefCell<Vec<_>>>, TopicIds) = Default::default();
         let machines = Machines {
             plan: plan.clone(),
@@ -225,8 +236,12 @@ impl<'p> Run<'p> {
             plan,
             kernel: Lent::new(kernel),
             // Other simulators replace the clock.
-            monitor: hub.as_ref().is_none_or(|hub| hub.real.is_some() || hub.can_be_monitored()).then(Monitor::new),
+            monitor: hub
+                .as_ref()
+                .is_none_or(|hub| hub.program.is_none() && (hub.real.is_some() || hub.can_be_monitored()))
+                .then(Monitor::new),
             hub,
+            served: Default::default(),
             faults,
             producers,
             idempotent,
@@ -270,11 +285,23 @@ impl<'p> Run<'p> {
     pub(super) async fn finish(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
         if self.warm_up().await {
             self.begin_workload();
-            if !self.serve_program().await {
-                self.safety().await;
-                self.liveness().await;
+            if self.serving().is_some() {
+                let plan = self.serve_program().await;
+                let mut run = Run { plan: &plan, ..self };
+                run.end_program().await;
+                return run.conclude(folder).await;
             }
+            self.safety().await;
+            self.liveness().await;
         }
+        self.conclude(folder).await
+    }
+
+    fn can(&self) -> Capabilities {
+        self.kernel.judge().cluster.capabilities()
+    }
+
+    async fn conclude(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
         if let Some(real) = self.real() {
             self.examine_real(&*real).await;
         } else if self.audited {
@@ -288,7 +315,12 @@ impl<'p> Run<'p> {
         for id in 1..=self.plan.cluster.first_brokers() {
             self.kernel.start(NodeId(id));
         }
-        self.await_brokers().await;
+        self.add_guests();
+        let is_prepared = self.real().is_some_and(|real| real.facts().borrow().is_prepared);
+        let step = if is_prepared { served::MOMENT } else { STEP };
+        if !is_prepared {
+            self.await_brokers().await;
+        }
         let limit = self.kernel.now() + WARM_UP_LIMIT;
         while self.is_too_early_to_place() && self.kernel.now() < limit {
             if self.run_until(self.kernel.now() + STEP).await == Ran::Stopped {
@@ -298,12 +330,13 @@ impl<'p> Run<'p> {
         self.kernel.start(ADMIN);
         loop {
             let now = self.kernel.now();
-            if self.run_until(now + STEP).await == Ran::Stopped {
+            if self.run_until(now + step).await == Ran::Stopped {
                 return false;
             }
+            self.consult_program();
             if let Some(Node::Admin(admin)) = self.kernel.machine(ADMIN)
                 && (admin.is_ready() || self.real().is_some() && self.plan.topics.is_empty())
-                && self.knows_partitions(admin.topic_ids())
+                && (is_prepared || self.knows_partitions(admin.topic_ids()))
             {
                 self.faults.ids = admin.topic_ids().clone();
                 self.topics.replace(self.faults.ids.clone());
@@ -316,6 +349,8 @@ impl<'p> Run<'p> {
                 return false;
             }
         }
+        self.await_program().await;
+        self.await_polls().await;
         self.zero = self.kernel.now();
         let mut names = Names::new(self.zero);
         for (name, &id) in &self.faults.ids {
@@ -339,7 +374,7 @@ impl<'p> Run<'p> {
     /// cluster with short timeouts and no racks does not wait: it describes no deployment, and stored plans keep their placement.
     fn is_too_early_to_place(&self) -> bool {
         let (plan, brokers) = (self.plan, self.plan.cluster.first_brokers());
-        self.real().is_none()
+        self.can().has(Feature::BrokerState)
             && plan.topics.iter().any(|topic| topic.replication < brokers)
             && (!plan.cluster.racks.is_empty() || plan.cluster.defaults == Some(Defaults::Kafka))
             && !self.newest_image().is_some_and(|image| (1..=brokers).all(|id| image.is_active(id as i32)))
@@ -390,7 +425,8 @@ impl<'p> Run<'p> {
             }
         }
         let members = self.groups.iter().flat_map(|(_, members)| members);
-        for node in self.producers.iter().chain(&self.consumers).chain(members) {
+        let waits = self.serving().is_some_and(|serving| serving.feeds);
+        for node in self.producers.iter().filter(|_| !waits).chain(&self.consumers).chain(members) {
             self.kernel.start(*node);
         }
         for (node, app) in self.app_nodes().zip(&self.apps) {
@@ -430,8 +466,11 @@ impl<'p> Run<'p> {
     async fn run_to(&mut self, limit: Time) {
         loop {
             let until = self.next_look.map_or(limit, |look| look.min(limit));
-            self.faults.serve_requests(self.plan, &mut self.kernel);
+            self.faults.serve_requests(self.served.plan.as_ref().unwrap_or(self.plan), &mut self.kernel);
             self.schedule_fired();
+            if self.consult_program() {
+                return;
+            }
             match self.run_until(until).await {
                 Ran::Limit => {
                     if self.next_look.is_some_and(|look| look <= until) {
@@ -445,7 +484,9 @@ impl<'p> Run<'p> {
                     }
                 }
                 Ran::Stopped => return,
-                Ran::Token(token) => self.faults.on_token(self.plan, &mut self.kernel, token),
+                Ran::Token(token) => {
+                    self.faults.on_token(self.served.plan.as_ref().unwrap_or(self.plan), &mut self.kernel, token)
+                }
                 Ran::Interrupted => {}
             }
         }
@@ -481,8 +522,7 @@ impl<'p> Run<'p> {
             return;
         }
         for name in ["__consumer_offsets", "__transaction_state"].into_iter().chain(crate::fuzz::TOPICS) {
-            let reported = || self.real()?.facts().borrow().topics.get(name).copied();
-            if let Some(id) = self.newest_image().and_then(|image| image.topic_id(&name.into())).or_else(reported) {
+            if let Some(id) = self.kernel.judge().cluster.topic_id(&self.kernel, name) {
                 self.names.topic(id, name);
                 self.kernel.judge_mut().checks.invariants.name_topic(id, name);
             }

@@ -148,6 +148,21 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         });
     }
 
+    /// Adds to the trace what a process outside the kernel has observed for `node`, and shows it to the judge.
+    pub fn report(&mut self, node: NodeId, observation: &M::Obs) {
+        self.world.tracer.emit(
+            self.world.now,
+            node,
+            crate::trace::TraceKind::Observed { digest: observation.digest() },
+        );
+        self.guarded(|kernel| kernel.judge.observe(Time(kernel.world.now), node, observation));
+    }
+
+    /// Ends a node's process, because the one that it stands for has ended.
+    pub fn report_exit(&mut self, node: NodeId) {
+        self.halt(node, "its process has ended");
+    }
+
     /// The oldest command of `node` that the caller has not taken.
     pub fn next_command(&mut self, node: NodeId) -> Option<Command<M::Msg>> {
         self.external().commands.get_mut(&node)?.pop_front()

@@ -1,11 +1,11 @@
-//! A log of the requests of clients, without their payloads.
+//! A log of the requests of clients. Payloads are kept only on demand.
 
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Instant;
 
 use tribunal_faults::{Names, subjects};
 use tribunal_host::lock;
-use tribunal_protocol::{ApiKey, ErrorCode, RequestBody, ResponseBody, Str, Uuid};
+use tribunal_protocol::{ApiKey, ErrorCode, Message, RequestBody, ResponseBody, Str, Uuid};
 use tribunal_records::BatchHeader;
 
 /// The `client.id` of Tribunal's own input and checks. Request faults never apply to it.
@@ -20,6 +20,22 @@ const MAX_REQUESTS: usize = 100_000;
 pub struct RequestLog {
     requests: Mutex<Vec<Logged>>,
     pub(super) names: Mutex<Names>,
+    /// `None` unless somebody takes them.
+    payloads: Mutex<Option<Vec<Payload>>>,
+}
+
+/// A logged Produce, Fetch or EndTxn in full, or the response that its client has got.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Payload {
+    /// When it was logged.
+    pub at: Instant,
+    /// The place of the request in the log.
+    pub request: usize,
+    /// The broker of a request.
+    pub broker: Option<i32>,
+    /// The message, without its version.
+    pub message: Message,
 }
 
 /// One request.
@@ -65,6 +81,21 @@ impl RequestLog {
         read(&lock(&self.requests))
     }
 
+    /// Whether later requests are not logged.
+    pub fn is_full(&self) -> bool {
+        lock(&self.requests).len() >= MAX_REQUESTS
+    }
+
+    /// The payloads since the last call. `go_on` says whether later ones are kept.
+    pub fn take_payloads(&self, go_on: bool) -> Vec<Payload> {
+        std::mem::replace(&mut *lock(&self.payloads), go_on.then(Vec::new)).unwrap_or_default()
+    }
+
+    /// Whether there are payloads to take.
+    pub fn has_payloads(&self) -> bool {
+        lock(&self.payloads).as_ref().is_some_and(|payloads| !payloads.is_empty())
+    }
+
     /// The names so far.
     pub fn names(&self) -> Names {
         lock(&self.names).clone()
@@ -83,6 +114,19 @@ impl RequestLog {
 }
 
 impl Entry {
+    /// Notes the request as this broker has got it.
+    pub fn requested(&self, broker: i32, body: &RequestBody) {
+        self.keep(body.api_key(), Some(broker), || Message::Request { version: 0, body: body.clone() });
+    }
+
+    fn keep(&self, api: ApiKey, broker: Option<i32>, message: impl FnOnce() -> Message) {
+        if matches!(api, ApiKey::EndTxn | ApiKey::Fetch | ApiKey::Produce)
+            && let Some(payloads) = &mut *lock(&self.0.payloads)
+        {
+            payloads.push(Payload { at: Instant::now(), request: self.1, broker, message: message() });
+        }
+    }
+
     /// Notes that a fault was applied.
     pub fn injected(&self) {
         lock(&self.0.requests)[self.1].injected = true;
@@ -90,6 +134,7 @@ impl Entry {
 
     /// Notes the response.
     pub fn responded(&self, response: &ResponseBody) {
+        self.keep(response.api_key(), None, || Message::Response { version: 0, body: response.clone() });
         let mut first = None;
         response.for_each_error(&mut |code| first = first.or(Some(code)));
         lock(&self.0.requests)[self.1].response = Some((Instant::now(), ErrorCode::from_code(first.unwrap_or(0))));

@@ -220,13 +220,16 @@ impl Wire {
         }
         let (log, client) = (self.network.log.get(), client_id.map_or("", Str::as_str));
         let mut faults = self.links.requests.iter().filter(|fault| fault.api == body.api_key()).peekable();
-        if (log.is_none() && faults.peek().is_none()) || client == INTERNAL_CLIENT {
+        if (log.is_none_or(|log| log.is_full()) && faults.peek().is_none()) || client == INTERNAL_CLIENT {
             return (None, None);
         }
-        let in_full = self.session.in_full(body);
+        let (sent, in_full) = (body, self.session.in_full(body));
         let body = in_full.as_ref().unwrap_or(body);
         let logged = || Logged::of(&self.port, client, body, name);
         let entry = log.and_then(|log| log.add(logged()));
+        if let (Some(entry), End::Broker(me)) = (&entry, self.me) {
+            entry.requested(me, sent);
+        }
         let hit = faults.find_map(|fault| {
             let names = log.map(|log| lock(&log.names));
             let verdict = fault.judge(client, version, body, name, names.as_deref().unwrap_or(&Names::default()))?;

@@ -164,8 +164,8 @@ fn options(args: &HuntArgs, brokers: Option<&Brokers>) -> Result<Options, Wrong>
     let scenario =
         scenario.or_else(|| super::worlds::is_real().then(|| Source::new("the cluster flags", "name = \"hunt\"\n")));
     let template = Template::new(scenario, &flags).map_err(LoadError::from)?;
-    broker_settings::warn_of_replicas(&flags.config, template.script.plan.cluster.brokers as usize);
-    let live = template.script.live();
+    broker_settings::warn_of_replicas(&flags.config, template.scenario.plan.cluster.brokers as usize);
+    let live = template.scenario.live();
     let mistakes = [
         (
             program.command.is_empty() && (live.apps.is_empty() || live.deliveries.is_empty()),

@@ -40,7 +40,6 @@ mod security;
 mod select;
 mod serve;
 mod serve_args;
-mod serve_real;
 mod serving;
 mod shrink;
 mod sweep;
@@ -121,8 +120,7 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
         Command::Report(args) => report::report(&args),
         Command::Replay(args) => replay::replay(&args, &chosen),
         Command::Run(args) => run(&args, &chosen),
-        Command::Serve(args) if let Some(brokers) = chosen.brokers() => serve_real::serve(&args, brokers),
-        Command::Serve(args) => serve::serve(&args),
+        Command::Serve(args) => serve::serve(&args, chosen.brokers()),
         Command::Shrink(args) => shrink::shrink(&args, &chosen),
         Command::Sweep(args) => sweep::sweep(&args, world),
         Command::Validate(args) => validate(&args),
@@ -214,7 +212,7 @@ fn validate(args: &ValidateArgs) -> Exit {
     for source in files {
         let name = source.name().to_owned();
         let checked = match args.live {
-            true => tribunal_live::Script::read(source).map(|script| script.to_string()),
+            true => tribunal_live::LiveScenario::read(source, None).map(|script| script.to_string()),
             false => Selection::of(source).map(|selection| selection.to_string()),
         };
         match (checked, args.output.message_format) {

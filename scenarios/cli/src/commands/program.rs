@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tokio::process::{Child, Command};
 use tribunal_live::hunt::Ending;
-use tribunal_live::{Dock, Environment, Service};
+use tribunal_live::{Environment, LiveRun, Service};
 
 /// The time that the command has to end after a signal, before it is killed.
 const ENDS_WITHIN: Duration = Duration::from_secs(5);
@@ -22,11 +22,11 @@ impl Program {
     /// With `one_stream` the program's standard error goes to standard output.
     pub(super) fn start(
         command: &[OsString],
-        dock: Option<&mut Dock>,
+        run: Option<&LiveRun>,
         environment: &Environment,
         one_stream: bool,
     ) -> Result<Program, String> {
-        let service = dock.map_or(Ok(None), |dock| dock.start_service(environment, one_stream))?;
+        let service = run.map_or(Ok(None), |run| run.start_service(environment, one_stream))?;
         let [program, arguments @ ..] = command else { return Ok(Program { command: None, service }) };
         let mut command = Command::new(program);
         command.args(arguments).envs(environment.clone()).kill_on_drop(true);

@@ -9,7 +9,7 @@ use serde::Serialize;
 use tribunal_common::Bug;
 use tribunal_contract::{Span, Time};
 use tribunal_language::command::CommandLine;
-use tribunal_live::{FAULTS, Judges, Origin, Script};
+use tribunal_live::{FAULTS, LiveScenario, Origin, Replayed, Reports};
 use tribunal_reports::causal::ChainStep;
 use tribunal_reports::{FaultRecord, ReportError, ReportOptions, RunFolder, write_report};
 use tribunal_server::recording::{Ending, Keep, Recording, RecordingError, Replay, Step, Values};
@@ -306,15 +306,15 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
     let (brokers, began) = (seen.brokers(), seen.began());
     let scenario = args.what.join(SCENARIO);
     let mut script = match scenario.exists() {
-        true => Script::load(&scenario).map_err(|wrong| Unseen::Wrong(Wrong::File(wrong)))?,
-        false => Script::blank(brokers.len() as u32, true),
+        true => LiveScenario::load(&scenario, None).map_err(|wrong| Unseen::Wrong(Wrong::File(wrong)))?,
+        false => LiveScenario::blank(brokers.len() as u32, true),
     };
     script.plan.cluster.controllers = seen.voters() as u32;
     script.plan.faults.clear();
-    script.judged = seen.is_of_new_cluster();
-    let (judges, witness) =
-        Judges::new(&script).map_err(|error| Unseen::Failed(format!("cannot start a thread: {error}")))?;
-    judges.begin(began, &brokers);
+    script.serving.is_checked = seen.is_of_new_cluster();
+    let (reports, witness) =
+        Reports::new().map_err(|error| Unseen::Failed(format!("cannot start a thread: {error}")))?;
+    let checks = Replayed::begin(reports, &script, began, &brokers);
     let mut replay = Replay::open(args.what, Some(witness), &logs)?;
     let started = Instant::now();
     let (mut events, mut last) = (0, began);
@@ -358,12 +358,12 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
             .iter()
             .chain(diverged.iter().map(|diverged| &diverged.message))
             .cloned()
-            .chain((!script.judged).then(|| unjudged.to_owned()))
+            .chain((!script.serving.is_checked).then(|| unjudged.to_owned()))
             .collect(),
     };
     let folder = args.out.as_ref().map(|out| RunFolder::create(&RunFolder::path_of(out, &origin.name, hash)));
     let folder = folder.transpose()?;
-    let (verdict, mut record) = judges.conclude(&script, folder.as_ref().map(|folder| (folder, origin)))?;
+    let (verdict, mut record) = checks.conclude(folder.as_ref().map(|folder| (folder, origin)))?;
     if let (Some(partial), Some(folder), Some(record)) = (partial, &folder, &mut record)
         && record.violations.is_empty()
     {

@@ -11,7 +11,9 @@ use tempfile::TempDir;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::MakeExt;
 use tracing_subscriber::fmt::format::debug_fn;
-use tribunal_live::{Reaper, Script};
+use tribunal_language::Source;
+use tribunal_live::real::Brokers;
+use tribunal_live::{LiveScenario, Reaper};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_server::settings::{self, WrongSetting};
 use tribunal_server::{ClusterConfig, Member};
@@ -20,8 +22,8 @@ use super::args::{MessageFormat, OutputArgs, distinct};
 use super::output::{note, one_line};
 use super::select::Wrong;
 use super::serve_args::{Advertised, RecordKeep, RecordValues, ServeArgs, listen_address};
-use super::serving::{Results, run};
-use super::{Exit, broker_settings, ci, recording};
+use super::serving::{Results, Start, run};
+use super::{Exit, broker_settings, ci, recording, worlds};
 
 /// A second signal within this time counts as the same press, because terminals, npm and `timeout` send signals twice.
 const ONE_PRESS: Duration = Duration::from_secs(1);
@@ -29,15 +31,16 @@ const ONE_PRESS: Duration = Duration::from_secs(1);
 pub(super) const HUMAN: OutputArgs = OutputArgs { message_format: MessageFormat::Human };
 
 /// Starts brokers, and serves until Ctrl-C or SIGTERM.
-pub(super) fn serve(args: &ServeArgs) -> Exit {
+pub(super) fn serve(args: &ServeArgs, brokers: Option<&Brokers>) -> Exit {
     let started = Instant::now();
     if let Err(wrong) = start_log(args.log.as_deref()) {
         return fail(Exit::Usage, wrong);
     }
-    let (args, from_file) = &match broker_settings::for_serve(args) {
-        Ok(completed) => completed,
-        Err(wrong) => return fail(Exit::Usage, wrong),
-    };
+    let (args, from_file) =
+        &match brokers.map_or_else(|| broker_settings::for_serve(args), |brokers| for_children(args, brokers)) {
+            Ok(completed) => completed,
+            Err(wrong) => return fail(Exit::Usage, wrong),
+        };
     #[cfg(feature = "registry")]
     let addresses = [Some(args.listen), args.console, args.registry];
     #[cfg(not(feature = "registry"))]
@@ -65,60 +68,127 @@ pub(super) fn serve(args: &ServeArgs) -> Exit {
         Ok(runtime) => runtime,
         Err(error) => return fail(Exit::Failed, format!("cannot start: {error}")),
     };
-    let (data, _temporary) = match folder(args.data.as_deref()) {
-        Ok(data) => data,
-        Err(error) => {
-            return fail(Exit::Failed, format!("cannot make a temporary folder: {error}; give one with --data"));
-        }
-    };
-    let script = match args.scenario.as_deref().map(Script::load).transpose() {
+    let script = match scenario(args, brokers) {
         Ok(script) => script,
-        Err(wrong) => return args.machines.refuse("serve", &Wrong::File(wrong), HUMAN),
+        Err(wrong) => return args.machines.refuse("serve", &wrong, HUMAN),
     };
     let args = &with_flags_of(script.as_ref(), args);
-    let supervises =
-        script.as_ref().map(Script::live).is_some_and(|live| !live.apps.is_empty() || live.serve.timeout.is_some());
+    let supervises = script
+        .as_ref()
+        .map(LiveScenario::live)
+        .is_some_and(|live| !live.apps.is_empty() || live.serve.timeout.is_some());
     let _reaper = supervises.then(|| Reaper::install(args.observed.is_some()));
-    let mut config = match config(args, from_file, script.as_ref(), &data) {
-        Ok(config) => config,
-        Err(wrong) => return fail(Exit::Usage, wrong),
-    };
-    if script.is_some() && config.members.iter().any(|member| member.folder.exists()) {
-        return fail(Exit::Usage, format!("a scenario begins with an empty cluster, but {} has data", data.display()));
-    }
-    if args.data.is_none() {
-        note(format!("data is in {} and will be removed at the end; --data DIR keeps it", data.display()));
-    }
-    let script = script.or_else(|| {
-        let is_new = config.elsewhere.is_empty() && !config.members.iter().any(|member| member.folder.exists());
-        let restarts = args.console.is_some() || args.record_keep == RecordKeep::Last;
-        let mut blank = restarts.then(|| Script::blank(config.members.len() as u32, is_new))?;
-        blank.plan.cluster.racks = config.members.iter().flat_map(|member| &member.rack).map(Str::to_string).collect();
-        Some(blank)
-    });
     let security = match super::security::Security::install(args) {
         Ok(security) => security,
         Err(wrong) => return fail(Exit::Usage, wrong),
     };
-    config.restarts = script.is_some();
-    if let Some(folder) = &args.record {
-        match recording::begin(folder, args) {
-            Ok(recording) => config.recording = Some(recording),
-            Err(error) => return fail(Exit::Usage, format!("--record: {error}")),
-        }
-    }
-    let recording = config.recording.clone();
-    let name = script.as_ref().map_or("serve".to_owned(), |script| script.plan.scenario.clone());
+    let planned = match brokers.zip(script.clone()) {
+        Some((brokers, script)) => in_children(args, from_file, brokers, script).map(|start| (start, None)),
+        None => in_process(args, from_file, script),
+    };
+    let (start, _temporary) = match planned {
+        Ok(planned) => planned,
+        Err(exit) => return exit,
+    };
+    let recording = if let Start::InProcess(config, _) = &start { config.recording.clone() } else { None };
+    let name = start.scenario().map_or("serve".to_owned(), |script| script.plan.scenario.clone());
     let mut results = Results::default();
-    let exit = runtime.block_on(run(args, &security, config, script, started, &mut results));
+    let exit = runtime.block_on(run(args, &security, start, started, &mut results));
     if let (Some(recording), Some(folder)) = (recording, &args.record) {
         note(recording::told(&recording, folder));
     }
     conclude(args, &name, exit, &results, started)
 }
 
+/// The scenario of `--scenario`. Brokers in child processes always need one, and get that of the flags.
+fn scenario(args: &ServeArgs, brokers: Option<&Brokers>) -> Result<Option<LiveScenario>, Wrong> {
+    let racks = if args.racks.is_empty() { String::new() } else { format!("racks = {}", super::line(&args.racks)) };
+    let of_flags =
+        Source::new("the cluster flags", format!("name = \"serve\"\n[cluster]\nbrokers = {}\n{racks}", args.brokers));
+    match (&args.scenario, brokers) {
+        (Some(path), _) => LiveScenario::load(path, brokers).map(Some).map_err(Wrong::File),
+        (None, Some(_)) => LiveScenario::read(of_flags, brokers).map(Some).map_err(|wrong| Wrong::File(wrong.into())),
+        (None, None) => Ok(None),
+    }
+}
+
+/// The flags and the settings of `--config-file`, for brokers in child processes.
+fn for_children(args: &ServeArgs, brokers: &Brokers) -> Result<(ServeArgs, Vec<String>), String> {
+    let listen = args.listen_flag.unwrap_or(args.listen);
+    let flags = [
+        ("--listen at another address than 127.0.0.1", listen.ip() != std::net::Ipv4Addr::LOCALHOST),
+        ("--advertised", args.advertised.is_some()),
+        ("--allow-empty-voters", args.allow_empty_voters),
+        ("--allow-remote", args.allow_remote),
+        ("--cluster-id", args.cluster_id.is_some()),
+        ("--data", args.data.is_some()),
+        ("--log", args.log.is_some()),
+        ("--node-id", args.node_id.is_some()),
+        ("--record", args.record.is_some()),
+    ];
+    worlds::refuse(&flags, brokers)?;
+    let target = broker_settings::Target::new(Some(brokers), &args.security, false);
+    Ok((
+        ServeArgs { listen, ..args.clone() },
+        broker_settings::portable(args.config_file.as_deref(), &args.settings, target)?,
+    ))
+}
+
+fn in_children<'b>(
+    args: &ServeArgs,
+    from_file: &[String],
+    brokers: &'b Brokers,
+    script: LiveScenario,
+) -> Result<Start<'b>, Exit> {
+    let (settings, target) =
+        ([from_file, &args.settings].concat(), broker_settings::Target::new(Some(brokers), &args.security, false));
+    let checked = settings.iter().try_for_each(|setting| broker_settings::check_for_child(setting, target));
+    checked.map_err(|why| args.machines.refuse("serve", &Wrong::Usage(why), HUMAN))?;
+    broker_settings::warn_of_replicas(&settings, script.plan.cluster.brokers as usize);
+    brokers.install().map_err(|why| fail(Exit::Failed, why))?;
+    Ok(Start::Children(brokers, settings, script))
+}
+
+/// With the guard of a temporary folder.
+fn in_process(
+    args: &ServeArgs,
+    from_file: &[String],
+    script: Option<LiveScenario>,
+) -> Result<(Start<'static>, Option<TempDir>), Exit> {
+    let (data, temporary) = folder(args.data.as_deref()).map_err(|error| {
+        fail(Exit::Failed, format!("cannot make a temporary folder: {error}; give one with --data"))
+    })?;
+    let mut config = config(args, from_file, script.as_ref(), &data).map_err(|wrong| fail(Exit::Usage, wrong))?;
+    let has_data = config.members.iter().any(|member| member.folder.exists());
+    if script.is_some() && has_data {
+        return Err(fail(
+            Exit::Usage,
+            format!("a scenario begins with an empty cluster, but {} has data", data.display()),
+        ));
+    }
+    if args.data.is_none() {
+        note(format!("data is in {} and will be removed at the end; --data DIR keeps it", data.display()));
+    }
+    let script = script.or_else(|| {
+        let is_new = config.elsewhere.is_empty() && !has_data && args.node_id.is_none_or(|id| id == 1);
+        let restarts = args.console.is_some() || args.record_keep == RecordKeep::Last;
+        let mut blank = restarts.then(|| LiveScenario::blank(config.members.len() as u32, is_new))?;
+        blank.plan.cluster.racks = config.members.iter().flat_map(|member| &member.rack).map(Str::to_string).collect();
+        Some(blank)
+    });
+    // `coordinator:GROUP` depends on it, whichever flag or file has set it.
+    let script = script.map(|mut script| {
+        script.plan.cluster.offsets_partitions = config.settings.groups.topic_partitions as u32;
+        script
+    });
+    config.restarts = script.is_some();
+    let recording = args.record.as_ref().map(|folder| recording::begin(folder, args)).transpose();
+    config.recording = recording.map_err(|error| fail(Exit::Usage, format!("--record: {error}")))?;
+    Ok((Start::InProcess(Box::new(config), script), temporary))
+}
+
 /// Writes the results for a hunt and for CI.
-pub(super) fn conclude(args: &ServeArgs, name: &str, exit: Exit, results: &Results, started: Instant) -> Exit {
+fn conclude(args: &ServeArgs, name: &str, exit: Exit, results: &Results, started: Instant) -> Exit {
     if let Some(path) = &args.observed
         && let Err(error) = std::fs::write(path, super::line(&results.observed))
     {
@@ -133,7 +203,7 @@ pub(super) fn conclude(args: &ServeArgs, name: &str, exit: Exit, results: &Resul
 }
 
 /// The flags, with those that the scenario keeps in `[serve]`. The command line wins.
-fn with_flags_of(script: Option<&Script>, args: &ServeArgs) -> ServeArgs {
+fn with_flags_of(script: Option<&LiveScenario>, args: &ServeArgs) -> ServeArgs {
     let mut args = args.clone();
     let Some(script) = script else { return args };
     let (live, any_port) = (script.live(), SocketAddr::from(([127, 0, 0, 1], 0)));
@@ -174,7 +244,7 @@ fn folder(wanted: Option<&Path>) -> std::io::Result<(PathBuf, Option<TempDir>)> 
 fn config(
     args: &ServeArgs,
     from_file: &[String],
-    script: Option<&Script>,
+    script: Option<&LiveScenario>,
     data: &Path,
 ) -> Result<ClusterConfig, String> {
     let brokers = script.map_or(args.brokers, |script| script.plan.cluster.brokers as u16);

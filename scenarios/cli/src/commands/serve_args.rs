@@ -59,6 +59,12 @@ pub(crate) struct ServeArgs {
     #[cfg(feature = "registry")]
     #[arg(long, value_name = "HOST:PORT", value_parser = listen_address)]
     pub(crate) registry: Option<SocketAddr>,
+    /// Parent folder for the run folder of a scenario [default: target/tribunal]
+    #[arg(long, value_name = "DIR", requires = "scenario", help_heading = "Output")]
+    pub(crate) out: Option<PathBuf>,
+    /// Do not write report.html, charts and tables into the run folder
+    #[arg(long, requires = "scenario", help_heading = "Output")]
+    pub(crate) no_report: bool,
     /// Record the brokers' inputs, so that `tribunal replay DIR` runs them again without clients, network and
     /// clock, and writes their report
     #[arg(long, value_name = "DIR", help_heading = "Recording")]

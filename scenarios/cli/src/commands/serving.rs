@@ -1,13 +1,15 @@
 //! The cluster of `tribunal serve` from its start to its end.
 
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use tribunal_live::hunt::{Ending, Observed};
-use tribunal_live::{Console, Dock, Environment, Judges, Script, Verdict};
+use tribunal_live::real::{Access, Brokers};
+use tribunal_live::{Conclusion, Console, Environment, LiveRun, LiveScenario, Output, Reports};
 use tribunal_server::admin::{create, create_topics};
 use tribunal_server::{Cluster, ClusterConfig};
-use tribunal_world::internal::creatable_topic;
 
+use super::args::{DEFAULT_OUT, distinct};
 use super::output::{line_of, note};
 use super::program::Program;
 use super::security::Security;
@@ -18,12 +20,37 @@ use super::{Exit, print};
 /// The time in which the brokers must find each other. With several processes, the others may be started by hand.
 const READY_WITHIN: Duration = Duration::from_secs(30);
 
-/// A cluster that is ready.
+/// The brokers to start.
+pub(super) enum Start<'b> {
+    /// Ours in this process. Without a scenario they have neither faults nor checks.
+    InProcess(Box<ClusterConfig>, Option<LiveScenario>),
+    /// Child processes, with their settings.
+    Children(&'b Brokers, Vec<String>, LiveScenario),
+}
+
+impl Start<'_> {
+    pub(super) fn scenario(&self) -> Option<&LiveScenario> {
+        match self {
+            Start::InProcess(_, scenario) => scenario.as_ref(),
+            Start::Children(.., scenario) => Some(scenario),
+        }
+    }
+}
+
+/// Brokers that have started.
 enum Served {
-    /// Under a scenario.
-    Docked(Box<Dock>),
-    /// On its own.
+    /// With faults and checks.
+    Run(LiveRun),
+    /// On their own.
     Plain(Cluster),
+}
+
+/// What clients find once the cluster is ready.
+struct Ready {
+    brokers: usize,
+    bootstrap: String,
+    registry: Option<Registry>,
+    console: Option<Console>,
 }
 
 /// What a run has shown, for other programs.
@@ -39,8 +66,7 @@ pub(super) struct Results {
 pub(super) async fn run(
     args: &ServeArgs,
     security: &Security,
-    mut config: ClusterConfig,
-    script: Option<Script>,
+    start: Start<'_>,
     started: Instant,
     results: &mut Results,
 ) -> Exit {
@@ -48,41 +74,43 @@ pub(super) async fn run(
         Ok(signals) => signals,
         Err(error) => return fail(Exit::Failed, format!("cannot listen for Ctrl-C: {error}")),
     };
-    let judges = match script.as_ref().map(Judges::new).transpose() {
-        Ok(judges) => judges,
-        Err(error) => return fail(Exit::Failed, format!("cannot start a thread: {error}")),
-    };
-    let (judges, witness) = judges.unzip();
-    config.witness = witness;
-    let cluster = match Cluster::start_secured(config, &security.acceptor) {
-        Ok(cluster) => cluster,
-        Err(error) => return fail(Exit::Failed, error),
-    };
-    let ready = tokio::select! {
-        ready = prepare(args, security, &cluster, script.as_ref()) => ready,
-        _ = signals.next() => Err("stopped before it was ready".to_owned()),
-    };
-    let registry = match ready {
-        Ok(registry) => registry,
-        Err(error) => {
-            let exit = fail(Exit::Failed, error);
-            return stop(Served::Plain(cluster), args, &mut signals, exit, results).await;
+    let (script, bugs) = (start.scenario().cloned(), distinct(&args.bugs));
+    let launched = match start {
+        Start::InProcess(config, script) => launch(*config, script.is_some(), security),
+        Start::Children(brokers, settings, script) => {
+            let access = Access::new(settings, args.listen.port(), security.acceptor.clone());
+            LiveRun::in_children(brokers, access, &script, &bugs, output(args)).map(|run| (Served::Run(run), None))
         }
     };
-    let console = match args.console {
-        None => None,
-        Some(listen) => match Console::bind(listen).await {
-            Ok(console) => Some(console),
-            Err(error) => {
-                let exit =
-                    fail(Exit::Failed, format!("the console cannot listen on {listen}: {error}; choose another"));
-                return stop(Served::Plain(cluster), args, &mut signals, exit, results).await;
-            }
-        },
+    let (served, reports) = match launched {
+        Ok(launched) => launched,
+        Err(why) => return fail(Exit::Failed, why),
     };
-    announce(args, security, &cluster, registry.as_ref(), console.as_ref(), started);
+    let ready = tokio::select! {
+        ready = prepare(args, security, &served, script.as_ref()) => ready,
+        why = served.failed(), if served.run().is_some() => Err(why),
+        _ = signals.next() => Err("stopped before it was ready".to_owned()),
+    };
+    let (served, ready) = match (served, ready, reports.zip(script.as_ref())) {
+        (Served::Run(_), Err(why), _) => return fail(Exit::Failed, why),
+        (served, Err(why), _) => {
+            return stop(served, args, &mut signals, (fail(Exit::Failed, why), Ending::Aborted), results).await;
+        }
+        (Served::Plain(cluster), Ok(ready), Some((reports, script))) => {
+            match LiveRun::in_process(cluster, reports, script, &bugs, output(args)) {
+                Ok(run) => (Served::Run(run), ready),
+                Err(why) => return fail(Exit::Failed, why),
+            }
+        }
+        (served, Ok(ready), _) => (served, ready),
+    };
+    // A client that has read the line must meet the faults of time zero.
+    served.run().into_iter().for_each(LiveRun::open);
+    announce(args, security, &ready, started);
+    script.iter().flat_map(|script| &script.left_out).for_each(|what| note(format!("left out: {what}")));
+    let Ready { bootstrap, registry, console, .. } = ready;
     let attaches = script.as_ref().is_some_and(|script| script.live().serve.attach == Some(true));
-    let mut environment = environment(&cluster, registry.as_ref(), console.as_ref().filter(|_| attaches));
+    let mut environment = environment(&bootstrap, registry.as_ref(), console.as_ref().filter(|_| attaches));
     environment.extend(security.environment.clone());
     #[cfg(feature = "registry")]
     for outage in script.iter().flat_map(|script| &script.live().outages) {
@@ -90,52 +118,62 @@ pub(super) async fn run(
             .iter()
             .for_each(|registry| registry.outages().plan(outage.nth, Duration::from_nanos(outage.lasts.as_nanos())));
     }
-    let mut served = match (judges, &script) {
-        (Some(judges), Some(script)) => {
-            script.left_out.iter().for_each(|what| note(format!("left out: {what}")));
-            let mut dock = Dock::open(cluster, judges, script, |line| note(line));
-            if let Some(console) = console {
-                dock.serve(console);
-            }
-            Served::Docked(Box::new(dock))
-        }
-        _ => Served::Plain(cluster),
-    };
+    served.run().into_iter().for_each(LiveRun::start_telling);
+    served.run().zip(console).into_iter().for_each(|(run, console)| run.serve(console));
     let (began, is_trial) = (Instant::now(), args.observed.is_some());
     let timeout = script.as_ref().and_then(|script| script.live().serve.timeout);
     let timeout = timeout.map(|timeout| Duration::from_nanos(timeout.as_nanos()));
-    let hang = served.dock().zip(timeout).map(|(dock, timeout)| (dock.hang(timeout), timeout));
+    let hang = served.run().zip(timeout).map(|(run, timeout)| (run.hang(timeout), timeout));
     let hung = async {
         let Some((hang, timeout)) = hang else { return std::future::pending().await };
         hang.await;
         Ending::Hung(format!("the program hangs: it did not end within {timeout:?}"))
     };
-    let ending = match Program::start(&args.command, served.dock(), &environment, is_trial) {
+    let ending = match Program::start(&args.command, served.run(), &environment, is_trial) {
         Err(why) => Ok(Ending::NotStarted(why)),
         Ok(mut program) => tokio::select! {
             pass_on = signals.next() => if is_trial { Ok(Ending::Aborted) } else { program.interrupt(pass_on).await },
             why = failed(registry.as_ref()) => Err(format!("the registry has ended: {why}")),
             why = served.failed() => Err(why),
-            ending = program.finished() => ending,
-            ending = hung => Ok(ending),
+            ending = served.finished(&mut program, hung) => ending,
         },
     };
     let exit = match &ending {
         Ok(ending) => exit_of(ending, results),
         Err(why) => fail(Exit::Failed, why),
     };
-    if let Some(dock) = served.dock() {
+    if let Some(run) = served.run() {
         #[cfg(feature = "registry")]
-        dock.count_registry_requests(registry.as_ref().map_or(0, |registry| registry.outages().requests()));
+        run.count_registry_requests(registry.as_ref().map_or(0, |registry| registry.outages().requests()));
         if is_trial {
-            results.observed = dock.observed(began, ending.unwrap_or_default());
+            results.observed = run.observed(began, ending.clone().unwrap_or_default());
         }
     }
-    stop(served, args, &mut signals, exit, results).await
+    if ending == Ok(Ending::Aborted) {
+        return exit;
+    }
+    stop(served, args, &mut signals, (exit, ending.unwrap_or_else(Ending::Failed)), results).await
+}
+
+/// Starts our brokers in this process. Those that are `checked` report what they do.
+fn launch(mut config: ClusterConfig, checked: bool, security: &Security) -> Result<(Served, Option<Reports>), String> {
+    let (reports, witness) =
+        checked.then(Reports::new).transpose().map_err(|error| format!("cannot start a thread: {error}"))?.unzip();
+    config.witness = witness;
+    Ok((Served::Plain(Cluster::start_secured(config, &security.acceptor).map_err(|error| error.to_string())?), reports))
+}
+
+/// A scenario gets a run folder, unless it is a hunt's trial.
+fn output(args: &ServeArgs) -> Output {
+    let output = Output::new(|line| note(line));
+    match args.scenario.is_some() && args.observed.is_none() {
+        true => output.with_folder(args.out.clone().unwrap_or_else(|| DEFAULT_OUT.into()), !args.no_report),
+        false => output,
+    }
 }
 
 /// Says how the program has ended.
-pub(super) fn exit_of(ending: &Ending, results: &mut Results) -> Exit {
+fn exit_of(ending: &Ending, results: &mut Results) -> Exit {
     match ending {
         Ending::Passed | Ending::Aborted => Exit::AllHeld,
         Ending::Failed(why) | Ending::Hung(why) => {
@@ -147,65 +185,77 @@ pub(super) fn exit_of(ending: &Ending, results: &mut Results) -> Exit {
 }
 
 /// The variables that tell the program where the cluster is.
-fn environment(cluster: &Cluster, registry: Option<&Registry>, console: Option<&Console>) -> Environment {
-    let brokers = ["KAFKA_BOOTSTRAP_SERVERS", "TRIBUNAL_BOOTSTRAP"].map(|name| (name, cluster.bootstrap()));
+fn environment(bootstrap: &str, registry: Option<&Registry>, console: Option<&Console>) -> Environment {
+    let brokers = ["KAFKA_BOOTSTRAP_SERVERS", "TRIBUNAL_BOOTSTRAP"].map(|name| (name, bootstrap.to_owned()));
     let registry = registry.map(|registry| ("SCHEMA_REGISTRY_URL", registry.url()));
     brokers.into_iter().chain(registry).chain(console.map(|console| ("TRIBUNAL_CONSOLE", console.url()))).collect()
 }
 
-/// Waits until the cluster is ready and has its topics.
-#[cfg_attr(not(feature = "registry"), expect(unused_variables))]
+/// Waits until the cluster is ready and has its topics, and starts the servers beside it.
 async fn prepare(
     args: &ServeArgs,
     security: &Security,
-    cluster: &Cluster,
-    script: Option<&Script>,
-) -> Result<Option<Registry>, String> {
+    served: &Served,
+    script: Option<&LiveScenario>,
+) -> Result<Ready, String> {
+    let (addresses, bootstrap) = match served {
+        Served::Run(run) => run.up().await,
+        Served::Plain(cluster) => (cluster.addresses().map(|(_, address)| address).collect(), cluster.bootstrap()),
+    };
+    let (first, mut all) = (*addresses.first().ok_or("there is no broker")?, addresses.len());
+    let mut ready = Ready { brokers: all, bootstrap, registry: None, console: None };
     // Its run decides how long it may take, and may have cut it off.
     if args.child.is_some() {
-        return Ok(None);
+        return Ok(ready);
     }
-    cluster.ready(READY_WITHIN).await.map_err(|error| error.to_string())?;
-    let (_, first) = cluster.addresses().next().ok_or("there is no broker")?;
-    if let Some(script) = script {
-        let topics: Vec<_> = script.plan.topics.iter().map(creatable_topic).collect();
-        create(first, &topics, cluster.voters(), READY_WITHIN).await.map_err(|error| error.to_string())?;
+    if let Served::Plain(cluster) = served {
+        cluster.ready(READY_WITHIN).await.map_err(|error| error.to_string())?;
+        all = cluster.voters();
+        if let Some(script) = script {
+            create(first, &script.topics(), all, READY_WITHIN).await.map_err(|error| error.to_string())?;
+        }
     }
-    create_topics(first, &args.create, cluster.voters(), READY_WITHIN).await.map_err(|error| error.to_string())?;
+    create_topics(first, &args.create, all, READY_WITHIN).await.map_err(|error| error.to_string())?;
+    ready.registry = start_registry(args, security, &addresses, all).await?;
+    if let Some(listen) = args.console {
+        let bound = Console::bind(listen).await;
+        ready.console =
+            Some(bound.map_err(|error| format!("the console cannot listen on {listen}: {error}; choose another"))?);
+    }
+    Ok(ready)
+}
+
+/// `all` is the number of brokers, also in other processes.
+#[cfg_attr(not(feature = "registry"), expect(unused_variables))]
+async fn start_registry(
+    args: &ServeArgs,
+    security: &Security,
+    addresses: &[SocketAddr],
+    all: usize,
+) -> Result<Option<Registry>, String> {
     #[cfg(feature = "registry")]
     if let Some(listen) = args.registry {
-        let brokers = cluster.addresses().map(|(_, address)| address.to_string()).collect();
+        let brokers = addresses.iter().map(SocketAddr::to_string).collect();
         // A registry that listens on all addresses is reached at the brokers' host, and at its own port.
         let advertised = args.advertised.clone().filter(|_| listen.ip().is_unspecified());
         let advertised = advertised.map(|brokers| super::serve_args::Advertised { port: 0, ..brokers });
         let access = tribunal_registry_server::Access::new(security.acceptor.clone(), args.allow_remote);
-        return super::registry::start(access, listen, advertised, brokers, cluster.voters(), READY_WITHIN)
-            .await
-            .map(Some);
+        return super::registry::start(access, listen, advertised, brokers, all, READY_WITHIN).await.map(Some);
     }
     Ok(None)
 }
 
 /// Says in a line that the cluster is ready. With a command, standard output belongs to the command.
-fn announce(
-    args: &ServeArgs,
-    security: &Security,
-    cluster: &Cluster,
-    registry: Option<&Registry>,
-    console: Option<&Console>,
-    started: Instant,
-) {
-    let brokers = cluster.addresses().count();
+fn announce(args: &ServeArgs, security: &Security, ready: &Ready, started: Instant) {
+    let (brokers, registry, console) = (ready.brokers, ready.registry.as_ref(), ready.console.as_ref());
     let what = if brokers == 1 { "1 broker".to_owned() } else { format!("{brokers} brokers") };
     let took = started.elapsed().as_secs_f64();
     let url = registry.map(|registry| format!(", schema.registry.url={}", registry.url()));
     let url = url.unwrap_or_default();
     let page = console.map(|console| format!(", console={}", console.url())).unwrap_or_default();
     let security = security.summary();
-    let line = line_of(format!(
-        "ready: {what} in {took:.2} s, bootstrap.servers={}{url}{page}{security}",
-        cluster.bootstrap()
-    ));
+    let line =
+        line_of(format!("ready: {what} in {took:.2} s, bootstrap.servers={}{url}{page}{security}", ready.bootstrap));
     match args.command.is_empty() && args.observed.is_none() {
         true => print(&line),
         false => eprint!("{line}"),
@@ -213,14 +263,26 @@ fn announce(
 }
 
 impl Served {
-    fn dock(&mut self) -> Option<&mut Dock> {
-        if let Served::Docked(dock) = self { Some(dock) } else { None }
+    fn run(&self) -> Option<&LiveRun> {
+        if let Served::Run(run) = self { Some(run) } else { None }
     }
 
-    /// Performs the faults, and waits until a broker ends that was not told to. Returns its id and the reason.
-    async fn failed(&mut self) -> String {
+    /// Waits until the program has ended, and after a success also for the scenario's workloads.
+    async fn finished(&self, program: &mut Program, hung: impl Future<Output = Ending>) -> Result<Ending, String> {
+        let ending = tokio::select! {
+            ending = program.finished() => ending?,
+            ending = hung => ending,
+        };
+        if let Some(run) = self.run().filter(|_| ending == Ending::Passed) {
+            run.workloads_ended().await;
+        }
+        Ok(ending)
+    }
+
+    /// Waits until the cluster cannot go on, and returns the reason.
+    async fn failed(&self) -> String {
         match self {
-            Served::Docked(dock) => dock.run().await,
+            Served::Run(run) => run.failed().await,
             Served::Plain(cluster) => {
                 let (broker, reason) = cluster.failed().await;
                 format!("broker {broker} has ended: {reason}")
@@ -231,16 +293,22 @@ impl Served {
 
 /// Ends the cluster. Temporary data is dropped, other data is closed in order. `exit` is the result so far; a broken promise
 /// counts more.
-async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exit, results: &mut Results) -> Exit {
+async fn stop(
+    served: Served,
+    args: &ServeArgs,
+    signals: &mut Signals,
+    (exit, ending): (Exit, Ending),
+    results: &mut Results,
+) -> Exit {
     let keeps_data = args.data.is_some();
     if keeps_data {
         eprintln!("stopping: logs are closed; Ctrl-C again ends at once");
     }
     let stopped = async {
         match served {
-            Served::Docked(dock) => {
-                let verdict = dock.close(keeps_data).await;
-                (verdict.killed.clone(), Some(verdict))
+            Served::Run(run) => {
+                let closed = run.close(ending, keeps_data).await;
+                (closed.iter().flat_map(|conclusion| conclusion.verdict.killed.clone()).collect(), Some(closed))
             }
             Served::Plain(cluster) if keeps_data => (cluster.shut_down().await, None),
             Served::Plain(cluster) => {
@@ -251,8 +319,12 @@ async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exi
     };
     let unclosed = "logs were not closed and will be checked at the next start";
     tokio::select! {
-        (killed, verdict) = stopped => {
-            let exit = verdict.filter(|verdict| verdict.judged).map_or(exit, |verdict| judge(&verdict, exit, results));
+        (killed, closed) = stopped => {
+            let exit = match closed {
+                Some(Ok(conclusion)) if conclusion.verdict.judged => judge(&conclusion, exit, results),
+                Some(Err(why)) if exit != Exit::Failed => fail(Exit::Failed, why),
+                _ => exit,
+            };
             match killed.is_empty() {
                 true => exit,
                 false => fail(Exit::Failed, format!("brokers {killed:?} did not end in time: their {unclosed}")),
@@ -263,7 +335,8 @@ async fn stop(served: Served, args: &ServeArgs, signals: &mut Signals, exit: Exi
 }
 
 /// Says what a scenario has shown. `exit` is the result of everything else.
-pub(super) fn judge(verdict: &Verdict, exit: Exit, results: &mut Results) -> Exit {
+fn judge(conclusion: &Conclusion, exit: Exit, results: &mut Results) -> Exit {
+    let verdict = &conclusion.verdict;
     let unmet =
         verdict.missing.iter().filter(|_| exit == Exit::AllHeld).map(|what| ("expect".to_owned(), what.clone()));
     results.observed.violations = verdict.violations.iter().cloned().chain(unmet).collect();
@@ -271,10 +344,12 @@ pub(super) fn judge(verdict: &Verdict, exit: Exit, results: &mut Results) -> Exi
         note(&line);
         results.text += &format!("{line}\n");
     };
+    conclusion.findings.lines().for_each(|line| say(line.to_owned()));
     for (property, sentence) in &verdict.violations {
         say(format!("VIOLATION {property}: {sentence}"));
     }
     verdict.missing.iter().for_each(|what| say(format!("MISSING {what}")));
+    conclusion.summary.iter().for_each(|line| say(line.clone()));
     verdict.unstruck.iter().for_each(|what| say(format!("warning: {what}")));
     verdict.caveat().iter().for_each(|what| say(format!("warning: {what}")));
     let struck = verdict.faults;
@@ -283,6 +358,7 @@ pub(super) fn judge(verdict: &Verdict, exit: Exit, results: &mut Results) -> Exi
     let (word, held, exit) = match exit {
         _ if !verdict.violations.is_empty() => ("FAIL", "a property was violated", Exit::Violation),
         Exit::AllHeld if !verdict.missing.is_empty() => ("FAIL", "the run did not show what it must", Exit::Violation),
+        Exit::AllHeld if let Some(why) = &conclusion.inconclusive => ("INCONCLUSIVE", &**why, Exit::Inconclusive),
         Exit::AllHeld => ("PASS", "every broker property held", exit),
         _ => ("FAIL", "every broker property held, but see the error above", exit),
     };

@@ -10,7 +10,7 @@ use clap::Args;
 use tribunal_common::Bug;
 use tribunal_language::command::CommandLine;
 use tribunal_live::real::{Brokers, RealWorld};
-use tribunal_reports::ReportError;
+use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::{WORLD_FILE, refusal};
 use tribunal_world::internal::{RunRequest, World};
 
@@ -106,6 +106,11 @@ impl<'w> Worlds<'w> {
         let name = match (args.world.clone(), stored) {
             (_, Some(stored)) if stored.ends_with(" test") => {
                 return Err(format!("this is a run of {stored:.40}: run that again with its seed"));
+            }
+            (_, Some(stored)) if stored == tribunal_live::Conclusion::WORLD => {
+                return Err(
+                    "this is a run of `tribunal serve`: run that again, with --record DIR for a replay".to_owned()
+                );
             }
             // An adapter names a command, which a folder from elsewhere must not choose.
             (None, Some(stored)) if stored.starts_with("adapter:") => {
@@ -231,15 +236,15 @@ impl Chosen<'_> {
 
     /// Refuses a scenario that the world cannot run. With `skip`, leaves such scenarios out and says how many.
     pub(super) fn supported(&self, mut requests: Vec<RunRequest>, skip: bool) -> Result<Vec<RunRequest>, Wrong> {
-        if self.name() == SIM {
+        let simulator = if self.name() == SIM { Capabilities::SIMULATOR } else { Capabilities::HOSTED };
+        let can = self.brokers().map_or(simulator, Brokers::capabilities);
+        // Only a plan file can have more than the simulator does, because the parser of scenarios refuses it.
+        if can == Capabilities::SIMULATOR
+            && requests.iter().all(|run| matches!(run.subject, tribunal_world::internal::Subject::Seed(..)))
+        {
             return Ok(requests);
         }
-        let why = |run: &RunRequest| match self.brokers() {
-            Some(brokers) => brokers
-                .refusal(&run.subject.plan())
-                .map(|(place, why)| ReportError::Corrupt { path: place.into(), why }),
-            None => refusal(self.name(), &run.subject.plan()),
-        };
+        let why = |run: &RunRequest| can.error(self.name(), &run.subject.plan());
         let refusal =
             |runs: &[RunRequest]| Some((runs[0].subject.path().to_owned(), runs.iter().take(INSPECTED).find_map(why)?));
         let files = requests.chunk_by(|a, b| a.subject.path() == b.subject.path());

@@ -26,8 +26,12 @@ pub(super) fn check(cx: &mut Context, setup: &Setup<'_>) {
         let path = format!("expect.{key}");
         let label = match () {
             () if !cx.has(&path) => continue,
-            () if cx.clients == Clients::Real => {
-                "objectives need `tribunal run`, which takes --world for real brokers".to_owned()
+            // The requests of a user's program do not show when its members own their partitions.
+            () if cx.clients == Clients::Real
+                && key == "rebalance_time"
+                && !setup.workloads.iter().any(|one| matches!(one, Workload::Group(_))) =>
+            {
+                "it needs a group workload".to_owned()
             }
             () if !is_there => format!("it needs {what}"),
             () if is_blank && cx.diagnostics.0.is_empty() => "name a percentile, such as p99".to_owned(),

@@ -1,41 +1,45 @@
 //! `POST /attach`: a test helper uses this cluster instead of starting its own.
 
-use std::time::Duration;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 
+use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
-use tribunal_server::admin::{NewTopic, create};
+use tribunal_protocol::messages::delete_topics_request::{DeleteTopicState, DeleteTopicsRequest};
+use tribunal_server::admin::{NewTopic, call, create};
+use tribunal_world::real::Control;
 
-use crate::Dock;
-use crate::errands::Errand;
+use crate::serve::context::Context;
 
 const WITHIN: Duration = Duration::from_secs(15);
 
-impl Dock {
+impl Context {
     /// Creates the topics that the test's `serve` flags name. One that an earlier test has used is emptied.
     ///
     /// # Errors
     /// If the flags ask for a cluster that this one is not.
     pub(super) fn attach(
-        &mut self,
+        &self,
+        run: &Control<'_, '_>,
         words: &[String],
     ) -> Result<impl Future<Output = Result<(), String>> + use<>, String> {
         let (mut words, mut topics) = (words.iter().map(String::as_str).peekable(), Vec::new());
-        let brokers = self.cluster.voters();
+        let brokers = self.cluster.brokers().len();
         while let Some(word) = words.next() {
             let next = || (word, words.next_if(|next| !next.starts_with("--")).unwrap_or_default());
             let (flag, value) = word.split_once('=').unwrap_or_else(next);
             let is_met = match flag {
                 "--create" => {
                     let topic: NewTopic = value.parse()?;
-                    topics.push((CreatableTopic::from(&topic), self.attached.insert(topic.name)));
+                    topics.push((CreatableTopic::from(&topic), self.attached.borrow_mut().insert(topic.name)));
                     true
                 }
                 "--brokers" => value.parse().is_ok_and(|wanted: usize| wanted <= brokers),
                 "--config" if value.split('=').next().is_some_and(tribunal_server::settings::is_ignored) => true,
-                "--config" => self.live.serve.config.iter().flatten().any(|setting| setting == value),
-                "--registry" => self.live.serve.registry == Some(true),
+                "--config" => self.scenario.live().serve.config.iter().flatten().any(|setting| setting == value),
+                "--registry" => self.scenario.live().serve.registry == Some(true),
                 _ => {
-                    self.say(&format!("a test has attached, so its flag {flag} is not applied"));
+                    self.say(run, &format!("a test has attached, so its flag {flag} is not applied"));
                     true
                 }
             };
@@ -45,14 +49,37 @@ impl Dock {
         }
         let running = self.running();
         Ok(async move {
-            let broker = *running.first().ok_or("no broker runs")?;
             for (topic, is_first) in topics {
-                match is_first {
-                    true => create(broker, &[topic], brokers, WITHIN).await.map_err(|error| error.to_string())?,
-                    false => Errand::Recreate(topic).run(running.clone()).await?,
+                // Leaders and controllers may be moving.
+                let (mut attempts, until) = (running.iter().cycle(), Instant::now() + WITHIN);
+                while let Err(why) = renew(*attempts.next().ok_or("no broker runs")?, &topic, !is_first, brokers).await
+                {
+                    if is_first || Instant::now() >= until {
+                        return Err(why);
+                    }
+                    tokio::time::sleep(Duration::from_millis(100)).await;
                 }
             }
             Ok(())
         })
     }
+}
+
+/// Creates a topic, after deleting it if `deletes`.
+async fn renew(broker: SocketAddr, topic: &CreatableTopic, deletes: bool, brokers: usize) -> Result<(), String> {
+    if deletes {
+        let topics = vec![DeleteTopicState { name: Some(topic.name.clone()), ..Default::default() }];
+        let request = DeleteTopicsRequest { topics, timeout_ms: 10_000, ..Default::default() };
+        let response = tokio::time::timeout(WITHIN, call(broker, 6, request.into()))
+            .await
+            .map_err(|_| "the broker does not respond")?;
+        let mut error = None;
+        response
+            .map_err(|error| error.to_string())?
+            .for_each_error(&mut |code| error = Some(ErrorCode::from_code(code)));
+        error
+            .filter(|error| *error != ErrorCode::UnknownTopicOrPartition)
+            .map_or(Ok(()), |error| Err(error.sentence()))?;
+    }
+    create(broker, std::slice::from_ref(topic), brokers, WITHIN).await.map_err(|error| error.to_string())
 }

@@ -13,12 +13,14 @@ use axum::response::{IntoResponse, Response};
 use percent_encoding::percent_decode_str;
 use serde_json::json;
 use tokio::net::TcpListener;
-use tokio::sync::{mpsc, oneshot};
+use tribunal_world::real::Control;
 
+use super::State;
 use super::guard::Guard;
 use super::metrics::metrics;
 use super::wait::Condition;
-use super::{Ask, Asks, State};
+use crate::serve::context::Context;
+use crate::serve::handle::Handle;
 
 const PAGE: &str = include_str!("page.html");
 /// The largest body, in bytes. A fault is a few lines.
@@ -27,8 +29,6 @@ const MAX_BODY: usize = 64 << 10;
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// The time that a request waits for a condition if it does not say.
 const WAIT: Duration = Duration::from_secs(30);
-/// The number of requests that may wait for the dock.
-const WAITING: usize = 64;
 /// The page needs nothing from elsewhere, and nobody may frame it.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; \
                       frame-ancestors 'none'; base-uri 'none'; form-action 'none'";
@@ -40,9 +40,9 @@ pub struct Console {
     guard: Guard,
 }
 
-struct Desk {
+struct Endpoint {
     guard: Guard,
-    dock: mpsc::Sender<Ask>,
+    run: Handle,
 }
 
 impl Console {
@@ -65,61 +65,65 @@ impl Console {
     }
 
     /// Serves on a task of its own, which ends with the runtime.
-    pub(crate) fn serve(self) -> Asks {
-        let (dock, asks) = mpsc::channel(WAITING);
-        let desk = Arc::new(Desk { guard: self.guard, dock });
-        let service = Router::new().fallback(handle).with_state(desk);
+    pub(crate) fn serve(self, run: Handle) {
+        let endpoint = Arc::new(Endpoint { guard: self.guard, run });
+        let service = Router::new().fallback(handle).with_state(endpoint);
         tokio::spawn(async move { axum::serve(self.listener, service).await });
-        asks
     }
 }
 
 /// An answer that is not what was asked for.
 type Refusal = (StatusCode, String);
 
-async fn handle(Shared(desk): Shared<Arc<Desk>>, request: Request) -> Response {
-    match answer(&desk, request).await {
+async fn handle(Shared(endpoint): Shared<Arc<Endpoint>>, request: Request) -> Response {
+    match answer(&endpoint, request).await {
         Ok(response) => response,
         Err((status, why)) => as_json(status, &json!({ "error": why })),
     }
 }
 
-async fn answer(desk: &Desk, request: Request) -> Result<Response, Refusal> {
+async fn answer(endpoint: &Endpoint, request: Request) -> Result<Response, Refusal> {
     let (parts, body) = request.into_parts();
-    desk.guard.check(&parts.headers, &parts.uri).map_err(|why| (StatusCode::FORBIDDEN, why.to_owned()))?;
+    endpoint.guard.check(&parts.headers, &parts.uri).map_err(|why| (StatusCode::FORBIDDEN, why.to_owned()))?;
     let path = parts.uri.path();
     match (&parts.method, path) {
         (&Method::GET, "/") => Ok(page()),
-        (&Method::GET, "/state") => Ok(as_json(StatusCode::OK, &json!(desk.look().await?))),
+        (&Method::GET, "/state") => Ok(as_json(StatusCode::OK, &json!(endpoint.look().await?))),
         (&Method::GET, "/metrics") => {
-            let text = metrics(&desk.look().await?);
+            let text = metrics(&endpoint.look().await?);
             Ok(([(CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], text).into_response())
         }
-        (&Method::GET, "/wait") => desk.wait(parts.uri.query().unwrap_or_default()).await,
+        (&Method::GET, "/wait") => endpoint.wait(parts.uri.query().unwrap_or_default()).await,
         (&Method::POST, "/faults") => {
             let body = to_bytes(body, MAX_BODY).await;
             let body = body.map_err(|_| (StatusCode::PAYLOAD_TOO_LARGE, "a fault is a few lines".to_owned()))?;
             let wrong = |why: String| (StatusCode::BAD_REQUEST, why);
             let text = std::str::from_utf8(&body).map_err(|_| wrong("the body is not UTF-8 text".into()))?;
             let keys = fault_keys(text).map_err(wrong)?;
-            let done = desk.ask(|answer| Ask::Inject(keys, answer)).await?.map_err(wrong)?;
+            let done = endpoint.ask(move |context, run| context.inject(run, &keys)).await?.map_err(wrong)?;
             Ok(as_json(StatusCode::OK, &json!({ "done": done })))
         }
         (&Method::POST, "/attach") => {
             let wrong = |why: String| (StatusCode::BAD_REQUEST, why);
-            let flags = to_bytes(body, MAX_BODY).await.ok().and_then(|body| serde_json::from_slice(&body).ok());
+            let flags: Option<Vec<String>> =
+                to_bytes(body, MAX_BODY).await.ok().and_then(|body| serde_json::from_slice(&body).ok());
             let flags = flags.ok_or_else(|| wrong("send the flags of `serve` as a JSON array of strings".into()))?;
-            desk.ask(|answer| Ask::Attach(flags, answer)).await?.map_err(wrong)?;
+            endpoint
+                .ask(move |context, run| context.attach(run, &flags))
+                .await?
+                .map_err(wrong)?
+                .await
+                .map_err(wrong)?;
             Ok(as_json(StatusCode::OK, &json!({ "done": "attached" })))
         }
         (&Method::DELETE, "/faults") => {
-            desk.ask(|answer| Ask::Heal(None, answer)).await?;
+            endpoint.ask(|_, run| run.heal(None)).await?;
             Ok(as_json(StatusCode::OK, &json!({ "done": "every fault has ended" })))
         }
         (&Method::DELETE, path) if path.starts_with("/faults/") => {
             let missing = || (StatusCode::NOT_FOUND, "there is no such fault; GET /state lists them".to_owned());
             let fault = path["/faults/".len()..].parse().map_err(|_| missing())?;
-            match desk.ask(|answer| Ask::Heal(Some(fault), answer)).await? {
+            match endpoint.ask(move |_, run| run.heal(Some(usize::wrapping_sub(fault, 1)))).await? {
                 true => Ok(as_json(StatusCode::OK, &json!({ "done": format!("fault {fault} has ended") }))),
                 false => Err(missing()),
             }
@@ -131,16 +135,16 @@ async fn answer(desk: &Desk, request: Request) -> Result<Response, Refusal> {
     }
 }
 
-impl Desk {
-    async fn ask<T>(&self, ask: impl FnOnce(oneshot::Sender<T>) -> Ask) -> Result<T, Refusal> {
-        let gone = || (StatusCode::SERVICE_UNAVAILABLE, "the cluster is stopping".to_owned());
-        let (answer, answered) = oneshot::channel();
-        self.dock.send(ask(answer)).await.map_err(|_| gone())?;
-        answered.await.map_err(|_| gone())
+impl Endpoint {
+    async fn ask<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&Context, &mut Control<'_, '_>) -> T + Send + 'static,
+    ) -> Result<T, Refusal> {
+        self.run.ask(job).await.ok_or_else(|| (StatusCode::SERVICE_UNAVAILABLE, "the cluster is stopping".to_owned()))
     }
 
     async fn look(&self) -> Result<State, Refusal> {
-        self.ask(Ask::Look).await
+        Ok(self.ask(Context::state).await?.await)
     }
 
     /// Answers once a condition holds.
@@ -151,7 +155,7 @@ impl Desk {
         let until = value("until").unwrap_or_default();
         let condition: Condition = until.parse().map_err(wrong)?;
         let within = match value("within") {
-            Some(text) => crate::dock::real(tribunal_language::parse_span(&text).map_err(wrong)?),
+            Some(text) => crate::duration(tribunal_language::parse_span(&text).map_err(wrong)?),
             None => WAIT,
         };
         let deadline = tokio::time::Instant::now() + within;

@@ -14,7 +14,7 @@
 //! | for | open |
 //! |---|---|
 //! | requests, and who may send them | `http.rs`, `guard.rs` |
-//! | the state as one value; what the dock answers | `state.rs`, `answers.rs` |
+//! | the state as one value; what the run answers | `state.rs`, `answers.rs` |
 //! | conditions to wait for | `wait.rs` |
 //! | Prometheus | `metrics.rs` |
 //! | the page | `page.html` |
@@ -27,22 +27,5 @@ mod metrics;
 mod state;
 mod wait;
 
-use tokio::sync::{mpsc, oneshot};
-
 pub use http::Console;
 pub(crate) use state::{Facts, State};
-
-/// What the console asks of the dock.
-pub(crate) enum Ask {
-    /// Everything that there is to see.
-    Look(oneshot::Sender<State>),
-    /// Let a fault begin, given by the keys of its table.
-    Inject(String, oneshot::Sender<Result<String, String>>),
-    /// Prepare for a test that has these flags of `serve`.
-    Attach(Vec<String>, oneshot::Sender<Result<(), String>>),
-    /// End a fault, or all of them.
-    Heal(Option<u64>, oneshot::Sender<bool>),
-}
-
-/// Where the console's questions come from.
-pub(crate) type Asks = mpsc::Receiver<Ask>;

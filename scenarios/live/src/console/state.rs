@@ -125,7 +125,7 @@ pub(crate) struct Recorded {
     pub(crate) full: bool,
 }
 
-/// What the dock itself knows, without asking a broker.
+/// What the run itself knows, without asking a broker.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Facts {
     pub(crate) bootstrap: String,
@@ -141,7 +141,7 @@ pub(crate) struct Facts {
 }
 
 impl State {
-    /// Joins what the dock knows with what the brokers say. The one that has applied most of the metadata is believed.
+    /// Joins what the run knows with what the brokers say. The one that has applied most of the metadata is believed.
     pub(crate) fn new(facts: Facts, views: &[View]) -> State {
         let newest = views.iter().max_by_key(|view| view.metadata_offset);
         let controller = views.iter().filter(|view| view.controller_epoch.is_some());

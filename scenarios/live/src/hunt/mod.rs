@@ -76,7 +76,7 @@ pub struct Options {
 impl Options {
     fn subject(&self) -> String {
         let words: Vec<_> = self.command.iter().map(|word| word.to_string_lossy()).collect();
-        if words.is_empty() { self.template.script.plan.scenario.clone() } else { words.join(" ") }
+        if words.is_empty() { self.template.scenario.plan.scenario.clone() } else { words.join(" ") }
     }
 }
 
@@ -121,7 +121,7 @@ struct State {
 pub fn hunt(options: &Options, interrupted: &AtomicBool, progress: Progress<'_>) -> (ProgramHunt, Option<Problem>) {
     let started = Instant::now();
     let queue = Queue {
-        scope: Scope { apps: !options.template.script.live().apps.is_empty(), all: options.all_faults },
+        scope: Scope { apps: !options.template.scenario.live().apps.is_empty(), all: options.all_faults },
         part: options.part,
         seeds: options.seeds.clone(),
         max_delay: options.max_delay,

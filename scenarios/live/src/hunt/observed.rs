@@ -3,9 +3,10 @@
 use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
+use tribunal_language::internal::Action;
 use tribunal_server::faults::{Logged, RequestLog};
 
-use crate::Dock;
+use crate::LiveRun;
 
 /// The API name that stands for HTTP requests to the schema registry.
 pub(super) const REGISTRY: &str = "schema registry request";
@@ -62,17 +63,20 @@ pub(super) struct Request {
     pub(super) response: Option<String>,
 }
 
-impl Dock {
+impl LiveRun {
     /// What the program that started at `started` has done.
     pub fn observed(&self, started: Instant, ending: Ending) -> Observed {
-        let met = |index| self.armed.get(&index).is_some_and(|fault| fault.struck() > 0);
-        let observed = Observed::of(
-            self.cluster.network().log(),
-            started,
-            ending,
-            (0..self.plan.request_faults().count()).map(met).collect(),
-        );
-        Observed { registry_requests: self.registry_requests, ..observed }
+        let observed = self.handle.blocking(move |context, _| {
+            let faults = context.scenario.plan.faults.iter().enumerate();
+            let mut requests = Vec::from_iter(faults.filter(|(_, fault)| matches!(fault.action, Action::Request(_))));
+            requests.sort_by_key(|(_, fault)| fault.line);
+            let met = requests.iter().map(|(index, _)| context.cluster.requests().borrow().has_begun(*index)).collect();
+            Observed {
+                registry_requests: context.registry_requests.get(),
+                ..Observed::of(&context.cluster.log(), started, ending, met)
+            }
+        });
+        observed.unwrap_or_default()
     }
 }
 

@@ -7,8 +7,8 @@ use tribunal_language::internal::{Diagnostics, Source, Workload};
 
 use super::faults::Fault;
 use super::targets::{Injection, Selector};
-use crate::Script;
-use crate::dock::real;
+use crate::duration;
+use crate::{LiveScenario, Script};
 
 /// Short broker timeouts keep a failover within the patience of an ordinary test.
 const DEFAULT: &str = r#"name = "hunt"
@@ -40,6 +40,8 @@ pub struct ClusterFlags {
 pub struct Template {
     document: DocumentMut,
     /// The scenario without the hunt's faults.
+    pub scenario: LiveScenario,
+    /// The same in its released form.
     pub script: Script,
 }
 
@@ -48,7 +50,7 @@ impl Template {
     /// If the scenario has mistakes, alone or with the flags.
     pub fn new(scenario: Option<Source>, flags: &ClusterFlags) -> Result<Template, Diagnostics> {
         let source = scenario.unwrap_or_else(|| Source::new("the cluster flags", DEFAULT));
-        let given = Script::read(source.clone())?;
+        let given = LiveScenario::read(source.clone(), None)?;
         let mut document: DocumentMut = source.text().parse().expect("the script has read it as TOML");
         // The scenario is saved in another folder.
         for (index, workload) in given.plan.workloads.iter().enumerate() {
@@ -74,12 +76,17 @@ impl Template {
         if flags.registry {
             document["serve"]["registry"] = value(true);
         }
-        Ok(Template { script: Script::read(Source::new(source.name(), document.to_string()))?, document })
+        let source = Source::new(source.name(), document.to_string());
+        Ok(Template {
+            scenario: LiveScenario::read(source.clone(), None)?,
+            script: crate::compat::script_of(source),
+            document,
+        })
     }
 
     /// The scenario's own timeout.
     pub(super) fn timeout(&self) -> Option<Duration> {
-        self.script.live().serve.timeout.map(real)
+        self.scenario.live().serve.timeout.map(duration)
     }
 
     /// The scenario with these faults after its own.
@@ -139,7 +146,8 @@ mod tests {
             for (_, fault) in suited(&request, Scope { apps: true, all: true }) {
                 let selector = Selector { api: api.into(), client: Some("a \"b\"\n".into()), ..Selector::default() };
                 let text = template.with(&[Injection { selector, nth: 2, fault }], Duration::from_secs(1));
-                let script = Script::read(Source::new("trial", text)).unwrap_or_else(|wrong| panic!("{wrong}"));
+                let script =
+                    LiveScenario::read(Source::new("trial", text), None).unwrap_or_else(|wrong| panic!("{wrong}"));
                 assert_eq!(script.plan.request_faults().count() + script.live().outages.len(), 2);
                 assert_eq!(
                     script.plan.request_faults().next().unwrap().1.nth,

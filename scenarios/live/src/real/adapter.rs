@@ -55,7 +55,7 @@ fn ready_within() -> Duration {
 }
 
 fn time<'de, D: Deserializer<'de>>(from: D) -> Result<Duration, D::Error> {
-    parse_span(&String::deserialize(from)?).map(crate::dock::real).map_err(serde::de::Error::custom)
+    parse_span(&String::deserialize(from)?).map(crate::duration).map_err(serde::de::Error::custom)
 }
 
 impl Adapter {

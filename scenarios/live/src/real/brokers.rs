@@ -5,17 +5,14 @@ use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 use tribunal_common::{Bug, FlushPolicy};
-use tribunal_language::internal::{Action, DiskLoss, Plan, Power, Protocol, Stop, Workload};
 use tribunal_server::ClusterConfig;
+use tribunal_world::capabilities::{Capabilities, Feature};
 
 use super::adapter::Adapter;
 use super::cluster::Cluster;
 use super::kafka::{CLUSTER_ID, Release};
 use super::node::{Listener, Node};
 use super::settings;
-
-/// The number of broker processes that one run may have.
-const MAX_BROKERS: u32 = 9;
 
 /// The brokers that `--world` names.
 #[derive(Clone, Debug)]
@@ -102,37 +99,17 @@ impl Brokers {
         [first].into_iter().chain(second).try_for_each(Release::install)
     }
 
-    /// The place and the reason, if these brokers cannot run a plan.
-    pub fn refusal(&self, plan: &Plan) -> Option<(String, String)> {
-        let most =
-            if let Kind::Adapter(adapter) = &self.kind { adapter.max_brokers.min(MAX_BROKERS) } else { MAX_BROKERS };
-        let size = (plan.cluster.brokers > most).then(|| (format!("`brokers` above {most}"), 0));
-        let is_new =
-            |workload: &Workload| matches!(workload, Workload::Group(group) if group.protocol != Protocol::Classic);
-        let needs_files = |action: &Action| match action {
-            Action::Crash { what, .. } => {
-                !what.broker.is_client()
-                    && what.broker.app().is_none()
-                    && (what.power == Power::Lost || what.disk != DiskLoss::Kept)
+    /// What they can do.
+    pub fn capabilities(&self) -> Capabilities {
+        let all = Capabilities::CHILD_PROCESSES;
+        match &self.kind {
+            Kind::Kafka(release, _) if release.number < (4, 0) => all.without(&[Feature::ConsumerProtocol]),
+            Kind::Adapter(adapter) if !adapter.kafka_log_format => {
+                all.without(&[Feature::DataLoss]).at_most(adapter.max_brokers)
             }
-            Action::RestartLoop(restart) => restart.stop == Stop::PowerLoss,
-            Action::RollingRestart(restart) => restart.stop == Stop::PowerLoss,
-            _ => false,
-        };
-        let own = match &self.kind {
-            Kind::Kafka(release, _) if release.number < (4, 0) && plan.workloads.iter().any(is_new) => {
-                Some(("the consumer group protocol".to_owned(), 0))
-            }
-            Kind::Adapter(adapter) if !adapter.kafka_log_format => plan
-                .faults
-                .iter()
-                .find(|fault| needs_files(&fault.action))
-                .map(|fault| ("a loss of data on disk".to_owned(), fault.line)),
-            _ => None,
-        };
-        let (what, line) = tribunal_world::real::unsupported(plan).or(size).or(own)?;
-        let place = if line > 0 { format!("{}:{line}", plan.path) } else { plan.path.clone() };
-        Some((place, format!("{what} is not supported in {}: remove it, or use --world sim", self.name)))
+            Kind::Adapter(adapter) => all.at_most(adapter.max_brokers),
+            Kind::Kafka(..) | Kind::Processes => all,
+        }
     }
 }
 

@@ -4,7 +4,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::process::Stdio;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
@@ -16,13 +15,11 @@ use tribunal_common::{Bug, Obs};
 use tribunal_contract::NodeId;
 use tribunal_language::internal::Plan;
 use tribunal_model::Property;
-use tribunal_protocol::messages::create_topics_request::CreatableReplicaAssignment;
 use tribunal_protocol::{RequestBody, Str, Uuid};
 use tribunal_reports::REAL_BROKERS;
-use tribunal_security::Acceptor;
-use tribunal_server::faults::RequestLog;
 use tribunal_sim::Fault;
-use tribunal_world::hosted::{self, Local, Simulator, Socket};
+use tribunal_world::capabilities::Capabilities;
+use tribunal_world::hosted::{Local, Socket};
 use tribunal_world::internal::{How, Trial};
 use tribunal_world::real::{self, Facts, News, Order};
 use tribunal_world::requests::Armed;
@@ -31,7 +28,7 @@ use super::brokers::{Brokers, Kind};
 use super::links::Links;
 use super::monitor::View;
 use super::node::{Listener, Node, Running};
-use super::{at, settings};
+use super::{Access, at, settings, wall};
 use crate::process::{Process, Watchdog, scratch};
 
 /// The time for a broker's first start.
@@ -40,23 +37,11 @@ pub(super) const READY_WITHIN: Duration = Duration::from_secs(120);
 const STOPS_WITHIN: Duration = Duration::from_secs(30);
 pub(super) const TICK: Duration = Duration::from_millis(25);
 
-/// What a cluster has for a user's program.
-#[derive(Default)]
-pub(super) struct Program {
-    /// `NAME=VALUE`.
-    pub(super) settings: Vec<String>,
-    /// The first broker's port, or 0.
-    pub(super) port: u16,
-    pub(super) log: Arc<RequestLog>,
-    /// What the proxy requires of clients.
-    pub(super) security: Acceptor,
-}
-
 pub(super) struct Cluster {
     pub(super) brokers: Brokers,
     pub(super) plan: Plan,
     pub(super) bugs: Vec<Bug>,
-    pub(super) program: Option<Program>,
+    pub(super) program: Option<Access>,
     pub(super) nodes: Vec<Node>,
     pub(super) facts: RefCell<Facts>,
     pub(super) view: RefCell<View>,
@@ -68,14 +53,12 @@ pub(super) struct Cluster {
     /// The reason that the run cannot go on. It says nothing about the brokers' guarantees.
     failure: RefCell<Option<String>>,
     placement: BTreeMap<(Str, i32), Vec<i32>>,
-    /// One moment by the monotonic clock, and as the time since the Unix epoch.
-    origin: (Instant, Duration),
     /// It is removed after the processes have ended.
     _folder: (TempDir, Watchdog),
 }
 
 /// Runs a cluster's tasks on this thread until `main` ends.
-pub(super) fn block_on<T>(main: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+pub(crate) fn block_on<T>(main: impl Future<Output = Result<T, String>>) -> Result<T, String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     LocalSet::new().block_on(&runtime.map_err(|error| format!("cannot start: {error}"))?, main)
 }
@@ -86,7 +69,7 @@ impl Cluster {
         brokers: &Brokers,
         plan: &Plan,
         bugs: &[Bug],
-        program: Option<Program>,
+        program: Option<Access>,
     ) -> Result<Rc<Cluster>, String> {
         let (folder, watchdog) = scratch()?;
         let first = program.as_ref().map_or(0, |program| program.port);
@@ -99,7 +82,7 @@ impl Cluster {
             plan: plan.clone(),
             bugs: bugs.to_vec(),
             nodes: nodes.collect::<Result<_, _>>()?,
-            facts: RefCell::new(Facts { notes, program_ended: program.as_ref().map(|_| false), ..Facts::default() }),
+            facts: RefCell::new(Facts { notes, ..Facts::default() }),
             program,
             view: RefCell::default(),
             links: RefCell::new(Links::new(&plan.cluster, plan.cluster.rack_latency)),
@@ -108,7 +91,6 @@ impl Cluster {
             is_upgrading: Cell::new(false),
             failure: RefCell::default(),
             placement: if places { real::placement(plan) } else { BTreeMap::new() },
-            origin: (Instant::now(), Duration::from_nanos(tribunal_host::wall_clock().0)),
             _folder: (folder, watchdog),
         });
         for node in &cluster.nodes {
@@ -121,10 +103,14 @@ impl Cluster {
     }
 
     /// Runs the plan.
-    pub(super) async fn run(self: &Rc<Self>, how: &How<'_>) -> Result<Trial, String> {
+    pub(super) async fn run(
+        self: &Rc<Self>,
+        program: Option<Rc<dyn real::Program>>,
+        how: &How<'_>,
+    ) -> Result<Trial, String> {
         let trial = tokio::select! {
             // The run polls every client's sockets, and tokio's budget would starve the last ones.
-            trial = tokio::task::unconstrained(real::run(self.clone(), &self.plan, how)) => trial.map_err(|error| error.to_string())?,
+            trial = tokio::task::unconstrained(real::run(self.clone(), program, &self.plan, how)) => trial.map_err(|error| error.to_string())?,
             why = self.supervise() => return Err(why),
         };
         if self.facts.borrow().names.is_none() {
@@ -202,16 +188,16 @@ impl Cluster {
     }
 
     pub(super) fn observe(&self, node: NodeId, obs: Obs) {
-        self.tell(node, News::Observed(Box::new(obs)));
+        self.tell(node, News::Observed(obs));
     }
 
-    fn tell(&self, node: NodeId, news: News) {
-        self.facts.borrow_mut().news.entry(node).or_default().push(news);
+    pub(super) fn tell(&self, node: NodeId, news: News) {
+        self.facts.borrow_mut().news.push((node, news));
         self.wake();
     }
 
     pub(super) fn wake(&self) {
-        self.facts.borrow().waker.iter().for_each(std::task::Waker::wake_by_ref);
+        self.facts.borrow().wake();
     }
 
     /// Counts cases of a property that the cluster checks itself.
@@ -270,7 +256,7 @@ impl Cluster {
             Order::Start(id) if let Some(node) = self.node(id) => self.start(node)?,
             Order::ShutDown(id) if let Some(node) = self.node(id) => self.signal(node, Signal::TERM),
             Order::Send(id, version, body) if let Some(node) = self.node(id) => {
-                spawn_local(crate::handle::request(node.own(Listener::Client), version, *body));
+                spawn_local(crate::serve::handle::request(node.proxy(Listener::Client), version, *body));
             }
             Order::Start(_) | Order::ShutDown(_) | Order::Send(..) => {}
             Order::Upgrade => self.is_upgrading.set(true),
@@ -298,7 +284,11 @@ impl Cluster {
     }
 }
 
-impl real::Cluster for Cluster {
+impl real::RealCluster for Cluster {
+    fn capabilities(&self) -> Capabilities {
+        self.brokers.capabilities()
+    }
+
     fn perform(&self, order: Order) {
         self.obey(order).unwrap_or_else(|why| self.fail(why));
     }
@@ -327,57 +317,23 @@ impl real::Cluster for Cluster {
                 let bytes = config.value.as_ref().and_then(|value| value.parse().ok()).unwrap_or(least).max(least);
                 (config.name, config.value) = ("segment.bytes".into(), Some(bytes.to_string().into()));
             }
-            let placed = (0..topic.num_partitions).map(|partition_index| {
-                let broker_ids = self.placement.get(&(topic.name.clone(), partition_index))?.clone();
-                Some(CreatableReplicaAssignment { partition_index, broker_ids })
-            });
-            if let Some(placed) = placed.collect::<Option<_>>().filter(|_| self.facts.borrow().names.is_none()) {
-                (topic.assignments, topic.num_partitions, topic.replication_factor) = (placed, -1, -1);
+            if self.facts.borrow().names.is_none() {
+                real::place(topic, &self.placement);
             }
         }
     }
-}
-
-impl Simulator for Cluster {
-    fn name(&self) -> &'static str {
-        "a real cluster"
-    }
 
     fn now(&self) -> Duration {
-        self.origin.1 + self.origin.0.elapsed()
+        wall::now()
     }
 
     fn sleep(&self, duration: Duration) -> Local<()> {
         Box::pin(tokio::time::sleep(duration))
     }
 
-    /// Nobody calls the kernel's nodes.
-    fn listen(&self) -> Local<io::Result<hosted::Listener>> {
-        Box::pin(std::future::pending())
-    }
-
-    fn connect(&self, host: String) -> Local<io::Result<Box<dyn Socket>>> {
-        let node = host.strip_prefix('b').and_then(|id| self.node(NodeId(id.parse().ok()?)));
-        let address = node
-            .filter(|node| node.started().is_some() && node.versions.borrow().is_some())
-            .map(|node| node.proxy(Listener::Client));
+    fn connect(&self, broker: NodeId) -> Local<io::Result<Box<dyn Socket>>> {
+        let node = self.node(broker).filter(|node| node.started().is_some() && node.versions.borrow().is_some());
         let connector = self.program.as_ref().map(|program| program.security.connector()).unwrap_or_default();
-        Box::pin(async move {
-            let Some(address) = address else {
-                // The admin connects again at once.
-                tokio::time::sleep(TICK).await;
-                return Err(io::ErrorKind::ConnectionRefused.into());
-            };
-            let stream = connector.connect(&address.to_string()).await?.into_io();
-            Ok(Box::new(stream) as Box<dyn Socket>)
-        })
-    }
-
-    fn set_cut(&self, _: &str, _: &str, _: bool) {
-        unreachable!("cuts arrive as orders")
-    }
-
-    fn loses_bytes(&self) -> bool {
-        false
+        wall::connect(node.map(|node| node.proxy(Listener::Client)), connector)
     }
 }

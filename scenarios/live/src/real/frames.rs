@@ -1,10 +1,11 @@
 //! The observations that requests and responses show.
 
-use tribunal_common::{BatchMark, ClientObs, METADATA_LOG, Obs, TopicIdPartition};
+use tribunal_common::{BatchMark, METADATA_LOG, Obs, TopicIdPartition};
 use tribunal_contract::NodeId;
 use tribunal_protocol::messages::{ProduceRequest, ProduceResponse};
 use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody, Str, Uuid};
 use tribunal_records::BatchHeader;
+use tribunal_world::real::News;
 
 use super::cluster::Cluster;
 
@@ -136,9 +137,13 @@ impl Cluster {
                 self.observe(broker, Obs::TransactionWritten { partition, producer, offsets, leader_epoch: -1 });
             }
             if is_foreign {
-                // For triggers. A program reports no sends, so these are no part of the history.
-                for offset in batch.base_offset..batch.next_offset() {
-                    self.observe(broker, Obs::Client(ClientObs::Acknowledged { id: 0, partition, offset }));
+                let all = request.acks == -1;
+                self.tell(
+                    broker,
+                    News::Acknowledged { partition, offsets: batch.base_offset..batch.next_offset(), all },
+                );
+                if !all && self.program.as_ref().is_none_or(|program| !program.serving.names_lost_write) {
+                    continue;
                 }
                 let acknowledged = &mut self.view.borrow_mut().acknowledged;
                 acknowledged.extend((acknowledged.len() < MAX_ACKNOWLEDGED).then_some((partition, batch)));

@@ -6,7 +6,7 @@ use tribunal_contract::{NodeId, SortedMap, Span};
 use tribunal_language::internal::{Cluster, SpanRange};
 use tribunal_sim::Fault;
 
-use crate::dock::real;
+use crate::duration;
 
 /// One direction between two nodes.
 #[derive(Clone, Copy, Default)]
@@ -77,10 +77,20 @@ impl Links {
 }
 
 impl Link {
+    /// A link with the faults of both.
+    pub(super) fn and(self, other: Link) -> Link {
+        Link {
+            is_cut: self.is_cut || other.is_cut,
+            resets: self.resets + other.resets,
+            latency: self.latency.max(other.latency),
+            bandwidth: self.bandwidth.into_iter().chain(other.bandwidth).min(),
+        }
+    }
+
     /// The latency of one frame, with the simulator's distribution.
     pub(super) fn latency(self) -> Duration {
         let draw = |(min, max): (Span, Span)| {
-            real(min) + real(max - min).mul_f64((-rand::random::<f64>().ln() / 4.0).min(1.0))
+            duration(min) + duration(max - min).mul_f64((-rand::random::<f64>().ln() / 4.0).min(1.0))
         };
         self.latency.map_or(Duration::ZERO, draw)
     }

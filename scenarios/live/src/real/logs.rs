@@ -34,7 +34,7 @@ fn segments(partition: &Path) -> impl DoubleEndedIterator<Item = PathBuf> + use<
     entries(partition).into_iter().filter(|path| path.extension().is_some_and(|end| end == "log"))
 }
 
-pub(super) fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
+pub(crate) fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     if from.is_file() {
         return fs::copy(from, to).map(drop);
     }

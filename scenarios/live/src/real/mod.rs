@@ -3,7 +3,7 @@
 //! | for | open |
 //! |---|---|
 //! | runs of plans, and repeats of failures | `world.rs` |
-//! | a user's command on such a cluster | `program.rs` |
+//! | a user's program and the console on such a cluster | `served.rs`, `views.rs` |
 //! | how each kind of broker starts | `brokers.rs`, `kafka.rs`, `jvm.rs`, `adapter.rs`, `settings.rs` |
 //! | processes and their faults | `cluster.rs`, `node.rs` |
 //! | faults of links and requests | `proxy.rs`, `links.rs` |
@@ -22,15 +22,20 @@ mod logs;
 mod monitor;
 mod node;
 mod overhead;
-mod program;
 mod proxy;
+mod served;
 mod settings;
+mod views;
+pub(crate) mod wall;
 mod world;
 
 pub use self::brokers::{Brokers, ChildConfig};
+pub(crate) use self::cluster::block_on;
+pub(crate) use self::logs::copy_tree;
 pub use self::overhead::proxy_overhead;
-pub use self::program::{Ready, Served, Session};
+pub use self::served::Access;
 pub use self::world::RealWorld;
+pub use crate::compat::{Ready, Served, Session};
 
 /// Names the file of an I/O error.
 fn at(path: &std::path::Path) -> impl Fn(std::io::Error) -> String {

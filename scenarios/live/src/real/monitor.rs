@@ -21,8 +21,7 @@ use tribunal_protocol::messages::{ApiVersionsRequest, MetadataRequest};
 use tribunal_protocol::{Frames, RequestBody, ResponseBody, Str, Uuid, decode_response, encode_request};
 use tribunal_records::BatchHeader;
 use tribunal_server::faults::INTERNAL_CLIENT;
-use tribunal_world::hosted::Simulator;
-use tribunal_world::real::Offsets;
+use tribunal_world::real::{Offsets, RealCluster};
 
 use super::brokers::Kind;
 use super::cluster::Cluster;
@@ -45,7 +44,7 @@ pub(super) struct View {
     /// Why the last attempt to create the plan's topics has failed.
     pub(super) refusal: Option<String>,
     removed: SortedSet<Uuid>,
-    unfenced: SortedSet<i32>,
+    pub(super) unfenced: SortedSet<i32>,
 }
 
 /// A connection with one request at a time.
@@ -274,7 +273,7 @@ impl Cluster {
     async fn poll_quorum(&self, node: &Node) -> Option<()> {
         let mut caller = Caller::connect(node.own(Listener::Controller)).await?;
         // Kafka gives a leader without a majority 1.5 fetch timeouts, and its successor needs one to be elected.
-        let bound = crate::dock::real(self.plan.cluster.fetch_timeout) * 2;
+        let bound = crate::duration(self.plan.cluster.fetch_timeout) * 2;
         let mut stale: Option<(Instant, u32)> = None;
         loop {
             sleep(POLL * 2).await;

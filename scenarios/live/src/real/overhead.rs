@@ -8,11 +8,11 @@ use tribunal_protocol::RequestBody;
 use tribunal_protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use tribunal_records::BatchBuilder;
 
-use super::cluster::block_on;
+use super::cluster::{Cluster, block_on};
 use super::monitor::Caller;
 use super::node::Listener;
-use super::{Brokers, Session};
-use crate::hunt::Ending;
+use super::{Access, Brokers};
+use crate::{LiveRun, LiveScenario, Output};
 
 const SCENARIO: &str =
     "name = \"proxy\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\nreplication = 1\nmin_insync = 1\n";
@@ -23,18 +23,26 @@ const REQUESTS: usize = 5_000;
 /// # Errors
 /// If the broker does not start, or refuses a request.
 pub fn proxy_overhead(rounds: usize) -> Result<Vec<[f64; 2]>, String> {
-    let session = Session::read(Source::new("proxy", SCENARIO)).map_err(|wrong| wrong.to_string())?;
-    let (brokers, mut medians) = (Brokers::named("processes", &[""; 0])?.expect("it is a real world"), Vec::new());
-    session.serve(&brokers, async |ready| {
-        let addresses = [ready.0.nodes[0].own(Listener::Client), ready.0.nodes[0].proxy(Listener::Client)];
-        for _ in 0..rounds {
-            // On a thread of its own, as a user's client would be.
-            let measure = move || block_on(async { round(addresses).await.ok_or("a request has failed".to_owned()) });
-            medians.push(tokio::task::spawn_blocking(measure).await.map_err(|error| error.to_string())??);
-        }
-        Ok(Ending::Passed)
+    let brokers = Brokers::named("processes", &[""; 0])?.expect("it is a real world");
+    let scenario =
+        LiveScenario::read(Source::new("proxy", SCENARIO), Some(&brokers)).map_err(|wrong| wrong.to_string())?;
+    let (tell, told) = std::sync::mpsc::channel();
+    let run = LiveRun::start(scenario, Vec::new(), Output::new(|_| ()), move |scenario| {
+        let cluster = Cluster::new(&brokers, &scenario.plan, &[], Some(Access::default()))?;
+        let _ = tell.send([cluster.nodes[0].own(Listener::Client), cluster.nodes[0].proxy(Listener::Client)]);
+        Ok(cluster)
     })?;
-    Ok(medians)
+    block_on(async {
+        tokio::select! {
+            _ = run.up() => run.open(),
+            why = run.failed() => return Err(why),
+        }
+        let (addresses, mut medians) = (told.recv().expect("the cluster is up"), Vec::new());
+        for _ in 0..rounds {
+            medians.push(round(addresses).await.ok_or("a request has failed")?);
+        }
+        Ok(medians)
+    })
 }
 
 async fn round(addresses: [SocketAddr; 2]) -> Option<[f64; 2]> {

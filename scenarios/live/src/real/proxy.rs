@@ -19,7 +19,7 @@ use tribunal_protocol::{
     ApiKey, Bytes, Frames, RequestBody, ResponseBody, decode_request, decode_response, encode_request, encode_response,
 };
 use tribunal_security::{Io, LOGIN_TIMEOUT, Stream, warn_refused};
-use tribunal_server::faults::{Entry, Logged};
+use tribunal_server::faults::{Entry, INTERNAL_CLIENT, Logged};
 use tribunal_world::real::FOREIGN;
 use tribunal_world::requests::{Hit, Wait};
 
@@ -54,6 +54,7 @@ struct Call {
     decoded: Option<(RequestHeader, RequestBody)>,
     hit: Option<Hit>,
     entry: Option<Entry>,
+    arrived: Instant,
 }
 
 impl Cluster {
@@ -121,6 +122,9 @@ impl Cluster {
             .and_then(<[u8]>::split_first_chunk)
             .and_then(|(len, rest)| rest.get(..usize::from(u16::from_be_bytes(*len))));
         let (id, facts) = (String::from_utf8_lossy(id.unwrap_or_default()).into_owned(), self.facts.borrow());
+        if id == INTERNAL_CLIENT {
+            return Relay { cluster: self, sender: UNKNOWN, broker, client_id: id, port: None };
+        }
         if listener == Listener::Client && !id.starts_with("tribunal-node-") {
             let sender = facts.guests.get(&id).or(facts.guests.get(FOREIGN)).copied().unwrap_or(UNKNOWN);
             return Relay { cluster: self, sender, broker, client_id: id, port: Some(Arc::new(port)) };
@@ -134,8 +138,15 @@ impl Cluster {
 
 impl Relay<'_> {
     fn link(&self, towards_broker: bool) -> super::links::Link {
-        let (from, to) = if towards_broker { (self.sender, self.broker) } else { (self.broker, self.sender) };
-        self.cluster.links.borrow().get(from, to)
+        let (links, facts) = (self.cluster.links.borrow(), self.cluster.facts.borrow());
+        let of = |&sender: &NodeId| {
+            if towards_broker { links.get(sender, self.broker) } else { links.get(self.broker, sender) }
+        };
+        // The console may name a client id while its connections are open.
+        match self.port.as_ref().and_then(|_| facts.guests.get(&self.client_id).zip(facts.guests.get(FOREIGN))) {
+            Some((named, all)) => of(named).and(of(all)),
+            None => of(&self.sender),
+        }
     }
 
     async fn until(&self, holds: impl Fn() -> bool) {
@@ -224,16 +235,21 @@ impl Relay<'_> {
             cluster.armed.borrow_mut().judge((self.sender, self.broker), session, request)
         });
         let entry = cluster.program.as_ref().zip(self.port.as_ref()).zip(body).and_then(|((program, port), body)| {
-            program.log.add(Logged::of(port, client_id, session.in_full(body).as_ref().unwrap_or(body), topic_name))
+            let logged = Logged::of(port, client_id, session.in_full(body).as_ref().unwrap_or(body), topic_name);
+            let held = hit.as_ref().filter(|hit| hit.wait == Wait::Request);
+            program.held.borrow_mut().extend(held.map(|hit| (hit.ticket, logged.clone())));
+            program.log.add(logged).inspect(|entry| entry.requested(self.broker.0 as i32, body))
         });
         if hit.is_some() {
             entry.iter().for_each(Entry::injected);
             cluster.wake();
         }
-        let is_delayed = hit.as_ref().is_some_and(|hit| hit.wait == Wait::Request);
-        let call = Call { frame, decoded, hit, entry };
+        let delayed = hit.as_ref().filter(|hit| hit.wait == Wait::Request).map(|hit| hit.ticket);
+        let call = Call { frame, decoded, hit, entry, arrived: Instant::now() };
         self.released(&call, Wait::Request).await;
-        (!is_delayed || !requests.is_closed()).then_some(call)
+        let Some(ticket) = delayed else { return Some(call) };
+        cluster.program.iter().for_each(|program| _ = program.held.borrow_mut().remove(&ticket));
+        (!requests.is_closed() && !cluster.armed.borrow().is_discarded(ticket)).then_some(call)
     }
 
     /// Has a request served. Returns its response if it has one, or `None` if the connection ends.
@@ -274,6 +290,10 @@ impl Relay<'_> {
             && call.hit.as_ref().is_none_or(|hit| hit.wait != Wait::Late)
         {
             entry.responded(response);
+        }
+        if let Some((program, response)) = self.port.as_ref().and(self.cluster.program.as_ref()).zip(response.as_ref())
+        {
+            program.traffic.note(response, call.arrived.into_std(), Instant::now().into_std());
         }
         if !is_changed {
             return Some(frame);

@@ -42,7 +42,7 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
     ];
     texts.extend(cluster.racks.get(node.id.index() - 1).map(|rack| ("broker.rack", rack.clone())));
     // As in the simulator, a workload is never refused for its timeouts or timestamps. A user's program gets Kafka's defaults.
-    if all.program.is_none() {
+    if all.program.as_ref().is_none_or(|program| program.serving.probes) {
         let (session, heartbeat) = tribunal_world::internal::consumer_sessions(&all.plan);
         numbers.extend([
             ("group.consumer.heartbeat.interval.ms", heartbeat as u64),
@@ -52,7 +52,10 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
             ("group.min.session.timeout.ms", 1),
             ("log.message.timestamp.after.max.ms", i64::MAX as u64),
         ]);
-        texts.extend([("auto.create.topics.enable", "false".into()), ("log.retention.ms", "-1".into())]);
+        texts.extend([
+            ("auto.create.topics.enable", all.program.is_some().to_string()),
+            ("log.retention.ms", "-1".into()),
+        ]);
     }
     let passed = all.plan.cluster.broker_settings();
     if let Some(replicas) = passed.get::<u64>("transaction.state.log.replication.factor") {

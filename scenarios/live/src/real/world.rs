@@ -54,7 +54,7 @@ impl RealWorld {
 
     fn once(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, String> {
         self.installed.get_or_init(|| self.brokers.install()).clone()?;
-        block_on(async { Cluster::new(&self.brokers, plan, how.bugs, None)?.run(how).await })
+        block_on(async { Cluster::new(&self.brokers, plan, how.bugs, None)?.run(None, how).await })
     }
 
     fn recorded(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, String> {
@@ -122,7 +122,8 @@ impl World for RealWorld {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
         let result = self
             .brokers
-            .refusal(plan)
+            .capabilities()
+            .refusal(self.brokers.name(), plan)
             .map_or_else(|| self.recorded(plan, how).map_err(|why| (self.brokers.name().to_owned(), why)), Err);
         result.map_err(|(place, why)| ReportError::Corrupt { path: place.into(), why })
     }

@@ -5,10 +5,9 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
-use tribunal_language::internal::{Action, After, Target};
 use tribunal_language::live::App;
+use tribunal_world::real;
 
-use crate::dock::real;
 use crate::process::Process;
 
 /// The shortest time between the end of a process and its next start.
@@ -142,39 +141,40 @@ impl Apps {
     }
 
     /// Stops or pauses instances for the time `down`. Returns their names, if any of them ran.
-    pub(crate) fn signal(&mut self, instances: &[usize], signal: Signal, down: Option<Duration>) -> Option<String> {
+    pub(crate) fn signal(
+        &mut self,
+        instances: &[usize],
+        signal: real::Signal,
+        down: Option<Duration>,
+    ) -> Option<String> {
         let (now, mut names) = (Instant::now(), Vec::new());
+        // Of two faults, the one that ends later decides.
+        let later = |other: Option<Instant>| other.zip(down).map(|(other, down)| other.max(now + down));
         for &index in instances {
             let instance = &mut self.instances[index];
-            let Some(process) = &instance.process else { continue };
-            process.signal(signal);
-            instance.state = match signal == Signal::STOP {
-                true => State::Paused { until: down.map(|down| now + down) },
-                false => State::Stopping { since: now, down },
+            instance.state = match (instance.state, signal) {
+                (State::Down { until: None }, _)
+                | (State::Down { .. } | State::Stopping { .. }, real::Signal::Pause) => continue,
+                (State::Down { until }, _) => State::Down { until: later(until) },
+                (State::Paused { until }, real::Signal::Pause) => State::Paused { until: later(until) },
+                (State::Running, real::Signal::Pause) => State::Paused { until: later(Some(now)) },
+                (State::Stopping { since, down: other }, _) => {
+                    State::Stopping { since, down: other.zip(down).map(|(a, b)| a.max(b)) }
+                }
+                _ => State::Stopping { since: now, down },
             };
+            instance.process.iter().for_each(|process| match signal {
+                real::Signal::Kill => process.signal(Signal::KILL),
+                real::Signal::Pause => process.signal(Signal::STOP),
+                real::Signal::Terminate => process.signal(Signal::TERM),
+            });
             names.push(instance.name.clone());
         }
         (!names.is_empty()).then(|| format!("app {}", names.join(", ")))
     }
 
-    /// Performs an action if it is aimed at a process.
-    pub(crate) fn act(&mut self, action: &Action) -> Option<Result<String, String>> {
-        let (target, signal, down) = aimed_at_process(action)?;
-        let down = if let After::Span(down) = down { Some(real(down)) } else { None };
-        let meant: Vec<usize> =
-            (0..self.instances.len()).filter(|at| means(target, &self.instances[*at].name)).collect();
-        let names = self.signal(&meant, signal, down).ok_or_else(|| format!("`app:{target}` is down"));
-        Some(names.map(|names| format!("{} {names}", action.name())))
+    /// The instances that `app:TARGET` means.
+    pub(crate) fn meant(&self, target: &str) -> Vec<usize> {
+        (0..self.instances.len()).filter(|at| means(target, &self.instances[*at].name)).collect()
     }
-}
-
-/// The target, signal and down time of an action that stops or pauses an app.
-pub(crate) fn aimed_at_process(action: &Action) -> Option<(&str, Signal, After)> {
-    let (target, signal, down): (&Target, _, _) = match action {
-        Action::Crash { what, restart } => (&what.broker, Signal::KILL, *restart),
-        Action::Shutdown { what, restart } => (&what.broker, Signal::TERM, *restart),
-        Action::Pause { what, lasts } => (&what.broker, Signal::STOP, After::Span(*lasts)),
-        _ => return None,
-    };
-    Some((target.app()?, signal, down))
 }

@@ -6,22 +6,19 @@ mod reader;
 
 use std::time::{Duration, Instant};
 
-use tokio::task::JoinSet;
 use tokio::time::sleep;
-use tribunal_contract::{Event, SortedMap, SortedSet};
-use tribunal_host::{ClientHost, wall_clock};
+use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_language::live::{Delivery, Guarantee};
 use tribunal_protocol::ApiKey;
 use tribunal_server::GroupView;
-use tribunal_server::faults::INTERNAL_CLIENT;
-use tribunal_world::apps::{ProducerApp, ProducerAppConfig};
 
 use self::apps::{Apps, Environment};
 use self::reader::Reader;
-use crate::dock::{Dock, real};
-use crate::handle::Handle;
-use crate::request_events::expire_sessions;
-use crate::waiting::{is_overdue, waiting};
+use crate::serve::context::Context;
+use crate::serve::handle::Handle;
+use crate::serve::request_events::expire_sessions;
+use crate::serve::waiting::{is_overdue, waiting};
+use crate::{LiveRun, duration};
 
 const POLL: Duration = Duration::from_millis(50);
 /// The time that a process has from its start to its first Fetch.
@@ -35,35 +32,39 @@ const CRASH_LOOP: u32 = 10;
 /// The records and bytes that the delivery check keeps in memory at most.
 const LIMIT: (usize, usize) = (1_000_000, 1 << 30);
 
-/// A started service. Its futures make progress while [`Dock::run`] is polled.
+/// A started service.
 pub struct Service {
     cluster: Handle,
     deliveries: Vec<Delivery>,
-    producers: Vec<ProducerAppConfig>,
+    has_input: bool,
 }
 
-impl Dock {
+impl LiveRun {
     /// Starts the scenario's apps. `None` if it declares no app and no delivery. With `one_stream` their standard error
     /// goes to standard output.
     ///
     /// # Errors
     /// If a command cannot be run.
-    pub fn start_service(&mut self, environment: &Environment, one_stream: bool) -> Result<Option<Service>, String> {
-        if self.live.apps.is_empty() && self.live.deliveries.is_empty() {
-            return Ok(None);
-        }
-        self.cluster.network().log();
-        self.apps = Apps::new(&self.live.apps, environment, one_stream);
-        self.apps.supervise()?;
-        let (cluster, deliveries) = (self.handle.clone(), self.live.deliveries.clone());
-        Ok(Some(Service { cluster, deliveries, producers: tribunal_world::internal::producers(&self.plan) }))
+    pub fn start_service(&self, environment: &Environment, one_stream: bool) -> Result<Option<Service>, String> {
+        let (cluster, environment) = (self.handle.clone(), environment.clone());
+        let started = self.handle.blocking(move |context, run| {
+            let live = context.scenario.live();
+            context.apps.replace(Apps::new(&live.apps, &environment, one_stream));
+            context.apps.borrow_mut().supervise()?;
+            let (deliveries, has_input) = (live.deliveries.clone(), !run.plan().workloads.is_empty());
+            Ok(context.scenario.serving.feeds.then_some(Service { cluster, deliveries, has_input }))
+        });
+        started.unwrap_or(Ok(None))
     }
+}
 
+impl Context {
     /// Whether a process may still be starting, because nothing was fetched since its start.
     fn is_app_starting(&self) -> bool {
-        let started = self.apps.started.filter(|at| at.elapsed() < STARTS_WITHIN && !self.apps.are_over());
+        let apps = self.apps.borrow();
+        let started = apps.started.filter(|at| at.elapsed() < STARTS_WITHIN && !apps.are_over());
         started.is_some_and(|started| {
-            self.cluster.network().log().read(|requests| {
+            self.cluster.log().read(|requests| {
                 !requests
                     .iter()
                     .rev()
@@ -79,17 +80,17 @@ impl Service {
     pub async fn supervise(&self) -> String {
         loop {
             sleep(POLL).await;
-            let step = self.cluster.with(|dock| {
-                let ended = dock.apps.supervise()?;
+            let step = self.cluster.with(|context, run| {
+                let ended = context.apps.borrow_mut().supervise()?;
                 for failure in ended.iter().filter_map(|ended| ended.failure.as_ref()) {
-                    dock.app_failures += 1;
-                    if dock.ledger.struck(dock.cluster.network()).is_empty() && dock.live.outages.is_empty() {
+                    context.app_failures.update(|failures| failures + 1);
+                    if run.faults().is_empty() && context.scenario.live().outages.is_empty() {
                         return Err(format!("{failure}, before any fault"));
                     }
-                    if dock.app_failures >= CRASH_LOOP && dock.is_healed() {
+                    if context.app_failures.get() >= CRASH_LOOP && run.is_healed() {
                         return Err(format!("{failure}, {CRASH_LOOP} times without progress"));
                     }
-                    dock.say(&format!("{failure}; it starts again"));
+                    context.say(run, &format!("{failure}; it starts again"));
                 }
                 Ok(ended.iter().any(|ended| ended.expires_sessions))
             });
@@ -107,30 +108,18 @@ impl Service {
 
     /// Sends the input once the service fetches, so that `auto.offset.reset=latest` misses nothing.
     pub async fn feed(&self) {
-        while !self.producers.is_empty() && self.cluster.with(|dock| dock.is_app_starting()).await {
+        while self.has_input && self.cluster.with(|context, _| context.is_app_starting()).await {
             sleep(POLL).await;
         }
-        let brokers = self.cluster.with(|dock| dock.running()).await;
-        let mut all = JoinSet::new();
-        for mut config in self.producers.iter().cloned() {
-            let (mut host, bootstrap) =
-                ClientHost::new(INTERNAL_CLIENT, brokers.iter().map(ToString::to_string).collect());
-            config.client.net.bootstrap = bootstrap;
-            all.spawn(async move {
-                let mut producer = ProducerApp::new(config);
-                producer.handle(wall_clock(), Event::Start, &mut host);
-                while !producer.is_drained() {
-                    let event = host.next().await;
-                    producer.handle(wall_clock(), event, &mut host);
-                }
-            });
+        self.cluster.with(|_, run| run.feed()).await;
+        while !self.cluster.with(|_, run| run.is_fed()).await {
+            sleep(POLL / 5).await;
         }
-        all.join_all().await;
     }
 
     /// Waits until every process has ended for good.
     pub async fn ended(&self) {
-        while !self.cluster.with(|dock| dock.apps.are_over()).await {
+        while !self.cluster.with(|context, _| context.apps.borrow().are_over()).await {
             sleep(POLL).await;
         }
     }
@@ -145,21 +134,19 @@ impl Service {
     /// # Errors
     /// If the topics are too large to compare.
     pub async fn check(&self) -> Result<(), String> {
-        let Some(within) = self.deliveries.iter().map(|delivery| real(delivery.within)).max() else { return Ok(()) };
+        let Some(within) = self.deliveries.iter().map(|delivery| duration(delivery.within)).max() else {
+            return Ok(());
+        };
         let may_drop = self.deliveries.iter().all(|delivery| delivery.guarantee == Guarantee::AtMostOnce);
         let (mut reader, mut compared, mut quiet) = (Reader::default(), Vec::new(), Instant::now());
         let mut offsets = Vec::new();
         let mut progressed = Instant::now();
         loop {
-            let look = self.cluster.with(|dock| {
-                let is_busy = !dock.is_healed() || !dock.apps.are_steady() || dock.is_app_starting();
-                let brokers: SortedMap<_, _> = dock.cluster.addresses().collect();
-                (
-                    dock.cluster.look(QUIET_UNSURE),
-                    brokers,
-                    is_busy,
-                    dock.cluster.network().log().read(waiting).is_some(),
-                )
+            let look = self.cluster.with(|context, run| {
+                let is_busy = !run.is_healed() || !context.apps.borrow().are_steady() || context.is_app_starting();
+                let brokers: SortedMap<_, _> =
+                    context.cluster.brokers().into_iter().map(|(id, address, _)| (id, address)).collect();
+                (context.cluster.views(QUIET_UNSURE), brokers, is_busy, context.cluster.log().read(waiting).is_some())
             });
             let (views, brokers, is_busy, is_waiting) = look.await;
             let views = views.await;
@@ -183,7 +170,7 @@ impl Service {
                 // Duplicates are no progress: a service that repeats itself for ever must end too.
                 if committed != offsets || missing != compared.iter().map(|one| one.missing).sum::<usize>() {
                     progressed = Instant::now();
-                    self.cluster.with(|dock| dock.app_failures = 0).await;
+                    self.cluster.with(|context, _| context.app_failures.set(0)).await;
                 }
                 (offsets, quiet) = (committed, Instant::now());
             }
@@ -202,10 +189,10 @@ impl Service {
             }
             sleep(POLL).await;
         }
-        let conclude = self.cluster.with(|dock| {
+        let conclude = self.cluster.with(|context, run| {
             for one in compared {
-                dock.say(&one.summary);
-                dock.undelivered.extend(one.violations);
+                context.say(run, &one.summary);
+                context.undelivered.borrow_mut().extend(one.violations);
             }
         });
         conclude.await;

@@ -8,7 +8,7 @@ use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, F
 use tribunal_records::Record;
 use tribunal_server::{ReplicaView, View};
 
-use crate::handle::request;
+use crate::serve::handle::request;
 use crate::transcript::visible;
 
 /// The last version of Fetch that has topic names.

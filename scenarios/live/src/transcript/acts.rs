@@ -94,34 +94,37 @@ impl Acts {
     /// The history with every record.
     pub(super) fn by_record(&self) -> History {
         let mut history = History::new();
-        // The ids of the records of each send.
-        let mut ids: Vec<Range<u64>> = Vec::new();
-        for (at, node, act) in &self.all {
-            let mut record = |obs: ClientObs| history.record(*at, *node, &obs);
-            match *act {
-                Act::Sent { partition, contents } => {
-                    let first = ids.last().map_or(0, |last| last.end);
-                    let mut id = first;
-                    for Record { key, value, .. } in self.contents.records(contents) {
-                        record(ClientObs::Send { id, partition, key, value });
-                        id += 1;
-                    }
-                    ids.push(first..id);
-                }
-                Act::Acknowledged { send, partition, base } => {
-                    for (id, offset) in ids[send].clone().zip(base..) {
-                        record(ClientObs::Acknowledged { id, partition, offset: if base < 0 { -1 } else { offset } });
-                    }
-                }
-                // No failure is definite, because the program may send the same value again.
-                Act::Failed { send, error } => {
-                    ids[send].clone().for_each(|id| record(ClientObs::Failed { id, error, definite: false }));
-                }
-                Act::Polled { .. } => self.polled(act, record),
-                Act::Other(ref obs) => record(obs.clone()),
-            }
-        }
+        let mut ids = Vec::new();
+        self.all
+            .iter()
+            .for_each(|(at, node, act)| self.each_record(act, &mut ids, |obs| history.record(*at, *node, &obs)));
         history
+    }
+
+    /// The operations on single records that make up one on a batch. `ids` has those of the records of each earlier send.
+    pub(super) fn each_record(&self, act: &Act, ids: &mut Vec<Range<u64>>, mut record: impl FnMut(ClientObs)) {
+        match *act {
+            Act::Sent { partition, contents } => {
+                let first = ids.last().map_or(0, |last| last.end);
+                let mut id = first;
+                for Record { key, value, .. } in self.contents.records(contents) {
+                    record(ClientObs::Send { id, partition, key, value });
+                    id += 1;
+                }
+                ids.push(first..id);
+            }
+            Act::Acknowledged { send, partition, base } => {
+                for (id, offset) in ids[send].clone().zip(base..) {
+                    record(ClientObs::Acknowledged { id, partition, offset: if base < 0 { -1 } else { offset } });
+                }
+            }
+            // No failure is definite, because the program may send the same value again.
+            Act::Failed { send, error } => {
+                ids[send].clone().for_each(|id| record(ClientObs::Failed { id, error, definite: false }));
+            }
+            Act::Polled { .. } => self.polled(act, record),
+            Act::Other(ref obs) => record(obs.clone()),
+        }
     }
 
     /// A history in which each batch is one record at its base offset. `None` if batches cannot stand for their records: two

@@ -1,4 +1,4 @@
-//! What a replay shows beyond a live run: every message. They make a trace, and the history of the clients.
+//! The history of a program's clients, read off their requests. A replay has every message, which also make a trace.
 //!
 //! | for | open |
 //! |---|---|
@@ -7,7 +7,8 @@
 //! | sends, read off Produce and EndTxn | `sends.rs` |
 //! | polls, read off Fetch | `polls.rs` |
 //! | both as a history, of batches or of records | `acts.rs` |
-//! | the folder of the run | `folder.rs` |
+//! | the requests of a live run | `live.rs` |
+//! | the checks and the folder of a replay | `replayed.rs`, `folder.rs` |
 //!
 //! Everything is seen from the brokers: a send begins when its first request arrives, and a record is polled when the answer
 //! with it leaves. The time that a client spends without a broker is not in it.
@@ -15,7 +16,9 @@
 mod acts;
 mod cast;
 mod folder;
+mod live;
 mod polls;
+mod replayed;
 mod sends;
 #[cfg(test)]
 mod tests;
@@ -29,28 +32,20 @@ use std::collections::BTreeSet;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet, Time};
 use tribunal_core::BrokerInput;
-use tribunal_model::{History, Names, Promises, Property, Truth, Violation};
+use tribunal_model::{History, Names, Promises, Truth, Violation};
 use tribunal_protocol::{Message, RequestBody, ResponseBody, Str, Uuid};
 use tribunal_server::faults::Strike;
 use tribunal_sim::stable_hash;
 use tribunal_sim::trace::TraceKind;
 use tribunal_world::Footage;
+use tribunal_world::real::{OF_ANY_PROGRAM, WireClients};
 
 use acts::{Act, Acts, Contents};
 use cast::Cast;
 pub use folder::Origin;
-
-/// The validations that hold for any program. The others assume a workload: `lost-write`, for one, that consumers read
-/// everything.
-pub(crate) const OF_ANY_PROGRAM: [Property; 7] = [
-    Property::AbortedRead,
-    Property::Duplicate,
-    Property::InconsistentOffsets,
-    Property::IntNonmonotonicPoll,
-    Property::IntPollSkip,
-    Property::NonmonotonicPoll,
-    Property::PollSkip,
-];
+pub(crate) use folder::VIEWPOINT;
+pub(crate) use live::LiveHistory;
+pub use replayed::Replayed;
 
 /// The transcript of a replay.
 #[derive(Default)]
@@ -162,7 +157,10 @@ impl Transcript {
     }
 
     fn read(&mut self, conn: ConnId, msg: &Message, topics: &SortedMap<String, Uuid>) {
-        let Some(client) = self.wires.client(conn) else { return };
+        self.wires.client(conn).into_iter().for_each(|client| self.read_of(client, conn, msg, topics));
+    }
+
+    fn read_of(&mut self, client: NodeId, conn: ConnId, msg: &Message, topics: &SortedMap<String, Uuid>) {
         let mut cx = Exchange {
             conn,
             client,
@@ -226,6 +224,16 @@ impl Transcript {
         &self.polls.read_committed
     }
 
+    fn clients(&self) -> WireClients {
+        let (weak, compacted) = (self.sends.weak.clone(), self.compacted.clone());
+        WireClients {
+            idempotent: self.sends.idempotent(),
+            read_committed: self.read_committed().clone(),
+            weak,
+            compacted,
+        }
+    }
+
     fn promises(&self) -> Promises {
         let read_committed = self.read_committed().clone();
         Promises { idempotent: self.sends.idempotent(), read_committed, ..Promises::default() }
@@ -246,14 +254,8 @@ impl Transcript {
 
     fn validate_records(&self, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
         let mut violations = self.history().judge(&self.promises(), names, truth).violations;
-        violations.retain(|violation| {
-            let is_in = |set: &SortedSet<_>| violation.partition.is_some_and(|partition| set.contains(&partition));
-            match violation.property {
-                Property::Duplicate | Property::InconsistentOffsets => !is_in(&self.sends.weak),
-                Property::IntPollSkip | Property::PollSkip => !is_in(&self.sends.weak) && !is_in(&self.compacted),
-                other => OF_ANY_PROGRAM.contains(&other),
-            }
-        });
+        let clients = self.clients();
+        violations.retain(|violation| clients.blames_brokers(violation));
         violations
     }
 }

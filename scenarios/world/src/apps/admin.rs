@@ -234,6 +234,8 @@ pub struct AdminApp {
     /// The number of brokers in turn that said that they do not lead the partition of the current command.
     misdirected: u32,
     altered: Altered,
+    /// The commands that brokers have refused, each with its first error.
+    pub(crate) refused: Vec<(tribunal_protocol::ApiKey, ErrorCode)>,
 }
 
 impl AdminApp {
@@ -252,7 +254,13 @@ impl AdminApp {
             commands: VecDeque::new(),
             misdirected: 0,
             altered: Altered::default(),
+            refused: Vec::new(),
         }
+    }
+
+    /// An admin whose topics exist already, with these ids.
+    pub(crate) fn after_creation(config: AdminAppConfig, ids: BTreeMap<Str, Uuid>) -> AdminApp {
+        AdminApp { creating: VecDeque::new(), ready: true, ids, ..AdminApp::new(config) }
     }
 
     /// Whether every topic exists, and every partition has a leader and all replicas in sync.
@@ -359,6 +367,15 @@ impl AdminApp {
             body => {
                 self.misdirected = 0;
                 let Some((_, asked)) = self.commands.pop_front() else { return };
+                let mut first = None;
+                body.for_each_error(&mut |code| first = first.or(Some(ErrorCode::from_code(code))));
+                // The steps of recreating a topic are repeated until they succeed.
+                let is_step = matches!(
+                    asked,
+                    RequestBody::CreateTopics(_) | RequestBody::DeleteTopics(_) | RequestBody::Metadata(_)
+                );
+                let error = first.filter(|error| !is_step && *error != ErrorCode::ElectionNotNeeded);
+                self.refused.extend(error.map(|error| (asked.api_key(), error)));
                 self.go_on_recreating(&asked, &body);
             }
         }

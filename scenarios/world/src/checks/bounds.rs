@@ -58,10 +58,15 @@ impl Counts {
     /// Counts an occurrence for the bounds that `concerns` accepts.
     #[inline]
     pub(crate) fn note(&mut self, at: Time, concerns: impl Fn(&AtMost) -> bool) {
+        self.note_many(at, 1, concerns);
+    }
+
+    #[inline]
+    pub(crate) fn note_many(&mut self, at: Time, times: u64, concerns: impl Fn(&AtMost) -> bool) {
         for (bound, count) in &mut self.bounds {
             let at = at.since(self.zero);
             let is_within = bound.from.is_none_or(|from| from <= at) && bound.until.is_none_or(|until| at < until);
-            *count += u64::from(is_within && concerns(bound));
+            *count += times * u64::from(is_within && concerns(bound));
         }
     }
 

@@ -20,12 +20,14 @@ use crate::app::Watch;
 use crate::checks::app_clients::AppClients;
 use crate::checks::bounds::Counts;
 use crate::checks::coverage::{Coverage, Known};
+use crate::checks::reported::Reported;
+use crate::cluster::{Cluster, Simulated};
 use crate::faults::eligible::Eligible;
 use crate::faults::triggers::{Scene, Triggers};
 use crate::findings::Events;
 use crate::internal::{EndsAt, How, counts};
 use crate::node::{Node, NodeInput, Packet, Report};
-use crate::real::Cluster;
+use crate::real::RealCluster;
 use crate::recording::records::Series;
 use crate::requests::{Armed, Gate};
 
@@ -83,8 +85,11 @@ pub(crate) struct Court {
     ended: bool,
     /// Whether the workload's clock runs.
     pub(crate) open: bool,
-    /// The brokers, if they are child processes. There is no ground truth then.
-    pub(crate) real: Option<Rc<dyn Cluster>>,
+    pub(crate) cluster: Rc<dyn Cluster>,
+    /// `None` unless the clients are a user's program.
+    pub(crate) reported: Option<Box<Reported>>,
+    /// The brokers, if they are real.
+    pub(crate) real: Option<Rc<dyn RealCluster>>,
     pub(crate) requests: Rc<RefCell<Armed>>,
     /// `None` unless the kernel has request faults to apply.
     pub(crate) gate: Option<Box<Gate>>,
@@ -183,6 +188,8 @@ impl Court {
             ended: false,
             open: false,
             real: None,
+            cluster: Rc::new(Simulated),
+            reported: None,
             requests: Rc::default(),
             gate: plan.faults.iter().any(|fault| matches!(fault.action, Action::Request(_))).then(Box::default),
         }
@@ -194,7 +201,9 @@ impl Court {
             return Some(*node);
         }
         let partition = partition_of(&Str::from(group), partitions as i32);
-        if let Some(facts) = self.real.as_ref().map(|real| real.facts().borrow()) {
+        if let Some(facts) =
+            self.real.as_ref().filter(|_| self.coordinators.is_empty()).map(|real| real.facts().borrow())
+        {
             let topic = if facts.transactional.contains(group) { "__transaction_state" } else { "__consumer_offsets" };
             let state = self.partitions.get(&TopicIdPartition { topic: *facts.topics.get(topic)?, partition })?;
             return state.leader.try_into().ok().map(NodeId);
@@ -253,7 +262,7 @@ impl Court {
     }
 
     #[inline]
-    fn count(&mut self, at: Time, obs: &Obs) {
+    pub(super) fn count(&mut self, at: Time, obs: &Obs) {
         let (kind, _) = self.reached.note(obs);
         self.counts.note(at, |bound| bound.event == Some(kind));
     }
@@ -336,7 +345,7 @@ impl Court {
 
 /// The promises of the applications of the plan's groups. Of a compacted topic, one replica may have records that another
 /// one has compacted away, and a group reads from whichever leads: there, `poll-skip` judges what its members miss.
-fn promises(plan: &Plan) -> Vec<GroupPromise> {
+pub(super) fn promises(plan: &Plan) -> Vec<GroupPromise> {
     let is_kept = |name: &&String| !plan.topics.iter().any(|topic| topic.name == **name && topic.cleanup.compacts());
     let promise = |workload: &Workload| match workload {
         Workload::Group(group) => Some(GroupPromise {
@@ -470,7 +479,9 @@ impl Judge<Node> for Court {
             }
             _ => false,
         };
-        if self.open {
+        if matches!(obs, Obs::Client(ClientObs::Acknowledged { .. })) && self.hears_brokers() {
+            // The broker's report of it has counted.
+        } else if self.open {
             if !is_again {
                 self.count(at, obs);
             }
@@ -567,6 +578,10 @@ impl Judge<Node> for Court {
 
     fn lifecycle(&mut self, at: Time, node: NodeId, change: Lifecycle) {
         self.events.iter_mut().for_each(|events| events.lifecycle(at, node, change));
+        if self.hears_brokers() && self.reported.as_ref().is_some_and(|reported| reported.brokers.contains(&node.0)) {
+            // The broker says itself when it starts and ends, in order with its observations.
+            return;
+        }
         match (change, &mut self.checks.service) {
             (Lifecycle::Started(_), _) => return self.checks.on_start(at, node),
             // An application halts when its function returns.

@@ -29,6 +29,9 @@ impl Faults {
         let struck = targets.map(|target| self.resolve(kernel, target, subject, chance)).collect::<Vec<_>>();
         self.cover(kernel, &plan.faults[index].action, &struck);
         self.log.begin(now, index, struck);
+        if self.signal_app(plan, kernel, &plan.faults[index].action) {
+            return;
+        }
         let meant = |faults: &Faults, target: &Target| {
             let mut nodes = faults.resolve(kernel, target, subject, chance);
             nodes.retain(|node| !faults.absent.contains(node));
@@ -59,12 +62,10 @@ impl Faults {
                 for node in scene(self, &clock.broker) {
                     kernel.judge_mut().skew = None;
                     kernel.judge_mut().checks.outboxes.on_clock_fault(node);
-                    let nanos = self.clocks.entry(node).or_insert(0);
-                    *nanos += clock.offset.0;
-                    let nanos = *nanos;
                     if clock.offset.0 != 0 {
-                        kernel.apply(KernelFault::ClockOffset { node, nanos });
+                        self.move_clock(kernel, node, clock.offset.0);
                     }
+                    self.hold(Task::SetClock { node, nanos: clock.offset.0, drifts: clock.drift_ppm != 0 });
                     if clock.drift_ppm != 0 {
                         kernel.apply(KernelFault::ClockDrift { node, ppm: clock.drift_ppm });
                     }
@@ -150,8 +151,9 @@ impl Faults {
                     (Some(every), _) => self.flap(kernel, links, true, every, until),
                     (None, until) => {
                         self.cut(kernel, &links);
-                        if let Some(until) = until {
-                            self.schedule(kernel, until, Task::Uncut(links));
+                        match until {
+                            Some(until) => self.schedule(kernel, until, Task::Uncut(links)),
+                            None => self.hold(Task::Uncut(links)),
                         }
                     }
                 }
@@ -239,6 +241,12 @@ impl Faults {
                 self.impose(kernel, faults, now + *lasts);
             }
         }
+    }
+
+    pub(super) fn move_clock(&mut self, kernel: &mut SimKernel, node: NodeId, by: i64) {
+        let nanos = self.clocks.entry(node).or_insert(0);
+        *nanos = nanos.saturating_add(by);
+        kernel.apply(KernelFault::ClockOffset { node, nanos: *nanos });
     }
 
     /// Tells the coverage which nodes the fault strikes.

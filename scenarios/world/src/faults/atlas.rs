@@ -85,6 +85,8 @@ pub(crate) enum Damage {
 #[derive(Debug)]
 pub(crate) struct Atlas {
     on: bool,
+    /// Whether it only keeps one whole copy of every record. That is enough for a run that need not serve at its end.
+    only_copies: bool,
     voters: SortedSet<NodeId>,
     /// By topic name: whether every write is flushed, and the least ISR size that acknowledges (`min.insync.replicas`).
     topics: SortedMap<Str, (bool, u32)>,
@@ -120,6 +122,7 @@ impl Atlas {
         };
         Atlas {
             on: plan.cluster.fault_atlas,
+            only_copies: false,
             voters: plan.cluster.controller_ids().map(NodeId).collect(),
             topics: plan.topics.iter().map(topic).collect(),
             internal: (plan.cluster.flush == FlushPolicy::EveryWrite, internal_min_insync(plan)),
@@ -134,6 +137,11 @@ impl Atlas {
             forgotten: SortedMap::new(),
             forgetful: SortedMap::new(),
         }
+    }
+
+    /// From now on, leaves out only the loss of the last whole copy of a record.
+    pub(crate) fn keep_only_copies(&mut self) {
+        self.only_copies = std::mem::take(&mut self.on);
     }
 
     /// Notes that a fault stops `node`, now or later: the current registration, or with `any` every later one as well.
@@ -210,6 +218,10 @@ impl Atlas {
         self.look(kernel);
         let hit: Vec<TopicIdPartition> = self.hit(kernel, node, damage);
         if self.on && !(self.is_survivable(kernel, node, damage, &hit) && self.may_stop(kernel, node)) {
+            return false;
+        }
+        let has_copy = |&id: &_| in_sync(kernel, id).any(|other| other != node && self.is_whole(kernel, other, id));
+        if self.only_copies && matches!(damage, Damage::Lost | Damage::PowerLoss) && !hit.iter().all(has_copy) {
             return false;
         }
         let epoch = broker_epoch(kernel, node);

@@ -65,7 +65,7 @@ impl Faults {
     /// Replaces the disk of a stopped broker by an empty or an old one. With `metadata`, the metadata log is on it too.
     pub(crate) fn lose_disk(&self, kernel: &mut SimKernel, node: NodeId, loss: DiskLoss, metadata: bool) {
         let kept = if metadata { "" } else { METADATA };
-        if metadata {
+        if metadata && !kernel.judge().hears_brokers() {
             let court = kernel.judge_mut();
             court.checks.invariants.on_metadata_lost(node);
             court.checks.service.iter_mut().for_each(|service| service.on_metadata_lost(node));

@@ -25,8 +25,10 @@ pub(crate) struct Happened {
     pub(crate) spared: Vec<NodeId>,
     /// Whether it is a reassignment, or the new creation of a topic, that was left out.
     pub(crate) moves_nothing: bool,
+    /// For a fault of an app: the processes that it has signalled, if any ran.
+    pub(crate) processes: Option<Option<String>>,
     /// The number of its tasks that are still scheduled.
-    due: u32,
+    pub(crate) due: u32,
 }
 
 impl Happened {
@@ -39,7 +41,7 @@ impl Happened {
 /// All faults that happened, in order of time.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FaultLog {
-    happened: Vec<Happened>,
+    pub(crate) happened: Vec<Happened>,
     /// The index of the fault that is being performed or undone.
     current: Option<usize>,
 }
@@ -58,6 +60,7 @@ impl FaultLog {
             nodes: Vec::new(),
             spared: Vec::new(),
             moves_nothing: false,
+            processes: None,
             due: 0,
         });
     }
@@ -123,7 +126,7 @@ impl FaultLog {
         }
     }
 
-    fn current(&mut self) -> Option<&mut Happened> {
+    pub(crate) fn current(&mut self) -> Option<&mut Happened> {
         self.happened.get_mut(self.current?)
     }
 
@@ -145,6 +148,13 @@ impl FaultLog {
             }
             fault.due = 0;
         }
+    }
+
+    /// Notes the end of the faults that have no task to end them.
+    pub(crate) fn end_lasting(&mut self, plan: &Plan, now: Time) {
+        let lasting =
+            self.happened.iter_mut().filter(|one| one.due == 0 && !is_momentary(&plan.faults[one.fault].action));
+        lasting.filter(|one| !one.is_left_out()).for_each(|one| _ = one.ended.get_or_insert(now));
     }
 
     /// The last of the plan's faults that began by `until`.

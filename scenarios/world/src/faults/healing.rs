@@ -11,6 +11,11 @@ impl Faults {
     pub(crate) fn heal(&mut self, plan: &Plan, kernel: &mut SimKernel) {
         self.log.heal(plan, kernel.now());
         self.tasks.iter_mut().for_each(|task| *task = None);
+        self.restore(kernel);
+    }
+
+    /// Puts every link and machine back in order.
+    pub(crate) fn restore(&mut self, kernel: &mut SimKernel) {
         self.release(kernel, None);
         self.cuts.clear();
         self.effects.clear();

@@ -5,7 +5,6 @@ use tribunal_language::internal::{ClientKind, Partition, Target};
 use tribunal_sim::Mode;
 
 use crate::faults::{Faults, SimKernel};
-use crate::node::Node;
 
 impl Faults {
     /// The nodes that a target means at this moment.
@@ -46,18 +45,7 @@ impl Faults {
             }
             Target::Member(group, n) => members(group).get(*n as usize).copied().into_iter().collect(),
             Target::Members(group) => members(group).to_vec(),
-            Target::Controller if let Some(real) = &kernel.judge().real => {
-                real.facts().borrow().controller.map(|(_, node)| node).into_iter().collect()
-            }
-            Target::Controller => {
-                let active = |node: &NodeId| matches!(kernel.machine(*node), Some(Node::Broker(broker)) if broker.is_active_controller());
-                // Two brokers may both believe to be the active controller; the one with the newer epoch is.
-                let epoch = |node: &NodeId| match kernel.machine(*node) {
-                    Some(Node::Broker(broker)) => broker.quorum().map(|quorum| quorum.epoch()),
-                    _ => None,
-                };
-                self.brokers.iter().copied().filter(active).max_by_key(epoch).into_iter().collect()
-            }
+            Target::Controller => kernel.judge().cluster.controller(kernel, &self.brokers).into_iter().collect(),
             Target::Follower(partition) => pick(followers(partition)),
             Target::Followers(partition) => followers(partition),
             Target::Isr(partition) => known(partition).map_or(Vec::new(), |state| nodes(&state.isr)),

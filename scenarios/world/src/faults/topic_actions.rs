@@ -15,18 +15,11 @@ impl Faults {
     /// Asks the admin to delete records. A share counts the committed records by ground truth.
     pub(crate) fn delete_records(&self, kernel: &mut SimKernel, delete: &DeleteRecords) {
         let Some(partition) = self.partition(&delete.partition) else { return };
-        let truth = kernel.judge().checks.invariants.truth();
         let before = match delete.before {
             Before::HighWatermark => HIGH_WATERMARK,
             Before::Offset(offset) => offset as i64,
             Before::Share(percent) => {
-                let reported = kernel
-                    .judge()
-                    .real
-                    .as_ref()
-                    .and_then(|real| real.facts().borrow().offsets.get(&partition).copied());
-                let start = reported.map_or(truth.log_start(partition), |offsets| offsets.start);
-                let end = reported.map_or(truth.committed_end(partition), |offsets| offsets.high_watermark);
+                let (start, end) = kernel.judge().cluster.committed(kernel, partition);
                 let records = (end - start).max(0);
                 start + (i128::from(records) * i128::from(percent) / 100) as i64
             }
@@ -46,10 +39,18 @@ impl Faults {
     /// Takes over the ids of topics that were recreated.
     pub(crate) fn renew_topics(&mut self, kernel: &mut SimKernel) {
         let Some(Node::Admin(admin)) = kernel.machine(ADMIN) else { return };
-        if *admin.topic_ids() == self.ids {
+        // A user's program has topics that the admin does not know.
+        let of_program = kernel.judge().real.as_ref().filter(|_| self.program.is_some());
+        let ids = of_program.map_or_else(|| admin.topic_ids().clone(), |real| real.facts().borrow().topics.clone());
+        if ids.iter().all(|(name, id)| self.ids.get(name) == Some(id))
+            && (self.program.is_some() || ids.len() == self.ids.len())
+        {
             return;
         }
-        let known = std::mem::replace(&mut self.ids, admin.topic_ids().clone());
+        let known = self.ids.clone();
+        // A deleted topic keeps its id until its successor is there.
+        self.ids.retain(|_, _| self.program.is_some());
+        self.ids.extend(ids);
         self.atlas.name_topics(&self.ids);
         for (name, &id) in &self.ids {
             kernel.judge_mut().checks.invariants.name_topic(id, name);

@@ -59,6 +59,15 @@ impl Triggers {
         }
     }
 
+    /// Resolves the partitions of a topic that a program has created.
+    pub(crate) fn name_topic(&mut self, topic: tribunal_protocol::Uuid, name: &str) {
+        for armed in &mut self.armed {
+            if let Some(partition) = armed.condition.partition().filter(|partition| partition.topic == name) {
+                armed.partition = Some(TopicIdPartition { topic, partition: partition.index as i32 });
+            }
+        }
+    }
+
     /// Whether conditions have come true since [`Triggers::take_fired`].
     pub fn has_fired(&self) -> bool {
         !self.fired.is_empty()

@@ -22,7 +22,7 @@ const PREFIX: &str = "tribunal-node-";
 pub(super) struct Connection {
     socket: Box<dyn Socket>,
     inbound: bool,
-    client_id: Option<Str>,
+    pub(super) client_id: Option<Str>,
     frames: Frames,
     unsent: VecDeque<Bytes>,
     /// The correlation id, API and version of each request that awaits its response.

@@ -4,12 +4,11 @@ use std::rc::Rc;
 use std::task::Context;
 
 use tribunal_app::Detached;
-use tribunal_contract::{Event, NodeId};
+use tribunal_contract::NodeId;
 use tribunal_sim::{Fault, Mode};
 
 use super::hub::{Alarm, Hub};
 use super::sockets::Sockets;
-use crate::real::NEWS;
 
 pub(crate) struct Host {
     hub: Rc<Hub>,
@@ -59,12 +58,12 @@ impl Host {
             if kernel.mode(node) != Mode::Running {
                 break next;
             }
-            if hub.real.as_ref().is_some_and(|real| real.facts().borrow().news.contains_key(&node)) {
-                kernel.receive(node, Event::Timer(NEWS));
-                continue;
-            }
             match self.sockets.next_event().or_else(|| self.calls.as_ref()?.poll_event(cx.waker())) {
-                Some(event) => kernel.receive(node, event),
+                Some(event) => {
+                    // Checks must know what a broker has done before they see its response.
+                    hub.take_news(kernel);
+                    kernel.receive(node, event);
+                }
                 None => break next,
             }
         };

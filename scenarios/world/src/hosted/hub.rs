@@ -14,7 +14,7 @@ use tribunal_sim::{Fault, Ran};
 use super::{CONTROL_HOST, Local, Simulator};
 use crate::build::{self, ADMIN};
 use crate::faults::SimKernel;
-use crate::real::{Cluster, Order};
+use crate::real::{News, Order, Program, RealCluster};
 
 /// The kernel of a run. While the phases of a hosted run wait, the hosts have it.
 pub(crate) struct Lent(Option<Box<SimKernel>>);
@@ -41,8 +41,9 @@ impl DerefMut for Lent {
 
 pub(crate) struct Hub {
     pub(super) simulator: Box<dyn Deref<Target = dyn Simulator>>,
-    /// The brokers, if they are child processes.
-    pub(crate) real: Option<Rc<dyn Cluster>>,
+    pub(crate) program: Option<Rc<dyn Program>>,
+    /// The brokers, if they are real.
+    pub(crate) real: Option<Rc<dyn RealCluster>>,
     /// The host of each of the plan's nodes.
     pub(super) hosts: Vec<String>,
     pub(super) kernel: RefCell<Option<Box<SimKernel>>>,
@@ -67,8 +68,12 @@ impl Hub {
         Rc::new(Hub { is_embedded, ..Hub::on(Box::new(simulator), plan) })
     }
 
-    pub(crate) fn of_cluster(cluster: Rc<dyn Cluster>, plan: &Plan) -> Rc<Hub> {
-        Rc::new(Hub { real: Some(cluster.clone()), ..Hub::on(Box::new(cluster as Rc<dyn Simulator>), plan) })
+    pub(crate) fn of_cluster(cluster: Rc<dyn RealCluster>, program: Option<Rc<dyn Program>>, plan: &Plan) -> Rc<Hub> {
+        Rc::new(Hub {
+            program,
+            real: Some(cluster.clone()),
+            ..Hub::on(Box::new(Rc::new(cluster) as Rc<dyn Simulator>), plan)
+        })
     }
 
     fn on(simulator: Box<dyn Deref<Target = dyn Simulator>>, plan: &Plan) -> Hub {
@@ -82,6 +87,7 @@ impl Hub {
         Hub {
             simulator,
             real: None,
+            program: None,
             hosts,
             kernel: RefCell::default(),
             is_embedded: false,
@@ -160,23 +166,53 @@ impl Hub {
         !self.is_embedded && !cfg!(madsim)
     }
 
-    /// Like `Kernel::run_until`, but the hosts take the steps.
-    pub(crate) async fn run_until(&self, lent: &mut Lent, limit: Time) -> Ran {
-        let faults = lent.take_faults();
+    /// Passes the kernel's new faults on to the network or the brokers.
+    pub(crate) fn pass_faults_on(&self, kernel: &mut SimKernel) {
+        let faults = kernel.take_faults();
         match &self.real {
             Some(real) => {
                 faults.into_iter().map(Order::Fault).chain([Order::Recheck]).for_each(|order| real.perform(order))
             }
-            None => self.apply_cuts(lent),
+            None => self.apply_cuts(kernel),
         }
+    }
+
+    /// Passes what real brokers have reported on to the checks.
+    pub(crate) fn take_news(&self, kernel: &mut SimKernel) {
+        let Some(real) = &self.real else { return };
+        real.collect();
+        let (now, all) = (kernel.now(), std::mem::take(&mut real.facts().borrow_mut().news));
+        for (node, news) in all {
+            match news {
+                News::Exited => kernel.report_exit(node),
+                News::Observed(obs) if kernel.judge().keeps(&obs) => {
+                    kernel.report(node, &crate::Report { obs, client: None })
+                }
+                news => kernel.judge_mut().hear(now, node, news),
+            }
+        }
+        if kernel.judge().triggers.has_fired() {
+            self.wake_phases();
+        }
+    }
+
+    /// Like `Kernel::run_until`, but the hosts take the steps.
+    pub(crate) async fn run_until(&self, lent: &mut Lent, limit: Time) -> Ran {
+        self.pass_faults_on(lent);
         self.kernel.replace(lent.0.take());
         self.wakers.borrow().values().for_each(Waker::wake_by_ref);
-        let mut alarm = Alarm::default();
+        let (mut alarm, mut has_yielded) = (Alarm::default(), false);
         let ran = std::future::poll_fn(|cx| {
             let mut kernel = self.kernel.borrow_mut();
             let kernel = kernel.as_mut().expect("only the phases take the kernel");
             kernel.advance(self.now());
-            let affected = kernel.judge().requests.borrow().has_fresh().then_some(Ran::Interrupted);
+            self.take_news(kernel);
+            // The hosts have a turn first, so that a program never sees a broker down whose start is due.
+            let is_asked = std::mem::replace(&mut has_yielded, true)
+                && self.program.as_ref().is_some_and(|program| program.is_waiting());
+            let has_fired = self.real.is_some() && kernel.judge().triggers.has_fired();
+            let affected =
+                (is_asked || has_fired || kernel.judge().requests.borrow().has_fresh()).then_some(Ran::Interrupted);
             let ran = kernel.take_interruption().or(affected).or((kernel.now() >= limit).then_some(Ran::Limit));
             if ran.is_none() {
                 alarm.wake_at(self, limit, cx);

@@ -19,7 +19,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
-use tribunal_language::internal::{Action, Plan};
+use tribunal_language::internal::Plan;
 use tribunal_reports::{Answer, ReportError, RunFolder};
 
 pub use self::builder::Builder;
@@ -148,24 +148,5 @@ impl Hosts {
 /// The first thing in a plan that needs our own simulator's network, with its line.
 #[doc(hidden)]
 pub fn refusal(world: &str, plan: &Plan) -> Option<ReportError> {
-    let fault = plan.faults.iter().find_map(|fault| match &fault.action {
-        Action::SlowLink { .. } => Some(("slow_link", fault.line)),
-        Action::Reset(reset) if reset.half_open => Some(("half_open", fault.line)),
-        Action::Crash { what, .. } if what.zombie => Some(("zombie", fault.line)),
-        _ => None,
-    });
-    let (key, place) = match fault {
-        Some((key, line)) => (key, format!("{}:{line}", plan.path)),
-        None => {
-            let keys = [
-                plan.cluster.bandwidth.map(|_| "cluster.bandwidth"),
-                plan.cluster.machine_bandwidth.map(|_| "cluster.machine_bandwidth"),
-                plan.cluster.rack_latency.map(|_| "cluster.rack_latency"),
-                plan.cluster.calibration.map(|_| "cluster.calibration"),
-            ];
-            (keys.into_iter().flatten().next()?, plan.path.clone())
-        }
-    };
-    let why = format!("`{key}` is not supported in {world}: remove it, or use --world sim");
-    Some(ReportError::Corrupt { path: place.into(), why })
+    crate::capabilities::Capabilities::HOSTED.error(world, plan)
 }

@@ -107,7 +107,10 @@ impl Sockets {
                 (Poll::Pending, Some(deadline)) if hub.now() < deadline => {}
                 (Poll::Ready(Ok(socket)), _) => {
                     let conn = ConnId { initiator: *node, acceptor: peer, lane, attempt: hub.attempt() };
-                    open.insert(conn, Connection::new(socket, Some(conn)));
+                    let mut connection = Connection::new(socket, Some(conn));
+                    connection.client_id =
+                        hub.real.as_ref().and_then(|real| real.client_id(*node)).or(connection.client_id);
+                    open.insert(conn, connection);
                     events.push_back(Event::Up { conn, peer, inbound: false });
                 }
                 _ => {

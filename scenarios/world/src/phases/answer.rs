@@ -54,7 +54,9 @@ impl<'p> Run<'p> {
         (figures.acknowledged, figures.failed) = (sends.acknowledged, sends.failed);
         (figures.lost, figures.duplicated) = self.audited.then_some((sends.lost, sends.duplicated)).unzip();
         figures.redelivered = readers.iter().flat_map(|reader| reader.repeated.values()).sum();
-        figures.write_outage = waits.outage.map(|wait| self.outage(wait));
+        // A program's requests do not show the time in which it reaches no leader.
+        let sees_outages = self.serving().is_none() || !self.producers.is_empty();
+        figures.write_outage = waits.outage.filter(|_| sees_outages).map(|wait| self.outage(wait));
         figures.consumer_stall = waits.stall.map(|wait| self.outage(wait));
         figures.peak_lag = waits.lag;
         (figures.send_p50_s, figures.send_p99_s) =

@@ -1,7 +1,7 @@
 //! The last phases: the cluster is healed and must serve again; then everything is read.
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, SortedSet, Span, Time};
+use tribunal_contract::{SortedSet, Span};
 use tribunal_core::MetadataImage;
 use tribunal_language::internal::{Group, SCHEMAS, Workload};
 use tribunal_model::{Entity, Progress, Property, Subject, Violation};
@@ -103,7 +103,10 @@ impl<'p> Run<'p> {
             self.kernel.input(node, NodeInput::Registry(RegistryInput::Stop));
         }
         self.drain_outboxes(healed);
-        self.kernel.start(self.prober);
+        match self.serving().is_none_or(|serving| serving.probes) {
+            true => _ = self.kernel.start(self.prober),
+            false => self.kernel.judge_mut().checks.progress.clear(),
+        }
         self.kernel.start(self.auditor);
         let mut out_of_sync = expected.in_sync_within.map(|within| (healed + within, partitions.clone()));
         let bound =
@@ -153,7 +156,9 @@ impl<'p> Run<'p> {
                 && self.is_drained()
                 && let Some(targets) = audited
                     .iter()
-                    .map(|&id| self.end_of(id, now >= committed_by, undrained_at))
+                    .map(|&id| {
+                        self.kernel.judge().cluster.final_end(&self.kernel, id, now >= committed_by, undrained_at)
+                    })
                     .collect::<Option<Vec<_>>>()
                 && is_news(&targets)
                 && {
@@ -305,7 +310,7 @@ impl<'p> Run<'p> {
         }
     }
 
-    fn is_drained(&self) -> bool {
+    pub(super) fn is_drained(&self) -> bool {
         self.producers.iter().chain([&self.prober]).all(|&node| match self.kernel.machine(node) {
             Some(Node::Producer(producer)) => producer.is_drained(),
             Some(Node::StandIn(_, duty)) => duty.is_drained.get(),
@@ -323,10 +328,7 @@ impl<'p> Run<'p> {
         let unclean =
             |name: &Str| self.plan.topics.iter().any(|topic| topic.name == name.as_ref() && topic.unclean_election);
         // Retention may have deleted the probe before the consumer found the leader.
-        let deleted = |id: TopicIdPartition| {
-            let reported = self.real().and_then(|real| Some(real.facts().borrow().offsets.get(&id)?.start));
-            reported.unwrap_or(self.kernel.judge().checks.invariants.truth().log_start(id)) > 0
-        };
+        let deleted = |id: TopicIdPartition| self.kernel.judge().cluster.committed(&self.kernel, id).0 > 0;
         // A broker that lags behind may have taken the probe for the deleted topic of the same name.
         let renewed = |id: TopicIdPartition| self.faults.renewed.contains(&id.topic);
         let again = build::all_partitions(self.plan).into_iter().filter(|(name, partition)| {
@@ -414,22 +416,6 @@ impl<'p> Run<'p> {
 
     fn has_audited(&self) -> bool {
         matches!(self.kernel.machine(self.auditor), Some(Node::Consumer(auditor)) if auditor.has_reached_end())
-    }
-
-    /// The offset that a reader of a partition must reach: the high watermark of its leader, once it covers the whole
-    /// log. A record that was acknowledged with acks=1 may be committed only later, and groups owe it too.
-    ///
-    /// A partition that is `overdue` commits nothing more. Its high watermark must only cover what earlier leaders may
-    /// have committed, which a newly elected leader does not know at first (KIP-207).
-    fn end_of(&self, id: TopicIdPartition, overdue: bool, since: Time) -> Option<i64> {
-        let state = self.kernel.judge().partitions.get(&id).filter(|state| state.leader >= 0)?;
-        let Some(Node::Broker(broker)) = self.kernel.machine(NodeId(state.leader as u32)) else {
-            return self.real_end(id, overdue, since);
-        };
-        let partition = broker.replicas()?.get(id)?;
-        let epoch_start = partition.leading()?.epoch_start;
-        let end = if overdue { epoch_start } else { partition.log.end_offset() };
-        (partition.high_watermark >= end).then_some(partition.high_watermark)
     }
 }
 

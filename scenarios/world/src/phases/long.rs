@@ -10,7 +10,7 @@ impl Run<'_> {
     /// Moves what was recorded into the folder, or drops it if only an explanation needs it and the run is too long for one.
     pub(super) fn spill(&mut self) {
         let limit = if self.folder.is_some() { LONG_RUN } else { MAX_EXPLAINED };
-        if self.size() <= limit || self.kernel.trace().is_none() || self.hub.is_some() {
+        if self.size() <= limit || self.kernel.trace().is_none() || self.hub.is_some() && self.serving().is_none() {
             return;
         }
         if let Some(folder) = &self.folder {

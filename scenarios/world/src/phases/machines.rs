@@ -14,7 +14,7 @@ use crate::apps::outbox::OutboxApp;
 use crate::apps::{AdminApp, ConsumerApp, MemberApp, ProducerApp, RegistryApp, RegistryAppConfig};
 use crate::build::{self, ADMIN, Client, ClientConfig};
 use crate::faults::Upgrades;
-use crate::real::{Cluster, Representative};
+use crate::real::{RealCluster, Representative};
 use crate::stand_in::TopicIds;
 use crate::{App, Duty, Extras, Node, Part};
 
@@ -26,7 +26,7 @@ pub(super) struct Machines {
     pub(super) clients: Vec<Client>,
     pub(super) extras: Extras,
     pub(super) is_embedded: bool,
-    pub(super) real: Option<Rc<dyn Cluster>>,
+    pub(super) real: Option<Rc<dyn RealCluster>>,
     pub(super) outboxes: Vec<Rc<OutboxApp>>,
     pub(super) upgrades: Upgrades,
     pub(super) crashed: crate::faults::Crashed,
@@ -41,6 +41,12 @@ impl Machines {
         let plan = &self.plan;
         let Some(client) = node.0.checked_sub(plan.cluster.brokers + 1) else {
             return match node {
+                ADMIN
+                    if let Some(facts) = self.real.as_ref().map(|real| real.facts().borrow())
+                        && facts.is_prepared =>
+                {
+                    Node::Admin(AdminApp::after_creation(build::admin_config(plan), facts.topics.clone()))
+                }
                 ADMIN => Node::Admin(AdminApp::new(build::admin_config(plan))),
                 _ if let Some(real) = &self.real => Node::App(App::machine(Representative(node, real.clone()), 0)),
                 _ => self.broker(node, incarnation),

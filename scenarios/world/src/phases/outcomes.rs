@@ -7,8 +7,13 @@ use tribunal_model::{Check, Gap, Measured, Promises, Property, PropertyKind};
 use tribunal_reports::{Outcome, PropertyRecord, thousands};
 
 use super::Run;
+use crate::capabilities::Feature;
 use crate::internal::{Violation, counts};
 use crate::real;
+
+/// The other properties whose checks read a broker's memory or disk.
+const NEED_STATE: [Property; 4] =
+    [Property::AnswersAgree, Property::FilesAgree, Property::LastStableOffset, Property::OffsetLookup];
 
 impl Run<'_> {
     /// A record for each property, the violated ones first.
@@ -35,7 +40,7 @@ impl Run<'_> {
             for one in court.checks.found.excused.iter().filter(|one| one.property == property) {
                 excuses.entry(one.rule.name()).or_insert((0, &one.event)).0 += 1;
             }
-            if court.real.is_some() && !real::is_observed(subject) {
+            if !self.can().observes(subject) {
                 subject = match property {
                     Property::HangingTransaction => ObsKind::TransactionBegun,
                     Property::GroupStuck | Property::StaticMemberFenced => ObsKind::PartitionsAssigned,
@@ -56,14 +61,19 @@ impl Run<'_> {
                     Vec::from_iter(excuses.iter().map(|(rule, (count, event))| format!("{count} × `{rule}`: {event}")))
                         .join("; "),
                 ),
-                _ if court.real.is_some() && by_cluster.is_none() && !real::is_checked(property) => {
-                    (Outcome::NotChecked, "needs the brokers' internals".to_owned())
+                _ if by_cluster.is_none()
+                    && let Some(why) = self.why_not_checked(property) =>
+                {
+                    (Outcome::NotChecked, why.to_owned())
                 }
                 (.., Some(why)) => (Outcome::Off, why.to_owned()),
                 _ if let Some((_, what)) = by_cluster.filter(|_| cases > 0) => {
                     (Outcome::Held, format!("{} × {what}", thousands(cases)))
                 }
-                _ if !self.audited && matches!(property.kind(), PropertyKind::Validation | PropertyKind::Liveness) => {
+                _ if !self.audited
+                    && self.serving().is_none_or(|serving| serving.probes)
+                    && matches!(property.kind(), PropertyKind::Validation | PropertyKind::Liveness) =>
+                {
                     (Outcome::NotExercised, "the run did not finish its final reads".to_owned())
                 }
                 _ if cases == 0 => (Outcome::NotExercised, String::new()),
@@ -85,6 +95,22 @@ impl Run<'_> {
         let mut records: Vec<PropertyRecord> = Property::ALL.iter().map(record).collect();
         records.sort_by_key(|record| record.outcome);
         records
+    }
+
+    /// What a property's check needs and this run lacks.
+    fn why_not_checked(&self, property: Property) -> Option<&'static str> {
+        let (can, kind) = (self.can(), property.kind());
+        let needs_state = kind == PropertyKind::Service
+            || tribunal_oracles::SPECIFICATIONS.contains(&property)
+            || NEED_STATE.contains(&property);
+        match self.serving() {
+            _ if !can.has(Feature::Internals) && !real::is_checked(property) => Some("needs the brokers' internals"),
+            _ if can.has(Feature::Internals) && !can.has(Feature::BrokerState) && needs_state => {
+                Some("needs simulated brokers")
+            }
+            Some(serving) if !serving.checks(property) => Some("needs a workload"),
+            _ => None,
+        }
     }
 
     fn gaps(&self) -> Vec<Gap> {
@@ -120,11 +146,9 @@ impl Run<'_> {
         let mut listeners = crate::checks::court::listeners(plan).into_iter();
         match property {
             Property::AbortedRead => seen(ObsKind::RecordFailed) || seen(ObsKind::TransactionAborted),
-            Property::AtMost => plan
-                .expect
-                .at_most
-                .iter()
-                .any(|bound| self.real().is_none() || bound.event.is_some_and(real::is_observed)),
+            Property::AtMost => plan.expect.at_most.iter().any(|bound| {
+                bound.event.map_or(self.can().has(Feature::BrokerState), |kind| self.can().observes(kind))
+            }),
             Property::AttemptsBounded | Property::DeadLetterIntact | Property::RetryDelayed => listeners.len() > 0,
             Property::DeletedKeyReturns => !promises.compacted.is_empty(),
             Property::Duplicate | Property::SequencesContiguous => !promises.idempotent.is_empty(),

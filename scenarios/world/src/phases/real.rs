@@ -4,26 +4,25 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{Span, Time};
-use tribunal_language::internal::{Commit, Target, Workload};
+use tribunal_contract::Span;
+use tribunal_language::internal::{Commit, Workload};
 use tribunal_model::{Property, Violation};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Mode, Ran};
 
 use super::{Run, STEP};
-use crate::checks::bounds::is_in_sync;
-use crate::real::{self, Cluster, FOREIGN, Order};
+use crate::capabilities::Feature;
+use crate::checks::reported::ACKS_ALL;
+use crate::real::{self, Order, RealCluster};
 use crate::run::{Fate, fates};
 
 /// The time for a healed cluster's processes to start. The bounds of progress count from then.
 const STARTS_WITHIN: Span = Span::from_secs(90);
 /// The time that a coordinator gets to abort a transaction after its timeout.
 const ABORTS_WITHIN: Span = Span::from_secs(5);
-/// The time that replicas get to catch up after a user's program has ended.
-const SETTLES_WITHIN: Span = Span::from_secs(20);
 
 impl Run<'_> {
-    pub(super) fn real(&self) -> Option<Rc<dyn Cluster>> {
+    pub(super) fn real(&self) -> Option<Rc<dyn RealCluster>> {
         self.kernel.judge().real.clone()
     }
 
@@ -39,6 +38,7 @@ impl Run<'_> {
     pub(super) async fn await_brokers(&mut self) {
         let (Some(real), limit) = (self.real(), self.kernel.now() + STARTS_WITHIN) else { return };
         while self.run_until(self.kernel.now() + STEP).await != Ran::Stopped {
+            self.consult_program();
             let is_open = self.kernel.judge().open;
             if is_open {
                 self.faults.revive_all(&mut self.kernel);
@@ -60,55 +60,32 @@ impl Run<'_> {
         known as u32 >= self.plan.topics.iter().map(|topic| topic.partitions).sum()
     }
 
-    /// Gives a user's clients their nodes, and tells the cluster that the workload begins.
+    /// Waits until polls have shown the start of the cluster, whose events must fire no trigger and meet no expectation.
+    pub(super) async fn await_polls(&mut self) {
+        if self.can().has(Feature::Internals) {
+            return;
+        }
+        let limit = self.kernel.now() + STEP.times(50);
+        loop {
+            let (since, before) = (self.kernel.now(), self.kernel.judge().observed);
+            self.run_to(since + STEP.times(3)).await;
+            let court = self.kernel.judge();
+            let is_led = |id: &TopicIdPartition| court.cluster.final_end(&self.kernel, *id, true, since).is_some();
+            if court.observed == before && court.partitions.keys().all(is_led)
+                || self.kernel.now() >= limit
+                || self.kernel.stop().is_some()
+            {
+                return;
+            }
+        }
+    }
+
+    /// Tells the cluster that the workload begins.
     pub(super) fn open_cluster(&mut self) {
         let Some(real) = self.real() else { return };
-        let facts = &mut *real.facts().borrow_mut();
-        if facts.program_ended.is_some() {
-            let named = self.plan.faults.iter().flat_map(|fault| fault.action.targets()).filter_map(Target::app);
-            for name in named.chain([FOREIGN]) {
-                facts.guests.entry(name.to_owned()).or_insert_with(|| self.kernel.add_node());
-            }
-            self.faults.apps.extend(facts.guests.clone());
-            self.faults.consumers.extend(facts.guests.values());
-            facts.guests.iter().for_each(|(name, node)| self.names.node(*node, name));
-        }
-        facts.names = Some(self.names.clone());
-    }
-
-    /// Injects faults until a user's program has ended, then heals. False in a run without a program.
-    pub(super) async fn serve_program(&mut self) -> bool {
-        let Some(real) = self.real().filter(|real| real.facts().borrow().program_ended.is_some()) else { return false };
-        while real.facts().borrow().program_ended == Some(false) && self.kernel.stop().is_none() {
-            self.faults.ids = real.facts().borrow().topics.clone();
-            self.faults.ids.iter().for_each(|(name, id)| self.names.topic(*id, name));
-            self.kernel.judge_mut().triggers.resolve(|partition| self.faults.partition(partition));
-            self.resolve_conditions();
-            self.run_to(self.kernel.now() + STEP).await;
-        }
-        self.faults.heal(self.plan, &mut self.kernel);
-        self.kernel.judge_mut().triggers = Default::default();
-        self.await_brokers().await;
-        let healed = self.kernel.now();
-        let is_settled = |run: &Self| {
-            let court = run.kernel.judge();
-            court
-                .partitions
-                .keys()
-                .all(|id| is_in_sync(court, *id, &run.faults.buried) && run.real_end(*id, false, healed).is_some())
-        };
-        while !is_settled(self) && self.kernel.now() < healed + SETTLES_WITHIN && self.kernel.stop().is_none() {
-            self.run_to(self.kernel.now() + STEP).await;
-        }
-        true
-    }
-
-    /// The high watermark of a partition once it covers the log, by a response to a request from `since` on.
-    pub(super) fn real_end(&self, id: TopicIdPartition, overdue: bool, since: Time) -> Option<i64> {
-        let offsets = *self.real()?.facts().borrow().offsets.get(&id)?;
-        let age = self.kernel.clock(self.auditor).since(offsets.asked);
-        (age <= self.kernel.now().since(since) && (overdue || offsets.high_watermark >= offsets.end))
-            .then_some(offsets.high_watermark)
+        self.names.node(ACKS_ALL, "a client");
+        self.learn_topics();
+        real.facts().borrow_mut().names = Some(self.names.clone());
     }
 
     /// Reports a last stable offset that still lags when every transaction must have timed out. Returns whether there is one.
@@ -171,16 +148,24 @@ impl Run<'_> {
     }
 
     /// Ends the brokers and compares their files.
-    pub(super) async fn examine_real(&mut self, real: &dyn Cluster) {
-        // Retention may have moved a log start since the last poll.
-        self.run_to(self.kernel.now() + STEP.times(5)).await;
+    pub(super) async fn examine_real(&mut self, real: &dyn RealCluster) {
+        if !self.can().has(Feature::Internals) {
+            // Retention may have moved a log start since the last poll.
+            self.run_to(self.kernel.now() + STEP.times(5)).await;
+        }
+        self.kernel.judge_mut().open = false;
         real.perform(Order::Examine);
+        self.hub.iter().for_each(|hub| hub.take_news(&mut self.kernel));
         self.take_findings();
     }
 
     /// The notes of a real run. It is often the only run, so they say what it did not show.
     pub(super) fn real_notes(&self, found: &[Violation]) -> Vec<String> {
         let Some(real) = self.real() else { return Vec::new() };
+        if self.serving().is_some() {
+            let notes = real.facts().borrow().notes.clone().into_iter();
+            return notes.chain(real::notes(self.plan, self.can())).chain(self.served.notes.clone()).collect();
+        }
         let (expect, struck) = (&self.plan.expect, self.faults.log.struck(self.zero));
         let unshown = expect.must.iter().filter(|property| found.iter().all(|one| one.property != **property));
         let unreached = expect
@@ -190,7 +175,7 @@ impl Run<'_> {
         let missing = unshown.map(|property| property.name()).chain(unreached.map(|kind| kind.name()));
         let mut notes = real.facts().borrow().notes.clone();
         notes.extend(
-            real::notes(self.plan)
+            real::notes(self.plan, self.can())
                 .chain(missing.map(|name| format!("the scenario expects `{name}`, which this run did not show"))),
         );
         notes.extend(fates(self.plan, &struck).into_iter().filter_map(|(line, fate)| {

@@ -68,6 +68,7 @@ impl Run<'_> {
         }
         let clients = self.kernel.judge().clients.clone();
         clients.promise(&mut promises);
+        self.kernel.judge().reported.iter().for_each(|reported| reported.clients.promise(&mut promises));
         clients.name(&mut self.names);
         let topics = service::topics(self.plan, &self.faults.ids);
         promises.kept = topics.into_iter().filter_map(|(id, facts)| Some((id, facts.kept?))).collect();
@@ -97,6 +98,7 @@ impl Run<'_> {
         };
         let mut late: Vec<_> =
             court.checks.found.violations.drain(..).filter(|violation| !is_void(violation)).collect();
+        self.served.sift(self.plan, court, &mut late);
         for all in [&mut late, &mut self.extra] {
             all.retain_mut(|one| {
                 court.checks.excuses.sift(one, court.checks.invariants.truth(), &mut court.checks.found.excused)
@@ -176,7 +178,7 @@ impl Run<'_> {
             violation.node = violation.node.map(|node| clients.process(node));
             violation.cause.iter_mut().for_each(|step| step.node = clients.process(step.node));
         }
-        if self.real().is_some() {
+        if !self.can().has(crate::capabilities::Feature::BrokerState) {
             // A causal chain needs the brokers' own events.
         } else if !self.has_spilled {
             Observations::new(&self.kernel, &self.names, self.zero).explain(&violations, &seen_at, &mut told);
@@ -210,7 +212,7 @@ impl Run<'_> {
             struck: self.faults.log.struck(self.zero),
             trace_hash,
             reached: court.reached.iter().filter(|(_, count)| *count > 0).map(|(kind, _)| kind).collect(),
-            limit: self.limit,
+            limit: self.limit.or(self.served.limit),
             notes,
             outcomes,
         })

@@ -1,35 +1,40 @@
-//! Runs whose brokers are child processes. `tribunal-live` has the processes and the proxy.
+//! Runs on real brokers, in threads or in child processes. `tribunal-live` has those.
 //!
 //! Clients, phases, faults and checks stay on the kernel, which follows the wall clock. Each broker has a node there that stands
 //! for it: the node's faults become [`Order`]s, and what the cluster sees of the broker becomes the node's observations.
 
+mod program;
 mod support;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::rc::Rc;
 use std::task::Waker;
+use std::time::Duration;
 
 use tribunal_common::{Obs, TopicIdPartition};
-use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Time, TimerId};
+use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Time};
 use tribunal_language::internal::Plan;
 use tribunal_model::{Names, Property};
+use tribunal_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use tribunal_protocol::{Message, RequestBody, Str, Uuid};
 use tribunal_reports::ReportError;
 use tribunal_sim::Fault;
 
-pub use self::support::unsupported;
+pub use self::program::{Program, Serving, Signal, aimed_at_app};
 pub(crate) use self::support::{is_checked, is_observed, notes};
 use crate::Extras;
-use crate::hosted::{Host, Hub, Simulator};
+use crate::capabilities::Capabilities;
+pub use crate::checks::reported::{OF_ANY_PROGRAM, RecordedChecks, WireClients};
+use crate::hosted::{Host, Hub, Listener, Local, Simulator, Socket};
 use crate::internal::{How, Trial};
+pub use crate::phases::Control;
 use crate::phases::Run;
 use crate::requests::Armed;
 
 /// The name of the node that stands for the clients of a user's program.
 pub const FOREIGN: &str = "foreign clients";
-/// Tells a broker's node that it has news.
-pub(crate) const NEWS: TimerId = TimerId { class: tribunal_common::timers::WORKLOAD, index: 0 };
 
 /// What a run asks of a real cluster.
 #[derive(Debug)]
@@ -54,7 +59,28 @@ pub enum Order {
 #[derive(Debug)]
 pub enum News {
     /// Something that its responses show.
-    Observed(Box<Obs>),
+    Observed(Obs),
+    /// It has acknowledged records to a client.
+    Acknowledged {
+        /// Their partition.
+        partition: TopicIdPartition,
+        /// Their offsets.
+        offsets: std::ops::Range<i64>,
+        /// Whether the request had `acks=all`.
+        all: bool,
+    },
+    /// A topic has this name.
+    Named(Uuid, Str),
+    /// Its process has started. Only brokers that report their internals say so.
+    Started {
+        /// Whether its disk has no metadata.
+        is_new: bool,
+    },
+    /// Its process has made its last observation. Only brokers that report their internals say so.
+    Ended {
+        /// Whether unsynced data may be gone.
+        power_lost: bool,
+    },
     /// Its process has ended by itself.
     Exited,
 }
@@ -89,8 +115,12 @@ pub struct Facts {
     pub offsets: BTreeMap<TopicIdPartition, Offsets>,
     /// The transactional ids that clients have used.
     pub transactional: BTreeSet<Str>,
-    /// What each broker's node has not reported yet.
-    pub news: BTreeMap<NodeId, Vec<News>>,
+    /// Whether the brokers serve the topics of the plan before the run starts.
+    pub is_prepared: bool,
+    /// Whether the run waits for `offsets`.
+    pub wants_offsets: bool,
+    /// What the run has not heard yet, with causes before their effects.
+    pub news: Vec<(NodeId, News)>,
     /// The violations that the cluster has found itself.
     pub findings: Vec<(Property, Option<TopicIdPartition>, String)>,
     /// The properties that only the cluster checks, each with its number of cases and what those are.
@@ -101,14 +131,29 @@ pub struct Facts {
     pub names: Option<Names>,
     /// The nodes of a user's clients: [`FOREIGN`], and each `client.id` that a fault names.
     pub guests: BTreeMap<String, NodeId>,
-    /// Whether the user's program has ended. `None` in a run without one.
-    pub program_ended: Option<bool>,
+    /// The nodes of the workloads whose requests faults can select.
+    pub clients: BTreeSet<NodeId>,
     /// Wakes the run.
     pub waker: Option<Waker>,
 }
 
-/// Brokers in child processes. As a [`Simulator`] it gives the time since the Unix epoch, and connections through its proxy.
-pub trait Cluster: Simulator {
+impl Facts {
+    /// Wakes the run.
+    pub fn wake(&self) {
+        self.waker.iter().for_each(Waker::wake_by_ref);
+    }
+}
+
+/// Real brokers.
+pub trait RealCluster {
+    /// What it can do.
+    fn capabilities(&self) -> Capabilities;
+    /// Adds to [`Facts::news`] whatever brokers have reported by now. The run calls it before a client sees a response.
+    fn collect(&self) {}
+    /// The `client.id` of a node's connections, in place of one that encodes the connection.
+    fn client_id(&self, _node: NodeId) -> Option<Str> {
+        None
+    }
     /// Performs an order without waiting for its effect.
     fn perform(&self, order: Order);
     /// What it has seen.
@@ -117,14 +162,56 @@ pub trait Cluster: Simulator {
     fn requests(&self) -> Rc<RefCell<Armed>>;
     /// Fits a request of our clients to a broker's release.
     fn adapt(&self, broker: NodeId, version: &mut i16, body: &mut RequestBody);
+    /// The time since the Unix epoch.
+    fn now(&self) -> Duration;
+    /// Waits.
+    fn sleep(&self, duration: Duration) -> Local<()>;
+    /// Connects one of our clients to a broker.
+    fn connect(&self, broker: NodeId) -> Local<io::Result<Box<dyn Socket>>>;
 }
 
-/// Runs a plan on a real cluster.
+impl Simulator for Rc<dyn RealCluster> {
+    fn name(&self) -> &'static str {
+        "a real cluster"
+    }
+
+    fn now(&self) -> Duration {
+        RealCluster::now(&**self)
+    }
+
+    fn sleep(&self, duration: Duration) -> Local<()> {
+        RealCluster::sleep(&**self, duration)
+    }
+
+    /// Nobody calls the kernel's nodes.
+    fn listen(&self) -> Local<io::Result<Listener>> {
+        Box::pin(std::future::pending())
+    }
+
+    fn connect(&self, host: String) -> Local<io::Result<Box<dyn Socket>>> {
+        RealCluster::connect(&**self, NodeId(host.strip_prefix('b').and_then(|id| id.parse().ok()).unwrap_or(0)))
+    }
+
+    fn set_cut(&self, _: &str, _: &str, _: bool) {
+        unreachable!("cuts arrive as orders")
+    }
+
+    fn loses_bytes(&self) -> bool {
+        false
+    }
+}
+
+/// Runs a plan on a real cluster. With a user's program, that decides when the run begins and ends.
 ///
 /// # Errors
 /// If the folder cannot be written.
-pub async fn run(cluster: Rc<dyn Cluster>, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-    let hub = Hub::of_cluster(cluster.clone(), plan);
+pub async fn run(
+    cluster: Rc<dyn RealCluster>,
+    program: Option<Rc<dyn Program>>,
+    plan: &Plan,
+    how: &How<'_>,
+) -> Result<Trial, ReportError> {
+    let hub = Hub::of_cluster(cluster.clone(), program, plan);
     let mut hosts: Vec<Host> = hub.nodes().map(|node| Host::new(hub.clone(), node, None)).collect();
     let mut folder = |_: &[_]| Ok(how.folder.cloned());
     let mut phases = Box::pin(Run::new(plan, how, &Extras::default(), Some(hub.clone())).finish(&mut folder));
@@ -144,8 +231,19 @@ pub fn placement(plan: &Plan) -> BTreeMap<(Str, i32), Vec<i32>> {
     crate::complete(Run::new(plan, &How::default(), &Extras::default(), None).placement())
 }
 
+/// Gives a new topic the replicas of a [`placement`], if that has all its partitions.
+pub fn place(topic: &mut CreatableTopic, placement: &BTreeMap<(Str, i32), Vec<i32>>) {
+    let placed = (0..topic.num_partitions).map(|partition_index| {
+        let broker_ids = placement.get(&(topic.name.clone(), partition_index))?.clone();
+        Some(CreatableReplicaAssignment { partition_index, broker_ids })
+    });
+    if let Some(placed) = placed.collect::<Option<_>>().filter(|_| topic.assignments.is_empty()) {
+        (topic.assignments, topic.num_partitions, topic.replication_factor) = (placed, -1, -1);
+    }
+}
+
 /// The machine of a broker's node.
-pub(crate) struct Representative(pub(crate) NodeId, pub(crate) Rc<dyn Cluster>);
+pub(crate) struct Representative(pub(crate) NodeId, pub(crate) Rc<dyn RealCluster>);
 
 impl std::fmt::Debug for Representative {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -158,19 +256,9 @@ impl Machine for Representative {
     type Input = ();
     type Obs = Obs;
 
-    fn step<D: Disk, F: Effects<Message, Obs>>(&mut self, _: Time, event: Event<Message, ()>, _: &mut D, fx: &mut F) {
-        let Representative(node, cluster) = self;
-        let news = cluster.facts().borrow_mut().news.remove(node);
-        let starts = matches!(event, Event::Start);
-        for news in news.into_iter().flatten() {
-            match news {
-                News::Observed(obs) => fx.observe(*obs),
-                News::Exited if starts => {}
-                News::Exited => fx.halt("its process has ended"),
-            }
-        }
-        if starts {
-            cluster.perform(Order::Start(*node));
+    fn step<D: Disk, F: Effects<Message, Obs>>(&mut self, _: Time, event: Event<Message, ()>, _: &mut D, _: &mut F) {
+        if let Event::Start = event {
+            self.1.perform(Order::Start(self.0));
         }
     }
 }

@@ -1,45 +1,9 @@
-//! What can be injected, observed and checked from outside a broker.
+//! What can be observed and checked from outside a broker.
 
 use tribunal_common::ObsKind;
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::{Action, Cluster, Condition, DiskLoss, Fault, Plan, Trigger, Workload};
+use tribunal_language::internal::{Cluster, Plan};
 use tribunal_model::{Property, PropertyKind};
-
-/// The first thing in a plan that real brokers do not allow, and its line. The line is 0 for a workload.
-pub fn unsupported(plan: &Plan) -> Option<(String, u32)> {
-    let has_registry = plan.workloads.iter().any(|workload| matches!(workload, Workload::Registry(_)));
-    let of_fault = plan.faults.iter().find_map(|fault| Some((format!("`{}`", unsupported_key(fault)?), fault.line)));
-    let shared = plan.cluster.machine_bandwidth.map(|_| ("`machine_bandwidth`".to_owned(), 0));
-    let fuzzed = plan.cluster.is_fuzzed().then(|| ("`fuzz_clients`".to_owned(), 0));
-    of_fault.or(shared).or(fuzzed).or(has_registry.then(|| ("a registry workload".to_owned(), 0)))
-}
-
-fn unsupported_key(Fault { trigger, action, .. }: &Fault) -> Option<&'static str> {
-    // Clients run on the kernel, so every fault of their machines works.
-    let of_broker = action.targets().iter().any(|target| !target.is_client() && target.app().is_none());
-    Some(match (trigger, action) {
-        (Trigger::When(Condition::Observed { event, .. }), _) if !is_observed(*event) => event.name(),
-        (_, Action::Reset(reset)) if reset.half_open => "half_open",
-        (_, Action::RollingRestart(rolling)) if rolling.truncation.is_some() => "truncation",
-        _ if !of_broker => return None,
-        (_, Action::Crash { what, .. }) if what.zombie => "zombie",
-        (_, Action::Crash { what, .. }) if what.mid_step => "mid_step",
-        (_, Action::Crash { what, .. }) if what.metadata => "metadata",
-        (_, Action::Crash { what, .. }) if what.disk == DiskLoss::Old => "disk = \"old\"",
-        (
-            _,
-            Action::Clock(_)
-            | Action::Corrupt(_)
-            | Action::Decommission(_)
-            | Action::Disk(_)
-            | Action::FullDisk { .. }
-            | Action::SlowCpu { .. }
-            | Action::SlowDisk { .. }
-            | Action::StallDisk { .. },
-        ) => action.name(),
-        _ => return None,
-    })
-}
 
 /// Whether clients, the proxy or the brokers' metadata show this kind of observation.
 pub(crate) fn is_observed(kind: ObsKind) -> bool {
@@ -104,7 +68,7 @@ pub(crate) fn is_checked(property: Property) -> bool {
 }
 
 /// Notes on what a plan says and a real cluster leaves out.
-pub(crate) fn notes(plan: &Plan) -> impl Iterator<Item = String> {
+pub(crate) fn notes(plan: &Plan, can: crate::capabilities::Capabilities) -> impl Iterator<Item = String> {
     let usual = Cluster::default();
     macro_rules! changed {
         ($($key:ident),*) => { [$((plan.cluster.$key != usual.$key).then_some(stringify!($key))),*] };
@@ -120,10 +84,13 @@ pub(crate) fn notes(plan: &Plan) -> impl Iterator<Item = String> {
         sync_latency,
         truncation
     );
-    let bounds = plan.expect.at_most.iter().filter(|bound| !bound.event.is_some_and(is_observed));
+    let bounds = plan.expect.at_most.iter().filter(|bound| !bound.event.is_some_and(|kind| can.observes(kind)));
     let bounds = bounds.filter_map(|bound| bound.event.map(ObsKind::name).or(bound.request.map(|api| api.name())));
     let lists: [(_, SortedSet<_>); 2] = [
-        ("keys of [cluster] without effect here", keys.into_iter().flatten().collect()),
+        (
+            "keys of [cluster] without effect here",
+            keys.into_iter().flatten().filter(|_| !can.has(crate::capabilities::Feature::Internals)).collect(),
+        ),
         ("`at_most` is not checked here for", bounds.collect()),
     ];
     lists

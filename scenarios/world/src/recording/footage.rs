@@ -87,7 +87,8 @@ impl Footage {
 }
 
 /// A violation in the terms of a verdict.
-pub(crate) fn tell(violation: &Violation, names: &Names, zero: Time) -> run::Violation {
+#[doc(hidden)]
+pub fn tell(violation: &Violation, names: &Names, zero: Time) -> run::Violation {
     let at = violation.at.0 as i64 - zero.0 as i64;
     let mut told = run::Violation::new(violation.property, violation.detail.clone(), at);
     told.topic = violation.partition.and_then(|partition| names.of_topic(partition)).map(str::to_owned);

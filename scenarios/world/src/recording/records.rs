@@ -48,6 +48,10 @@ struct Line<'a> {
 pub(crate) struct Series {
     replicas: SortedMap<(TopicIdPartition, NodeId), Point>,
     rows: Vec<(Time, TopicIdPartition, NodeId, Point)>,
+    /// The time within which the growth of a log is one row.
+    pub(crate) step: tribunal_contract::Span,
+    /// With a step, the place of each replica's last row.
+    last: SortedMap<(TopicIdPartition, NodeId), usize>,
 }
 
 /// The state of a replica at a moment.
@@ -82,6 +86,7 @@ impl Series {
     /// Drops the rows so far.
     pub(crate) fn clear(&mut self) {
         self.rows.clear();
+        self.last.clear();
     }
 
     pub(crate) fn observe(
@@ -113,9 +118,18 @@ impl Series {
         let before = *point;
         change(point);
         point.isr = partitions.get(&id).filter(|_| point.leader).map(|state| state.isr.len() as u32);
-        if *point != before {
-            self.rows.push((at, id, node, *point));
+        if *point == before {
+            return;
         }
+        if self.step.0 > 0 {
+            let last = self.last.entry((id, node)).or_insert(usize::MAX);
+            let grows = matches!(obs, Obs::Appended { .. } | Obs::HighWatermark { .. });
+            match self.rows.get_mut(*last).filter(|row| grows && at < row.0 + self.step) {
+                Some(row) => return row.3 = *point,
+                None => *last = if grows { self.rows.len() } else { usize::MAX },
+            }
+        }
+        self.rows.push((at, id, node, *point));
     }
 }
 

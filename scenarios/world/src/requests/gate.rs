@@ -153,7 +153,7 @@ pub(super) fn pump(kernel: &mut SimKernel) {
 }
 
 /// Delivers a request on a connection that the network does not have, so that its response goes nowhere.
-pub(super) fn deliver_alone(kernel: &mut SimKernel, (peer, acceptor, lane): (NodeId, NodeId, Lane), message: Message) {
+pub(crate) fn deliver_alone(kernel: &mut SimKernel, (peer, acceptor, lane): (NodeId, NodeId, Lane), message: Message) {
     let Some(gate) = &mut kernel.judge_mut().gate else { return };
     gate.made_up += 1;
     let conn = ConnId { initiator: peer, acceptor, lane, attempt: u32::MAX - gate.made_up };

@@ -13,7 +13,8 @@ use tribunal_faults::{Effect, Instead, Names, Request, Rule, Session, Verdict, s
 use tribunal_language::internal::RequestFault;
 use tribunal_protocol::{ApiKey, RequestBody, Str};
 
-pub(crate) use self::gate::Gate;
+pub(crate) use self::gate::{Gate, deliver_alone};
+pub use self::schedule::{TAKES_EFFECT, leave_requests};
 
 /// The delay of `hold`. It outlasts every run.
 pub const UNTIL_RELEASE: Duration = Duration::from_secs(10 * 365 * 24 * 3_600);
@@ -80,6 +81,17 @@ struct Fault {
     matched: u64,
 }
 
+impl Fault {
+    /// What its delay holds back, if it has one.
+    fn wait(&self) -> Wait {
+        match self.request {
+            _ if self.request.late.is_some() || self.request.hold == Some(true) => Wait::Late,
+            RequestFault { event: None, applied: true, .. } => Wait::Response,
+            _ => Wait::Request,
+        }
+    }
+}
+
 /// An affected request.
 #[derive(Clone, Debug)]
 struct Affected {
@@ -106,6 +118,9 @@ pub struct Armed {
     waiting: SortedMap<u64, Affected>,
     /// The faults that have affected a request.
     begun: SortedSet<usize>,
+    /// The faults whose triggers have fired, in that order.
+    pub(crate) triggered: Vec<usize>,
+    discarded: SortedSet<u64>,
 }
 
 impl Armed {
@@ -137,20 +152,55 @@ impl Armed {
             fault.rule.affects_next(fault.matched - 1).then_some(fault)
         })?;
         let verdict = fault.rule.verdict(request, &self.names)?;
-        let wait = match verdict.delay {
-            None => Wait::No,
-            _ if fault.request.late.is_some() || fault.request.hold == Some(true) => Wait::Late,
-            _ if fault.request.applied && fault.request.event.is_none() => Wait::Response,
-            _ => Wait::Request,
-        };
-        let (api, client_id) = (request.api, request.client_id.to_owned());
-        let affected = Affected { fault: fault.index, api, sender, client_id, broker };
+        let wait = if verdict.delay.is_some() { fault.wait() } else { Wait::No };
+        let affected =
+            Affected { fault: fault.index, api: request.api, sender, client_id: request.client_id.to_owned(), broker };
+        let ticket = self.affect(affected, wait != Wait::No || matches!(verdict.instead, Some(Instead::Throttle(_))));
+        Some(Hit { ticket, wait, verdict })
+    }
+
+    fn affect(&mut self, affected: Affected, waits: bool) -> u64 {
         self.tickets += 1;
-        if wait != Wait::No || matches!(verdict.instead, Some(Instead::Throttle(_))) {
-            self.waiting.insert(self.tickets, affected.clone());
-        }
+        self.waiting.extend(waits.then(|| (self.tickets, affected.clone())));
         self.fresh.push((self.tickets, affected));
-        Some(Hit { ticket: self.tickets, wait, verdict })
+        self.tickets
+    }
+
+    /// The armed faults, for brokers that apply them without a proxy: the index in the plan, the rule, what a delay holds back,
+    /// and whether an `event` ends the delay.
+    pub fn rules(&self) -> impl Iterator<Item = (usize, &Rule, Wait, bool)> {
+        self.faults.iter().map(|fault| (fault.index, &fault.rule, fault.wait(), fault.request.event.is_some()))
+    }
+
+    /// Notes that such brokers have applied a fault, which so many requests have matched. Returns the request's ticket.
+    pub fn applied(&mut self, index: usize, matched: u64, (sender, broker): (NodeId, NodeId)) -> Option<u64> {
+        let fault = self.faults.iter_mut().find(|fault| fault.index == index)?;
+        fault.matched = matched;
+        let (api, waits) = (fault.rule.api, matches!(fault.rule.effect, Effect::Delay(_)));
+        Some(self.affect(Affected { fault: index, api, sender, client_id: String::new(), broker }, waits))
+    }
+
+    /// Ends the wait of a request. Unless it `is_delivered`, its connection is closed instead.
+    pub fn release(&mut self, ticket: u64, is_delivered: bool) {
+        self.waiting.remove(&ticket);
+        self.discarded.extend((!is_delivered).then_some(ticket));
+    }
+
+    /// Whether a released request must not reach its broker.
+    pub fn is_discarded(&self, ticket: u64) -> bool {
+        self.discarded.contains(&ticket)
+    }
+
+    /// Ends a fault, and lets its requests go on.
+    pub(crate) fn disarm(&mut self, index: usize) {
+        self.faults.retain(|fault| fault.index != index);
+        self.waiting.retain(|_, held| held.fault != index);
+    }
+
+    /// The faults that may affect another request, or hold one back.
+    pub(crate) fn active(&self) -> impl Iterator<Item = usize> {
+        let unspent = self.faults.iter().filter(|fault| fault.rule.affected(fault.matched) < fault.rule.times);
+        unspent.map(|fault| fault.index).chain(self.waiting.values().map(|held| held.fault))
     }
 
     /// Whether an affected request, or its response, may go on.

@@ -4,15 +4,13 @@ use tribunal_contract::{NodeId, Span};
 use tribunal_language::internal::{Action, Plan, RequestFault, Stop, Target};
 use tribunal_language::live::RequestEvent;
 use tribunal_protocol::messages::{ConsumerGroupHeartbeatRequest, LeaveGroupRequest};
-use tribunal_protocol::{ApiKey, Message};
+use tribunal_protocol::{ApiKey, RequestBody, Str};
 
 use super::{Affected, Fault, gate, rule_of};
-use crate::build::ADMIN;
 use crate::faults::{Faults, SimKernel, Task};
-use crate::real::Order;
 
 /// The time in which a request takes effect.
-const TAKES_EFFECT: Span = Span::from_millis(150);
+pub const TAKES_EFFECT: Span = Span::from_millis(150);
 
 const BETWEEN_BROKERS: [ApiKey; 9] = [
     ApiKey::AllocateProducerIds,
@@ -31,6 +29,10 @@ impl Faults {
     pub(crate) fn name_clients(&self, kernel: &SimKernel) {
         let mut clients = self.resolve(kernel, &Target::Clients, None, 0);
         clients.extend(self.apps.iter().map(|(_, node)| node));
+        if self.program.as_ref().is_some_and(|program| program.serving().feeds) {
+            clients.retain(|node| !self.producers.contains(node));
+        }
+        kernel.judge().real.iter().for_each(|real| real.facts().borrow_mut().clients.extend(&clients));
         kernel.judge().requests.borrow_mut().add_clients(clients);
     }
 
@@ -53,6 +55,7 @@ impl Faults {
             Some(from) => Some(self.resolve(kernel, from, resolve.0, resolve.1)),
             None => BETWEEN_BROKERS.contains(&request.api).then(|| self.brokers.clone()),
         };
+        armed.triggered.push(index);
         armed.faults.push(Fault { index, rule: rule_of(request), request: request.clone(), senders, matched: 0 });
     }
 
@@ -84,7 +87,7 @@ impl Faults {
                 self.log.reopen(affected.fault);
             }
             self.log.done_to(&[affected.sender, affected.broker]);
-            if let Some(after) = self.follow(plan, kernel, &affected) {
+            if let Some(after) = self.follow(plan, kernel, ticket, &affected) {
                 self.schedule(kernel, kernel.now() + after, Task::Release(ticket));
             }
             self.log.pause(kernel.now());
@@ -93,7 +96,7 @@ impl Faults {
     }
 
     /// Begins the event of a request's fault. Returns the time for which the request waits, if that is known.
-    fn follow(&mut self, plan: &Plan, kernel: &mut SimKernel, affected: &Affected) -> Option<Span> {
+    fn follow(&mut self, plan: &Plan, kernel: &mut SimKernel, ticket: u64, affected: &Affected) -> Option<Span> {
         let Action::Request(request) = &plan.faults[affected.fault].action else { return None };
         let node = affected.broker;
         match request.event {
@@ -110,7 +113,8 @@ impl Faults {
                 self.schedule(kernel, at + TAKES_EFFECT, Task::Uncut(links));
                 Some(if request.applied { Span::ZERO } else { TAKES_EFFECT })
             }
-            // The other events need an `[[app]]`, which a plan does not have.
+            Some(_) if self.program.as_ref().is_some_and(|program| program.on_request(ticket, request)) => None,
+            // A workload is no process that could be signalled.
             Some(_) => {
                 expire_sessions(kernel, &affected.client_id);
                 Some(TAKES_EFFECT)
@@ -120,22 +124,19 @@ impl Faults {
     }
 }
 
-/// Removes a client from its groups, as its session timeout would. Only the request of the group's protocol takes effect.
+/// Removes a client from its groups, as its session timeout would.
 fn expire_sessions(kernel: &mut SimKernel, client_id: &str) {
     let members = kernel.judge().requests.borrow().members.clone();
     for ((_, group_id), (broker, member_id)) in members.into_iter().filter(|((id, _), _)| id == client_id) {
-        let classic =
-            LeaveGroupRequest { group_id: group_id.clone(), member_id: member_id.clone(), ..Default::default() };
-        let consumer = ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch: -1, ..Default::default() };
-        for (version, body) in [(2, classic.into()), (1, consumer.into())] {
-            match &kernel.judge().real {
-                Some(real) => real.perform(Order::Send(broker, version, Box::new(body))),
-                None => gate::deliver_alone(
-                    kernel,
-                    (ADMIN, broker, tribunal_common::lanes::CLIENT),
-                    Message::Request { version, body },
-                ),
-            }
+        for (version, body) in leave_requests(group_id, member_id) {
+            kernel.judge().cluster.clone().send(kernel, broker, version, body);
         }
     }
+}
+
+/// The requests that remove a member, with their versions. Only that of the group's protocol takes effect.
+pub fn leave_requests(group_id: Str, member_id: Str) -> [(i16, RequestBody); 2] {
+    let classic = LeaveGroupRequest { group_id: group_id.clone(), member_id: member_id.clone(), ..Default::default() };
+    let consumer = ConsumerGroupHeartbeatRequest { group_id, member_id, member_epoch: -1, ..Default::default() };
+    [(2, classic.into()), (1, consumer.into())]
 }

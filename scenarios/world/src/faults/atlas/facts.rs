@@ -44,22 +44,10 @@ pub(super) fn known(kernel: &SimKernel, voter: NodeId) -> Option<Known> {
 
 /// Whether `node` runs under its newest registration.
 pub(super) fn is_registered(kernel: &SimKernel, node: NodeId) -> bool {
-    match kernel.machine(node) {
-        Some(Node::Broker(broker)) => {
-            broker.replicas().is_some_and(|replicas| replicas.broker_epoch() == broker_epoch(kernel, node))
-        }
-        _ => kernel.judge().real.as_ref().is_some_and(|real| real.facts().borrow().serving.contains(&node)),
-    }
+    kernel.judge().cluster.is_registered(kernel, node)
 }
 
 /// The newest broker epoch of `node` that any broker knows.
 pub(super) fn broker_epoch(kernel: &SimKernel, node: NodeId) -> i64 {
-    if let Some(real) = &kernel.judge().real {
-        return real.facts().borrow().epochs.get(&node).copied().unwrap_or(-1);
-    }
-    let known = kernel.machines().iter().filter_map(|(_, machine)| match machine {
-        Node::Broker(broker) => broker.image()?.broker(node.0 as i32).map(|registration| registration.epoch),
-        _ => None,
-    });
-    known.max().unwrap_or(-1)
+    kernel.judge().cluster.broker_epoch(kernel, node)
 }

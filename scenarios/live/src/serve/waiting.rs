@@ -46,15 +46,21 @@ pub(crate) fn is_overdue(since: Instant) -> bool {
     since.elapsed() > LONGEST + GRACE
 }
 
-impl crate::Dock {
+impl crate::LiveRun {
     /// Completes after `timeout`, or later if a client is then waiting out a session or transaction timeout.
     pub fn hang(&self, timeout: Duration) -> impl Future<Output = ()> + use<> {
-        let (log, news) = (self.cluster.network().log().clone(), self.news.0.clone());
-        hang(log, timeout, move |line| drop(news.send(line)))
+        self.handle.hang(timeout)
     }
 }
 
-pub(crate) async fn hang(log: Arc<RequestLog>, timeout: Duration, say: impl FnOnce(String)) {
+impl super::handle::Handle {
+    pub(crate) fn hang(&self, timeout: Duration) -> impl Future<Output = ()> + use<> {
+        let (log, run) = (self.blocking(|context, _| context.cluster.log()), self.clone());
+        hang(log.unwrap_or_default(), timeout, move |line| run.say(line))
+    }
+}
+
+async fn hang(log: Arc<RequestLog>, timeout: Duration, say: impl FnOnce(String)) {
     tokio::time::sleep(timeout).await;
     let (Some(why), since) = (log.read(waiting), Instant::now()) else { return };
     say(format!("not hung yet: {why}"));

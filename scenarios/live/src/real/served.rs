@@ -1,0 +1,90 @@
+//! Brokers in child processes under `serve`.
+
+use std::cell::RefCell;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tribunal_common::Bug;
+use tribunal_contract::SortedMap;
+use tribunal_language::internal::Plan;
+use tribunal_security::Acceptor;
+use tribunal_server::faults::{Logged, RequestLog};
+use tribunal_server::{Answered, Traffic};
+use tribunal_world::real::Serving;
+use tribunal_world::run::How;
+
+use super::Brokers;
+use super::cluster::Cluster;
+use super::node::Listener;
+use crate::LiveScenario;
+use crate::serve::context::{Context, Running, ServedCluster, Views};
+
+/// How a user's program reaches brokers in child processes, and what the proxy keeps of its requests.
+#[derive(Default)]
+pub struct Access {
+    pub(super) settings: Vec<String>,
+    pub(super) port: u16,
+    pub(super) security: Acceptor,
+    pub(super) serving: Serving,
+    pub(super) log: Arc<RequestLog>,
+    pub(super) traffic: Traffic,
+    /// The requests that faults hold, by their tickets.
+    pub(super) held: RefCell<SortedMap<u64, Logged>>,
+}
+
+impl Access {
+    /// `settings` are the brokers', as `NAME=VALUE`. `port` is the first broker's, or 0 for any. The proxy requires `security`.
+    pub fn new(settings: Vec<String>, port: u16, security: Acceptor) -> Access {
+        Access { settings, port, security, ..Access::default() }
+    }
+}
+
+impl Brokers {
+    pub(crate) fn serve(
+        &self,
+        scenario: &LiveScenario,
+        bugs: &[Bug],
+        access: Access,
+    ) -> Result<Rc<dyn ServedCluster>, String> {
+        Ok(Cluster::new(self, &scenario.plan, bugs, Some(Access { serving: scenario.serving, ..access }))?)
+    }
+}
+
+impl ServedCluster for Cluster {
+    fn run<'r>(self: Rc<Self>, program: Rc<Context>, _: &'r Plan, how: &'r How<'r>) -> Running<'r> {
+        Box::pin(async move { Cluster::run(&self, Some(program), how).await })
+    }
+
+    fn brokers(&self) -> Vec<(i32, SocketAddr, bool)> {
+        self.nodes
+            .iter()
+            .map(|node| (node.id.0 as i32, node.proxy(Listener::Client), node.started().is_some()))
+            .collect()
+    }
+
+    fn bootstrap(&self) -> String {
+        Vec::from_iter(self.nodes.iter().map(|node| node.proxy(Listener::Client).to_string())).join(",")
+    }
+
+    fn views(&self, within: Duration) -> Views {
+        Box::pin(self.ask_views(within))
+    }
+
+    fn log(&self) -> Arc<RequestLog> {
+        self.program.as_ref().map(|program| program.log.clone()).unwrap_or_default()
+    }
+
+    fn requests_answered(&self) -> Vec<Answered> {
+        self.program.iter().flat_map(|program| program.traffic.answered(Instant::now())).collect()
+    }
+
+    fn held(&self, ticket: u64) -> Option<Logged> {
+        self.program.as_ref()?.held.borrow().get(&ticket).cloned()
+    }
+
+    fn has_client(&self, id: &str) -> bool {
+        self.log().is_full() || self.log().read(|requests| requests.iter().any(|request| request.client == id))
+    }
+}

@@ -1,0 +1,28 @@
+//! The clock and the connections of a run on real brokers.
+
+use std::io;
+use std::net::SocketAddr;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
+
+use tribunal_security::Connector;
+use tribunal_world::hosted::{Local, Socket};
+
+/// The time since the Unix epoch. It never goes back.
+pub(crate) fn now() -> Duration {
+    static ORIGIN: LazyLock<(Instant, Duration)> =
+        LazyLock::new(|| (Instant::now(), Duration::from_nanos(tribunal_host::wall_clock().0)));
+    ORIGIN.1 + ORIGIN.0.elapsed()
+}
+
+/// Connects to a broker. One that is down has no address.
+pub(crate) fn connect(address: Option<SocketAddr>, connector: Connector) -> Local<io::Result<Box<dyn Socket>>> {
+    Box::pin(async move {
+        let Some(address) = address else {
+            // The admin connects again at once.
+            tokio::time::sleep(super::cluster::TICK).await;
+            return Err(io::ErrorKind::ConnectionRefused.into());
+        };
+        Ok(Box::new(connector.connect(&address.to_string()).await?.into_io()) as Box<dyn Socket>)
+    })
+}

@@ -1,0 +1,310 @@
+//! A scenario file as `serve` reads it.
+
+use std::fmt;
+use std::path::Path;
+
+use tribunal_common::{Bug, ObsKind};
+use tribunal_contract::Span;
+use tribunal_language::files::{self, LoadError};
+use tribunal_language::internal::Live;
+use tribunal_language::internal::{
+    Action, Condition, Diagnostic, Diagnostics, Expect, Places, Plan, Scenario, ScenarioFault, Source, Target, Trigger,
+    Workload,
+};
+use tribunal_model::Property;
+use tribunal_protocol::Str;
+use tribunal_protocol::messages::create_topics_request::CreatableTopic;
+use tribunal_server::admin::NewTopic;
+use tribunal_server::{ClusterConfig, Member};
+use tribunal_world::capabilities::{Capabilities, Unsupported};
+use tribunal_world::internal::{broker_config, creatable_topic};
+use tribunal_world::real::{Serving, aimed_at_app, place, placement};
+
+use crate::real::Brokers;
+use crate::service::apps::is_declared;
+
+/// The keys of `[cluster]` that describe a simulated machine, each with what brokers in one process have instead.
+const SIMULATED: [(&str, &str); 6] = [
+    ("clock_skew", "the machine's own; a `clock` fault moves it"),
+    ("disk_throughput", "the machine's own; a `slow_disk` fault lowers it"),
+    ("latency", "the machine's own; a `slow_link` fault raises it"),
+    ("link_spread", "the machine's own"),
+    ("rare_paths", "only the simulator decides which path is taken"),
+    ("sync_latency", "the machine's own; a `slow_disk` fault raises it"),
+];
+
+/// The observations of workloads. A user's program reports nothing.
+const OF_CLIENTS: [ObsKind; 15] = [
+    ObsKind::CommitAnswered,
+    ObsKind::CommitFetched,
+    ObsKind::ConsumerAssigned,
+    ObsKind::OffsetReset,
+    ObsKind::PartitionsAssigned,
+    ObsKind::PartitionsLost,
+    ObsKind::PartitionsRevoked,
+    ObsKind::ProduceRetried,
+    ObsKind::RecordFailed,
+    ObsKind::RecordPolled,
+    ObsKind::RecordProcessed,
+    ObsKind::RecordSent,
+    ObsKind::TransactionAborted,
+    ObsKind::TransactionBegun,
+    ObsKind::TransactionCommitted,
+];
+
+/// The first wait of the quorum if the file does not say otherwise. A cluster on one machine learns quickly that there is
+/// no leader yet.
+const ELECTION_TIMEOUT: Span = Span::from_millis(100);
+
+/// A scenario for `serve`. It is written as its name and the number of its faults.
+#[derive(Clone, Debug)]
+pub struct LiveScenario {
+    /// The plan, with the random faults drawn.
+    pub plan: Plan,
+    /// The parts of the file that are left out. Each is a sentence.
+    pub left_out: Vec<String>,
+    /// How its run begins and ends.
+    pub serving: Serving,
+    /// `None` without a file.
+    pub(crate) places: Option<Places>,
+}
+
+impl fmt::Display for LiveScenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Plan { scenario, faults, .. } = &self.plan;
+        write!(f, "{scenario}, faults of a live cluster: {}", faults.len())
+    }
+}
+
+impl LiveScenario {
+    /// A scenario without topics and faults, for a cluster of this size that only a console breaks. What was in the logs before
+    /// the start is unknown, so only a cluster that `is_empty` is checked.
+    pub fn blank(brokers: u32, is_empty: bool) -> LiveScenario {
+        let text = "name = \"console\"\n[cluster]\nbrokers = 1\n";
+        let mut blank = LiveScenario::read(Source::new("console", text), None).expect("the text is sound");
+        // Every broker of `serve` votes, whatever their number.
+        (blank.plan.cluster.brokers, blank.plan.cluster.controllers) = (brokers, brokers);
+        (blank.serving.is_checked, blank.places) = (is_empty, None);
+        blank
+    }
+
+    /// Reads a scenario file, as [`LiveScenario::read`] does its text.
+    ///
+    /// # Errors
+    /// Also if the file cannot be read.
+    pub fn load(path: &Path, brokers: Option<&Brokers>) -> Result<LiveScenario, LoadError> {
+        Ok(LiveScenario::read(files::load(path)?, brokers)?)
+    }
+
+    /// Reads a scenario for these brokers, or else for ours in one process. Random faults are those of its first seed.
+    ///
+    /// # Errors
+    /// If it has mistakes or asks for what the brokers cannot do.
+    pub fn read(source: Source, brokers: Option<&Brokers>) -> Result<LiveScenario, Diagnostics> {
+        LiveScenario::read_for(source, brokers.map_or(Capabilities::IN_PROCESS, Brokers::capabilities))
+    }
+
+    pub(crate) fn read_for(source: Source, can: Capabilities) -> Result<LiveScenario, Diagnostics> {
+        let (scenario, places) = Scenario::parse_live(source)?;
+        let (mut plan, live) = (Plan::generate(&scenario, scenario.seeds.start), &scenario.live);
+        let mut left_out = Vec::new();
+        if plan.workloads.extract_if(.., |workload| matches!(workload, Workload::Registry(_))).count() > 0 {
+            left_out.push("the registry workload, which needs the simulator; --registry starts a real one".to_owned());
+        }
+        let has_service = !live.apps.is_empty() || !live.deliveries.is_empty();
+        let feeds =
+            |workload: &Workload| has_service && matches!(workload, Workload::Producer(of) if of.outbox.is_none());
+        let bounds = |key: &str| places.has(&format!("expect.eventually.{key}"));
+        let expect = &scenario.expect;
+        let serving = Serving {
+            is_checked: true,
+            feeds: has_service,
+            probes: !plan.workloads.iter().all(feeds) || bounds("produce_within") || bounds("consume_within"),
+            in_sync_within: expect.eventually.in_sync_within.filter(|_| bounds("in_sync_within")),
+            names_lost_write: forbidden(expect, &places)
+                .iter()
+                .chain(&expect.must)
+                .any(|property| *property == Property::LostWrite),
+        };
+        plan.clock_offsets.clear();
+        for (topic, given) in plan.topics.iter_mut().zip(&scenario.topics).filter(|_| !serving.probes) {
+            // Otherwise the brokers' own size applies, not that of a simulated cluster.
+            topic.segment_bytes = given.segment_bytes;
+        }
+        let mut wrong =
+            Vec::from_iter(can.admit(&plan).err().iter().flatten().map(|one| refusal(&scenario, &plan, &places, one)));
+        wrong.dedup_by_key(|one| one.range.clone());
+        for (key, label) in SIMULATED.into_iter().filter(|_| can == Capabilities::IN_PROCESS) {
+            let path = format!("cluster.{key}");
+            wrong.extend(
+                places.has(&path).then(|| places.mistake(&path, format!("a live cluster has no `{key}`"), label)),
+            );
+        }
+        for (index, fault) in scenario.faults.iter().enumerate() {
+            let (ScenarioFault::Once(fault), path) = (fault, format!("fault[{index}]")) else { continue };
+            if let Trigger::When(Condition::Observed { event, .. }) = &fault.trigger
+                && OF_CLIENTS.contains(event)
+                && plan.workloads.is_empty()
+            {
+                let label = "your program does not report it; brokers report `record-acknowledged`";
+                wrong.push(places.mistake(&format!("{path}.when.event"), "an observation of workloads", label));
+            }
+            wrong.extend(app_mistake(&plan, &places, &path, &fault.action));
+        }
+        for (index, topic) in live.serve.create.iter().flatten().enumerate() {
+            let why = topic.parse::<NewTopic>().err();
+            wrong.extend(why.map(|why| places.mistake(&format!("serve.create[{index}]"), "this is no topic", why)));
+        }
+        for (place, property) in expect.must.iter().enumerate().filter(|(_, property)| !serving.checks(**property)) {
+            let message = format!("a live cluster cannot show `{property}` without workloads");
+            wrong.push(places.mistake(&format!("expect.must[{place}]"), message, "add a [[workload]]"));
+        }
+        if wrong.is_empty() {
+            Ok(LiveScenario { plan, left_out, serving, places: Some(places) })
+        } else {
+            Err(Diagnostics(wrong))
+        }
+    }
+
+    /// The tables that only a live cluster has.
+    pub fn live(&self) -> &Live {
+        &self.plan.live
+    }
+
+    /// The topics of `[serve] create`.
+    pub fn created(&self) -> Vec<NewTopic> {
+        self.live().serve.create.iter().flatten().flat_map(|topic| topic.parse()).collect()
+    }
+
+    /// The topics of `[[topic]]`. Workloads find each replica on the broker that has it in a simulated run.
+    pub fn topics(&self) -> Vec<CreatableTopic> {
+        let mut topics: Vec<_> = self.plan.topics.iter().map(creatable_topic).collect();
+        if self.serving.probes {
+            let placement = placement(&self.plan);
+            topics.iter_mut().for_each(|topic| place(topic, &placement));
+        }
+        topics
+    }
+
+    fn sets(&self, key: &str) -> bool {
+        self.places.as_ref().is_some_and(|places| places.has(key))
+    }
+
+    /// What the file forbids and only workloads could show.
+    pub(crate) fn unchecked(&self) -> Vec<Property> {
+        let named = self.places.iter().flat_map(|places| forbidden(&self.plan.expect, places));
+        named.filter(|property| !self.serving.checks(*property)).collect()
+    }
+
+    /// Whether its run can show this kind of event, if the world does.
+    pub(crate) fn shows(&self, kind: ObsKind) -> bool {
+        !OF_CLIENTS.contains(&kind) || !self.plan.workloads.is_empty()
+    }
+
+    /// Applies the cluster of the file to the configuration of the brokers.
+    pub fn configure(&self, config: &mut ClusterConfig, bugs: &[Bug]) {
+        let cluster = &self.plan.cluster;
+        let usual = config.settings.clone();
+        let mut settings = broker_config(cluster, 0, bugs, 1, 0);
+        if !self.sets("cluster.election_timeout") {
+            settings.election_timeout = ELECTION_TIMEOUT;
+        }
+        // The simulator's logs are small, so its segments and the steps of its compaction are too. Its clients are never
+        // refused for a timeout or a timestamp, nor served by topics that the file does not name.
+        if !self.sets("cluster.segment_bytes") && !self.serving.probes {
+            settings.log.segment_bytes = usual.log.segment_bytes;
+            settings.transactions.topic_segment_bytes = usual.transactions.topic_segment_bytes;
+        }
+        if !self.sets("cluster.offsets_segment_bytes") {
+            settings.groups.topic_segment_bytes = usual.groups.topic_segment_bytes;
+        }
+        settings.short_listings = false;
+        settings.cleaner.step_bytes = usual.cleaner.step_bytes;
+        if self.serving.probes {
+            (settings.groups.consumer.session_timeout_ms, settings.groups.consumer.heartbeat_interval_ms) =
+                tribunal_world::internal::consumer_sessions(&self.plan);
+        } else {
+            settings.groups.min_session_timeout_ms = usual.groups.min_session_timeout_ms;
+            settings.log.timestamp_after_max_ms = usual.log.timestamp_after_max_ms;
+        }
+        settings.topic.auto_create = usual.topic.auto_create;
+        settings.topic.replication_factor = usual.topic.replication_factor;
+        settings.transactions.topic_replication_factor = usual.transactions.topic_replication_factor;
+        settings.transactions.topic_min_isr = usual.transactions.topic_min_isr;
+        settings.transactions.version = cluster.transaction_version as i16;
+        tribunal_world::internal::apply_settings(&self.plan, &mut settings);
+        config.settings = settings;
+        config.controllers = Some(cluster.controllers as usize);
+        let racks = config.members.iter_mut().zip(&cluster.racks);
+        racks.for_each(|(member, rack): (&mut Member, &String)| member.rack = Some(Str::from(rack.as_str())));
+    }
+}
+
+/// What the file itself forbids, without the language's defaults.
+fn forbidden(expect: &Expect, places: &Places) -> Vec<Property> {
+    let is_named = |property: &Property| {
+        places.has("expect.never")
+            || places
+                .text("expect.also_never")
+                .is_some_and(|list| list.split(['"', '\'']).any(|name| name == property.name()))
+    };
+    expect.never.iter().copied().filter(is_named).collect()
+}
+
+/// Points at the key that the world refuses.
+fn refusal(scenario: &Scenario, plan: &Plan, places: &Places, refused: &Unsupported) -> Diagnostic {
+    let is_refused = |fault: &ScenarioFault| match fault {
+        ScenarioFault::Once(fault) => {
+            Some(fault.line) == refused.line
+                && (refused.key.starts_with(fault.action.name()) || refused.key == "when.event")
+        }
+        ScenarioFault::Random(random) => Some(random.line) == refused.line,
+    };
+    let paths = match scenario.faults.iter().position(is_refused) {
+        Some(index) => [format!("fault[{index}].{}", refused.key), format!("fault[{index}].random")],
+        None => [refused.key.clone(), "cluster".to_owned()],
+    };
+    let path = &paths[usize::from(!places.has(&paths[0]))];
+    let what = &refused.what;
+    let has = |can: Capabilities| can.admit(plan).err().iter().flatten().all(|one| one.what != *what);
+    match () {
+        () if has(Capabilities::IN_PROCESS) => {
+            places.mistake(path, format!("{what} is not supported in this world"), "remove it, or leave out --world")
+        }
+        () if has(Capabilities::CHILD_PROCESSES) => places.mistake(
+            path,
+            format!("{what} is not supported in one process"),
+            "remove it, or add --world processes",
+        ),
+        () => places.mistake(
+            path,
+            format!("{what} is for simulated runs"),
+            "`tribunal run` can do it, a live cluster cannot",
+        ),
+    }
+}
+
+/// `app:NAME` means the clients with that id for a fault of links, and otherwise the processes of an `[[app]]` or an outbox.
+fn app_mistake(plan: &Plan, places: &Places, path: &str, action: &Action) -> Option<Diagnostic> {
+    let at = |key: &str| format!("{path}.{}.{key}", action.name());
+    let is_outbox =
+        |name: &&str| plan.workloads.iter().filter_map(Workload::outbox).any(|(_, outbox)| outbox.name == *name);
+    action.targets().into_iter().filter_map(Target::app).find(|name| !is_outbox(name))?;
+    if let Some((target, ..)) = aimed_at_app(action).filter(|_| places.has("app[0]")) {
+        if !is_declared(&plan.live.apps, target) {
+            let label = "name an [[app]], or one of its instances from 0, such as \"app:billing/0\"";
+            return Some(places.mistake(&at("broker"), format!("there is no process `{target}`"), label));
+        }
+        let key = ["power", "disk", "metadata", "mid_step", "zombie"].into_iter().find(|key| places.has(&at(key)))?;
+        return Some(places.mistake(&at(key), format!("`{key}` is for brokers"), "leave it out"));
+    }
+    let label = "faults of links take \"clients\" for all of them, and \"app:NAME\" for those with that client.id";
+    let is_of_links = matches!(action, Action::Partition { .. } | Action::Reset(_) | Action::SlowLink { .. });
+    (!is_of_links).then(|| {
+        places.mistake(
+            &format!("{path}.{}", action.name()),
+            "the clients of a live cluster are programs of their own",
+            label,
+        )
+    })
+}

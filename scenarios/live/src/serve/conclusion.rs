@@ -1,0 +1,169 @@
+//! The verdict and the folder of a run that has served a program.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use tribunal_language::internal::Plan;
+use tribunal_reports::{
+    Finding, Outcome, PropertyRecord, ReportError, ReportOptions, RunFolder, ViolationRecord, write_report,
+};
+use tribunal_world::hosted::WORLD_FILE;
+use tribunal_world::internal::{How, RunOutcome, Trial, findings_text};
+use tribunal_world::run::{self};
+
+use super::context::Context;
+use crate::Verdict;
+use crate::hunt::Ending;
+use crate::real::copy_tree;
+use crate::transcript::VIEWPOINT;
+
+/// The result of a [`super::LiveRun`].
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Conclusion {
+    /// What was seen, against what was expected.
+    pub verdict: Verdict,
+    /// Why the objectives could not be measured, if they could not.
+    pub inconclusive: Option<String>,
+    /// The lines that explain the violations.
+    pub findings: String,
+    /// The lines that follow the verdict: key figures, the outcomes of the properties, and the report.
+    pub summary: Vec<String>,
+}
+
+impl Conclusion {
+    pub(super) fn of(context: &Context, trial: Trial, how: &How<'_>) -> Conclusion {
+        let (scenario, can) = (&context.scenario, context.cluster.capabilities());
+        let (ending, plan) = context.ended.take().unwrap_or_else(|| (Ending::Aborted, scenario.plan.clone()));
+        let (mut run, mut expect) = (RunOutcome::of(&plan, trial, how.bugs), plan.expect.clone());
+        let requests = context.registry_requests.get();
+        for outage in &scenario.live().outages {
+            match outage.nth <= requests {
+                true => run.faults += 1,
+                false => run.notes.push(format!("no registry outage at request {}: there were {requests}", outage.nth)),
+            }
+        }
+        for kind in expect
+            .sometimes
+            .extract_if(.., |kind| !(run.reached.contains(kind) || can.observes(*kind) && scenario.shows(*kind)))
+        {
+            let needs = if scenario.shows(kind) { "the brokers' internals" } else { "a workload" };
+            run.notes.push(format!("`sometimes` is not checked for `{}`, which needs {needs}", kind.name()));
+        }
+        if !plan.expect.objectives.all().is_empty() && plan.workloads.is_empty() {
+            run.notes.push("objectives leave out the time in which your program reaches no leader; a producer [[workload]] measures it".to_owned());
+        }
+        let (judged, unjudged, killed) = (scenario.serving.is_checked, scenario.unchecked(), context.cluster.killed());
+        let mut verdict = Verdict { judged, unjudged, killed, ..Verdict::of(&run, &expect) };
+        let mut others = context.undelivered.take();
+        verdict.violations.extend(others.clone());
+        others.extend(verdict.missing.iter().map(|what| ("expect".to_owned(), what.clone())));
+        if let Ending::Failed(why) | Ending::Hung(why) | Ending::NotStarted(why) = ending {
+            others.push(("program".to_owned(), why));
+        }
+        let mut conclusion = Conclusion { verdict, inconclusive: run.limit.clone(), ..Conclusion::default() };
+        if let Some((folder, (out, has_report))) = how.folder.zip(context.output.folder.as_ref()) {
+            // Tests of one scenario may run at once, and the folder of a failure must outlast the others.
+            let has_failed = !others.is_empty() || !run.violations.is_empty();
+            let name = if has_failed {
+                format!("serve-{}", tribunal_host::wall_clock().as_millis())
+            } else {
+                "serve".to_owned()
+            };
+            let path = RunFolder::path_of(out, &plan.scenario, plan.seed).with_file_name(name);
+            let written = conclusion.write(
+                (&plan, RunOutcome { folder: Some(path.clone()), ..run }),
+                &others,
+                folder,
+                *has_report,
+            );
+            match written.and_then(|()| publish(folder, &path)).and_then(|kept| kept.link_latest(out)) {
+                Ok(()) if *has_report => {
+                    conclusion.summary.push(format!("report: {}", path.join("report.html").display()))
+                }
+                Ok(()) => conclusion.summary.push(format!("folder: {}", path.display())),
+                Err(error) => conclusion
+                    .verdict
+                    .unstruck
+                    .push(format!("the run has no folder: {error}; choose another with --out")),
+            }
+        }
+        conclusion
+    }
+
+    /// Completes the folder. `others` are the failures that are no property's: of deliveries, expectations and the program.
+    fn write(
+        &mut self,
+        (plan, mut run): (&Plan, RunOutcome),
+        others: &[(String, String)],
+        folder: &RunFolder,
+        has_report: bool,
+    ) -> Result<(), ReportError> {
+        let (mut answer, mut properties) = (folder.read_answer()?, folder.read_properties()?);
+        self.findings = findings_text(&answer, &[], &plan.path);
+        self.verdict.unstruck.extend(
+            properties
+                .iter()
+                .filter(|one| one.outcome == Outcome::Excused)
+                .map(|one| format!("{} is excused, {}", one.property, one.detail)),
+        );
+        self.summary
+            .extend(answer.figures.iter().filter(|figures| figures.lost.is_some()).map(|figures| figures.line()));
+        run.notes.push(VIEWPOINT.to_owned());
+        run.wall = crate::duration(run.simulated);
+        run.verdict = if others.is_empty() { run.verdict } else { run::Verdict::Violated };
+        let (mut record, time_s) = (run.record(), folder.read_run()?.end_s);
+        let words: Vec<String> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
+        // The rest of the command line may have passwords.
+        record.replay = tribunal_language::command::CommandLine::new("serve").option("--scenario", &plan.path).finish()
+            + if words.iter().any(|word| word == "--") { " -- COMMAND" } else { "" };
+        for (property, detail) in others.iter().cloned() {
+            answer.findings.push(Finding::of_violation(&property, &detail, &[]));
+            properties.insert(
+                0,
+                PropertyRecord {
+                    property: property.clone(),
+                    outcome: Outcome::Violated,
+                    cases: 1,
+                    detail: detail.clone(),
+                },
+            );
+            let (cause, line, event, chain, cycle) = Default::default();
+            record.violations.push(ViolationRecord {
+                signature: property.clone(),
+                property,
+                detail,
+                time_s,
+                cause,
+                line,
+                event,
+                chain,
+                cycle,
+            });
+        }
+        self.summary.push(format!("properties: {}", PropertyRecord::summary(&properties)));
+        folder.write_text(WORLD_FILE, Conclusion::WORLD)?;
+        folder.write_answer(&answer)?;
+        folder.write_properties(&properties)?;
+        folder.write_verdict(&record)?;
+        has_report.then(|| write_report(folder, ReportOptions::default())).transpose().map(drop)
+    }
+
+    /// What the folder of such a run names as its world.
+    pub const WORLD: &str = "serve";
+}
+
+/// Copies a finished folder to its place, where it appears whole.
+fn publish(folder: &RunFolder, path: &Path) -> Result<RunFolder, ReportError> {
+    let partial: PathBuf = path.with_extension(std::process::id().to_string());
+    let moved = copy_tree(folder.path(), &partial).and_then(|()| {
+        if path.join(WORLD_FILE).exists() {
+            fs::remove_dir_all(path)?;
+        }
+        fs::rename(&partial, path)
+    });
+    moved
+        .inspect_err(|_| drop(fs::remove_dir_all(&partial)))
+        .map_err(|source| ReportError::Io { path: path.to_owned(), source })?;
+    RunFolder::open(path)
+}

@@ -1,0 +1,201 @@
+//! What the run's thread keeps for the user's program.
+
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
+use std::net::SocketAddr;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, watch};
+use tokio::task::spawn_local;
+use tribunal_contract::SortedSet;
+use tribunal_language::internal::{After, Plan, RequestFault};
+use tribunal_server::faults::{Logged, RequestLog};
+use tribunal_server::recording::Recording;
+use tribunal_server::{Answered, View};
+use tribunal_world::internal::{How, Trial};
+use tribunal_world::real::{Control, Program, RealCluster, Serving, Signal};
+
+use super::Output;
+use super::handle::{Handle, Job};
+use super::request_events::Event;
+use crate::LiveScenario;
+use crate::hunt::Ending;
+use crate::service::apps::Apps;
+use crate::transcript::LiveHistory;
+
+/// The number of lines that the console shows.
+const EVENTS: usize = 100;
+/// The longest time for which a program's requests wait to enter the history.
+const HISTORY_POLL: Duration = Duration::from_millis(10);
+
+pub(crate) type Views = Pin<Box<dyn Future<Output = Vec<View>> + Send>>;
+pub(crate) type Running<'r> = Pin<Box<dyn Future<Output = Result<Trial, String>> + 'r>>;
+
+/// What a program, its service and the console need of real brokers.
+pub(crate) trait ServedCluster: RealCluster {
+    fn run<'r>(self: Rc<Self>, program: Rc<Context>, plan: &'r Plan, how: &'r How<'r>) -> Running<'r>;
+    /// The id of each broker, its address for clients, and whether its process runs.
+    fn brokers(&self) -> Vec<(i32, SocketAddr, bool)>;
+    /// `bootstrap.servers`.
+    fn bootstrap(&self) -> String;
+    /// What the brokers know that answer within this time.
+    fn views(&self, within: Duration) -> Views;
+    /// The requests of clients, from the first call on at the latest.
+    fn log(&self) -> Arc<RequestLog>;
+    fn requests_answered(&self) -> Vec<Answered>;
+    /// The program's request that waits under this ticket.
+    fn held(&self, ticket: u64) -> Option<Logged>;
+    /// Whether a client with this `client.id` may have sent a request.
+    fn has_client(&self, id: &str) -> bool;
+    fn with_recording(&self, _read: &mut dyn FnMut(&Recording)) {}
+    /// Has the brokers close their logs at the end.
+    fn keep_data(&self) {}
+    /// The brokers that did not do that in time.
+    fn killed(&self) -> Vec<i32> {
+        Vec::new()
+    }
+}
+
+pub(crate) struct Context {
+    pub(crate) cluster: Rc<dyn ServedCluster>,
+    pub(crate) scenario: LiveScenario,
+    pub(super) output: Output,
+    pub(crate) handle: Handle,
+    jobs: RefCell<VecDeque<Job>>,
+    /// Tells the other threads that the run cannot go on.
+    pub(crate) failure: watch::Sender<Option<String>>,
+    /// `None` without a scenario file.
+    history: Option<RefCell<LiveHistory>>,
+    /// The last lines that were said, the newest first.
+    pub(crate) events: RefCell<VecDeque<String>>,
+    pub(crate) apps: RefCell<Apps>,
+    /// The number of times that an app has failed since the service last made progress.
+    pub(crate) app_failures: Cell<u32>,
+    /// The violations of `[[delivery]]`.
+    pub(crate) undelivered: RefCell<Vec<(String, String)>>,
+    /// The topics that attached tests have asked for.
+    pub(crate) attached: RefCell<SortedSet<String>>,
+    pub(crate) registry_requests: Cell<u32>,
+    pub(super) is_telling: Cell<bool>,
+    /// Once the program has ended: how, and the plan with the faults that were added.
+    pub(super) ended: RefCell<Option<(Ending, Plan)>>,
+}
+
+impl Context {
+    /// Begins to take jobs.
+    pub(super) fn start(
+        cluster: Rc<dyn ServedCluster>,
+        scenario: LiveScenario,
+        output: Output,
+        (handle, mut received): (Handle, mpsc::UnboundedReceiver<Job>),
+        failure: watch::Sender<Option<String>>,
+    ) -> Rc<Context> {
+        let history = scenario.places.as_ref().map(|_| RefCell::new(LiveHistory::new(cluster.log(), &scenario.plan)));
+        let (jobs, events, apps, app_failures, undelivered, attached, registry_requests, is_telling, ended) =
+            Default::default();
+        let context = Rc::new(Context {
+            cluster,
+            scenario,
+            output,
+            handle,
+            jobs,
+            failure,
+            history,
+            events,
+            apps,
+            app_failures,
+            undelivered,
+            attached,
+            registry_requests,
+            is_telling,
+            ended,
+        });
+        let own = context.clone();
+        spawn_local(async move {
+            loop {
+                let job = tokio::time::timeout(HISTORY_POLL, received.recv()).await.ok().flatten();
+                let has_requests = own.history.as_ref().is_some_and(|history| history.borrow().has_news());
+                if let Some(job) =
+                    job.or_else(|| has_requests.then(|| Box::new(|_: &Context, _: &mut Control<'_, '_>| ()) as Job))
+                {
+                    own.jobs.borrow_mut().push_back(job);
+                    own.cluster.facts().borrow().wake();
+                }
+            }
+        });
+        context.rotate_recording();
+        context
+    }
+
+    /// The addresses of the brokers that run.
+    pub(crate) fn running(&self) -> Vec<SocketAddr> {
+        self.cluster.brokers().into_iter().filter(|(.., is_up)| *is_up).map(|(_, address, _)| address).collect()
+    }
+
+    pub(crate) fn say(&self, run: &Control<'_, '_>, what: &str) {
+        let line = format!("{:8.3} s  {what}", run.elapsed().as_secs_f64());
+        // The process may be killed at any time. An error is told at the end, if it lasts.
+        let _ = self.record_faults(run);
+        (self.output.say)(&line);
+        let events = &mut *self.events.borrow_mut();
+        events.truncate(EVENTS - 1);
+        events.push_front(line);
+    }
+
+    pub(super) fn end(&self, run: &mut Control<'_, '_>, ending: Ending, keeps_data: bool) {
+        self.apps.take();
+        let clients = self.history.as_ref().map(|history| history.borrow_mut().finish(run, &*self.cluster));
+        run.end(clients.unwrap_or_default());
+        if let Err(error) = self.record_faults(run) {
+            self.say(run, &format!("the report will lack faults, because they cannot be recorded: {error}"));
+        }
+        if keeps_data {
+            self.cluster.keep_data();
+        }
+        self.ended.replace(Some((ending, run.plan().clone())));
+    }
+}
+
+impl Program for Context {
+    fn serving(&self) -> Serving {
+        self.scenario.serving
+    }
+
+    fn is_waiting(&self) -> bool {
+        !self.jobs.borrow().is_empty()
+    }
+
+    fn control(&self, run: &mut Control<'_, '_>) {
+        self.history.iter().for_each(|history| history.borrow_mut().read(run, &*self.cluster));
+        loop {
+            if self.is_telling.get() {
+                run.news().iter().for_each(|line| self.say(run, line));
+            }
+            let Some(job) = self.jobs.borrow_mut().pop_front() else { return };
+            job(self, run);
+        }
+    }
+
+    fn signal(&self, target: &str, signal: Signal, down: After) -> Option<String> {
+        let (apps, down) = (
+            &mut *self.apps.borrow_mut(),
+            if let After::Span(down) = down { Some(crate::duration(down)) } else { None },
+        );
+        apps.signal(&apps.meant(target), signal, down)
+    }
+
+    fn on_request(&self, ticket: u64, fault: &RequestFault) -> bool {
+        let Some((request, kind)) = self.cluster.held(ticket).zip(fault.event) else { return false };
+        spawn_local(
+            Event { run: self.handle.clone(), ticket, kind, applied: fault.applied, down: fault.down }.perform(request),
+        );
+        true
+    }
+
+    fn has_client(&self, id: &str) -> bool {
+        self.cluster.has_client(id)
+    }
+}

@@ -1,0 +1,66 @@
+//! Access to the running cluster from other tasks.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+use tribunal_protocol::{RequestBody, ResponseBody};
+use tribunal_server::admin::call_as;
+use tribunal_server::faults::INTERNAL_CLIENT;
+use tribunal_world::real::Control;
+
+use super::context::Context;
+
+pub(crate) type Job = Box<dyn FnOnce(&Context, &mut Control<'_, '_>) + Send>;
+
+/// Runs closures on the run's thread, between two of its events.
+#[derive(Clone)]
+pub(crate) struct Handle(pub(super) mpsc::UnboundedSender<Job>);
+
+impl Handle {
+    /// A run that has ended needs no job.
+    pub(crate) fn send(&self, job: impl FnOnce(&Context, &mut Control<'_, '_>) + Send + 'static) {
+        drop(self.0.send(Box::new(job)));
+    }
+
+    /// `None` once the run has ended.
+    pub(crate) async fn ask<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&Context, &mut Control<'_, '_>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (result, received) = oneshot::channel();
+        self.send(move |context, run| drop(result.send(job(context, run))));
+        received.await.ok()
+    }
+
+    /// Never completes once the run has ended: the calling task ends with its runtime.
+    pub(crate) async fn with<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&Context, &mut Control<'_, '_>) -> T + Send + 'static,
+    ) -> T {
+        match self.ask(job).await {
+            Some(result) => result,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Like [`Handle::ask`], for any thread but that of the run.
+    pub(crate) fn blocking<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&Context, &mut Control<'_, '_>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let (result, received) = std::sync::mpsc::channel();
+        self.send(move |context, run| drop(result.send(job(context, run))));
+        received.recv().ok()
+    }
+
+    /// Tells the user what happens.
+    pub(crate) fn say(&self, what: String) {
+        self.send(move |context, run| context.say(run, &what));
+    }
+}
+
+/// Sends a request that no request fault applies to. `None` if the broker does not respond within two seconds.
+pub(crate) async fn request(broker: SocketAddr, version: i16, body: RequestBody) -> Option<ResponseBody> {
+    tokio::time::timeout(Duration::from_secs(2), call_as(INTERNAL_CLIENT, broker, version, body)).await.ok()?.ok()
+}

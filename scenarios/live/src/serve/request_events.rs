@@ -1,0 +1,91 @@
+//! What happens while a request is held: `event` of a request fault.
+//!
+//! Each event changes the cluster or the sender, so the errors that follow are the brokers' own.
+
+use std::time::Duration;
+
+use tokio::time::sleep;
+use tribunal_contract::{SortedMap, Span};
+use tribunal_language::live::RequestEvent;
+use tribunal_protocol::Str;
+use tribunal_server::faults::Logged;
+use tribunal_world::real::Signal;
+use tribunal_world::requests::{TAKES_EFFECT, leave_requests};
+
+use super::handle::{Handle, request};
+use crate::duration;
+
+/// An event at a request of the user's program. The run itself performs a failover.
+pub(super) struct Event {
+    pub(super) run: Handle,
+    pub(super) ticket: u64,
+    pub(super) kind: RequestEvent,
+    pub(super) applied: bool,
+    pub(super) down: Option<Span>,
+}
+
+impl Event {
+    pub(super) async fn perform(self, request: Logged) {
+        let Event { run, ticket, kind, applied, down } = self;
+        let release = |is_delivered| {
+            run.send(move |context, _| context.cluster.requests().borrow_mut().release(ticket, is_delivered))
+        };
+        if kind == RequestEvent::Rebalance {
+            let is_sender = |other: &Logged| {
+                if request.member.is_some() { other.member == request.member } else { other.client == request.client }
+            };
+            expire_sessions(&run, is_sender).await;
+            return release(true);
+        }
+        let (port, down) = (request.port.upgrade().map(|port| *port), down.map(duration));
+        let (senders, ports) = run.with(move |context, _| context.apps.borrow().owning(port)).await;
+        let signal = |signal: Signal, down: Duration| {
+            let senders = senders.clone();
+            run.with(move |context, _| context.apps.borrow_mut().signal(&senders, signal, Some(down)))
+        };
+        let say = |names: Option<String>| {
+            run.say(format!("{} {}", kind.name(), names.as_deref().unwrap_or("nothing: no app has sent the request")))
+        };
+        match kind {
+            RequestEvent::Pause => {
+                // Other members learn of a rebalance with their next heartbeat, by default within 3 s.
+                let down = down.unwrap_or(Duration::from_secs(4));
+                say(signal(Signal::Pause, down).await);
+                expire_sessions(&run, |other| other.port.upgrade().is_some_and(|port| ports.contains(&port))).await;
+                sleep(down).await;
+                release(true);
+            }
+            RequestEvent::Restart => {
+                say(signal(Signal::Terminate, down.unwrap_or_default()).await);
+                release(true);
+            }
+            _ => {
+                if applied {
+                    // The process must not see the response.
+                    signal(Signal::Pause, Duration::from_secs(60)).await;
+                    release(true);
+                    sleep(duration(TAKES_EFFECT)).await;
+                }
+                say(signal(Signal::Kill, down.unwrap_or_default()).await);
+                release(applied);
+            }
+        }
+    }
+}
+
+/// Removes from their groups the members whose last request is `chosen`, as their session timeout would.
+pub(crate) async fn expire_sessions(cluster: &Handle, chosen: impl Fn(&Logged) -> bool) {
+    let (log, brokers) = cluster.with(|context, _| (context.cluster.log(), context.running())).await;
+    let members: SortedMap<(Str, Str), bool> = log.read(|requests| {
+        let member = |of: &Logged| Some((of.groups.first()?.as_str().into(), of.member.as_deref()?.into()));
+        requests.iter().filter_map(|request| Some((member(request)?, chosen(request)))).collect()
+    });
+    for ((group, member), _) in members.iter().filter(|(_, chosen)| **chosen) {
+        // Only the coordinator acts, and only on the request of the group's protocol.
+        for &broker in &brokers {
+            for (version, body) in leave_requests(group.clone(), member.clone()) {
+                request(broker, version, body).await;
+            }
+        }
+    }
+}

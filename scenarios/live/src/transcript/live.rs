@@ -1,0 +1,154 @@
+//! Passes the requests of a running program on to its run's history.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use tribunal_common::{ClientObs, lanes};
+use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet, Span};
+use tribunal_language::internal::Plan;
+use tribunal_protocol::{Message, RequestBody};
+use tribunal_reports::thousands;
+use tribunal_server::faults::{Payload, RequestLog};
+use tribunal_world::real::{Control, RealCluster, WireClients};
+
+use super::Transcript;
+
+/// The nodes of the program's clients follow this one, beyond those of the run and of its applications.
+const BEFORE_CLIENTS: i32 = 1 << 25;
+/// The sent and polled records in a history, and their size in MiB. A program may move more in a second, and must not be slowed.
+const LIMIT: (u64, u64) = (50_000, 16);
+/// Objectives are worth so many times as much.
+const FOR_OBJECTIVES: u64 = 20;
+/// The time in which polls show a topic that a program has created.
+const TOPIC_KNOWN_WITHIN: Duration = Duration::from_secs(1);
+
+pub(crate) struct LiveHistory {
+    log: Arc<RequestLog>,
+    transcript: Transcript,
+    unread: VecDeque<Payload>,
+    /// The requests without a response, by their place in the log. Each counts as a connection of its own.
+    open: SortedMap<usize, (ConnId, Weak<u16>)>,
+    ids: Vec<Range<u64>>,
+    nodes: Vec<NodeId>,
+    /// The records and bytes so far.
+    size: (u64, u64),
+    limit: (u64, u64),
+    has_ended: bool,
+}
+
+impl LiveHistory {
+    pub(crate) fn new(log: Arc<RequestLog>, plan: &Plan) -> LiveHistory {
+        log.take_payloads(true);
+        let times = if plan.expect.objectives.all().is_empty() { 1 } else { FOR_OBJECTIVES };
+        let (transcript, limit) = (Transcript::of(&[BEFORE_CLIENTS]), (LIMIT.0 * times, LIMIT.1 * times));
+        let (unread, open, ids, nodes, size) = Default::default();
+        LiveHistory { log, transcript, unread, open, ids, nodes, size, limit, has_ended: false }
+    }
+
+    pub(crate) fn has_news(&self) -> bool {
+        self.log.has_payloads()
+    }
+
+    /// Reads the requests and responses since the last call.
+    pub(crate) fn read(&mut self, run: &mut Control<'_, '_>, cluster: &dyn RealCluster) {
+        self.read_until(run, cluster, TOPIC_KNOWN_WITHIN);
+    }
+
+    /// Stops at a request for a topic without an id, for as long as that is younger than `patience`.
+    fn read_until(&mut self, run: &mut Control<'_, '_>, cluster: &dyn RealCluster, patience: Duration) {
+        // A response that was logged before its connection ended must be read first.
+        let closed = Vec::from_iter(
+            self.open.iter().filter(|(_, (_, port))| port.strong_count() == 0).map(|(request, _)| *request),
+        );
+        self.unread.extend(self.log.take_payloads(!self.has_ended));
+        if self.has_ended || self.unread.is_empty() && closed.is_empty() {
+            return;
+        }
+        cluster.collect();
+        let facts = cluster.facts().borrow();
+        let topics = SortedMap::from_iter(facts.topics.iter().map(|(name, id)| (name.to_string(), *id)));
+        // Workloads report their operations themselves.
+        let workloads = facts.clients.iter().filter(|node| facts.guests.values().all(|guest| guest != *node));
+        let workloads = SortedSet::from_iter(workloads.filter_map(|node| cluster.client_id(*node)));
+        let is_readable = |payload: &mut Payload| match &payload.message {
+            Message::Request { body: RequestBody::Produce(request), .. } if payload.at.elapsed() < patience => {
+                request.topic_data.iter().all(|topic| topic.name.is_empty() || topics.contains_key(&*topic.name))
+            }
+            _ => true,
+        };
+        while let Some(Payload { at, request, broker, message, .. }) = self.unread.pop_front_if(is_readable) {
+            if let Some(broker) = broker {
+                let (client, port) = self.log.read(|all| (all[request].client.clone(), all[request].port.clone()));
+                if workloads.contains(&*client) {
+                    continue;
+                }
+                let (initiator, acceptor) = (self.transcript.cast.client(&client), NodeId(broker as u32));
+                self.open.insert(
+                    request,
+                    (ConnId { initiator, acceptor, lane: lanes::CLIENT, attempt: request as u32 }, port),
+                );
+            }
+            let Some(&(conn, _)) = self.open.get(&request) else { continue };
+            if !matches!(&message, Message::Request { body, .. } if body.has_response()) {
+                self.open.remove(&request);
+            }
+            self.transcript.read_of(conn.initiator, conn, &message, &topics);
+            self.pass_on(run, at);
+            if self.size.0 > self.limit.0 || self.size.1 > self.limit.1 << 20 {
+                run.cut_history(&format!("{} records or {} MiB", thousands(self.limit.0), self.limit.1));
+                return self.end(run);
+            }
+        }
+        if self.unread.is_empty() {
+            let closed = SortedSet::from_iter(closed.iter().filter_map(|request| Some(self.open.remove(request)?.0)));
+            if !closed.is_empty() {
+                self.transcript.hang_up(|conn| closed.contains(&conn));
+                self.pass_on(run, Instant::now());
+            }
+        }
+        self.end_if_full(run);
+    }
+
+    fn end_if_full(&mut self, run: &mut Control<'_, '_>) {
+        if !self.has_ended && self.log.is_full() {
+            run.cut_history(&format!("{} requests", thousands(self.log.read(<[_]>::len) as u64)));
+            self.end(run);
+        }
+    }
+
+    fn pass_on(&mut self, run: &mut Control<'_, '_>, at: Instant) {
+        for (node, name) in self.transcript.cast.newcomers() {
+            run.name(node, name);
+            self.nodes.push(node);
+        }
+        let at = run.time_of(Span::from_nanos((crate::real::wall::now() - at.elapsed()).as_nanos() as u64));
+        for (_, client, act) in std::mem::take(&mut self.transcript.acts.all) {
+            self.transcript.acts.each_record(&act, &mut self.ids, |operation| {
+                if let ClientObs::Send { key, value, .. } | ClientObs::Polled { key, value, .. } = &operation {
+                    self.size = (
+                        self.size.0 + 1,
+                        self.size.1 + key.iter().chain(value).map(|bytes| bytes.len() as u64).sum::<u64>(),
+                    );
+                }
+                run.record(at, client, operation);
+            });
+        }
+    }
+
+    fn end(&mut self, run: &mut Control<'_, '_>) {
+        self.log.take_payloads(false);
+        (self.unread, self.open, self.transcript.acts) = Default::default();
+        self.nodes.drain(..).for_each(|client| run.forget(client));
+        self.has_ended = true;
+    }
+
+    /// Reads the rest. Returns what is known about the clients.
+    pub(crate) fn finish(&mut self, run: &mut Control<'_, '_>, cluster: &dyn RealCluster) -> WireClients {
+        self.read_until(run, cluster, Duration::ZERO);
+        self.end_if_full(run);
+        self.end(run);
+        self.transcript.clients()
+    }
+}

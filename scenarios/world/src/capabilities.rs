@@ -1,0 +1,234 @@
+//! What each world can do, and the refusal of a plan that needs more.
+
+use tribunal_common::ObsKind;
+use tribunal_language::internal::{Action, Condition, DiskLoss, Fault, Plan, Power, Protocol, Stop, Trigger, Workload};
+use tribunal_reports::ReportError;
+
+macro_rules! features {
+    ($($variant:ident = $text:literal,)*) => {
+        /// Something that not every world has.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        #[non_exhaustive]
+        pub enum Feature { $(#[doc = $text] $variant),* }
+
+        impl Feature {
+            /// Every feature, with its description in Markdown.
+            pub const ALL: &[(Feature, &str)] = &[$((Feature::$variant, $text)),*];
+        }
+    };
+}
+
+features! {
+    Repeatable = "The same seed gives the same run",
+    Programs = "A command, `[[app]]`, `[[delivery]]`, the schema registry server and the console",
+    Internals = "Invariants and events of the brokers' internals",
+    BrokerState = "API specifications, `at_most` of requests and causal chains",
+    FuzzClients = "`fuzz_clients`",
+    RegistryWorkload = "Registry workloads",
+    ConsumerProtocol = "Group workloads with the consumer protocol of KIP-848",
+    DataLoss = "A broker's `crash` that loses power or wipes the disk",
+    PartialCrash = "A broker's `crash` with `mid_step` or `metadata`",
+    OldDisk = "A broker's `crash` with `disk = \"old\"`",
+    Zombie = "`crash` with `zombie`",
+    MachineFaults = "A broker's `clock`, `disk`, `full_disk`, `slow_cpu`, `slow_disk` and `stall_disk`",
+    Corruption = "A broker's `corrupt`",
+    Join = "`join` and `join_later`",
+    Decommission = "`decommission`",
+    Truncation = "`rolling_restart` with `truncation`",
+    SlowLink = "`slow_link`",
+    HalfOpen = "`reset` with `half_open`",
+    BrokerRequests = "`request` with `from`, and for requests between brokers",
+    LinkSettings = "`bandwidth` and `rack_latency`",
+    Calibration = "`calibration`",
+    MachineBandwidth = "`machine_bandwidth`",
+}
+
+use Feature::*;
+
+/// What only brokers on the kernel have.
+const OF_KERNEL: [Feature; 11] = [
+    Repeatable,
+    BrokerState,
+    FuzzClients,
+    RegistryWorkload,
+    OldDisk,
+    Zombie,
+    Corruption,
+    Decommission,
+    Truncation,
+    HalfOpen,
+    MachineBandwidth,
+];
+
+/// The features of a world.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Capabilities {
+    /// A bit for each feature.
+    lacks: u64,
+    max_brokers: u32,
+}
+
+/// A part of a plan that a world lacks the feature for.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Unsupported {
+    /// The part, as the subject of a sentence.
+    pub what: String,
+    /// Its key, from the top of its fault or else of the file.
+    pub key: String,
+    /// The line of its fault.
+    pub line: Option<u32>,
+}
+
+impl Capabilities {
+    const EVERYTHING: Capabilities = Capabilities { lacks: 0, max_brokers: u32::MAX };
+    /// Our simulator.
+    pub const SIMULATOR: Capabilities = Capabilities::EVERYTHING.without(&[Programs]);
+    /// turmoil and madsim, which own the network.
+    pub const HOSTED: Capabilities =
+        Capabilities::SIMULATOR.without(&[SlowLink, HalfOpen, Zombie, LinkSettings, Calibration, MachineBandwidth]);
+    /// Our brokers as threads of `tribunal serve`.
+    pub const IN_PROCESS: Capabilities =
+        Capabilities::EVERYTHING.without(&OF_KERNEL).without(&[Join, BrokerRequests, LinkSettings]);
+    /// Brokers in child processes, behind a proxy.
+    pub const CHILD_PROCESSES: Capabilities =
+        Capabilities::EVERYTHING.without(&OF_KERNEL).without(&[Internals, PartialCrash, MachineFaults]).at_most(9);
+
+    /// The same, less these features.
+    pub const fn without(self, features: &[Feature]) -> Capabilities {
+        match features {
+            [] => self,
+            [first, rest @ ..] => Capabilities { lacks: self.lacks | 1 << *first as u64, ..self }.without(rest),
+        }
+    }
+
+    /// The same, for clusters of at most so many brokers.
+    pub const fn at_most(self, brokers: u32) -> Capabilities {
+        if brokers < self.max_brokers { Capabilities { max_brokers: brokers, ..self } } else { self }
+    }
+
+    /// Whether the world has a feature.
+    pub fn has(self, feature: Feature) -> bool {
+        self.lacks & 1 << feature as u64 == 0
+    }
+
+    /// Whether the world shows this kind of observation.
+    pub fn observes(self, kind: ObsKind) -> bool {
+        self.has(Internals) || crate::real::is_observed(kind)
+    }
+
+    /// Admits a plan to the world.
+    ///
+    /// # Errors
+    /// Everything in it that the world cannot do.
+    pub fn admit(self, plan: &Plan) -> Result<(), Vec<Unsupported>> {
+        let mut all: Vec<Unsupported> = plan.faults.iter().filter_map(|fault| self.of_fault(fault)).collect();
+        let mut refuse = |what: String, key: String| all.push(Unsupported { what, key, line: None });
+        let (cluster, live) = (&plan.cluster, &plan.live);
+        let tables =
+            [("app", live.apps.len()), ("delivery", live.deliveries.len()), ("registry_outage", live.outages.len())];
+        for (table, _) in tables.into_iter().filter(|(_, count)| *count > 0 && !self.has(Programs)) {
+            refuse(format!("`[[{table}]]`"), format!("{table}[0]"));
+        }
+        let keys = [
+            (LinkSettings, "bandwidth", cluster.bandwidth.is_some()),
+            (MachineBandwidth, "machine_bandwidth", cluster.machine_bandwidth.is_some()),
+            (LinkSettings, "rack_latency", cluster.rack_latency.is_some()),
+            (Calibration, "calibration", cluster.calibration.is_some()),
+            (FuzzClients, "fuzz_clients", cluster.is_fuzzed()),
+            (Join, "join_later", cluster.first_brokers() < cluster.brokers),
+        ];
+        for (_, key, _) in keys.into_iter().filter(|(feature, _, is_set)| *is_set && !self.has(*feature)) {
+            refuse(format!("`cluster.{key}`"), format!("cluster.{key}"));
+        }
+        if cluster.brokers > self.max_brokers {
+            refuse(format!("`brokers` above {}", self.max_brokers), "cluster.brokers".to_owned());
+        }
+        for (index, workload) in plan.workloads.iter().enumerate() {
+            let what = match workload {
+                Workload::Registry(_) if !self.has(RegistryWorkload) => "a registry workload",
+                Workload::Group(group) if group.protocol != Protocol::Classic && !self.has(ConsumerProtocol) => {
+                    "the consumer group protocol"
+                }
+                _ => continue,
+            };
+            refuse(what.to_owned(), format!("workload[{index}]"));
+        }
+        if all.is_empty() { Ok(()) } else { Err(all) }
+    }
+
+    /// The first reason for which the world with this name cannot `run` a plan, with its place in the file.
+    pub fn refusal(self, world: &str, plan: &Plan) -> Option<(String, String)> {
+        let Unsupported { what, line, key } = self.without(&[Programs]).admit(plan).err()?.swap_remove(0);
+        let place =
+            line.filter(|line| *line > 0).map_or_else(|| plan.path.clone(), |line| format!("{}:{line}", plan.path));
+        let in_simulator = Capabilities::SIMULATOR.admit(plan).err().iter().flatten().all(|one| one.key != key);
+        let other = if in_simulator { "--world sim" } else { "`tribunal serve --scenario`" };
+        Some((place, format!("{what} is not supported in {world}: remove it, or use {other}")))
+    }
+
+    /// The same as an error.
+    pub fn error(self, world: &str, plan: &Plan) -> Option<ReportError> {
+        self.refusal(world, plan).map(|(place, why)| ReportError::Corrupt { path: place.into(), why })
+    }
+
+    fn of_fault(self, fault: &Fault) -> Option<Unsupported> {
+        let (name, line) = (fault.action.name(), Some(fault.line));
+        if let Trigger::When(Condition::Observed { event, .. }) = fault.trigger
+            && !self.observes(event)
+        {
+            return Some(Unsupported { what: format!("`{}`", event.name()), key: "when.event".to_owned(), line });
+        }
+        let (feature, key, _) =
+            needs(&fault.action).into_iter().find(|(feature, _, is_used)| *is_used && !self.has(*feature))?;
+        let what = match feature {
+            DataLoss => "a loss of data on disk".to_owned(),
+            OldDisk => "an old disk".to_owned(),
+            _ => format!("`{}`", key.unwrap_or(name)),
+        };
+        Some(Unsupported { what, key: key.map_or(name.to_owned(), |key| format!("{name}.{key}")), line })
+    }
+}
+
+/// The features that an action may need, each with the key that asks for it and whether it does.
+fn needs(action: &Action) -> Vec<(Feature, Option<&'static str>, bool)> {
+    // Workloads run on the kernel in every world, so every fault of their machines works.
+    let of_broker = action.targets().iter().any(|target| !target.is_client() && target.app().is_none());
+    match action {
+        Action::Crash { what, .. } => vec![
+            (Zombie, Some("zombie"), what.zombie),
+            (PartialCrash, Some("mid_step"), of_broker && what.mid_step),
+            (PartialCrash, Some("metadata"), of_broker && what.metadata),
+            (OldDisk, Some("disk"), of_broker && what.disk == DiskLoss::Old),
+            (DataLoss, None, of_broker && (what.power == Power::Lost || what.disk != DiskLoss::Kept)),
+        ],
+        Action::Clock(_)
+        | Action::Disk(_)
+        | Action::FullDisk { .. }
+        | Action::SlowCpu { .. }
+        | Action::SlowDisk { .. }
+        | Action::StallDisk { .. } => {
+            vec![(MachineFaults, None, of_broker)]
+        }
+        Action::Corrupt(_) => vec![(Corruption, None, of_broker)],
+        Action::Decommission(_) => vec![(Decommission, None, true)],
+        Action::Join(_) => vec![(Join, None, true)],
+        Action::Request(request) => vec![(BrokerRequests, Some("from"), request.from.is_some())],
+        Action::Reset(reset) => vec![(HalfOpen, Some("half_open"), reset.half_open)],
+        Action::RestartLoop(restart) => vec![(DataLoss, Some("stop"), restart.stop == Stop::PowerLoss)],
+        Action::RollingRestart(rolling) => vec![
+            (Truncation, Some("truncation"), rolling.truncation.is_some()),
+            (DataLoss, Some("stop"), rolling.stop == Stop::PowerLoss),
+        ],
+        Action::SlowLink { .. } => vec![(SlowLink, None, true)],
+        Action::AlterTopic(_)
+        | Action::DeleteRecords(_)
+        | Action::Elect(_)
+        | Action::Partition { .. }
+        | Action::Pause { .. }
+        | Action::Reassign(_)
+        | Action::RecreateTopic(_)
+        | Action::Shutdown { .. }
+        | Action::Unregister(_) => Vec::new(),
+    }
+}

@@ -1,0 +1,265 @@
+//! The checks of a run whose clients are a user's program, live or from a recording.
+//!
+//! A program reports nothing. What it was told is known from the brokers' reports and from its requests.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use tribunal_common::{ClientObs, Obs, ObsKind, PartitionState, TopicIdPartition};
+use tribunal_contract::{NodeId, SortedSet, Span, Time};
+use tribunal_language::internal::Plan;
+use tribunal_model::{Acknowledgements, Check, Groups, ModelConfig, Names, Promises, Property, Seen, Truth, Violation};
+use tribunal_sim::Judge;
+
+use super::court::{Court, promises};
+use crate::real::{News, Serving};
+use crate::run::How;
+use crate::{Report, Scene};
+
+/// Stands for all clients that send with `acks=all`. No broker has this id.
+pub(crate) const ACKS_ALL: NodeId = NodeId(1 << 20);
+/// Stands for all other clients.
+pub(crate) const ACKS_ONE: NodeId = NodeId(ACKS_ALL.0 + 1);
+/// A program can cause a million observations a second. After so many, the folder gets only the rare kinds.
+const KEPT_IN_FULL: u64 = 20_000;
+/// A kind of observation is rare while it has occurred less often.
+const RARE: u64 = 2_000;
+/// The resolution of a replica's offsets in the folder.
+const SERIES_STEP: Span = Span::from_millis(20);
+
+/// The validations that hold whatever a program does. The others need promises of the program, or final reads.
+pub const OF_ANY_PROGRAM: [Property; 7] = [
+    Property::AbortedRead,
+    Property::Duplicate,
+    Property::InconsistentOffsets,
+    Property::IntNonmonotonicPoll,
+    Property::IntPollSkip,
+    Property::NonmonotonicPoll,
+    Property::PollSkip,
+];
+
+/// What their requests show about a program's clients.
+#[derive(Clone, Debug, Default)]
+pub struct WireClients {
+    /// The idempotent producers.
+    pub idempotent: BTreeSet<NodeId>,
+    /// The consumers with `isolation.level=read_committed`.
+    pub read_committed: BTreeSet<NodeId>,
+    /// The partitions with records that were not to wait for the ISR, which a failover may lose.
+    pub weak: SortedSet<TopicIdPartition>,
+    /// The partitions in which compaction may have left gaps.
+    pub compacted: SortedSet<TopicIdPartition>,
+}
+
+impl WireClients {
+    /// Adds their promises.
+    pub fn promise(&self, promises: &mut Promises) {
+        promises.idempotent.extend(&self.idempotent);
+        promises.read_committed.extend(&self.read_committed);
+    }
+
+    /// Whether an anomaly of their history is one that no program can cause.
+    pub fn blames_brokers(&self, violation: &Violation) -> bool {
+        let is_in = |set: &SortedSet<_>| violation.partition.is_some_and(|partition| set.contains(&partition));
+        match violation.property {
+            Property::DeletedKeyReturns => true,
+            Property::Duplicate | Property::InconsistentOffsets => !is_in(&self.weak),
+            Property::IntPollSkip | Property::PollSkip => !is_in(&self.weak) && !is_in(&self.compacted),
+            other => OF_ANY_PROGRAM.contains(&other),
+        }
+    }
+}
+
+pub(crate) struct Reported {
+    pub(crate) serving: Serving,
+    pub(crate) brokers: RangeInclusive<u32>,
+    acknowledgements: Acknowledgements,
+    pub(crate) clients: WireClients,
+    /// The partitions to which the program has written.
+    pub(crate) written: SortedSet<TopicIdPartition>,
+    /// Those of them that have got a tombstone.
+    pub(crate) deleted_from: SortedSet<TopicIdPartition>,
+}
+
+impl Court {
+    /// Prepares for the clients of a program.
+    pub(crate) fn serve(&mut self, plan: &Plan, serving: Serving) {
+        self.checks.has_truth &= serving.is_checked;
+        if self.checks.has_truth {
+            self.checks.groups = Groups::new(promises(plan)).with_unknown_groups();
+        }
+        self.series.iter_mut().for_each(|series| series.step = SERIES_STEP);
+        let (acknowledgements, clients, written, deleted_from) = Default::default();
+        let brokers = 1..=plan.cluster.brokers;
+        self.reported = Some(Box::new(Reported { serving, brokers, acknowledgements, clients, written, deleted_from }));
+    }
+
+    /// Whether real brokers report their starts, their ends and every acknowledgement.
+    #[inline]
+    pub(crate) fn hears_brokers(&self) -> bool {
+        self.reported.is_some() && self.checks.has_truth
+    }
+
+    /// Whether an observation of a real broker enters the trace.
+    pub(crate) fn keeps(&self, obs: &Obs) -> bool {
+        self.reported.is_none()
+            || self.record.is_some() && (self.observed < KEPT_IN_FULL || self.reached.count(obs.kind()) < RARE)
+    }
+
+    /// Takes what a real broker has reported, without keeping it.
+    pub(crate) fn hear(&mut self, at: Time, node: NodeId, news: News) {
+        match news {
+            News::Observed(obs) => {
+                let record = self.record.take();
+                self.observe(at, node, &Report { obs, client: None });
+                self.record = record;
+            }
+            News::Acknowledged { partition, offsets, all } => {
+                self.check_acknowledgement((at, node), partition, offsets.end - 1, all);
+                if self.open {
+                    let count = offsets.end.abs_diff(offsets.start);
+                    self.reached.note_many(ObsKind::RecordAcknowledged, count);
+                    self.counts.note_many(at, count, |bound| bound.event == Some(ObsKind::RecordAcknowledged));
+                    let scene = Scene { partitions: &self.partitions, before: None };
+                    for offset in offsets.take(if self.triggers.is_empty() { 0 } else { usize::MAX }) {
+                        self.triggers.observe(
+                            node,
+                            &Obs::Client(ClientObs::Acknowledged { id: 0, partition, offset }),
+                            scene,
+                        );
+                    }
+                }
+            }
+            News::Named(topic, name) => {
+                self.checks.invariants.name_topic(topic, &name);
+                self.triggers.name_topic(topic, &name);
+            }
+            News::Started { is_new } => {
+                if is_new {
+                    self.checks.invariants.on_metadata_lost(node);
+                }
+                self.checks.on_start(at, node);
+            }
+            News::Ended { power_lost } => {
+                self.eligible.stopped(node, &self.partitions);
+                self.checks.on_stop(at, node, Vec::new(), power_lost);
+            }
+            News::Exited => {}
+        }
+    }
+
+    /// The last record of a batch is committed only if the others are.
+    fn check_acknowledgement(
+        &mut self,
+        (at, leader): (Time, NodeId),
+        partition: TopicIdPartition,
+        offset: i64,
+        all: bool,
+    ) {
+        let Some(reported) = self.reported.as_mut().filter(|_| self.checks.has_truth) else { return };
+        let (obs, truth) =
+            (&Obs::Client(ClientObs::Acknowledged { id: 0, partition, offset }), self.checks.invariants.truth());
+        reported.acknowledgements.note(at, leader, partition, offset, truth);
+        if !all {
+            reported.clients.weak.insert(partition);
+            let seen = Seen { at, node: ACKS_ONE, speaker: ACKS_ONE, obs, auditor: None, truth };
+            Check::observe(&mut self.checks.excuses, &seen, &mut self.checks.found);
+        } else if let Err(violation) = self.checks.invariants.observe(at, ACKS_ALL, obs) {
+            self.found(*violation);
+        }
+    }
+
+    /// Adds an operation that the requests of a program show.
+    pub(crate) fn observe_request(&mut self, at: Time, client: NodeId, obs: ClientObs) {
+        if let (Some(reported), ClientObs::Send { partition, value, .. }) = (&mut self.reported, &obs) {
+            reported.written.insert(*partition);
+            reported.deleted_from.extend(value.is_none().then_some(*partition));
+        }
+        self.operations += u64::from(matches!(obs, ClientObs::Send { .. } | ClientObs::Polled { .. }));
+        self.checks.history.record(at, client, &obs);
+        let obs = Obs::Client(obs);
+        if obs.kind() != ObsKind::RecordAcknowledged {
+            self.count(at, &obs);
+        }
+        self.checks.objectives.iter_mut().for_each(|objectives| objectives.observe(at, client, &obs));
+    }
+
+    /// The acknowledged records that the last leaders lack.
+    pub(crate) fn lost_acknowledgements(&self) -> Vec<Violation> {
+        self.reported
+            .iter()
+            .flat_map(|reported| reported.acknowledgements.lost(self.checks.invariants.truth()))
+            .collect()
+    }
+
+    /// Whether a topic of this partition's name was deleted. A request that names its topic may have reached the successor.
+    pub(crate) fn is_of_deleted_name(&self, id: TopicIdPartition) -> bool {
+        let name = |topic| self.checks.invariants.truth().names().of_topic(TopicIdPartition { topic, partition: 0 });
+        self.gone.iter().any(|gone| name(*gone) == name(id.topic))
+    }
+}
+
+/// The checks of a live run, for the replay of its recording.
+pub struct RecordedChecks(Court);
+
+impl RecordedChecks {
+    /// Times count from `zero`.
+    pub fn new(plan: &Plan, serving: Serving, zero: Time) -> RecordedChecks {
+        let (voters, mut names) = (plan.cluster.controller_ids().map(|id| id as i32).collect(), Names::new(zero));
+        names.node(ACKS_ALL, "a client");
+        let mut court =
+            Court::new(ModelConfig { voters, acks_all: vec![ACKS_ALL], names }, vec![ACKS_ONE], plan, &How::default());
+        (court.checks.service, court.checks.oracles, court.checks.objectives) = (None, None, None);
+        court.serve(plan, serving);
+        RecordedChecks(court)
+    }
+
+    /// Takes what a broker has reported.
+    pub fn hear(&mut self, at: Time, broker: NodeId, news: News) {
+        self.0.hear(at, broker, news);
+    }
+
+    /// Compares a record that a response gives a consumer with the logs.
+    pub fn polled(&mut self, at: Time, reader: NodeId, is_committed: bool, polled: ClientObs) {
+        let (checks, obs) = (&mut self.0.checks, Obs::Client(polled));
+        if !checks.has_truth {
+            return;
+        }
+        let mut results = [checks.invariants.observe(at, reader, &obs), Ok(())];
+        if is_committed {
+            let truth = checks.invariants.truth();
+            checks.transactions.add_reader(reader);
+            results[1] = checks.transactions.observe(at, reader, &obs, truth.names(), truth);
+        }
+        results.into_iter().filter_map(Result::err).for_each(|violation| self.0.found(*violation));
+    }
+
+    /// Gives a client its name.
+    pub fn name(&mut self, client: NodeId, name: &str) {
+        self.0.checks.invariants.name_node(client, name);
+    }
+
+    /// The logs by the brokers' reports, and the names.
+    pub fn truth(&self) -> &Truth {
+        self.0.checks.invariants.truth()
+    }
+
+    /// The newest committed state of each partition.
+    pub fn partitions(&self) -> &BTreeMap<TopicIdPartition, PartitionState> {
+        &self.0.partitions
+    }
+
+    /// Returns the violations, with the anomalies of the clients' history, and the observation that showed each.
+    pub fn finish(&mut self, mut of_history: Vec<Violation>) -> (Vec<Violation>, Vec<u64>) {
+        let court = &mut self.0;
+        if !court.checks.has_truth {
+            return Default::default();
+        }
+        of_history.retain(|one| !one.partition.is_some_and(|id| court.is_of_deleted_name(id)));
+        let is_named = court.reported.as_ref().is_some_and(|reported| reported.serving.names_lost_write);
+        let lost = court.lost_acknowledgements().into_iter().filter(|_| is_named);
+        court.checks.invariants.finish().into_iter().chain(lost).chain(of_history).for_each(|one| court.found(one));
+        Violation::count(&mut court.violations, &mut court.seen_at);
+        (std::mem::take(&mut court.violations), std::mem::take(&mut court.seen_at))
+    }
+}

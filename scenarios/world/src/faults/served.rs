@@ -1,0 +1,70 @@
+//! Faults under `serve`: those of a user's processes, and those that the console ends early.
+
+use tribunal_language::internal::{Action, After, Plan, Workload};
+
+use crate::faults::{Faults, SimKernel, Task};
+use crate::real::aimed_at_app;
+
+impl Faults {
+    /// Keeps the end of a fault that has no time, so that the console can end it.
+    pub(super) fn hold(&mut self, task: Task) {
+        if self.program.is_some() {
+            self.held.insert(self.tasks.len());
+            self.tasks.push(Some((self.log.goes_on(), task)));
+        }
+    }
+
+    /// Performs an action if it is aimed at the processes of an `[[app]]`.
+    pub(super) fn signal_app(&mut self, plan: &Plan, kernel: &mut SimKernel, action: &Action) -> bool {
+        let Some((program, (target, signal, down))) = self.program.as_ref().zip(aimed_at_app(action)) else {
+            return false;
+        };
+        if plan.workloads.iter().filter_map(Workload::outbox).any(|(_, outbox)| outbox.name == target) {
+            return false;
+        }
+        let processes = program.signal(target, signal, down);
+        if let Some(fault) = self.log.current() {
+            (fault.nodes, fault.processes) = (fault.meant.concat(), Some(processes));
+        }
+        if let After::Span(down) = down {
+            self.schedule(kernel, kernel.now() + down, Task::AppReturns);
+        }
+        true
+    }
+
+    /// The tasks that will be performed at some time.
+    pub(crate) fn pending(&self) -> impl Iterator<Item = &Task> {
+        let tasks = self.tasks.iter().enumerate().filter_map(|(token, task)| Some((token, &task.as_ref()?.1)));
+        tasks.filter(|(token, _)| !self.held.contains(token)).map(|(_, task)| task)
+    }
+
+    /// Ends the plan's fault with this index now.
+    pub(crate) fn end_early(&mut self, plan: &Plan, kernel: &mut SimKernel, fault: usize) {
+        kernel.judge().requests.borrow_mut().disarm(fault);
+        for token in 0..self.tasks.len() {
+            let own = self.tasks[token].take_if(|(of, _)| of.is_some_and(|of| self.log.happened[of].fault == fault));
+            let Some((of, task)) = own else { continue };
+            self.log.resume(of);
+            match task {
+                Task::Flap { links, cut: true, .. } => self.uncut(kernel, &links),
+                Task::Flap { .. } | Task::Stop { .. } | Task::Turn(_) => {}
+                Task::Bury(node) => self.keep_down(kernel, node, kernel.now()),
+                task => self.perform(plan, kernel, task),
+            }
+            self.log.pause(kernel.now());
+        }
+    }
+
+    /// Ends every fault that has begun, and starts the brokers that are down. Later faults still happen.
+    pub(crate) fn end_all(&mut self, plan: &Plan, kernel: &mut SimKernel) {
+        for node in std::mem::take(&mut self.buried) {
+            self.atlas.rise(node);
+            self.atlas.spare(kernel, node);
+        }
+        for fault in Vec::from_iter(self.log.happened.iter().filter(|one| one.due > 0).map(|one| one.fault)) {
+            self.end_early(plan, kernel, fault);
+        }
+        self.log.end_lasting(plan, kernel.now());
+        self.restore(kernel);
+    }
+}

@@ -1,0 +1,196 @@
+//! The phases of a run whose clients are a user's program. The program decides when the safety phase begins and ends.
+
+mod control;
+mod lines;
+
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{SortedMap, SortedSet, Span};
+use tribunal_language::internal::{Acks, Plan, Target, Workload};
+use tribunal_model::{Property, PropertyKind, Violation};
+
+pub use self::control::Control;
+use super::{Run, STEP};
+use crate::capabilities::Feature;
+use crate::checks::bounds::{is_in_sync, not_in_sync};
+use crate::checks::court::Court;
+use crate::real::{FOREIGN, Serving};
+
+/// A wait that lets the nodes take the steps that are due.
+pub(super) const MOMENT: Span = Span::from_millis(1);
+/// The time that replicas get to catch up before their files are compared.
+const SETTLES_WITHIN: Span = Span::from_secs(20);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Stage {
+    /// The brokers start.
+    #[default]
+    Starting,
+    /// The program's own topics and servers are set up.
+    Preparing,
+    /// The faults of time zero begin.
+    Opening,
+    Serving,
+    Ended,
+}
+
+/// The state of a run with a program.
+#[derive(Default)]
+pub(super) struct Served {
+    /// The plan with the faults that were added while it ran, if there are any.
+    pub(super) plan: Option<Plan>,
+    pub(super) notes: Vec<String>,
+    /// Why the verdict is inconclusive.
+    pub(super) limit: Option<String>,
+    stage: Stage,
+    /// Who has added a fault, by its index.
+    origins: SortedMap<usize, &'static str>,
+    told: lines::Told,
+    /// Whether the history lacks the program's last requests.
+    is_partial: bool,
+}
+
+impl Run<'_> {
+    pub(super) fn serving(&self) -> Option<Serving> {
+        self.kernel.judge().reported.as_ref().map(|reported| reported.serving)
+    }
+
+    fn whole_plan(&self) -> &Plan {
+        self.served.plan.as_ref().unwrap_or(self.plan)
+    }
+
+    /// Gives nodes to the program's clients, and to each `client.id` or app that a fault names.
+    pub(super) fn add_guests(&mut self) {
+        let Some(real) = self.real().filter(|_| self.serving().is_some()) else { return };
+        let named = self.whole_plan().faults.iter().flat_map(|fault| fault.action.targets()).filter_map(Target::app);
+        for name in Vec::from_iter([FOREIGN].into_iter().chain(named).map(str::to_owned)) {
+            if self.faults.apps.iter().all(|(known, _)| *known != name) {
+                let node = self.kernel.add_node();
+                self.names.node(node, &name);
+                // The faults of all clients apply to the named ones through this node.
+                self.faults.consumers.extend((name == FOREIGN).then_some(node));
+                real.facts().borrow_mut().guests.insert(name.clone(), node);
+                self.faults.apps.push((name, node));
+            }
+        }
+        self.faults.name_clients(&self.kernel);
+    }
+
+    /// Lets the program control the run. Returns whether it has ended the present stage.
+    pub(super) fn consult_program(&mut self) -> bool {
+        let Some(program) = self.faults.program.clone() else { return false };
+        let stage = self.served.stage;
+        program.control(&mut Control(self));
+        self.served.stage != stage
+    }
+
+    pub(super) async fn await_program(&mut self) {
+        self.served.stage = Stage::Preparing;
+        while self.serving().is_some() && self.served.stage == Stage::Preparing && self.kernel.stop().is_none() {
+            self.run_to(self.kernel.now() + STEP).await;
+        }
+    }
+
+    /// Takes over the topics that the program has created.
+    pub(super) fn learn_topics(&mut self) {
+        self.faults.renew_topics(&mut self.kernel);
+        for (name, id) in &self.faults.ids {
+            if self.names.of_topic(TopicIdPartition { topic: *id, partition: 0 }).is_none() {
+                self.names.topic(*id, name);
+                self.kernel.judge_mut().triggers.name_topic(*id, name);
+            }
+        }
+    }
+
+    /// Injects faults until the program has ended. Returns the plan with every fault that was added.
+    pub(super) async fn serve_program(&mut self) -> Plan {
+        self.resolve_conditions();
+        self.run_to(self.kernel.now() + MOMENT).await;
+        self.served.stage = self.served.stage.max(Stage::Serving);
+        while self.served.stage == Stage::Serving && self.kernel.stop().is_none() {
+            self.run_to(self.kernel.now() + STEP).await;
+            self.learn_topics();
+            self.resolve_conditions();
+        }
+        self.served.notes.extend(self.without_effect());
+        let effective: SortedSet<usize> = self.effective().map(|one| one.fault).collect();
+        self.faults.count = effective.len() as u64;
+        self.served.plan.take().unwrap_or_else(|| self.plan.clone())
+    }
+
+    /// Heals the cluster and reads it, as far as a check needs that: a test should not wait for it otherwise.
+    pub(super) async fn end_program(&mut self) {
+        let (court, plan) = (self.kernel.judge(), self.plan);
+        let Some(reported) = &court.reported else { return };
+        let (serving, id_of) = (reported.serving, |name: &str| court.cluster.topic_id(&self.kernel, name));
+        let mut compacted =
+            plan.topics.iter().filter(|topic| topic.cleanup.compacts()).filter_map(|topic| id_of(&topic.name));
+        let has_deleted_keys = compacted.any(|topic| reported.deleted_from.iter().any(|id| id.topic == topic));
+        let can_read = !self.served.is_partial
+            && self.faults.buried.is_empty()
+            && plan.topics.iter().all(|topic| id_of(&topic.name).is_some());
+        if serving.probes || has_deleted_keys && can_read {
+            return self.liveness().await;
+        }
+        if has_deleted_keys {
+            self.served.notes.push(
+                "deleted-key-returns is not checked: it needs the whole history, every broker and every topic"
+                    .to_owned(),
+            );
+        }
+        let compares_files = !self.can().has(Feature::Internals);
+        let Some(within) = serving.in_sync_within.or(compares_files.then_some(SETTLES_WITHIN)) else { return };
+        self.faults.heal(plan, &mut self.kernel);
+        self.kernel.judge_mut().triggers = Default::default();
+        self.await_brokers().await;
+        let healed = *self.healed.insert(self.kernel.now());
+        let lags = |run: &Self, id: TopicIdPartition| !is_in_sync(run.kernel.judge(), id, &run.faults.buried);
+        let is_settled = |run: &Self| {
+            let court = run.kernel.judge();
+            court
+                .partitions
+                .keys()
+                .all(|id| !lags(run, *id) && court.cluster.final_end(&run.kernel, *id, false, healed).is_some())
+        };
+        while !is_settled(self) && self.kernel.now() < healed + within && self.kernel.stop().is_none() {
+            self.run_to(self.kernel.now() + STEP).await;
+        }
+        let (court, now) = (self.kernel.judge(), self.kernel.now());
+        let late = court.partitions.keys().filter(|id| serving.in_sync_within.is_some() && lags(self, **id));
+        self.extra
+            .extend(Vec::from_iter(late.map(|id| not_in_sync(court, *id, now, &plan.expect.eventually, &self.names))));
+    }
+}
+
+impl Served {
+    /// Of the anomalies at the end, keeps those that the program cannot have caused itself, and adds its lost records.
+    pub(super) fn sift(&mut self, plan: &Plan, court: &Court, found: &mut Vec<Violation>) {
+        let Some(reported) = &court.reported else { return };
+        let (mut clients, names) = (reported.clients.clone(), court.checks.invariants.truth().names());
+        let has_weak =
+            plan.workloads.iter().any(|workload| matches!(workload, Workload::Producer(own) if own.acks != Acks::All));
+        for &id in court.partitions.keys() {
+            let is_kept =
+                plan.topics.iter().any(|topic| Some(&*topic.name) == names.of_topic(id) && !topic.cleanup.compacts());
+            clients.compacted.extend((!is_kept).then_some(id));
+            clients.weak.extend(has_weak.then_some(id));
+        }
+        let is_of_workloads = |one: &Violation| {
+            reported.serving.probes && !one.partition.is_some_and(|id| reported.written.contains(&id))
+        };
+        found.retain(|one| {
+            one.property.kind() != PropertyKind::Validation
+                || is_of_workloads(one)
+                || clients.blames_brokers(one) && !one.partition.is_some_and(|id| court.is_of_deleted_name(id))
+        });
+        for lost in court.lost_acknowledgements().into_iter().filter(|one| !is_of_workloads(one)) {
+            match reported.serving.names_lost_write || reported.serving.probes {
+                true => found.push(lost),
+                false => self.notes.push(format!(
+                    "{}; name `{}` in `also_never` to fail on it",
+                    lost.detail,
+                    Property::LostWrite
+                )),
+            }
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! What a program and the console can ask of their run.
+
+use tribunal_common::ClientObs;
+use tribunal_contract::{NodeId, SortedSet, Span, Time};
+use tribunal_language::internal::{Action, Fault, Plan};
+use tribunal_reports::FaultRecord;
+use tribunal_sim::Mode;
+
+use super::Stage;
+use crate::checks::bounds::is_in_sync;
+use crate::faults::Task;
+use crate::phases::Run;
+use crate::real::WireClients;
+
+/// A run between two of its events. Faults are known by their index in [`Control::plan`].
+pub struct Control<'r, 'p>(pub(super) &'r mut Run<'p>);
+
+impl Control<'_, '_> {
+    /// The plan, with the faults that were added.
+    pub fn plan(&self) -> &Plan {
+        self.0.whole_plan()
+    }
+
+    /// Whether the brokers serve the topics of the plan.
+    pub fn is_up(&self) -> bool {
+        self.0.served.stage >= Stage::Preparing
+    }
+
+    /// Sets the time to zero, from which faults and expectations count.
+    pub fn open(&mut self) {
+        self.0.served.stage = self.0.served.stage.max(Stage::Opening);
+    }
+
+    /// Whether the faults of time zero have begun.
+    pub fn is_open(&self) -> bool {
+        self.0.served.stage >= Stage::Serving
+    }
+
+    /// The time since zero.
+    pub fn elapsed(&self) -> Span {
+        self.0.kernel.now().since(self.0.zero)
+    }
+
+    /// Ends the safety phase. `clients` are those of the program.
+    pub fn end(&mut self, mut clients: WireClients) {
+        if let Some(reported) = &mut self.0.kernel.judge_mut().reported {
+            clients.weak.extend(reported.clients.weak.iter());
+            reported.clients = clients;
+        }
+        self.0.served.stage = Stage::Ended;
+    }
+
+    /// Starts the producers that feed a service.
+    pub fn feed(&mut self) {
+        self.0.producers.iter().for_each(|node| _ = self.0.kernel.start(*node));
+    }
+
+    /// Whether every producer knows the outcome of all its records.
+    pub fn is_fed(&self) -> bool {
+        self.0.is_drained()
+            && self
+                .0
+                .producers
+                .iter()
+                .all(|node| self.0.kernel.machine(*node).is_some() || self.0.faults.buried.contains(node))
+    }
+
+    /// The run's time at so long after the Unix epoch.
+    pub fn time_of(&self, wall: Span) -> Time {
+        let began = self.0.kernel.clock(crate::build::ADMIN).0 - self.0.kernel.now().0;
+        Time(wall.0.saturating_sub(began)).max(self.0.zero)
+    }
+
+    /// Adds to the history what a client of the program has done.
+    pub fn record(&mut self, at: Time, client: NodeId, operation: ClientObs) {
+        self.0.kernel.judge_mut().observe_request(at, client, operation);
+    }
+
+    /// Gives such a client its name.
+    pub fn name(&mut self, client: NodeId, name: &str) {
+        self.0.names.node(client, name);
+    }
+
+    /// Notes that such a client does nothing more, as far as the history goes.
+    pub fn forget(&mut self, client: NodeId) {
+        let (now, court) = (self.0.kernel.now(), self.0.kernel.judge_mut());
+        court.checks.objectives.iter_mut().for_each(|objectives| objectives.on_stop(now, client));
+        court.clients.ends.entry(client).or_insert(now);
+    }
+
+    /// Notes that the history has none of the program's later requests, because of this limit.
+    pub fn cut_history(&mut self, limit: &str) {
+        let why = format!(
+            "the program's history, its checks and its plots end at {:.1} s, after {limit}",
+            self.elapsed().as_secs_f64()
+        );
+        self.0.served.is_partial = true;
+        match self.plan().expect.objectives.all().is_empty() {
+            true => self.0.served.notes.push(why),
+            false => self.0.served.limit = Some(why),
+        }
+    }
+
+    /// Adds a fault and begins it. `origin` says whose it is. Returns what it has done.
+    ///
+    /// # Errors
+    /// If it has no effect at this moment.
+    pub fn inject(&mut self, fault: Fault, origin: &'static str) -> Result<String, String> {
+        let run = &mut *self.0;
+        if run.served.stage != Stage::Serving {
+            return Err("the run has ended".to_owned());
+        }
+        if let Action::RecreateTopic(again) = &fault.action
+            && run.plan.topics.iter().all(|topic| topic.name != again.topic)
+        {
+            return Err(format!("{} needs a [[topic]] in the scenario, which says how to make it", again.topic));
+        }
+        let faults = &mut run.served.plan.get_or_insert_with(|| run.plan.clone()).faults;
+        let index = faults.len();
+        faults.push(Fault { line: 0, ..fault });
+        run.served.origins.insert(index, origin);
+        run.add_guests();
+        run.faults.act(run.served.plan.as_ref().unwrap_or(run.plan), &mut run.kernel, index, None);
+        run.faults.log.pause(run.kernel.now());
+        self.apply();
+        match self.0.happened(index) {
+            Some(happened) => self.0.why_idle(happened).map_or_else(|| Ok(self.0.describe(index)), Err),
+            None => Ok(format!("{} is armed", self.0.describe(index))),
+        }
+    }
+
+    /// Ends a fault, or with `None` all that have begun. False if there is no such fault.
+    pub fn heal(&mut self, fault: Option<usize>) -> bool {
+        let run = &mut *self.0;
+        let plan = run.served.plan.as_ref().unwrap_or(run.plan);
+        match fault {
+            Some(fault) if !run.active().contains(&fault) => return false,
+            Some(fault) => run.faults.end_early(plan, &mut run.kernel, fault),
+            None => run.faults.end_all(plan, &mut run.kernel),
+        }
+        self.apply();
+        true
+    }
+
+    /// Whoever asks for a change relies on it once it is confirmed.
+    fn apply(&mut self) {
+        self.0.hub.iter().for_each(|hub| hub.pass_faults_on(&mut self.0.kernel));
+    }
+
+    /// The faults that have begun and not ended, each with a description.
+    pub fn active(&self) -> Vec<(usize, String)> {
+        self.0.active().into_iter().map(|index| (index, self.0.describe(index))).collect()
+    }
+
+    /// The faults that have had an effect. Times are seconds since the Unix epoch.
+    pub fn faults(&self) -> Vec<FaultRecord> {
+        self.0.fault_records()
+    }
+
+    /// What has happened since the last call, in lines.
+    pub fn news(&mut self) -> Vec<String> {
+        self.0.news()
+    }
+
+    /// The violations so far, in sentences.
+    pub fn violations(&self) -> Vec<String> {
+        self.0.kernel.judge().violations.iter().map(|one| format!("{}: {}", one.property, one.detail)).collect()
+    }
+
+    /// The topics, each with its number of partitions.
+    pub fn topics(&mut self) -> Vec<(String, usize)> {
+        self.0.learn_topics();
+        let count = |topic| self.0.kernel.judge().partitions.keys().filter(|id| id.topic == topic).count();
+        self.0
+            .faults
+            .ids
+            .iter()
+            .map(|(name, id)| (name.to_string(), count(*id)))
+            .filter(|(_, count)| *count > 0)
+            .collect()
+    }
+
+    /// Whether a `rolling_restart` or a `restart_loop` has steps left.
+    pub fn is_restarting(&self) -> bool {
+        let repeats = |index: &usize| {
+            matches!(self.plan().faults[*index].action, Action::RestartLoop(_) | Action::RollingRestart(_))
+        };
+        self.0.active().iter().any(repeats)
+    }
+
+    /// Whether no fault is due to begin or to end, and no request is delayed.
+    pub fn is_healed(&self) -> bool {
+        self.0.faults.pending().all(|task| matches!(task, Task::Flap { until: None, .. }))
+    }
+
+    /// Whether no fault keeps a broker from working, and all that run serve and are in sync.
+    pub fn is_well(&self) -> bool {
+        let (kernel, court) = (&self.0.kernel, self.0.kernel.judge());
+        let is_mild = |index: &usize| {
+            matches!(
+                self.plan().faults[*index].action,
+                Action::Clock(_)
+                    | Action::Request(_)
+                    | Action::SlowCpu { .. }
+                    | Action::SlowDisk { .. }
+                    | Action::SlowLink { .. }
+            )
+        };
+        let (down, up): (Vec<NodeId>, Vec<NodeId>) =
+            self.0.faults.brokers.iter().partition(|node| matches!(kernel.mode(**node), Mode::Down | Mode::Off));
+        self.0.active().iter().all(is_mild)
+            && up.iter().all(|node| court.cluster.is_registered(kernel, *node))
+            && court.partitions.keys().all(|id| is_in_sync(court, *id, &down))
+    }
+}
+
+impl Run<'_> {
+    pub(super) fn active(&self) -> SortedSet<usize> {
+        let lasting = self.faults.log.happened.iter().filter(|one| one.due > 0 && self.why_idle(one).is_none());
+        lasting.map(|one| one.fault).chain(self.kernel.judge().requests.borrow().active()).collect()
+    }
+}

@@ -1,0 +1,192 @@
+//! The faults of a served run in words, for the terminal, the console and a recording.
+
+use tribunal_contract::{NodeId, SortedSet, Time};
+use tribunal_faults::Effect;
+use tribunal_language::internal::{Action, RequestFault, Target};
+use tribunal_reports::FaultRecord;
+
+use crate::Node;
+use crate::build::ADMIN;
+use crate::faults::fault_log::Happened;
+use crate::phases::Run;
+use crate::requests::rule_of;
+
+/// How much of each list [`Run::news`] has told.
+#[derive(Default)]
+pub(super) struct Told {
+    triggered: usize,
+    happened: usize,
+    refused: usize,
+    active: SortedSet<usize>,
+}
+
+impl Run<'_> {
+    pub(super) fn happened(&self, fault: usize) -> Option<&Happened> {
+        self.faults.log.happened.iter().rfind(|one| one.fault == fault)
+    }
+
+    fn action(&self, fault: usize) -> &Action {
+        &self.whole_plan().faults[fault].action
+    }
+
+    pub(super) fn news(&mut self) -> Vec<String> {
+        let (mut lines, told, active) = (Vec::new(), &self.served.told, self.active());
+        let armed = self.kernel.judge().requests.borrow();
+        for &fault in &armed.triggered[told.triggered..] {
+            lines.push(format!("{} is armed{}", self.describe(fault), self.origin(fault)));
+        }
+        for one in &self.faults.log.happened[told.happened..] {
+            lines.push(match self.why_idle(one) {
+                Some(why) => format!("{} is left out: {why}{}", self.action(one.fault).name(), self.origin(one.fault)),
+                None if armed.triggered.contains(&one.fault) => format!("{} is injected", self.describe(one.fault)),
+                None => self.describe(one.fault) + &self.origin(one.fault),
+            });
+        }
+        let ended = told.active.difference(&active).filter(|fault| !armed.triggered.contains(fault));
+        lines.extend(ended.map(|fault| format!("over: {}", self.describe(*fault))));
+        let refused = self.refusals();
+        lines.extend(refused.iter().skip(told.refused).cloned());
+        self.served.told = Told {
+            triggered: armed.triggered.len(),
+            happened: self.faults.log.happened.len(),
+            refused: refused.len(),
+            active,
+        };
+        lines
+    }
+
+    /// The requests of faults that the brokers have refused, in sentences.
+    fn refusals(&self) -> Vec<String> {
+        let Some(Node::Admin(admin)) = self.kernel.machine(ADMIN) else { return Vec::new() };
+        admin.refused.iter().map(|(api, error)| format!("{} has failed: {}", api.name(), error.sentence())).collect()
+    }
+
+    /// The end of a line about a fault.
+    fn origin(&self, fault: usize) -> String {
+        match (self.served.origins.get(&fault), self.whole_plan().faults[fault].line) {
+            (Some(origin), _) => format!(", {origin}"),
+            (None, 0) => String::new(),
+            (None, line) => format!(", line {line}"),
+        }
+    }
+
+    /// The name of a fault's action, and what it has met.
+    pub(super) fn describe(&self, fault: usize) -> String {
+        format!("{} {}", self.action(fault).name(), self.objects(fault))
+    }
+
+    fn objects(&self, fault: usize) -> String {
+        match (self.action(fault), self.happened(fault)) {
+            (Action::AlterTopic(what), _) => what.topic.clone(),
+            (Action::RecreateTopic(what), _) => what.topic.clone(),
+            (Action::DeleteRecords(what), _) => what.partition.to_string(),
+            (Action::Elect(what), _) => what.partition.to_string(),
+            (Action::Reassign(what), _) => what.partition.to_string(),
+            (Action::Request(request), _) => format!("{} ({})", request.api.name(), effect(request)),
+            (Action::RollingRestart(_), _) | (_, None) => self.listed(&self.faults.brokers),
+            (_, Some(Happened { processes: Some(Some(names)), .. })) => names.clone(),
+            (Action::Partition { what, .. }, Some(one)) if what.isolate.is_none() => {
+                format!("{} links", one.links.len())
+            }
+            (_, Some(one)) => match &one.meant[..] {
+                [a, b] => format!("between {} and {}", self.listed(a), self.listed(b)),
+                all => self.listed(&Vec::from_iter(all.concat().into_iter().filter(|node| !one.spared.contains(node)))),
+            },
+        }
+    }
+
+    fn listed(&self, nodes: &[NodeId]) -> String {
+        match nodes {
+            // The last consumer stands for all clients of the program.
+            _ if self.faults.consumers.last().is_some_and(|all| nodes.contains(all)) => "the clients".to_owned(),
+            [one] if self.faults.brokers.contains(one) => format!("broker {}", one.0),
+            [one, ..] if self.faults.brokers.contains(one) => {
+                format!("brokers {}", Vec::from_iter(nodes.iter().map(|node| node.0.to_string())).join(", "))
+            }
+            _ => format!("client {}", Vec::from_iter(nodes.iter().map(|node| self.names.of_node(*node))).join(", ")),
+        }
+    }
+
+    /// Why a fault whose time has come did nothing.
+    pub(super) fn why_idle(&self, one: &Happened) -> Option<String> {
+        let action = self.action(one.fault);
+        let targets = action.targets();
+        let unresolved = targets.iter().zip(&one.meant).find(|(_, nodes)| nodes.is_empty());
+        match (action, &one.meant[..], unresolved) {
+            _ if one.is_left_out() => {
+                Some("the cluster might not keep every record (fault_atlas = false allows it)".to_owned())
+            }
+            _ if one.processes == Some(None) => Some(format!("`{}` is down", targets[0])),
+            (Action::Partition { .. }, ..) => {
+                one.links.is_empty().then(|| "its targets match no node at the moment".to_owned())
+            }
+            (.., Some((target, _))) => Some(format!("`{target}` means no broker at the moment")),
+            (_, [a, b], _) if a == b && a.len() == 1 => {
+                Some(format!("{} and {} are not two different nodes now", targets[0], targets[1]))
+            }
+            _ => None,
+        }
+    }
+
+    /// A `client.id` that a fault of links names and no client has used.
+    fn unknown_client(&self, one: &Happened) -> Option<&str> {
+        let (program, real) = (self.faults.program.as_ref().filter(|_| one.processes.is_none())?, self.real()?);
+        let mut named = self.action(one.fault).targets().into_iter().filter_map(Target::app);
+        named.find(|id| real.facts().borrow().guests.contains_key(*id) && !program.has_client(id))
+    }
+
+    pub(super) fn effective(&self) -> impl Iterator<Item = &Happened> {
+        self.faults.log.happened.iter().filter(|one| self.why_idle(one).is_none() && self.unknown_client(one).is_none())
+    }
+
+    /// The other faults, in sentences.
+    pub(super) fn without_effect(&self) -> Vec<String> {
+        let armed = self.kernel.judge().requests.borrow();
+        let sentences = self.whole_plan().faults.iter().enumerate().filter_map(|(index, fault)| {
+            let (name, line, origin) = (fault.action.name(), fault.line, self.origin(index));
+            Some(match self.happened(index) {
+                None if armed.triggered.contains(&index) => format!("{}{origin}, matched no request; check its keys", self.describe(index)),
+                None => format!("the fault `{name}` of line {line} was never injected: the run ended before its trigger came true"),
+                Some(one) if let Some(id) = self.unknown_client(one) => {
+                    format!("{}{origin}, matched no client; give a client the client.id `{id}`", self.describe(index))
+                }
+                // Whoever has added it was told at once.
+                Some(_) if self.served.origins.contains_key(&index) => return None,
+                Some(one) if !one.spared.is_empty() => {
+                    format!("the fault `{name}`{origin}, spared {} to protect its data; `fault_atlas = false` turns that off", self.listed(&one.spared))
+                }
+                Some(one) => format!("the fault `{name}`{origin}, had no target: {}; give it another target or trigger", self.why_idle(one)?),
+            })
+        });
+        sentences.chain(self.refusals()).collect()
+    }
+
+    pub(super) fn fault_records(&self) -> Vec<FaultRecord> {
+        let (now, clock) = (self.kernel.now(), self.kernel.clock(ADMIN));
+        let seconds = |at: Time| (clock.0 - now.since(at).0) as f64 / 1e9;
+        let has_ended = self.served.stage == super::Stage::Ended;
+        let records = self.effective().zip(0..).map(|(one, fault)| FaultRecord {
+            fault,
+            kind: self.action(one.fault).name().to_owned(),
+            began_s: seconds(one.began),
+            ended_s: (has_ended && one.due > 0).then_some(now).or(one.ended).map(seconds),
+            nodes: vec![self.objects(one.fault)],
+            spared: one.spared.iter().map(|node| self.names.of_node(*node)).collect(),
+            text: self.describe(one.fault) + &self.origin(one.fault),
+        });
+        records.collect()
+    }
+}
+
+fn effect(request: &RequestFault) -> String {
+    match rule_of(request).effect {
+        _ if request.release == Some(true) => "release".into(),
+        _ if let Some(event) = request.event => event.name(),
+        _ if request.late.is_some() => "late".into(),
+        _ if request.hold == Some(true) => "hold".into(),
+        Effect::Delay(_) => "delay".into(),
+        Effect::Error { error, .. } => error.name().into(),
+        Effect::Throttle(_) => "throttle".into(),
+        Effect::Close { .. } => "close".into(),
+    }
+}

@@ -1,0 +1,82 @@
+//! A user's program as the client of a run.
+
+use tribunal_contract::Span;
+use tribunal_language::internal::{Action, After, RequestFault};
+use tribunal_model::{Property, PropertyKind};
+
+use super::Control;
+
+/// How a run serves a program.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Serving {
+    /// Whether the brokers have started empty, so that their reports can be checked.
+    pub is_checked: bool,
+    /// Whether the producers feed a service. Then they wait for [`Control::feed`], and request faults pass over them.
+    pub feeds: bool,
+    /// Whether the run ends as one without a program does, with a write to every partition and the final reads.
+    pub probes: bool,
+    /// The time in which every replica must be in sync at the end, if the file asks for it.
+    pub in_sync_within: Option<Span>,
+    /// Whether the file names `lost-write`. Otherwise brokers promise nothing to a program that sends with `acks=1`.
+    pub names_lost_write: bool,
+}
+
+impl Serving {
+    /// Whether the run's clients show enough to check a property.
+    pub fn checks(&self, property: Property) -> bool {
+        match property {
+            _ if self.probes
+                || super::OF_ANY_PROGRAM.contains(&property)
+                || property.name().ends_with("-objective") =>
+            {
+                true
+            }
+            Property::AtMost | Property::DeletedKeyReturns | Property::LostWrite | Property::Panic => true,
+            Property::NoProgress => self.in_sync_within.is_some(),
+            _ => !matches!(property.kind(), PropertyKind::Validation | PropertyKind::Liveness),
+        }
+    }
+}
+
+/// What a fault does to a process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Signal {
+    /// SIGKILL.
+    Kill,
+    /// SIGSTOP.
+    Pause,
+    /// SIGTERM.
+    Terminate,
+}
+
+/// A command, the apps of a scenario, and whoever uses the console.
+pub trait Program {
+    /// How it is served.
+    fn serving(&self) -> Serving;
+    /// Whether [`Program::control`] should be called at once.
+    fn is_waiting(&self) -> bool;
+    /// Lets it inspect and change the run. It is called between any two tasks of faults.
+    fn control(&self, run: &mut Control<'_, '_>);
+    /// Signals the processes that `app:TARGET` means, which stay away for `down`. Returns their names, if any of them ran.
+    fn signal(&self, target: &str, signal: Signal, down: After) -> Option<String>;
+    /// Begins the `event` of a held request, and releases the request in time. False if the request is not the program's.
+    fn on_request(&self, ticket: u64, fault: &RequestFault) -> bool;
+    /// Whether a client with this `client.id` may have sent a request.
+    fn has_client(&self, id: &str) -> bool;
+}
+
+impl std::fmt::Debug for dyn Program {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.serving().fmt(f)
+    }
+}
+
+/// The target, signal and down time of an action that stops or pauses an app.
+pub fn aimed_at_app(action: &Action) -> Option<(&str, Signal, After)> {
+    match action {
+        Action::Crash { what, restart } => Some((what.broker.app()?, Signal::Kill, *restart)),
+        Action::Shutdown { what, restart } => Some((what.broker.app()?, Signal::Terminate, *restart)),
+        Action::Pause { what, lasts } => Some((what.broker.app()?, Signal::Pause, After::Span(*lasts))),
+        _ => None,
+    }
+}
