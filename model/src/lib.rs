@@ -14,6 +14,7 @@
 //! | transactions: markers, epochs, isolation | `transactions.rs`, `transactions/ledger.rs` |
 //! | applications whose records fail: listeners, and outboxes | `listeners.rs`, `outboxes.rs` |
 //! | service during faults, within bounds | `service` |
+//! | brokers that are seen only from outside | `invariants/sampled.rs`, `service/polled.rs` |
 //! | the cluster serves again after it was healed | `progress.rs` |
 //! | the member ids of static members across coordinators | `static_members.rs` |
 //! | counts of observations, for `sometimes` | `reached.rs` |
@@ -52,7 +53,7 @@ pub use history::{
     Account, Acknowledgements, Begin, History, Judgement, LostRecords, Op, OpKind, PartitionRef, Pipeline, Promises,
     SendCounts, ValueRef, Values, processed,
 };
-pub use invariants::{Invariants, ModelConfig};
+pub use invariants::{Invariants, ModelConfig, Sampled};
 pub use listeners::{ListenerPromise, Listeners};
 pub use names::Names;
 pub use objectives::{Measure, Measured, Objective, Objectives, Wait, Waits};
@@ -61,7 +62,7 @@ pub use progress::Progress;
 pub use property::{Property, PropertyKind};
 pub use reached::Reached;
 pub use refinement::Refinement;
-pub use service::{Kept, Limits, Scene, Service, TopicFacts};
+pub use service::{Kept, Limits, PolledCluster, Scene, Service, TopicFacts};
 pub use static_members::StaticMembers;
 pub use transactions::Transactions;
 pub use tribunal_common::ObsKind as NameId;

@@ -71,7 +71,7 @@ tribunal_common::named! {
             SchemaVersionsKept = "schema-versions-kept", "The versions of a subject grow by one, and none is given to another schema, not even after a soft delete. Only a permanent delete frees its number.";
             SchemasCompatible = "schemas-compatible", "A schema registry registers no schema that the subject's compatibility level refuses.";
             SchemasKept = "schemas-kept", "An id that a schema registry has returned is known to that registry, to every one that starts later, and to the topic at the end.";
-            SequencesContiguous = "sequences-contiguous", "In every log, the sequence numbers of an idempotent producer are consecutive, and each further epoch begins with 0.";
+            SequencesContiguous = "sequences-contiguous", "In every log, the sequence numbers of an idempotent producer are consecutive, and each further epoch begins with 0. After `producer.id.expiration.ms` a producer may go on with any number.";
             StaticMemberKept = "static-member-kept", "A new coordinator knows a static member by the member id under which it was last assigned partitions, or by a newer one (KIP-345).";
             StrongIsr = "strong-isr", "Every in-sync replica holds everything below any presumed leader's high watermark.";
             TransactionAtomicity = "transaction-atomicity", "Every partition of a transaction gets the marker that the coordinator has decided on and its producer was told, and no marker ends another transaction (KIP-890).";
@@ -149,7 +149,7 @@ tribunal_common::named! {
             StaticMemberFenced = "static-member-fenced", "A static member is told that it is replaced (FENCED_INSTANCE_ID) and ends, although no other process has its instance id.";
             OutboxStuck = "outbox-stuck", "After the cluster is healed, an outbox does not send or report its messages within the bound (`group_within` and a lease).";
             RegistryStuck = "registry-stuck", "After the cluster is healed, a schema registry does not read its topic to the end within the bound (`group_within`).";
-            NoProgress = "no-progress", "After the cluster is healed, a partition does not serve, or a replica is not in sync, within the bound.";
+            NoProgress = "no-progress", "After the cluster is healed, a partition does not serve, or a replica is not in sync, within the bound. Or a real broker does not finish its shutdown.";
         }
     }
 }

@@ -72,6 +72,11 @@ impl Transactions {
         self.readers.insert(node);
     }
 
+    /// Whether a client reads committed records only.
+    pub fn is_reader(&self, node: NodeId) -> bool {
+        self.readers.contains(&node)
+    }
+
     /// Takes in an observation. `truth` must have taken it in before.
     pub fn observe(
         &mut self,

@@ -39,7 +39,7 @@ mod verify;
 
 pub use api::{api_versions, find_coordinator, metadata, serves_clients};
 pub use broker::{Broker, BrokerInput};
-pub use publish::{Unpublished, observe_change, set_strays_aside};
+pub use publish::{Unpublished, observation_of, observe_change, set_strays_aside};
 pub use transactions::Desk;
 pub use tribunal_common::{BrokerConfig, Bug, Bugs, FlushPolicy, Obs, TruncationMode};
 pub use tribunal_controller::MetadataImage;

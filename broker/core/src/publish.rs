@@ -81,25 +81,29 @@ impl Unpublished {
 
 /// Reports the change by the committed record at `offset`, which was applied to `image`.
 pub fn observe_change<D: Disk, F: Fx>(image: &MetadataImage, offset: i64, change: Change, io: &mut Io<'_, D, F>) {
-    match change {
-        Change::TopicCreated(_) | Change::TopicConfig(_) => {}
-        Change::TopicRemoved(topic) => io.fx.observe(Obs::TopicRemoved { offset, topic }),
-        Change::Partition { id, unclean } => {
-            if let Some(state) = partition_state(image, id, unclean) {
-                io.fx.observe(Obs::PartitionCommitted { offset, state });
-            }
-        }
-        Change::Reassigned { id, step } => io.fx.observe(Obs::Reassigned { offset, partition: id, step }),
-        Change::BrokerUnregistered(broker) => io.fx.observe(Obs::BrokerUnregistered { offset, broker }),
-        Change::BrokerRegistered(broker) => {
-            if let Some(registered) = image.broker(broker) {
-                io.fx.observe(Obs::BrokerRegistered { offset, broker, epoch: registered.epoch });
-            }
-        }
-        Change::BrokerFenced(broker) => io.fx.observe(Obs::BrokerFenced { offset, broker }),
-        Change::BrokerUnfenced(broker) => io.fx.observe(Obs::BrokerUnfenced { offset, broker }),
-        Change::ControlledShutdown(broker) => io.fx.observe(Obs::ControlledShutdown { offset, broker }),
+    if let Some(obs) = observation_of(image, offset, change) {
+        io.fx.observe(obs);
     }
+}
+
+/// What [`observe_change`] reports, if anything.
+#[doc(hidden)]
+pub fn observation_of(image: &MetadataImage, offset: i64, change: Change) -> Option<Obs> {
+    Some(match change {
+        Change::TopicCreated(_) | Change::TopicConfig(_) => return None,
+        Change::TopicRemoved(topic) => Obs::TopicRemoved { offset, topic },
+        Change::Partition { id, unclean } => {
+            Obs::PartitionCommitted { offset, state: partition_state(image, id, unclean)? }
+        }
+        Change::Reassigned { id, step } => Obs::Reassigned { offset, partition: id, step },
+        Change::BrokerUnregistered(broker) => Obs::BrokerUnregistered { offset, broker },
+        Change::BrokerRegistered(broker) => {
+            Obs::BrokerRegistered { offset, broker, epoch: image.broker(broker)?.epoch }
+        }
+        Change::BrokerFenced(broker) => Obs::BrokerFenced { offset, broker },
+        Change::BrokerUnfenced(broker) => Obs::BrokerUnfenced { offset, broker },
+        Change::ControlledShutdown(broker) => Obs::ControlledShutdown { offset, broker },
+    })
 }
 
 /// The number of bytes of the metadata log that are read at once.

@@ -78,7 +78,7 @@ excuses! {
         "The records of that transaction. exactly-once checks their output.", "KafkaProducer.commitTransaction",
         [GroupSkipped];
     ForgottenProducer = "forgotten-producer", true,
-        "A batch is retried at a leader whose log no longer has its producer.",
+        "A batch is retried at a leader whose log no longer has its producer, or after producer.id.expiration.ms.",
         "That batch.", "KIP-360",
         [Duplicate];
     RecreatedTopic = "recreated-topic", true,

@@ -39,7 +39,7 @@ pub(super) fn check(
             ))
         };
         if analysis.was_taken_again(partition, again) {
-            excuse(Excuse::ForgottenProducer, "by a leader that has no batch of its producer");
+            excuse(Excuse::ForgottenProducer, "by a leader that no longer knows its producer");
             continue;
         }
         let is_renewed = promises.renewed.contains(&analysis.history.partition(partition).topic);

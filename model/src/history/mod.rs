@@ -152,12 +152,19 @@ pub struct History {
     log_starts: SortedMap<TopicIdPartition, i64>,
     /// The partitions that are known to have lost records, in such a run.
     lossy: SortedSet<TopicIdPartition>,
+    /// The records that a leader has appended again after their producer expired, in such a run.
+    taken_again: SortedSet<(TopicIdPartition, i64)>,
 }
 
 impl History {
     /// An empty history.
     pub fn new() -> History {
         History::default()
+    }
+
+    /// Notes one of [`Truth::taken_again`]. Only a run without ground truth needs this.
+    pub fn note_taken_again(&mut self, partition: TopicIdPartition, offset: i64) {
+        self.taken_again.insert((partition, offset));
     }
 
     /// Notes that the records below `start` were deleted on purpose. Only a run without ground truth needs this.

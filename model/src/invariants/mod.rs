@@ -11,15 +11,18 @@
 mod observe;
 mod quorum;
 mod replication;
+mod sampled;
 
 use core::hash::{Hash, Hasher};
 
 use tribunal_common::{Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedSet, Time};
+use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_protocol::Uuid;
+use tribunal_records::BatchHeader;
 
 use crate::{Names, Property, Truth, Violation};
 use replication::consistent_read::Reads;
+pub use sampled::Sampled;
 
 /// The result of a check. The violation is boxed because it is rare and the check is on the hot path.
 pub(crate) type Verdict = Result<(), Box<Violation>>;
@@ -95,6 +98,18 @@ impl Invariants {
     /// The world has taken the disk with the metadata log from `node`, which is down: it may have forgotten its epoch.
     pub fn on_metadata_lost(&mut self, node: NodeId) {
         self.truth.quorum.member(node).epoch = -1;
+    }
+
+    /// Sets the brokers' `producer.id.expiration.ms`. Without it no producer may expire.
+    pub fn set_producer_expiration(&mut self, limit: Span) {
+        self.truth.expiry.limit = Some(limit);
+    }
+
+    /// A batch for this partition number reaches a broker whose wall clock shows `clock`. Old timestamps make a producer
+    /// expire sooner, and observations do not have them.
+    pub fn on_batch(&mut self, partition: i32, header: &BatchHeader, clock: Time) {
+        let age = clock.as_millis().saturating_sub(header.max_timestamp.max(0)).max(0);
+        self.truth.expiry.ages.insert((header.producer_id, partition), Span::from_millis(age as u64));
     }
 
     /// Names a topic. Called once the topic has an id.

@@ -78,7 +78,7 @@ pub(super) struct Followers {
     /// By index of the partition: its partition epoch and its leader's log end, if at the last look every replica was in
     /// sync and everything was committed. Nothing can be due until one of them changes, or a follower's log ends
     /// elsewhere.
-    at_rest: Vec<Option<(i32, i64)>>,
+    pub(super) at_rest: Vec<Option<(i32, i64)>>,
     /// Since the last look.
     left: Vec<Left>,
     /// The brokers that were unregistered or shut down, each with the last time.
@@ -300,6 +300,7 @@ impl Followers {
                 format!("has caught up, and stays outside the ISR {}", names.of_brokers(&state.isr)),
             )
         } else if stands > limits.in_sync {
+            let stands = rounded(stands);
             let detail = format!(
                 "{called}: {who} has stood at log end {end} for {stands:?}, and its leader's log ends at {last}"
             );

@@ -5,6 +5,7 @@
 mod cause;
 mod committed;
 mod compaction;
+mod expiry;
 mod log;
 mod memory;
 mod metadata;
@@ -61,6 +62,7 @@ pub struct Truth {
     pub(crate) partitions: Vec<Partition>,
     pub(crate) metadata: Metadata,
     pub(crate) quorum: Quorum,
+    pub(crate) expiry: expiry::Expiry,
 }
 
 impl Truth {
@@ -73,6 +75,7 @@ impl Truth {
             partitions: vec![Partition::new(METADATA_LOG)],
             metadata: Metadata::default(),
             quorum: Quorum::new(voters),
+            expiry: Default::default(),
         }
     }
 
@@ -216,6 +219,11 @@ impl Truth {
     /// Whether committed records of a partition were lost, by an unclean election or by a reported violation.
     pub(crate) fn is_rebased(&self, partition: TopicIdPartition) -> bool {
         self.get(partition).is_some_and(|p| p.committed.has_void() || p.awaits_unclean_leader)
+    }
+
+    /// The offsets of batches that a leader has appended again, because it had rightly forgotten their producer.
+    pub fn taken_again(&self, partition: TopicIdPartition) -> &[i64] {
+        self.get(partition).map_or(&[], |p| &p.taken_again)
     }
 
     /// Whether the logs show this event.

@@ -5,6 +5,7 @@ use tribunal_contract::{NodeId, SortedMap, Time};
 
 use super::committed::{Committed, Holding};
 use super::compaction::{Compaction, Wrong};
+use super::expiry::Arrival;
 use super::log::{Below, Log, empty_digest};
 use super::sequences::Sequences;
 
@@ -95,12 +96,12 @@ pub(crate) struct Partition {
     pub(crate) id: TopicIdPartition,
     pub(crate) removed: bool,
     pub(super) replicas: Vec<Replica>,
-    /// The offsets of batches that a leader took again, because its log begins above the first ones.
+    /// The offsets of batches that a leader took again, because its log begins above the first ones or their producer expired.
     pub(crate) taken_again: Vec<i64>,
     /// The base offsets and leader epochs of batches that a leader took with any number, because it did not know their producer.
     pub(crate) beginnings: Vec<(i64, i32)>,
-    /// For each producer: the highest epoch and sequence number that any replica has appended, and the offset of that batch.
-    pub(crate) furthest: SortedMap<i64, ((i16, i32), i64)>,
+    /// For each producer: the highest epoch and sequence number that any replica has appended, and that batch's offset and arrival.
+    pub(crate) furthest: SortedMap<i64, ((i16, i32), i64, Arrival)>,
     /// The metadata offset and the state of the partition in the newest committed record, if any.
     pub(crate) state: Option<(i64, PartitionState)>,
     /// The time at which a replica last left the ISR.

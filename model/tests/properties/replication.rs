@@ -2,7 +2,9 @@
 
 use crate::common::*;
 use tribunal_common::{BatchMark, ClientObs, Obs, Sequence};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::Property;
+use tribunal_records::{BatchBuilder, BatchHeader, BatchOptions};
 
 #[test]
 fn a_clean_election_breaks_nothing() {
@@ -534,4 +536,24 @@ fn sequence_numbers_of_a_producer_have_no_gap_in_any_log() {
     let mut cut = begun();
     cut.holds(1, truncates(6));
     cut.holds(1, numbered(6, 0, 1));
+}
+
+#[test]
+fn a_batch_is_taken_twice_only_after_its_producer_may_have_expired() {
+    let holds = |limit: Option<u64>, age: u64, silence: u64| {
+        let mut invariants = Trial::replicated().invariants;
+        limit.into_iter().for_each(|limit| invariants.set_producer_expiration(Span::from_millis(limit)));
+        let mut builder = BatchBuilder::new(BatchOptions { producer_id: 9, ..Default::default() });
+        builder.append(0, None, None, &[]);
+        invariants.on_batch(0, &BatchHeader::parse(&builder.build()).unwrap(), Time::from_millis(age));
+        // The follower gets both batches at once.
+        [(1, 0, 0), (1, 1, silence), (2, 0, silence), (2, 1, silence)].into_iter().all(|(node, offset, at)| {
+            let batch = BatchMark { base: offset, last: offset, epoch: 1, crc: 0 };
+            let sequence = Some(Sequence { producer: 9, epoch: 0, first: 0, last: 0 });
+            let appended = Obs::Appended { log: ORDERS, batch, sequence };
+            invariants.observe(Time::from_millis(at), NodeId(node), &appended).is_ok()
+        })
+    };
+    assert!(holds(Some(1_000), 0, 1_000) && holds(Some(1_000), 400, 600) && holds(Some(1_000), 5_000, 0));
+    assert!(!holds(Some(1_000), 0, 999) && !holds(Some(1_000), 400, 599) && !holds(None, 5_000, 5_000));
 }

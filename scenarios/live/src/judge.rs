@@ -87,6 +87,12 @@ impl Judges {
         Ok((Judges { judge, thread, fired }, witness))
     }
 
+    /// Sets the brokers' `producer.id.expiration.ms`.
+    #[doc(hidden)]
+    pub fn set_producer_expiration(&self, limit: tribunal_contract::Span) {
+        self.look().invariants.set_producer_expiration(limit);
+    }
+
     pub(crate) fn look(&self) -> MutexGuard<'_, Judge> {
         locked(&self.judge)
     }

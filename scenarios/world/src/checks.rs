@@ -5,5 +5,7 @@ pub(crate) mod bounds;
 pub(crate) mod court;
 pub(crate) mod coverage;
 pub(crate) mod examination;
+pub(crate) mod expiry;
+pub(crate) mod external;
 pub(crate) mod images;
 pub(crate) mod service;

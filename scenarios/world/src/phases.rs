@@ -1,6 +1,7 @@
 //! The phases of a run.
 
 mod answer;
+mod external;
 mod guests;
 mod liveness;
 mod long;
@@ -184,6 +185,7 @@ impl<'p> Run<'p> {
             (court.checks.service, court.gate, court.requests, court.real) =
                 (None, None, real.requests(), Some(real.clone()));
             (court.checks.has_truth, court.checks.oracles) = (false, None);
+            court.external = real.external_checks();
             court.checks.has_history = real.facts().borrow().program_ended.is_none();
         }
         court.auditor = Some(auditor);
@@ -462,6 +464,7 @@ impl<'p> Run<'p> {
     /// Judges the service of the cluster.
     fn look(&mut self) {
         self.name_internal_topics();
+        self.look_externally();
         self.take_findings();
         self.consult_oracles();
         let Some(mut service) = self.kernel.judge_mut().checks.service.take() else { return };

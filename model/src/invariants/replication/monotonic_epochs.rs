@@ -18,13 +18,26 @@ pub(in crate::invariants) fn check(
     state: &PartitionState,
 ) -> Verdict {
     let Some(before) = before else { return Ok(()) };
-    let called = truth.called(p);
-    let detail = if state.leader_epoch < before.leader_epoch {
-        format!("{called}: the leader epoch goes back from {} to {}", before.leader_epoch, state.leader_epoch)
-    } else if state.partition_epoch <= before.partition_epoch {
-        format!("{called}: a change has partition epoch {} after {}", state.partition_epoch, before.partition_epoch)
-    } else {
+    check_leader_epoch(truth, p, at, node, before.leader_epoch, state.leader_epoch)?;
+    let (before, epoch) = (before.partition_epoch, state.partition_epoch);
+    if epoch > before {
         return Ok(());
-    };
+    }
+    let detail = format!("{}: a change has partition epoch {epoch} after {before}", truth.called(p));
+    Err(Box::new(truth.violation(Property::MonotonicEpochs, p, at, node, detail)))
+}
+
+pub(in crate::invariants) fn check_leader_epoch(
+    truth: &Truth,
+    p: usize,
+    at: Time,
+    node: NodeId,
+    before: i32,
+    epoch: i32,
+) -> Verdict {
+    if epoch >= before {
+        return Ok(());
+    }
+    let detail = format!("{}: the leader epoch goes back from {before} to {epoch}", truth.called(p));
     Err(Box::new(truth.violation(Property::MonotonicEpochs, p, at, node, detail)))
 }

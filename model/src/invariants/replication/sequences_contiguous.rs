@@ -1,8 +1,8 @@
 //! In every log, the batches of an idempotent producer follow each other without a gap (KIP-98).
 //!
 //! Sequence numbers are consecutive within a producer's epoch, and a new epoch begins with 0. As in Kafka, a leader takes
-//! any first number of a producer that its log does not know: earlier batches were deleted, or the topic was recreated.
-//! Its followers may know more, and append the same. Compaction leaves gaps, so compacted logs are not judged.
+//! any first number of a producer that its log does not know: earlier batches were deleted, the topic was recreated, or the
+//! producer has expired. Its followers may know more, and append the same. Compaction leaves gaps, so compacted logs are not judged.
 //! The fuzzer's producers expire early by old timestamps, so its topics are left to producer-spec, which knows them.
 
 use tribunal_common::{BatchMark, Sequence};
@@ -23,22 +23,24 @@ pub(in crate::invariants) fn check(
     sequence: &Sequence,
 ) -> Verdict {
     let partition = &mut truth.partitions[p];
+    let arrival = truth.expiry.arrival(at, sequence.producer, partition.id.partition);
     let compacted = partition.compaction.is_any();
     let replica = partition.replica_mut(node);
     let due = replica.sequences.append(batch.base, sequence);
-    let (began, this) = (replica.sequences.began, ((sequence.epoch, sequence.last), batch.base));
+    let (began, this) = (replica.sequences.began, ((sequence.epoch, sequence.last), batch.base, arrival));
     let had = replica.sequences.had(sequence);
     let furthest = partition.furthest.entry(sequence.producer).or_insert(this);
+    let may_have_expired = truth.expiry.may_expire(furthest.2, arrival);
     if this.0 > furthest.0 {
         *furthest = this;
-    } else if had || furthest.1 < began {
-        // The batch was in the log before this replica began anew. No replica need be left that knows it.
+    } else if had || furthest.1 < began || may_have_expired && furthest.1 < batch.base {
+        // The batch was in the log before this replica began anew, or its producer expired. No replica need be left that knows it.
         partition.taken_again.extend(batch.base..=batch.last);
     }
     match due {
         // A recovery reads the batch again, perhaps after that leader has discarded it.
         Some(_) if partition.beginnings.contains(&(batch.base, batch.epoch)) => Ok(()),
-        Some(_) if is_beginning(partition, batch, sequence) => {
+        Some(_) if may_have_expired || is_beginning(partition, batch, sequence) => {
             partition.beginnings.push((batch.base, batch.epoch));
             partition.taken_again.extend(batch.base..=batch.last);
             Ok(())

@@ -315,6 +315,7 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
     let (judges, witness) =
         Judges::new(&script).map_err(|error| Unseen::Failed(format!("cannot start a thread: {error}")))?;
     judges.begin(began, &brokers);
+    seen.settings().iter().for_each(|config| judges.set_producer_expiration(config.producer_id_expiration));
     let mut replay = Replay::open(args.what, Some(witness), &logs)?;
     let started = Instant::now();
     let (mut events, mut last) = (0, began);

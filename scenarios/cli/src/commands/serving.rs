@@ -53,6 +53,7 @@ pub(super) async fn run(
         Err(error) => return fail(Exit::Failed, format!("cannot start a thread: {error}")),
     };
     let (judges, witness) = judges.unzip();
+    judges.iter().for_each(|judges| judges.set_producer_expiration(config.settings.producer_id_expiration));
     config.witness = witness;
     let cluster = match Cluster::start_secured(config, &security.acceptor) {
         Ok(cluster) => cluster,

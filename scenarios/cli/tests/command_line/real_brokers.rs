@@ -35,6 +35,20 @@ fn a_failover_and_a_late_request_hold_and_are_reported() {
         read("properties.json").contains("batch in two replicas") && read("report.html").contains("on real brokers")
     );
     assert!(read("broker-1.log").contains("ready"));
+    let verdict: serde_json::Value = serde_json::from_str(&read("verdict.json")).unwrap();
+    // One for each kind of input.
+    for name in [
+        "consistent-read",
+        "follower-rejoins",
+        "isr-within-replicas",
+        "monotonic-high-watermark",
+        "offset-lookup",
+        "quorum-vote-safety",
+        "strong-isr",
+    ] {
+        let record = verdict["properties"].as_array().unwrap().iter().find(|record| record["property"] == name);
+        assert_eq!(record.unwrap()["outcome"], "held", "{name}");
+    }
 }
 
 #[test]

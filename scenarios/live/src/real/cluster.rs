@@ -36,7 +36,7 @@ use crate::process::{Process, Watchdog, scratch};
 
 /// The time for a broker's first start.
 pub(super) const READY_WITHIN: Duration = Duration::from_secs(120);
-/// A controlled shutdown that takes longer ends with SIGKILL. Without a quorum Kafka would wait for five minutes.
+/// A controlled shutdown that a fault holds up for longer ends with SIGKILL. Without a quorum Kafka would wait for five minutes.
 const STOPS_WITHIN: Duration = Duration::from_secs(30);
 pub(super) const TICK: Duration = Duration::from_millis(25);
 
@@ -60,6 +60,7 @@ pub(super) struct Cluster {
     pub(super) nodes: Vec<Node>,
     pub(super) facts: RefCell<Facts>,
     pub(super) view: RefCell<View>,
+    pub(super) checks: Rc<RefCell<real::ExternalChecks>>,
     pub(super) links: RefCell<Links>,
     pub(super) armed: Rc<RefCell<Armed>>,
     /// Wakes the connections that wait for a link or a release.
@@ -94,7 +95,9 @@ impl Cluster {
         let nodes = plan.cluster.broker_ids().map(|id| Node::new(id, folder.path(), port(id), brokers.are_ours()));
         let notes = vec![format!("{REAL_BROKERS}{}", brokers.name())];
         let places = !matches!(brokers.kind, Kind::Adapter(_)) && !plan.topics.is_empty();
+        let checks = real::ExternalChecks::new(plan, program.as_ref().map_or(&[], |program| &program.settings));
         let cluster = Rc::new(Cluster {
+            checks: Rc::new(checks.into()),
             brokers: brokers.clone(),
             plan: plan.clone(),
             bugs: bugs.to_vec(),
@@ -158,6 +161,7 @@ impl Cluster {
                         self.facts.borrow_mut().findings.push((Property::NoNeedlessStop, None, detail));
                     }
                     Some(_) => {}
+                    None if self.checks.borrow().awaits_shutdown(node.id) => continue,
                     None if running.stopping.is_some_and(|since| since.elapsed() > STOPS_WITHIN) => {
                         self.facts
                             .borrow_mut()
@@ -276,6 +280,7 @@ impl Cluster {
             Order::Upgrade => self.is_upgrading.set(true),
             Order::Recheck => self.changed.notify_waiters(),
             Order::Examine => {
+                self.examine_brokers();
                 let running: Vec<&Node> = self.nodes.iter().filter(|node| node.started().is_some()).collect();
                 running.iter().for_each(|node| self.kill(node));
                 self.compare_logs(&running)?;
@@ -286,9 +291,11 @@ impl Cluster {
                 Fault::Resume { node } if let Some(node) = self.node(node) => self.signal(node, Signal::CONT),
                 Fault::PowerLoss { node } if let Some(node) = self.node(node) => {
                     self.kill(node);
+                    self.checks.borrow_mut().see_disk_loss();
                     node.lose_tails(&self.plan).map_err(at(&node.data()))?;
                 }
                 Fault::DiskWipe { node, .. } if let Some(node) = self.node(node) => {
+                    self.checks.borrow_mut().see_disk_loss();
                     node.wipe().map_err(at(&node.data()))?
                 }
                 fault => self.links.borrow_mut().apply(fault),
@@ -309,6 +316,10 @@ impl real::Cluster for Cluster {
 
     fn requests(&self) -> Rc<RefCell<Armed>> {
         self.armed.clone()
+    }
+
+    fn external_checks(&self) -> Option<Rc<RefCell<real::ExternalChecks>>> {
+        Some(self.checks.clone())
     }
 
     fn adapt(&self, broker: NodeId, version: &mut i16, body: &mut RequestBody) {

@@ -31,6 +31,7 @@ impl Cluster {
                         self.partition(&topic.topic, topic.topic_id, one.partition).filter(|id| *id != METADATA_LOG)
                     {
                         self.see_end(sender, id, one.fetch_offset, true);
+                        self.checks.borrow_mut().see_fetch(sender, id, one.fetch_offset);
                     }
                 }
             }

@@ -10,21 +10,24 @@ use tribunal_common::FlushPolicy;
 use tribunal_contract::SortedMap;
 use tribunal_language::plan::Plan;
 use tribunal_model::Property;
-use tribunal_records::BatchHeader;
+use tribunal_records::{Batch, BatchHeader};
 
 use super::at;
 use super::brokers::Kind;
 use super::cluster::Cluster;
 use super::node::Node;
 
+/// A case of `log-matching`.
+const COMPARED: &str = "batch in two replicas' files";
+const METADATA: &str = "__cluster_metadata-0";
 /// What a lost data disk leaves: the broker's identity, and the metadata log with its votes.
-const KEPT: [&str; 3] = ["__cluster_metadata-0", "bootstrap.checkpoint", "meta.properties"];
+const KEPT: [&str; 3] = [METADATA, "bootstrap.checkpoint", "meta.properties"];
 
 /// A replica's batches by base offset.
 type Log = SortedMap<i64, BatchHeader>;
 
 /// The entries of a folder in order. A missing folder has none.
-fn entries(folder: &Path) -> Vec<PathBuf> {
+pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
     let mut entries: Vec<_> = fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()).collect();
     entries.sort();
     entries
@@ -77,18 +80,24 @@ impl Node {
     }
 }
 
-fn read_log(partition: &Path) -> io::Result<Log> {
-    let (mut log, mut bytes) = (Log::new(), [0; 61]);
+/// The complete batches of a log, in the order of its files. Only control batches and those of internal topics have their bytes.
+fn read_batches(partition: &Path) -> io::Result<Vec<Batch>> {
+    let (mut batches, mut start) = (Vec::new(), [0; 61]);
+    let is_internal = partition.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"__"));
     for segment in segments(partition) {
-        let (file, mut position) = (File::open(segment)?, 0);
-        while file.read_exact_at(&mut bytes, position).is_ok()
-            && let Ok(header) = BatchHeader::parse(&bytes)
+        let (length, file, mut position) = (segment.metadata()?.len(), File::open(segment)?, 0);
+        while file.read_exact_at(&mut start, position).is_ok()
+            && let Ok(header) = BatchHeader::parse(&start)
+            && position + header.total_size() as u64 <= length
         {
-            position += header.batch_length as u64 + 12;
-            log.insert(header.base_offset, header);
+            let is_needed = header.attributes.is_control() || is_internal;
+            let mut bytes = vec![0; if is_needed { header.total_size() } else { 0 }];
+            file.read_exact_at(&mut bytes, position)?;
+            position += header.total_size() as u64;
+            batches.push(Batch { header, bytes: bytes.into() });
         }
     }
-    Ok(log)
+    Ok(batches)
 }
 
 /// What compaction leaves unchanged of a batch that it keeps.
@@ -119,37 +128,50 @@ fn lacks(log: &Log, batch: &BatchHeader) -> bool {
 }
 
 impl Cluster {
+    pub(super) fn has_kafka_files(&self) -> bool {
+        !matches!(&self.brokers.kind, Kind::Adapter(adapter) if !adapter.kafka_log_format)
+    }
+
     /// Compares the in-sync replicas on these brokers with their leaders, and with what was acknowledged to a program.
+    /// Passes all logs on to the other checks.
     pub(super) fn compare_logs(&self, running: &[&Node]) -> Result<(), String> {
-        if matches!(&self.brokers.kind, Kind::Adapter(adapter) if !adapter.kafka_log_format) {
+        if !self.has_kafka_files() {
             return Ok(());
         }
-        let view = self.view.borrow();
+        let (view, mut checks) = (self.view.borrow(), self.checks.borrow_mut());
+        let read = |node: &Node, folder: &str| -> Result<_, String> {
+            Ok((node.id, read_batches(&node.data().join(folder)).map_err(at(&node.data()))?))
+        };
+        self.count(Property::LogMatching, 0, COMPARED);
+        checks.see_metadata_logs(&self.nodes.iter().map(|node| read(node, METADATA)).collect::<Result<_, _>>()?);
         for (&id, state) in &view.partitions {
             let offsets = self.facts.borrow().offsets.get(&id).copied();
             let leader = running.iter().find(|node| node.id.0 as i32 == state.leader);
             let (Some(offsets), Some(leader), Some(topic)) = (offsets, leader, self.topic_name(id.topic)) else {
                 continue;
             };
-            let read = |node: &Node| {
-                read_log(&node.data().join(format!("{topic}-{}", id.partition))).map_err(at(&node.data()))
+            let folder = format!("{topic}-{}", id.partition);
+            let in_sync = running.iter().filter(|node| node.id == leader.id || state.isr.contains(&(node.id.0 as i32)));
+            let logs = in_sync.clone().map(|node| read(node, &folder)).collect::<Result<SortedMap<_, _>, _>>()?;
+            // A kill may interrupt the cleaner between two renames.
+            let mut files = in_sync.clone().flat_map(|node| entries(&node.data().join(&folder)));
+            if !files.any(|path| path.extension().is_some_and(|end| end == "swap")) {
+                checks.see_logs(id, &logs, tribunal_host::wall_clock());
+            }
+            let log_of = |node: &Node| -> Log {
+                logs[&node.id].iter().map(|one| (one.header.base_offset, one.header)).collect()
             };
             let found = |property, what| {
                 self.facts.borrow_mut().findings.push((property, Some(id), format!("{topic}/{} {what}", id.partition)))
             };
             let compacts =
                 self.plan.topics.iter().find(|one| one.name == *topic).is_none_or(|one| one.cleanup.compacts());
-            let log = read(leader)?;
-            for follower in
-                running.iter().filter(|node| node.id != leader.id && state.isr.contains(&(node.id.0 as i32)))
-            {
-                self.count(
-                    Property::LogMatching,
-                    log.range(..offsets.high_watermark).count() as u64,
-                    "batch in two replicas' files",
-                );
+            let log = log_of(leader);
+            for follower in in_sync.filter(|node| node.id != leader.id) {
+                self.count(Property::LogMatching, log.range(..offsets.high_watermark).count() as u64, COMPARED);
                 let committed = offsets.start..offsets.high_watermark;
-                if let Some(offset) = difference(&log, &read(follower)?, committed, (self.may_delete(&topic), compacts))
+                if let Some(offset) =
+                    difference(&log, &log_of(follower), committed, (self.may_delete(&topic), compacts))
                 {
                     found(
                         Property::LogMatching,
@@ -170,6 +192,7 @@ impl Cluster {
                 }
             }
         }
+        checks.compare_client_reports();
         Ok(())
     }
 }

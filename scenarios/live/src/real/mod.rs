@@ -9,11 +9,13 @@
 //! | faults of links and requests | `proxy.rs`, `links.rs` |
 //! | observations, from polls and from frames | `monitor.rs`, `frames.rs` |
 //! | lost tails, and the comparison of replicas | `logs.rs` |
+//! | the final requests to running brokers | `examination.rs` |
 //! | the time that the proxy adds | `overhead.rs` |
 
 mod adapter;
 mod brokers;
 mod cluster;
+mod examination;
 mod frames;
 mod jvm;
 mod kafka;

@@ -22,7 +22,7 @@ use tribunal_protocol::{Frames, RequestBody, ResponseBody, Str, Uuid, decode_res
 use tribunal_records::BatchHeader;
 use tribunal_server::faults::INTERNAL_CLIENT;
 use tribunal_world::hosted::Simulator;
-use tribunal_world::real::Offsets;
+use tribunal_world::real::{Offsets, ProcessState};
 
 use super::brokers::Kind;
 use super::cluster::Cluster;
@@ -91,6 +91,7 @@ impl Caller {
 
 impl Cluster {
     pub(super) fn monitor(self: &Rc<Self>, id: NodeId) {
+        spawn_local(self.clone().poll_process(id));
         let votes = id.0 <= self.plan.cluster.controllers;
         for of_quorum in [false].into_iter().chain(votes.then_some(true)) {
             let cluster = self.clone();
@@ -103,12 +104,25 @@ impl Cluster {
         }
     }
 
+    async fn poll_process(self: Rc<Self>, id: NodeId) {
+        while let Some(node) = self.node(id) {
+            let state = match &*node.running.borrow() {
+                Some(running) if running.stopping.is_some() => ProcessState::Stopping,
+                Some(_) if self.facts.borrow().serving.contains(&id) => ProcessState::Serving,
+                _ => ProcessState::Unready,
+            };
+            self.checks.borrow_mut().see_process(id, state);
+            sleep(POLL).await;
+        }
+    }
+
     /// Polls one process of a broker, until it ends.
     async fn poll_broker(&self, node: &Node) -> Option<()> {
         let (started, mut caller) = (node.started()?, Caller::connect(node.own(Listener::Client)).await?);
         let versions = Versions::of(&caller.call(0, ApiVersionsRequest::default().into()).await?)?;
         let version = versions.choose(tribunal_protocol::ApiKey::Metadata, 12).map_err(|why| self.fail(why)).ok()?;
         node.versions.replace(Some(versions));
+        self.checks.borrow_mut().see_restart(node.id);
         // The leader epoch in which it has taken up each of its partitions, and its topics at the last poll.
         let (mut roles, mut listed) = (SortedMap::new(), SortedSet::new());
         loop {
@@ -116,6 +130,7 @@ impl Cluster {
             let ResponseBody::Metadata(metadata) = caller.call(version, request.into()).await? else { return None };
             node.started().filter(|now| *now == started)?;
             self.see_brokers(node, &metadata);
+            self.checks.borrow_mut().see_metadata(node.id, &metadata);
             let before = std::mem::replace(&mut listed, metadata.topics.iter().map(|topic| topic.topic_id).collect());
             before.difference(&listed).for_each(|topic| self.remove_topic(node.id, *topic));
             let mut led = Vec::new();
@@ -238,6 +253,8 @@ impl Cluster {
             if self.view.borrow().partitions.get(&id).is_none_or(|state| state.leader != node.0 as i32) {
                 continue;
             }
+            let [last_stable, log_start] = [&stable, &starts].map(|offsets| offsets.get(&key).copied());
+            self.checks.borrow_mut().see_offsets(node, id, high_watermark, last_stable, log_start);
             self.see_end(node, id, high_watermark, false);
             let before = self.facts.borrow().offsets.get(&id).copied().unwrap_or_default();
             let (start, stable) =
@@ -290,6 +307,13 @@ impl Cluster {
                 .iter()
                 .flat_map(|topic| &topic.partitions)
                 .find(|one| one.error_code == 0 && one.leader_id == node.id.0 as i32);
+            self.checks.borrow_mut().see_quorum(node.id, claim.map(|claim| (claim.leader_epoch, claim.high_watermark)));
+            for (claim, voter) in
+                claim.iter().flat_map(|claim| claim.current_voters.iter().map(move |one| (claim, one)))
+            {
+                let end = voter.log_end_offset.min(claim.high_watermark);
+                self.checks.borrow_mut().see_voter(NodeId(voter.replica_id as u32), end);
+            }
             let newest = self.facts.borrow().controller;
             match (claim.map(|claim| claim.leader_epoch), newest) {
                 (Some(epoch), Some((newer, other))) if epoch < newer => {

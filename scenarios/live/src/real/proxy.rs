@@ -246,6 +246,7 @@ impl Relay<'_> {
                 encode_request(header.correlation_id, header.client_id.as_ref(), header.request_api_version, body);
             call.frame = frame.ok()?.slice(4..);
         }
+        let number = self.cluster.checks.borrow_mut().number_request();
         if !verdict.dropped {
             write(&mut upstream.0, &call.frame).await?;
             call.decoded.iter().for_each(|(_, body)| self.cluster.see_request(self.sender, body));
@@ -261,6 +262,7 @@ impl Relay<'_> {
         let mut response = request.zip(frame.clone()).and_then(|((header, body), frame)| {
             let (_, response) = decode_response(frame, body.api_key(), header.request_api_version).ok()?;
             self.cluster.see_response(self.broker, self.port.is_some(), body, &response);
+            self.cluster.checks.borrow_mut().see_exchange(self.broker, number, body, &response);
             Some(response)
         });
         self.released(&call, Wait::Response).await;

@@ -86,6 +86,8 @@ pub(crate) struct Court {
     pub(crate) open: bool,
     /// The brokers, if they are child processes. There is no ground truth then.
     pub(crate) real: Option<Rc<dyn Cluster>>,
+    /// The checks of brokers that report nothing themselves.
+    pub(crate) external: Option<Rc<RefCell<crate::real::ExternalChecks>>>,
     pub(crate) requests: Rc<RefCell<Armed>>,
     /// `None` unless the kernel has request faults to apply.
     pub(crate) gate: Option<Box<Gate>>,
@@ -185,6 +187,7 @@ impl Court {
             ended: false,
             open: false,
             real: None,
+            external: None,
             requests: Rc::default(),
             gate: plan.faults.iter().any(|fault| matches!(fault.action, Action::Request(_))).then(Box::default),
         }
@@ -412,6 +415,9 @@ impl Judge<Node> for Court {
             Some(client) => self.speaker(node, client, obs),
         };
         self.checks.observe(at, (node, speaker), obs, self.auditor);
+        if let Some(external) = &self.external {
+            external.borrow_mut().see_client(at, speaker, obs, &self.checks.transactions);
+        }
         while !self.checks.found.violations.is_empty() {
             let first = self.checks.found.violations.remove(0);
             self.broken(first);
@@ -543,6 +549,7 @@ impl Judge<Node> for Court {
             Event::Msg { conn, msg: Packet(message), .. } => {
                 if let Message::Request { version, body } = &**message {
                     self.checks.excuses.arrived(step.at, *conn, message);
+                    super::expiry::note_request(&mut self.checks.invariants, &step, body);
                     self.consult(step, |oracles, view| oracles.request(view, *conn, *version, body));
                 }
             }

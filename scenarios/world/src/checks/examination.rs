@@ -9,10 +9,13 @@
 //! | `offset-lookup` | ListOffsets by time with the records | `answers.rs` |
 //! | `answers-agree` | DescribeProducers and DescribeLogDirs with the batches | `answers.rs` |
 //! | `answers-agree` | DescribeConfigs with the plan, DescribeTopicPartitions and DescribeQuorum with ground truth | `descriptions.rs` |
+//!
+//! `running.rs` makes these comparisons for brokers in other processes.
 
 mod answers;
 mod descriptions;
 mod files;
+pub(crate) mod running;
 mod stored;
 #[cfg(test)]
 mod tests;
@@ -33,7 +36,7 @@ use crate::node::{Node, Packet};
 
 /// About so many replicas of a broker are examined, so that the cost does not grow with the partitions.
 const SAMPLE: usize = 32;
-/// Producers that have written within this time are far from `producer.id.expiration.ms`, in milliseconds.
+/// Producers that have written within this time must be known, unless `producer.id.expiration.ms` is shorter. In milliseconds.
 const RECENT: i64 = 3_600_000;
 
 /// What is wrong, as the rest of a sentence whose subject is the broker.
@@ -72,7 +75,8 @@ pub(crate) fn examine(kernel: &mut SimKernel, plan: &Plan, brokers: &[NodeId], n
             .image()
             .filter(|_| is_controller)
             .map(|image| descriptions::states(image, &kernel.judge().partitions));
-        let recent = clocks_hold.then(|| kernel.clock(node).as_millis() - RECENT);
+        let remembered = RECENT.min(broker.config().producer_id_expiration.as_millis() as i64 - 1);
+        let recent = clocks_hold.then(|| kernel.clock(node).as_millis() - remembered);
         // A harmed disk may hold anything.
         let replicas = if kernel.is_harmed(node) { Vec::new() } else { sample(broker, plan.seed) };
         // A sync round closes its files when it is complete, also those that were removed meanwhile.

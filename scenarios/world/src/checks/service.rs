@@ -101,7 +101,7 @@ pub(crate) fn judge(plan: &Plan) -> Service {
 }
 
 /// The bounds of a cluster. A bound holds what its timeouts take in the worst case, once, and some time for the messages.
-fn limits(plan: &Plan) -> Limits {
+pub(crate) fn limits(plan: &Plan) -> Limits {
     let Cluster { session_timeout, heartbeat_interval, .. } = plan.cluster;
     let Cluster { election_timeout, fetch_timeout, request_timeout, .. } = plan.cluster;
     let replica_lag = plan.cluster.replica_lag;

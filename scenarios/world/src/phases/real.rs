@@ -155,6 +155,7 @@ impl Run<'_> {
 
     /// Takes the violations that the cluster has found.
     pub(super) fn take_findings(&mut self) {
+        self.take_external_results();
         let Some(real) = self.real() else { return };
         for (property, partition, detail) in std::mem::take(&mut real.facts().borrow_mut().findings) {
             let at = self.kernel.now();
@@ -172,6 +173,7 @@ impl Run<'_> {
 
     /// Ends the brokers and compares their files.
     pub(super) async fn examine_real(&mut self, real: &dyn Cluster) {
+        self.await_bounds().await;
         // Retention may have moved a log start since the last poll.
         self.run_to(self.kernel.now() + STEP.times(5)).await;
         real.perform(Order::Examine);

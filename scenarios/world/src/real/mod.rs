@@ -21,6 +21,8 @@ use tribunal_sim::Fault;
 pub use self::support::unsupported;
 pub(crate) use self::support::{is_checked, is_observed, notes};
 use crate::Extras;
+pub use crate::checks::examination::running::RunningReplica;
+pub use crate::checks::external::{ExternalChecks, ProcessState};
 use crate::hosted::{Host, Hub, Simulator};
 use crate::phases::Run;
 use crate::requests::Armed;
@@ -117,6 +119,10 @@ pub trait Cluster: Simulator {
     fn requests(&self) -> Rc<RefCell<Armed>>;
     /// Fits a request of our clients to a broker's release.
     fn adapt(&self, broker: NodeId, version: &mut i16, body: &mut RequestBody);
+    /// The checks that it feeds, if its brokers report nothing themselves.
+    fn external_checks(&self) -> Option<Rc<RefCell<ExternalChecks>>> {
+        None
+    }
 }
 
 /// Runs a plan on a real cluster.

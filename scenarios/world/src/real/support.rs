@@ -93,7 +93,8 @@ pub(crate) fn is_observed(kind: ObsKind) -> bool {
     of_brokers.contains(&kind) || of_clients.contains(&kind)
 }
 
-/// Whether the run's own checks can decide a property without the brokers' internals.
+/// Whether the run's own checks can decide a property without the brokers' internals. `checks/external.rs` adds the
+/// properties for which a cluster has the input.
 pub(crate) fn is_checked(property: Property) -> bool {
     use Property::*;
     match property {

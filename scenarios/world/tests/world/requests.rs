@@ -76,3 +76,18 @@ fn a_commit_whose_response_never_comes_skips_no_record() {
     let late = run(&format!("{}{faults}", pipeline.replace("members=1", "members=1\nfrom='latest'\nstart='500ms'")));
     assert!(late.notes[0].contains("began at its end"), "{:?}", late.notes);
 }
+
+#[test]
+fn an_expired_producer_may_write_a_batch_twice() {
+    let is_deduplicated = |expiration: u32| {
+        let trial = run(&format!(
+            "name='s'\nduration='3s'\n[cluster.settings]\n'producer.id.expiration.ms'={expiration}\n\
+             'producer.id.expiration.check.interval.ms'=100\n[[topic]]\nname='t'\npartitions=1\n\
+             [[workload]]\nkind='producer'\ntopic='t'\nrate='1/s'\nidempotent=true\nretry_backoff='1s'\n\
+             [[fault]]\nat='0s'\nrequest={{api='Produce',nth=2,error='REQUEST_TIMED_OUT',applied=true}}"
+        ));
+        assert_eq!(trial.violations, []);
+        trial.reached.contains(&DuplicateBatch)
+    };
+    assert_eq!([300, 60_000].map(is_deduplicated), [false, true]);
+}

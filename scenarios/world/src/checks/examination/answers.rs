@@ -7,6 +7,7 @@ use tribunal_contract::SortedMap;
 use tribunal_protocol::messages::describe_log_dirs_request::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use tribunal_protocol::messages::describe_producers_request::{DescribeProducersRequest, TopicRequest};
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use tribunal_protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use tribunal_protocol::{ErrorCode, ResponseBody, Str};
 
 use super::stored::Stored;
@@ -16,6 +17,9 @@ use super::{Ask, Finding};
 const LOOKUPS: usize = 4;
 /// The timestamp of ListOffsets that asks for the newest record (KIP-734).
 const MAX_TIMESTAMP: i64 = -3;
+/// The timestamps that ask for the ends of a log.
+const EARLIEST: i64 = -2;
+const LATEST: i64 = -1;
 
 /// A replica that is examined.
 pub(super) struct Replica {
@@ -26,6 +30,21 @@ pub(super) struct Replica {
     pub(super) readable: Range<i64>,
     /// Whether it leads and knows what earlier leaders have committed (KIP-207).
     pub(super) leads: bool,
+}
+
+fn list_offset(replica: &Replica, timestamp: i64, ask: Ask<'_>) -> Option<ListOffsetsPartitionResponse> {
+    let wanted = ListOffsetsPartition { partition_index: replica.id.partition, timestamp, ..Default::default() };
+    let topics = vec![ListOffsetsTopic { name: replica.topic.clone(), partitions: vec![wanted] }];
+    match ask(10, ListOffsetsRequest { replica_id: -1, topics, ..Default::default() }.into()) {
+        Some(ResponseBody::ListOffsets(answer)) => answer.topics.into_iter().flat_map(|topic| topic.partitions).next(),
+        _ => None,
+    }
+}
+
+/// From the log start offset to the high watermark, as the broker gives them. `None` unless it leads.
+pub(super) fn readable(replica: &Replica, ask: Ask<'_>) -> Option<Range<i64>> {
+    let mut offset = |timestamp| Some(list_offset(replica, timestamp, ask).filter(|one| one.error_code == 0)?.offset);
+    Some(offset(EARLIEST)?..offset(LATEST)?)
 }
 
 /// A leader finds the first readable record from a time on, and the newest one (KIP-79, KIP-734).
@@ -50,15 +69,7 @@ pub(super) fn lookups(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Findi
     let newest = newest.filter(|offset| *offset >= replica.readable.start).map(|offset| (MAX_TIMESTAMP, Some(offset)));
     for (timestamp, right) in by_time.map(|time| (time, first(time, replica.readable.start))).chain(newest) {
         let right = right.filter(|offset| replica.readable.contains(offset)).unwrap_or(-1);
-        let wanted = ListOffsetsPartition { partition_index: replica.id.partition, timestamp, ..Default::default() };
-        let topics = vec![ListOffsetsTopic { name: replica.topic.clone(), partitions: vec![wanted] }];
-        let answer = match ask(10, ListOffsetsRequest { replica_id: -1, topics, ..Default::default() }.into()) {
-            Some(ResponseBody::ListOffsets(answer)) => {
-                answer.topics.into_iter().flat_map(|topic| topic.partitions).next()
-            }
-            _ => None,
-        };
-        let said = match answer {
+        let said = match list_offset(replica, timestamp, ask) {
             Some(answer) if answer.error_code != 0 => ErrorCode::from_code(answer.error_code).name().to_owned(),
             Some(answer) if answer.offset == right => continue,
             Some(answer) => format!("offset {}", answer.offset),

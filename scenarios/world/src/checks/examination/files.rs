@@ -20,7 +20,6 @@ pub(super) fn indexes(folder: &Folder, stored: &Stored, interval: u32) -> Findin
             return Err(format!("has {base:020}{suffix} without its segment"));
         }
     }
-    let mut open = SortedSet::new();
     for (n, segment) in stored.0.iter().enumerate() {
         let stem = format!("{:020}.", segment.base);
         let judge = |suffix: &str, by: &mut dyn FnMut(&[u8]) -> Finding| {
@@ -33,9 +32,18 @@ pub(super) fn indexes(folder: &Folder, stored: &Stored, interval: u32) -> Findin
         // Retention and lookups take the age of a closed segment from its last entry.
         indexed.extend(segment.batches.last().filter(|_| n + 1 < stored.0.len()).map(|(position, _)| *position));
         judge("timeindex", &mut |bytes| times(segment, bytes, &indexed))?;
-        judge("txnindex", &mut |bytes| aborted(segment, bytes, &mut open))?;
     }
-    Ok(())
+    transaction_indexes(folder, stored)
+}
+
+/// Compares the indexes of aborted transactions with the batches.
+pub(super) fn transaction_indexes(folder: &Folder, stored: &Stored) -> Finding {
+    let mut open = SortedSet::new();
+    stored.0.iter().try_for_each(|segment| {
+        let name = format!("{:020}.txnindex", segment.base);
+        aborted(segment, folder.0.get(&name).map_or(&[][..], |bytes| bytes), &mut open)
+            .map_err(|wrong| format!("has a file {name} that {wrong}"))
+    })
 }
 
 fn entries(bytes: &[u8], size: usize) -> Result<impl Iterator<Item = &[u8]>, String> {

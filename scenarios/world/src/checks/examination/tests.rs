@@ -241,3 +241,41 @@ fn no_stored_batch_exceeds_the_limit_of_its_topic() {
     assert_eq!(files::sizes(&stored(), Some(SIZE.into())), Ok(()));
     says(files::sizes(&stored(), Some(71)), "a batch of 72 bytes at offset 0, and max.message.bytes is 71");
 }
+
+/// A broker that knows no producer and finds no record by time.
+struct Forgetful {
+    folder: Folder,
+    responds: bool,
+    appends: bool,
+}
+
+impl running::RunningReplica for Forgetful {
+    fn files(&mut self) -> Option<SortedMap<String, Bytes>> {
+        Some(self.folder.0.clone())
+    }
+
+    fn ask(&mut self, _: i16, body: RequestBody) -> Option<ResponseBody> {
+        let RequestBody::ListOffsets(request) = body else {
+            return self.responds.then(|| producers::DescribeProducersResponse::default().into());
+        };
+        let offset = if request.topics[0].partitions[0].timestamp == -1 { 9 } else { 0 };
+        let partitions = vec![offsets::ListOffsetsPartitionResponse { offset, ..Default::default() }];
+        let topics = vec![offsets::ListOffsetsTopicResponse { partitions, ..Default::default() }];
+        self.responds.then(|| offsets::ListOffsetsResponse { topics, ..Default::default() }.into())
+    }
+
+    fn wait(&mut self) {
+        self.folder.0.extend(self.appends.then(|| (format!("{:020}.log", 4), batch(4, 60, false))));
+    }
+}
+
+#[test]
+fn a_running_broker_is_blamed_only_while_its_files_stay_the_same() {
+    let violated = |changed: &[_], responds, appends| {
+        let broker = &mut Forgetful { folder: folder(changed), responds, appends };
+        crate::checks::external::tests::violated(|checks| checks.examine(NodeId(1), (&"t".into(), ID), broker))
+    };
+    assert_eq!([violated(&[], false, false), violated(&[], true, true)].concat(), []);
+    assert_eq!(violated(&[], true, false), [Property::AnswersAgree, Property::OffsetLookup]);
+    assert_eq!(violated(&[(0, "txnindex", Vec::new())], false, false), [Property::FilesAgree]);
+}

@@ -1,0 +1,131 @@
+//! The checks of brokers that report nothing themselves.
+//!
+//! No property is defined here. Each file turns what can be seen from outside into the input of the checks that simulated runs
+//! use, and lists the properties that this input decides. A property counts as checked once its input exists.
+//!
+//! | input | file |
+//! |---|---|
+//! | polled metadata, offsets and quorum | `polls.rs` |
+//! | requests and responses at the proxy | `frames.rs` |
+//! | polls, fetches and processes over time | `bounds.rs` |
+//! | the final metadata logs | `metadata_log.rs` |
+//! | the final logs of partitions, and the clients' reports | `logs.rs`, `group_offsets.rs` |
+//! | the final responses of brokers, with their files | `../examination/running.rs` |
+
+mod bounds;
+mod frames;
+mod group_offsets;
+mod logs;
+mod metadata_log;
+mod polls;
+#[cfg(test)]
+pub(crate) mod tests;
+
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
+use tribunal_language::plan::Plan;
+use tribunal_model::{Invariants, ModelConfig, Names, Property, Sampled, Violation};
+
+pub use self::bounds::ProcessState;
+
+const PRODUCER_EXPIRATION: &str = "producer.id.expiration.ms";
+
+/// A kind of input: what one case is called, and the properties that it decides.
+pub(crate) struct Input(pub(crate) &'static str, pub(crate) &'static [Property]);
+
+/// What the checks have found.
+#[derive(Default)]
+pub(crate) struct Results {
+    /// The violations that the run has not taken yet.
+    pub(crate) violations: Vec<Violation>,
+    /// The checked properties, each with its number of cases and what those are.
+    pub(crate) checked: SortedMap<Property, (u64, &'static str)>,
+    /// The offsets that a leader has appended again after their producer expired.
+    pub(crate) taken_again: Vec<(TopicIdPartition, i64)>,
+    reported: SortedSet<(Property, Option<TopicIdPartition>)>,
+}
+
+impl Results {
+    pub(crate) fn count(&mut self, Input(case, properties): &Input, cases: u64) {
+        properties.iter().for_each(|property| self.checked.entry(*property).or_insert((0, case)).0 += cases);
+    }
+
+    /// Counts one case, and reports its violation if the input decides that property.
+    fn note(&mut self, input: &Input, verdict: Result<(), Box<Violation>>) {
+        self.count(input, 1);
+        if let Some(violation) = verdict.err().filter(|violation| input.1.contains(&violation.property)) {
+            self.report(*violation);
+        }
+    }
+
+    /// Reports a property once per partition. The steps of a cause would have the times of samples, so they are dropped.
+    pub(crate) fn report(&mut self, violation: Violation) {
+        if self.reported.insert((violation.property, violation.partition)) {
+            self.violations.push(Violation { cause: Vec::new(), ..violation });
+        }
+    }
+}
+
+/// The checks of one cluster. The cluster passes in what it sees, and the run takes the results.
+pub struct ExternalChecks {
+    pub(crate) plan: Plan,
+    pub(crate) results: Results,
+    pub(crate) names: Names,
+    /// The run's time at its last look.
+    pub(crate) now: Time,
+    sampled: Sampled,
+    polls: polls::Polls,
+    frames: frames::Frames,
+    bounds: bounds::Bounds,
+    clients: logs::ClientReports,
+    producer_expiration: Span,
+    /// Whether committed records may be gone by no fault of the brokers. `lost-write` reports the loss itself.
+    may_have_lost: bool,
+}
+
+impl ExternalChecks {
+    /// The checks of a plan's cluster. `settings` are those beyond the plan's, as `NAME=VALUE`.
+    pub fn new(plan: &Plan, settings: &[String]) -> ExternalChecks {
+        let times = settings.iter().filter_map(|setting| {
+            let (name, millis) = setting.split_once('=')?;
+            let millis: u32 = millis.trim().parse().ok()?;
+            name.trim().ends_with(".ms").then(|| (name.trim(), Span::from_millis(millis.into())))
+        });
+        let times: SortedMap<&str, Span> = times.collect();
+        let planned = crate::build::broker_settings(plan).producer_id_expiration;
+        ExternalChecks {
+            plan: plan.clone(),
+            results: Results::default(),
+            names: Names::default(),
+            now: Time(0),
+            sampled: Sampled::default(),
+            polls: Default::default(),
+            frames: Default::default(),
+            bounds: bounds::Bounds::new(plan, &times),
+            clients: Default::default(),
+            producer_expiration: times.get(PRODUCER_EXPIRATION).copied().unwrap_or(planned),
+            may_have_lost: false,
+        }
+    }
+
+    /// A fault has removed records from a broker's disk.
+    pub fn see_disk_loss(&mut self) {
+        self.may_have_lost |= !self.plan.cluster.fault_atlas;
+    }
+
+    fn voters(&self) -> Vec<i32> {
+        self.plan.cluster.controller_ids().map(|id| id as i32).collect()
+    }
+
+    /// The invariants of an empty cluster, into which files are replayed.
+    fn invariants(&self) -> Invariants {
+        Invariants::new(ModelConfig { voters: self.voters(), acks_all: Vec::new(), names: self.names.clone() })
+    }
+
+    pub(crate) fn report(&mut self, property: Property, partition: Option<TopicIdPartition>, node: NodeId, what: &str) {
+        let place = partition.map_or_else(String::new, |id| format!("{}: ", self.names.of_partition(id)));
+        let (at, detail) = (self.now, format!("{place}{} {what}", self.names.of_node(node)));
+        let (cause, subjects) = Default::default();
+        self.results.report(Violation { property, partition, at, node: Some(node), detail, cause, subjects });
+    }
+}

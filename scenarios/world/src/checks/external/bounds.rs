@@ -1,0 +1,179 @@
+//! What must happen within a bound: replication, the quorum's elections, and shutdowns.
+//!
+//! An overloaded machine is a fault that no plan has. So a broker that is slow to respond to polls counts as disturbed, and
+//! its bounds begin anew.
+
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
+use tribunal_language::plan::Plan;
+use tribunal_model::Property::*;
+use tribunal_model::{Names, PolledCluster, Service};
+
+use super::{ExternalChecks, Input};
+
+const REJOINS: Input = Input("follower that joined an ISR", &[FollowerRejoins]);
+const FETCHES: Input = Input("fetch of a follower", &[HighWatermarkAdvances, StalledFollowerLeaves]);
+const VOTERS: Input = Input("sample of the voters", &[MajorityElects]);
+
+/// The time after its last response for which a broker counts as responsive.
+const RESPONDS_WITHIN: Span = Span::from_secs(2);
+/// What a real process gets beyond the bounds of a simulated one.
+const ALLOWANCE: Span = Span::from_secs(15);
+/// The time for an undisturbed shutdown: twice Kafka's `request.timeout.ms`.
+const STOPS_WITHIN: Span = Span::from_secs(60);
+
+/// The time since which no fault has affected these nodes and their links. `None` if one does now.
+type Undisturbed<'a> = &'a dyn Fn(&[NodeId]) -> Option<Time>;
+
+/// The state of a broker's process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ProcessState {
+    /// There is none, or it has not served yet.
+    #[default]
+    Unready,
+    /// It has served a request.
+    Serving,
+    /// It was told to shut down.
+    Stopping,
+}
+
+#[derive(Default)]
+pub(super) struct Broker {
+    state: ProcessState,
+    /// The last poll in which it listed itself as unfenced.
+    pub(super) responded: Time,
+    pub(super) described_quorum: Time,
+    responsive_since: Option<Time>,
+    /// The time since which nothing has held up its shutdown.
+    may_stop_since: Option<Time>,
+}
+
+pub(super) struct Bounds {
+    service: Service,
+    rejoins_within: Span,
+    brokers: SortedMap<NodeId, Broker>,
+    /// The last fetch offset of each follower.
+    fetched: SortedMap<(TopicIdPartition, NodeId), i64>,
+    /// The numbers of ISR additions and of fetches since the last look.
+    pub(super) rejoined: u64,
+    fetches: u64,
+}
+
+impl Bounds {
+    /// `times` are the brokers' settings beyond the plan's, which may lengthen any timeout.
+    pub(super) fn new(plan: &Plan, times: &SortedMap<&str, Span>) -> Bounds {
+        let matters = |name: &str| ["broker.", "controller.", "replica."].iter().any(|area| name.starts_with(area));
+        let given = times.iter().filter(|(name, _)| matters(name));
+        let more = given.fold(ALLOWANCE, |sum, (_, time)| sum + time.times(3));
+        let mut limits = crate::checks::service::limits(plan);
+        for limit in [&mut limits.elect, &mut limits.high_watermark, &mut limits.in_sync, &mut limits.settle_replica] {
+            *limit = *limit + more;
+        }
+        let (service, (brokers, fetched)) = (Service::new(limits), Default::default());
+        Bounds { service, rejoins_within: limits.in_sync, brokers, fetched, rejoined: 0, fetches: 0 }
+    }
+
+    pub(super) fn broker(&mut self, node: NodeId) -> &mut Broker {
+        self.brokers.entry(node).or_default()
+    }
+
+    pub(super) fn is_serving(&self, node: NodeId) -> bool {
+        self.brokers.get(&node).is_some_and(|broker| broker.state == ProcessState::Serving)
+    }
+}
+
+impl ExternalChecks {
+    /// Takes the present state of a broker's process.
+    pub fn see_process(&mut self, node: NodeId, state: ProcessState) {
+        let broker = self.bounds.broker(node);
+        // Kafka finishes its start before it shuts down, and nothing bounds that.
+        if (broker.state, state) != (ProcessState::Unready, ProcessState::Stopping) {
+            broker.state = state;
+        }
+    }
+
+    /// A follower fetches from this offset.
+    pub fn see_fetch(&mut self, follower: NodeId, id: TopicIdPartition, offset: i64) {
+        self.bounds.fetched.insert((id, follower), offset);
+        self.bounds.fetches += 1;
+    }
+
+    /// Whether the bound of a broker's shutdown is running. Killing the process would hide a violation.
+    pub fn awaits_shutdown(&self, node: NodeId) -> bool {
+        let since = self.bounds.brokers.get(&node).and_then(|broker| broker.may_stop_since);
+        since.is_some_and(|since| self.now.since(since) <= STOPS_WITHIN)
+    }
+
+    /// The longest time that a healed cluster needs to show whether it keeps its bounds. Zero if none is running.
+    pub(crate) fn undecided_for(&self) -> Span {
+        let is_expected = |id: &i32| {
+            self.bounds.brokers.get(&NodeId(*id as u32)).is_some_and(|broker| broker.responsive_since.is_some())
+        };
+        let lacks_follower = self.polls.led.iter().any(|(id, led)| {
+            !self.results.reported.contains(&(FollowerRejoins, Some(*id)))
+                && is_expected(&led.state.leader)
+                && led.state.replicas.iter().any(|id| !led.state.isr.contains(id) && is_expected(id))
+        });
+        let is_stopping = self.bounds.brokers.keys().any(|node| self.awaits_shutdown(*node));
+        let running = [(lacks_follower, self.bounds.rejoins_within), (is_stopping, STOPS_WITHIN)];
+        running.iter().filter(|(runs, _)| *runs).map(|(_, bound)| *bound + ALLOWANCE).max().unwrap_or_default()
+    }
+
+    /// Checks what is due at `now`. The run calls it at the interval of its own service checks.
+    pub(crate) fn look(&mut self, now: Time, names: &Names, undisturbed: Undisturbed<'_>) {
+        (self.now, self.names) = (now, names.clone());
+        self.sampled.set_names(names.clone());
+        // Without a quorum that describes itself, nothing says whether the controller could act.
+        let Some(controller) = self.polls.controller else { return };
+        let (voters, is_recent) = (self.voters(), |at: Time| now.since(at) <= RESPONDS_WITHIN);
+        for (node, broker) in &mut self.bounds.brokers {
+            let is_responsive = broker.state == ProcessState::Serving
+                && is_recent(broker.responded)
+                && (is_recent(broker.described_quorum) || !voters.contains(&(node.0 as i32)));
+            broker.responsive_since = is_responsive.then(|| broker.responsive_since.unwrap_or(now));
+        }
+        self.look_at_shutdowns(undisturbed);
+        let Bounds { service, brokers, fetched, rejoined, fetches, .. } = &mut self.bounds;
+        let able_since = |nodes: &[NodeId]| {
+            let later = |since: Time, node| Some(since.max(brokers.get(node)?.responsive_since?));
+            nodes.iter().try_fold(undisturbed(nodes)?, later)
+        };
+        let mut cluster = PolledCluster::new(names.clone(), voters, &able_since);
+        if is_recent(controller.polled.1) {
+            cluster.set_controller(controller.node, controller.epoch, controller.polled.0);
+        }
+        for (id, led) in &self.polls.led {
+            let Some(offsets) = led.offsets else { continue };
+            let fetched = |follower| fetched.get(&(*id, follower)).copied();
+            cluster.add_partition(&led.state, led.since, offsets.high_watermark, fetched);
+        }
+        service.look_polled(now, &cluster).into_iter().for_each(|violation| self.results.report(violation));
+        self.results.count(&REJOINS, std::mem::take(rejoined));
+        self.results.count(&FETCHES, std::mem::take(fetches));
+        self.results.count(&VOTERS, 1);
+    }
+
+    /// A controlled shutdown needs a majority of the voters, and waits for the other brokers to learn of it.
+    fn look_at_shutdowns(&mut self, undisturbed: Undisturbed<'_>) {
+        let (now, voters) = (self.now, self.voters());
+        let responsive = self.bounds.brokers.iter().filter(|(_, broker)| broker.responsive_since.is_some());
+        let responsive: Vec<NodeId> = responsive.map(|(node, _)| *node).collect();
+        let mut hanging = Vec::new();
+        for (&node, broker) in &mut self.bounds.brokers {
+            let before = broker.may_stop_since.take();
+            if broker.state != ProcessState::Stopping {
+                continue;
+            }
+            let needed = [&responsive[..], &[node]].concat();
+            let votes = needed.iter().filter(|node| voters.contains(&(node.0 as i32))).count();
+            let since = undisturbed(&needed).filter(|_| votes > voters.len() / 2);
+            broker.may_stop_since = since.map(|since| since.max(before.unwrap_or(now)));
+            hanging.extend(broker.may_stop_since.filter(|since| now.since(*since) > STOPS_WITHIN).map(|_| node));
+        }
+        for node in hanging {
+            let what = format!("does not finish its shutdown, and no fault has held it up for {STOPS_WITHIN:?}");
+            self.report(NoProgress, None, node, &what);
+        }
+    }
+}

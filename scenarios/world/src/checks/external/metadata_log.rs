@@ -1,0 +1,93 @@
+//! Replays the brokers' final metadata logs into the invariants. The committed records have every change of every partition,
+//! which polls do not.
+
+use tribunal_common::{METADATA_LOG, Obs, QuorumRole};
+use tribunal_contract::{NodeId, SortedMap, Span};
+use tribunal_core::{MetadataImage, observation_of};
+use tribunal_model::Property::*;
+use tribunal_protocol::{DecodeErrorKind, MetadataRecord};
+use tribunal_records::Batch;
+
+use super::logs::appended;
+use super::{ExternalChecks, Input, PRODUCER_EXPIRATION};
+
+const BATCHES: Input = Input("batch in a metadata log", &[QuorumLogMatching]);
+const COMMITTED: Input = Input("final metadata high watermark", &[QuorumMajorityReachedHighWatermark]);
+const REPLICAS: Input = Input("voter's final metadata log", &[QuorumConsistentCommittedData]);
+const CHANGES: Input = Input("change in the metadata log", &[IsrJoinedByActive, IsrWithinReplicas]);
+const REMOVALS: Input = Input("removal of replicas in the metadata log", &[ReplacedReplicasHeld]);
+
+impl ExternalChecks {
+    /// Checks the metadata logs of all brokers, once their processes have ended.
+    pub fn see_metadata_logs(&mut self, logs: &SortedMap<NodeId, Vec<Batch>>) {
+        let is_whole = |log: &Vec<Batch>| log.first().is_none_or(|first| first.header.base_offset == 0);
+        let mut invariants = self.invariants();
+        for (node, log) in logs.iter().filter(|(_, log)| is_whole(log)) {
+            for batch in log {
+                self.results
+                    .note(&BATCHES, invariants.observe(self.now, *node, &appended(METADATA_LOG, &batch.header)));
+            }
+        }
+        let replayed = self.polls.controller.filter(|leader| leader.high_watermark > 0).and_then(|leader| {
+            let (node, epoch, value) = (leader.node, leader.epoch, leader.high_watermark);
+            let log = logs.get(&node).filter(|log| !log.is_empty() && logs.values().all(is_whole))?;
+            let leads = Obs::QuorumRoleChanged { role: QuorumRole::Leader, epoch, leader: node.0 as i32 };
+            let commits = [leads, Obs::QuorumHighWatermark { value }];
+            self.results.note(&COMMITTED, commits.iter().try_for_each(|obs| invariants.observe(self.now, node, obs)));
+            for (&voter, &value) in self.polls.replicated.iter().filter(|(voter, _)| logs.contains_key(voter)) {
+                // A difference also violates quorum-log-matching, and one report is enough.
+                _ = invariants.observe(self.now, voter, &Obs::QuorumHighWatermark { value });
+                self.results.count(&REPLICAS, 1);
+            }
+            invariants.finish().into_iter().for_each(|violation| self.results.report(violation));
+            self.replay(node, &log[..log.partition_point(|batch| batch.header.base_offset < value)])
+        });
+        // What was not replayed may have an unclean election.
+        self.may_have_lost |= replayed.is_none();
+        self.compare_leaders();
+    }
+
+    /// Returns `None` at the first record that our codec or our image cannot take, such as one of a later release.
+    fn replay(&mut self, node: NodeId, committed: &[Batch]) -> Option<()> {
+        let (mut invariants, mut image) = (self.invariants(), MetadataImage::default());
+        for batch in committed.iter().filter(|batch| !batch.header.attributes.is_control()) {
+            for record in batch.decompressed_records().ok()? {
+                let record = record.ok()?;
+                let decoded = match MetadataRecord::decode(record.value?) {
+                    Ok((decoded, _)) => decoded,
+                    // ACLs, quotas and the like change no leader and no ISR.
+                    Err(error) if matches!(error.kind, DecodeErrorKind::UnknownRecord { .. }) => continue,
+                    Err(_) => return None,
+                };
+                self.note_expiration(&decoded);
+                let (mut changes, epoch) = (Vec::new(), batch.header.partition_leader_epoch);
+                image.apply(record.offset, epoch, &decoded, &mut |change| changes.push(change)).ok()?;
+                for obs in changes.into_iter().filter_map(|change| observation_of(&image, record.offset, change)) {
+                    let mut removes = false;
+                    if let Obs::PartitionCommitted { state, .. } = &obs {
+                        self.may_have_lost |= state.unclean;
+                        let before = invariants.truth().state(state.partition);
+                        removes = before.is_some_and(|old| old.replicas.iter().any(|id| !state.replicas.contains(id)));
+                    }
+                    let verdict = invariants.observe(self.now, node, &obs);
+                    match removes {
+                        true => self.results.note(&REMOVALS, verdict.clone()),
+                        false => self.results.count(&REMOVALS, 0),
+                    }
+                    self.results.note(&CHANGES, verdict);
+                }
+            }
+        }
+        Some(())
+    }
+
+    /// A user's program may shorten the expiration while the brokers run.
+    fn note_expiration(&mut self, record: &MetadataRecord) {
+        if let MetadataRecord::Config(config) = record
+            && config.name == *PRODUCER_EXPIRATION
+            && let Some(millis) = config.value.as_ref().and_then(|value| value.parse::<u32>().ok())
+        {
+            self.producer_expiration = self.producer_expiration.min(Span::from_millis(millis.into()));
+        }
+    }
+}
