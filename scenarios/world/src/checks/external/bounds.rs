@@ -87,10 +87,9 @@ impl ExternalChecks {
     /// Takes the present state of a broker's process.
     pub fn see_process(&mut self, node: NodeId, state: ProcessState) {
         let broker = self.bounds.broker(node);
-        // Kafka finishes its start before it shuts down, and nothing bounds that.
-        if (broker.state, state) != (ProcessState::Unready, ProcessState::Stopping) {
-            broker.state = state;
-        }
+        // Kafka finishes its start before it shuts down, and waits for minutes if the controller does not know it.
+        let is_bounded = broker.state == ProcessState::Stopping || broker.responsive_since.is_some();
+        broker.state = if state == ProcessState::Stopping && !is_bounded { ProcessState::Unready } else { state };
     }
 
     /// A follower fetches from this offset.

@@ -1,10 +1,11 @@
 //! Replays the brokers' final metadata logs into the invariants. The committed records have every change of every partition,
 //! which polls do not.
 
-use tribunal_common::{METADATA_LOG, Obs, QuorumRole};
+use tribunal_common::{METADATA_LOG, Obs, PartitionState, QuorumRole, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, Span};
 use tribunal_core::{MetadataImage, observation_of};
 use tribunal_model::Property::*;
+use tribunal_model::Truth;
 use tribunal_protocol::{DecodeErrorKind, MetadataRecord};
 use tribunal_records::Batch;
 
@@ -15,7 +16,6 @@ const BATCHES: Input = Input("batch in a metadata log", &[QuorumLogMatching]);
 const COMMITTED: Input = Input("final metadata high watermark", &[QuorumMajorityReachedHighWatermark]);
 const REPLICAS: Input = Input("voter's final metadata log", &[QuorumConsistentCommittedData]);
 const CHANGES: Input = Input("change in the metadata log", &[IsrJoinedByActive, IsrWithinReplicas]);
-const REMOVALS: Input = Input("removal of replicas in the metadata log", &[ReplacedReplicasHeld]);
 
 impl ExternalChecks {
     /// Checks the metadata logs of all brokers, once their processes have ended.
@@ -61,20 +61,15 @@ impl ExternalChecks {
                 };
                 self.note_expiration(&decoded);
                 let (mut changes, epoch) = (Vec::new(), batch.header.partition_leader_epoch);
-                image.apply(record.offset, epoch, &decoded, &mut |change| changes.push(change)).ok()?;
+                if image.apply(record.offset, epoch, &decoded, &mut |change| changes.push(change)).is_err() {
+                    let state = refused_state(decoded, invariants.truth())?;
+                    let obs = Obs::PartitionCommitted { offset: record.offset, state };
+                    self.results.note(&CHANGES, invariants.observe(self.now, node, &obs));
+                    return None;
+                }
                 for obs in changes.into_iter().filter_map(|change| observation_of(&image, record.offset, change)) {
-                    let mut removes = false;
-                    if let Obs::PartitionCommitted { state, .. } = &obs {
-                        self.may_have_lost |= state.unclean;
-                        let before = invariants.truth().state(state.partition);
-                        removes = before.is_some_and(|old| old.replicas.iter().any(|id| !state.replicas.contains(id)));
-                    }
-                    let verdict = invariants.observe(self.now, node, &obs);
-                    match removes {
-                        true => self.results.note(&REMOVALS, verdict.clone()),
-                        false => self.results.count(&REMOVALS, 0),
-                    }
-                    self.results.note(&CHANGES, verdict);
+                    self.may_have_lost |= matches!(&obs, Obs::PartitionCommitted { state, .. } if state.unclean);
+                    self.results.note(&CHANGES, invariants.observe(self.now, node, &obs));
                 }
             }
         }
@@ -89,5 +84,35 @@ impl ExternalChecks {
         {
             self.producer_expiration = self.producer_expiration.min(Span::from_millis(millis.into()));
         }
+    }
+}
+
+/// The state after a record that the image refuses, as it does every one that violates `isr-within-replicas`.
+fn refused_state(record: MetadataRecord, truth: &Truth) -> Option<PartitionState> {
+    match record {
+        MetadataRecord::Partition(new) => Some(PartitionState {
+            partition: TopicIdPartition { topic: new.topic_id, partition: new.partition_id },
+            replicas: new.replicas,
+            isr: new.isr,
+            elr: new.eligible_leader_replicas.unwrap_or_default(),
+            leader: new.leader,
+            leader_epoch: new.leader_epoch,
+            partition_epoch: new.partition_epoch,
+            unclean: false,
+        }),
+        MetadataRecord::PartitionChange(change) => {
+            let old = truth.state(TopicIdPartition { topic: change.topic_id, partition: change.partition_id })?.clone();
+            let elects = change.leader >= -1;
+            Some(PartitionState {
+                replicas: change.replicas.unwrap_or(old.replicas),
+                isr: change.isr.unwrap_or(old.isr),
+                elr: change.eligible_leader_replicas.unwrap_or(old.elr),
+                leader: if elects { change.leader } else { old.leader },
+                leader_epoch: old.leader_epoch.checked_add(elects.into())?,
+                partition_epoch: old.partition_epoch.checked_add(1)?,
+                ..old
+            })
+        }
+        _ => None,
     }
 }

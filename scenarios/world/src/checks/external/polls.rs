@@ -9,7 +9,8 @@ use tribunal_protocol::{Str, Uuid};
 use super::{ExternalChecks, Input};
 
 const LEADERS: Input = Input("polled leader", &[MonotonicEpochs, OneLeaderPerEpoch]);
-const OFFSETS: Input = Input("polled high watermark", &[HighWatermarkNotBelowStart, MonotonicHighWatermark]);
+const OFFSETS: Input = Input("polled high watermark", &[MonotonicHighWatermark]);
+const STARTS: Input = Input("polled log start", &[HighWatermarkNotBelowStart]);
 const ELECTIONS: Input = Input("first high watermark of a new leader", &[LeaderCompleteness]);
 const QUORUM: Input = Input("poll of the quorum leader", &[QuorumMonotonicEpoch, QuorumMonotonicHighWatermark]);
 
@@ -88,7 +89,12 @@ impl ExternalChecks {
                 let last = last.filter(|last| last.state.leader_epoch == epoch);
                 let offsets = last.as_ref().and_then(|last| last.unconfirmed);
                 if let Some(Sample { high_watermark, start, .. }) = offsets.filter(|_| !is_recreated) {
-                    self.results.note(&OFFSETS, self.sampled.offsets((now, node), id, epoch, high_watermark, start));
+                    let verdict = self.sampled.offsets((now, node), id, epoch, high_watermark, start);
+                    match start {
+                        Some(_) => self.results.note(&STARTS, verdict.clone()),
+                        None => self.results.count(&STARTS, 0),
+                    }
+                    self.results.note(&OFFSETS, verdict);
                     let epochs = self.polls.epochs.entry(id).or_default();
                     epochs.entry(epoch).or_insert((node, high_watermark, 0)).2 = high_watermark;
                 }

@@ -130,7 +130,6 @@ impl Steady {
     fn violates(self) -> Vec<Property> {
         violated(|checks| {
             checks.see_quorum(LEADER, Some((1, 1)));
-            checks.see_process(NodeId(3), self.third);
             BROKERS[1..].iter().zip(self.fetched).for_each(|(node, offset)| checks.see_fetch(*node, ID, offset));
             while checks.now < Time::from_millis(self.seconds * 1_000) {
                 for node in self.responsive.iter().copied().map(NodeId) {
@@ -139,6 +138,7 @@ impl Steady {
                     checks.see_quorum(node, (node == LEADER && self.has_controller).then_some((1, 1)));
                 }
                 checks.look(checks.now + LOOK, &Names::default(), &|_| (!self.has_fault).then_some(Time(0)));
+                checks.see_process(NodeId(3), self.third);
             }
         })
     }
