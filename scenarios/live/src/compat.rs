@@ -22,7 +22,7 @@ use tribunal_world::real::Serving;
 
 use crate::hunt::{Ending, Observed};
 use crate::real::{Access, Brokers, block_on};
-use crate::{Console, Environment, LiveRun, LiveScenario, Origin, Output, Replayed, Reports, Service, Verdict};
+use crate::{Console, Environment, LiveRun, LiveScenario, Origin, Output, ReplayChecks, Reports, Service, Verdict};
 
 /// The released form of [`LiveScenario`].
 #[derive(Clone, Debug)]
@@ -101,11 +101,11 @@ impl Script {
     }
 }
 
-/// The released form of [`Reports`] and [`Replayed`].
+/// The released form of [`Reports`] and [`ReplayChecks`].
 pub struct Judges {
     scenario: LiveScenario,
     reports: Mutex<Option<Reports>>,
-    replayed: Mutex<Option<Replayed>>,
+    replayed: Mutex<Option<ReplayChecks>>,
 }
 
 impl Judges {
@@ -118,14 +118,14 @@ impl Judges {
         ))
     }
 
-    /// See [`Replayed::begin`].
+    /// See [`ReplayChecks::begin`].
     pub fn begin(&self, zero: Time, brokers: &[i32]) {
         if let Some(reports) = lock(&self.reports).take() {
-            *lock(&self.replayed) = Some(Replayed::begin(reports, &self.scenario, zero, brokers));
+            *lock(&self.replayed) = Some(ReplayChecks::begin(reports, &self.scenario, zero, brokers));
         }
     }
 
-    /// See [`Replayed::conclude`].
+    /// See [`ReplayChecks::conclude`].
     pub fn conclude(
         self,
         script: &Script,

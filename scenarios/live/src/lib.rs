@@ -37,7 +37,7 @@ pub use scenario::LiveScenario;
 pub use serve::{Conclusion, FAULTS, LiveRun, Output};
 pub use service::Service;
 pub use service::apps::Environment;
-pub use transcript::{Origin, Replayed};
+pub use transcript::{Origin, ReplayChecks};
 pub use verdict::Verdict;
 
 /// A time of a file as one of the clock.

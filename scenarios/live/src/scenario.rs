@@ -118,6 +118,7 @@ impl LiveScenario {
         let expect = &scenario.expect;
         let serving = Serving {
             is_checked: true,
+            producer_expiration: None,
             feeds: has_service,
             probes: !plan.workloads.iter().all(feeds) || bounds("produce_within") || bounds("consume_within"),
             in_sync_within: expect.eventually.in_sync_within.filter(|_| bounds("in_sync_within")),
@@ -184,6 +185,12 @@ impl LiveScenario {
             topics.iter_mut().for_each(|topic| place(topic, &placement));
         }
         topics
+    }
+
+    /// Takes from the brokers' final settings what targets and checks depend on, whichever flag or file has set it.
+    pub fn adopt(&mut self, settings: &tribunal_common::BrokerConfig) {
+        self.plan.cluster.offsets_partitions = settings.groups.topic_partitions as u32;
+        self.serving.producer_expiration = Some(settings.producer_id_expiration);
     }
 
     fn sets(&self, key: &str) -> bool {

@@ -1,6 +1,7 @@
 //! The phases of a run.
 
 mod answer;
+mod external;
 mod guests;
 mod liveness;
 mod long;
@@ -189,7 +190,7 @@ impl<'p> Run<'p> {
             (court.checks.service, court.gate, court.requests, court.real) =
                 (None, None, real.requests(), Some(real.clone()));
             (court.checks.has_truth, court.checks.oracles) = (real.capabilities().has(Feature::Internals), None);
-            court.cluster = Rc::new(real.clone());
+            (court.cluster, court.external) = (Rc::new(real.clone()), real.external_checks());
         }
         let program = hub.as_ref().and_then(|hub| hub.program.clone());
         program.iter().for_each(|program| court.serve(plan, program.serving()));
@@ -503,6 +504,7 @@ impl<'p> Run<'p> {
     /// Judges the service of the cluster.
     fn look(&mut self) {
         self.name_internal_topics();
+        self.look_externally();
         self.take_findings();
         self.consult_oracles();
         let Some(mut service) = self.kernel.judge_mut().checks.service.take() else { return };

@@ -9,7 +9,7 @@ use serde::Serialize;
 use tribunal_common::Bug;
 use tribunal_contract::{Span, Time};
 use tribunal_language::command::CommandLine;
-use tribunal_live::{FAULTS, LiveScenario, Origin, Replayed, Reports};
+use tribunal_live::{FAULTS, LiveScenario, Origin, ReplayChecks, Reports};
 use tribunal_reports::causal::ChainStep;
 use tribunal_reports::{FaultRecord, ReportError, ReportOptions, RunFolder, write_report};
 use tribunal_server::recording::{Ending, Keep, Recording, RecordingError, Replay, Step, Values};
@@ -314,7 +314,8 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
     script.serving.is_checked = seen.is_of_new_cluster();
     let (reports, witness) =
         Reports::new().map_err(|error| Unseen::Failed(format!("cannot start a thread: {error}")))?;
-    let checks = Replayed::begin(reports, &script, began, &brokers);
+    seen.settings().iter().for_each(|settings| script.adopt(settings));
+    let checks = ReplayChecks::begin(reports, &script, began, &brokers);
     let mut replay = Replay::open(args.what, Some(witness), &logs)?;
     let started = Instant::now();
     let (mut events, mut last) = (0, began);

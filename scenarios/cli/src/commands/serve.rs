@@ -169,18 +169,14 @@ fn in_process(
     if args.data.is_none() {
         note(format!("data is in {} and will be removed at the end; --data DIR keeps it", data.display()));
     }
-    let script = script.or_else(|| {
+    let mut script = script.or_else(|| {
         let is_new = config.elsewhere.is_empty() && !has_data && args.node_id.is_none_or(|id| id == 1);
         let restarts = args.console.is_some() || args.record_keep == RecordKeep::Last;
         let mut blank = restarts.then(|| LiveScenario::blank(config.members.len() as u32, is_new))?;
         blank.plan.cluster.racks = config.members.iter().flat_map(|member| &member.rack).map(Str::to_string).collect();
         Some(blank)
     });
-    // `coordinator:GROUP` depends on it, whichever flag or file has set it.
-    let script = script.map(|mut script| {
-        script.plan.cluster.offsets_partitions = config.settings.groups.topic_partitions as u32;
-        script
-    });
+    script.iter_mut().for_each(|script| script.adopt(&config.settings));
     config.restarts = script.is_some();
     let recording = args.record.as_ref().map(|folder| recording::begin(folder, args)).transpose();
     config.recording = recording.map_err(|error| fail(Exit::Usage, format!("--record: {error}")))?;

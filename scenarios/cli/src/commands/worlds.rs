@@ -11,7 +11,7 @@ use tribunal_common::Bug;
 use tribunal_language::command::CommandLine;
 use tribunal_live::real::{Brokers, RealWorld};
 use tribunal_world::capabilities::Capabilities;
-use tribunal_world::hosted::{WORLD_FILE, refusal};
+use tribunal_world::hosted::WORLD_FILE;
 use tribunal_world::internal::{RunRequest, World};
 
 use super::args::Command;

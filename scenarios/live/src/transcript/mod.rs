@@ -45,7 +45,7 @@ use cast::Cast;
 pub use folder::Origin;
 pub(crate) use folder::VIEWPOINT;
 pub(crate) use live::LiveHistory;
-pub use replayed::Replayed;
+pub use replayed::ReplayChecks;
 
 /// The transcript of a replay.
 #[derive(Default)]

@@ -18,7 +18,7 @@ use crate::{LiveScenario, Reports, Verdict};
 type Concluded = Result<(Verdict, Option<VerdictRecord>), ReportError>;
 
 /// The checks of a replay, on their own thread.
-pub struct Replayed {
+pub struct ReplayChecks {
     into: std::sync::mpsc::Sender<(RunFolder, Origin)>,
     thread: JoinHandle<Concluded>,
 }
@@ -32,9 +32,9 @@ pub(super) struct Seen {
     pub(super) brokers: Vec<i32>,
 }
 
-impl Replayed {
+impl ReplayChecks {
     /// Begins to check the reports of these brokers. Times count from `zero`.
-    pub fn begin(reports: Reports, scenario: &LiveScenario, zero: Time, brokers: &[i32]) -> Replayed {
+    pub fn begin(reports: Reports, scenario: &LiveScenario, zero: Time, brokers: &[i32]) -> ReplayChecks {
         let ((into, wanted), brokers) = (std::sync::mpsc::channel(), brokers.to_vec());
         // A recording has only the requests of workloads, as of any other client.
         let scenario = LiveScenario { serving: Serving { probes: false, ..scenario.serving }, ..scenario.clone() };
@@ -46,7 +46,7 @@ impl Replayed {
             early.into_iter().chain(later).for_each(|report| seen.hear(report));
             seen.conclude(&scenario, wanted.recv().ok())
         });
-        Replayed { into, thread }
+        ReplayChecks { into, thread }
     }
 
     /// Judges the recording once it was replayed, and every witness is gone. What the file asks to see is left out, because a

@@ -88,6 +88,8 @@ pub(crate) struct Court {
     pub(crate) cluster: Rc<dyn Cluster>,
     /// `None` unless the clients are a user's program.
     pub(crate) reported: Option<Box<Reported>>,
+    /// The checks of brokers that report nothing themselves.
+    pub(crate) external: Option<Rc<RefCell<crate::real::ExternalChecks>>>,
     /// The brokers, if they are real.
     pub(crate) real: Option<Rc<dyn RealCluster>>,
     pub(crate) requests: Rc<RefCell<Armed>>,
@@ -190,6 +192,7 @@ impl Court {
             real: None,
             cluster: Rc::new(Simulated),
             reported: None,
+            external: None,
             requests: Rc::default(),
             gate: plan.faults.iter().any(|fault| matches!(fault.action, Action::Request(_))).then(Box::default),
         }
@@ -419,6 +422,9 @@ impl Judge<Node> for Court {
             Some(client) => self.speaker(node, client, obs),
         };
         self.checks.observe(at, (node, speaker), obs, self.auditor);
+        if let Some(external) = &self.external {
+            external.borrow_mut().see_client(at, speaker, obs, &self.checks.transactions);
+        }
         while !self.checks.found.violations.is_empty() {
             let first = self.checks.found.violations.remove(0);
             self.broken(first);
@@ -552,6 +558,7 @@ impl Judge<Node> for Court {
             Event::Msg { conn, msg: Packet(message), .. } => {
                 if let Message::Request { version, body } = &**message {
                     self.checks.excuses.arrived(step.at, *conn, message);
+                    super::expiry::note_request(&mut self.checks.invariants, &step, body);
                     self.consult(step, |oracles, view| oracles.request(view, *conn, *version, body));
                 }
             }

@@ -88,6 +88,7 @@ impl Court {
         if self.checks.has_truth {
             self.checks.groups = Groups::new(promises(plan)).with_unknown_groups();
         }
+        serving.producer_expiration.into_iter().for_each(|limit| self.checks.invariants.set_producer_expiration(limit));
         self.series.iter_mut().for_each(|series| series.step = SERIES_STEP);
         let (acknowledgements, clients, written, deleted_from) = Default::default();
         let brokers = 1..=plan.cluster.brokers;

@@ -26,6 +26,8 @@ pub use self::program::{Program, Serving, Signal, aimed_at_app};
 pub(crate) use self::support::{is_checked, is_observed, notes};
 use crate::Extras;
 use crate::capabilities::Capabilities;
+pub use crate::checks::examination::running::RunningReplica;
+pub use crate::checks::external::{ExternalChecks, ProcessState};
 pub use crate::checks::reported::{OF_ANY_PROGRAM, RecordedChecks, WireClients};
 use crate::hosted::{Host, Hub, Listener, Local, Simulator, Socket};
 use crate::internal::{How, Trial};
@@ -162,6 +164,10 @@ pub trait RealCluster {
     fn requests(&self) -> Rc<RefCell<Armed>>;
     /// Fits a request of our clients to a broker's release.
     fn adapt(&self, broker: NodeId, version: &mut i16, body: &mut RequestBody);
+    /// The checks that it feeds, if its brokers report nothing themselves.
+    fn external_checks(&self) -> Option<Rc<RefCell<ExternalChecks>>> {
+        None
+    }
     /// The time since the Unix epoch.
     fn now(&self) -> Duration;
     /// Waits.

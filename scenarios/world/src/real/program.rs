@@ -19,6 +19,8 @@ pub struct Serving {
     pub in_sync_within: Option<Span>,
     /// Whether the file names `lost-write`. Otherwise brokers promise nothing to a program that sends with `acks=1`.
     pub names_lost_write: bool,
+    /// `producer.id.expiration.ms` of the brokers, if it is known.
+    pub producer_expiration: Option<Span>,
 }
 
 impl Serving {
