@@ -164,7 +164,7 @@ pub(super) fn make_right(scenario: &mut Scenario) {
     keep_topics(scenario);
     listeners::allow_time(scenario);
     outboxes::allow_time(scenario);
-    // Two cuts at a time would heal each other. Random faults make cuts of their own.
+    // A second cut at a time would mostly repeat the first. Random faults make cuts of their own.
     let mut cuts: Vec<(Span, Span)> = scenario.faults.iter().filter_map(storm_of_cuts).collect();
     let (first, brokers, voters) =
         (scenario.cluster.first_brokers(), scenario.cluster.brokers, scenario.cluster.controllers);

@@ -20,7 +20,6 @@ mod listeners;
 pub(crate) mod live;
 mod objectives;
 mod outboxes;
-mod overlaps;
 mod registry;
 mod requests;
 mod settings;

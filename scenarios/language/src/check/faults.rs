@@ -27,7 +27,6 @@ pub(super) fn check(cx: &mut Context, setup: &Setup<'_>) {
             Checked::Random(random) => check_random(cx, setup, &format!("{path}.random"), random),
         }
     }
-    super::overlaps::check(cx, setup);
 }
 
 fn once(cx: &mut Context, setup: &Setup<'_>, path: &str, fault: &Fault) {

@@ -63,7 +63,7 @@ type Stretch = (Span, Span);
 struct Draw<'s> {
     scenario: &'s Scenario,
     partitions: Vec<Partition>,
-    /// The periods in which links are cut. Two cuts at a time would heal each other.
+    /// The periods in which links are cut. A second cut at a time would mostly repeat the first.
     cuts: Vec<Stretch>,
 }
 

@@ -279,19 +279,13 @@ fn a_condition_names_one_thing_and_its_amount() {
 }
 
 #[test]
-fn partitions_that_overlap_are_refused() {
+fn partitions_may_overlap() {
     let cut = |at: &str, cut: &str, heal: &str| {
         format!("[[fault]]\nat = \"{at}\"\npartition = {cut}\nheal_after = \"{heal}\"\n")
     };
     let with = |a: String, b: String| parse(&GOOD.replace("[expect]\n", &(a + &b + "[expect]\n")));
     let isolate = "{ isolate = \"broker 1\" }";
-    let found = with(cut("2s", isolate, "4s"), cut("5s", isolate, "2s")).unwrap_err();
-    assert_eq!(
-        brief(&found),
-        ["30:13 two partitions of the same nodes overlap, this one from 5s | the one at line 26 lasts until 6s"]
-    );
-    let found = with(cut("2s", isolate, "never"), cut("15s", isolate, "2s")).unwrap_err();
-    assert!(brief(&found)[0].ends_with("the one at line 26 never heals"), "{found}");
+    with(cut("2s", isolate, "4s"), cut("5s", isolate, "2s")).expect("each ends only its own cut");
     with(cut("2s", isolate, "4s"), cut("6s", isolate, "2s")).expect("one after the other");
     let (a, b) = ("{ groups = [[\"broker 1\"], [\"broker 2\"]] }", "{ groups = [[\"broker 2\"], [\"broker 3\"]] }");
     with(cut("2s", a, "9s"), cut("3s", b, "9s")).expect("they cut different links");
