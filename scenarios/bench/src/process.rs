@@ -1,7 +1,7 @@
 //! The processes that are measured.
 
 use std::io::{BufRead, BufReader};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use serde::Deserialize;
@@ -19,7 +19,7 @@ fn failed(why: impl ToString) -> BenchError {
 /// A server. Dropping it ends it in order.
 #[derive(Debug)]
 pub(super) struct Process {
-    process: Child,
+    process: tribunal_live::Process,
     /// The process whose memory counts.
     pid: u32,
     /// `host:port`, and a path if the registry's paths do not start at the root.
@@ -68,8 +68,8 @@ impl Process {
     fn start(command: &mut Command) -> Result<(Process, String), BenchError> {
         let started = Instant::now();
         let command = command.stdout(Stdio::piped()).stderr(Stdio::null());
-        let mut process = command.spawn().map_err(failed)?;
-        let output = process.stdout.take().ok_or_else(|| failed("it has no output"))?;
+        let mut process = tribunal_live::Process::spawn_in_foreground(command).map_err(failed)?;
+        let output = process.take_output().ok_or_else(|| failed("it has no output"))?;
         let mut line = String::new();
         let read = BufReader::new(output).read_line(&mut line);
         let server = Process { pid: process.id(), process, address: String::new(), ready: started.elapsed() };
@@ -88,7 +88,6 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         // SIGTERM lets it remove its data.
-        let _ = Command::new("kill").arg(self.process.id().to_string()).status();
-        let _ = self.process.wait();
+        self.process.wait(&|| true, Duration::from_secs(60));
     }
 }

@@ -254,8 +254,7 @@ impl Session {
         program: impl AsyncFnOnce(Ready) -> Result<Ending, String>,
     ) -> Result<Served, String> {
         brokers.install()?;
-        let mut scenario = LiveScenario { plan: self.plan.to_working(), ..LiveScenario::blank(1, true) };
-        scenario.serving.names_lost_write = true;
+        let scenario = LiveScenario { plan: self.plan.to_working(), ..LiveScenario::blank(1, true) };
         let access = Access::new(self.settings.clone(), self.port, Default::default());
         let run = LiveRun::in_children(
             brokers,

@@ -32,7 +32,7 @@ mod verdict;
 pub use compat::{Dock, Judges, Script};
 pub use console::Console;
 pub use in_process::Reports;
-pub use process::Reaper;
+pub use process::{Process, Reaper};
 pub use scenario::LiveScenario;
 pub use serve::{Conclusion, FAULTS, LiveRun, Output};
 pub use service::Service;

@@ -1,36 +1,120 @@
-//! Child processes that leave nothing behind.
+//! The supervision of child processes. They leave nothing behind.
 
 use std::ffi::OsStr;
 use std::fs;
 use std::io;
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, ChildStdout, Command, ExitStatus, Stdio};
+use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, waitpid};
 use tempfile::TempDir;
 
-/// A child in a process group of its own. Dropping it kills the group.
+/// The time between two looks at a process that somebody waits for.
+const POLL: Duration = Duration::from_millis(5);
+
+/// A supervised child: a broker, an app, a user's command, a trial or a server under measurement. Dropping it kills it.
 #[derive(Debug)]
-pub(crate) struct Process(Child);
+pub struct Process {
+    child: Child,
+    /// Whether it leads a process group, which its signals then go to.
+    has_group: bool,
+    /// The time by which it must end, once it was asked to.
+    deadline: Option<Instant>,
+}
 
 impl Process {
+    /// Starts a child in a process group of its own.
     pub(crate) fn spawn(command: &mut Command) -> io::Result<Process> {
-        command.process_group(0).spawn().map(Process)
+        Ok(Process { child: command.process_group(0).spawn()?, has_group: true, deadline: None })
     }
 
-    /// Signals the group. A group that has ended needs no signal.
-    pub(crate) fn signal(&self, signal: Signal) {
-        let _ = kill_process_group(Pid::from_child(&self.0), signal);
+    /// Starts a child that shares the terminal, and so gets Ctrl-C too.
+    ///
+    /// # Errors
+    /// If it cannot be started.
+    pub fn spawn_in_foreground(command: &mut Command) -> io::Result<Process> {
+        Ok(Process { child: command.spawn()?, has_group: false, deadline: None })
     }
 
-    /// How the child has ended, if it has.
-    pub(crate) fn ended(&mut self) -> Option<ExitStatus> {
-        self.0.try_wait().ok().flatten()
+    /// Its process id.
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
+    /// Takes its standard output, if that is a pipe.
+    pub fn take_output(&mut self) -> Option<ChildStdout> {
+        self.child.stdout.take()
+    }
+
+    /// What has ended needs no signal.
+    pub(crate) fn signal(&mut self, signal: Signal) {
+        if self.has_group {
+            let _ = kill_process_group(Pid::from_child(&self.child), signal);
+        } else if self.status().is_none() {
+            let _ = kill_process(Pid::from_child(&self.child), signal);
+        }
+    }
+
+    /// Sends SIGTERM, unless it is stopping already, and gives it this time to end.
+    pub fn terminate(&mut self, within: Duration) {
+        if !self.is_stopping() {
+            self.signal(Signal::TERM);
+            self.expect_end(within);
+        }
+    }
+
+    /// Gives it this time to end, after a signal from elsewhere.
+    pub fn expect_end(&mut self, within: Duration) {
+        self.deadline.get_or_insert(Instant::now() + within);
+    }
+
+    pub(crate) fn is_stopping(&self) -> bool {
+        self.deadline.is_some()
+    }
+
+    /// Whether its time to end is over.
+    pub fn is_overdue(&self) -> bool {
+        self.deadline.is_some_and(|deadline| deadline <= Instant::now())
+    }
+
+    /// How it has ended, if it has.
+    pub(crate) fn status(&mut self) -> Option<ExitStatus> {
+        self.child.try_wait().ok().flatten()
+    }
+
+    /// The same, and kills it once it is overdue.
+    pub(crate) fn supervise(&mut self) -> Option<ExitStatus> {
+        if self.is_overdue() {
+            self.signal(Signal::KILL);
+        }
+        self.status()
+    }
+
+    /// Supervises it until it ends. Once `must_stop` holds, it gets `within` for that.
+    pub fn wait(&mut self, must_stop: &dyn Fn() -> bool, within: Duration) -> ExitStatus {
+        loop {
+            match self.supervise() {
+                Some(status) => return status,
+                None if !self.is_stopping() && must_stop() => self.terminate(within),
+                None => std::thread::sleep(POLL),
+            }
+        }
+    }
+
+    /// Supervises it until it ends, without blocking.
+    pub async fn ended(&mut self) -> ExitStatus {
+        loop {
+            match self.supervise() {
+                Some(status) => return status,
+                None => tokio::time::sleep(POLL).await,
+            }
+        }
     }
 
     /// The local ports of the group's TCP sockets. Empty on a system without `/proc`.
     pub(crate) fn ports(&self) -> Vec<u16> {
-        let members = processes().filter(|process| process.group == self.0.id() as i32);
+        let members = processes().filter(|process| process.group == self.id() as i32);
         let files = members.filter_map(|process| fs::read_dir(format!("/proc/{}/fd", process.id)).ok()).flatten();
         let open: Vec<_> = files.filter_map(|file| fs::read_link(file.ok()?.path()).ok()).collect();
         let table: String = ["/proc/net/tcp", "/proc/net/tcp6"].iter().flat_map(fs::read_to_string).collect();
@@ -46,8 +130,8 @@ impl Process {
 impl Drop for Process {
     fn drop(&mut self) {
         self.signal(Signal::KILL);
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }
 
@@ -60,7 +144,7 @@ pub(crate) struct Watchdog {
 impl Watchdog {
     /// Kills a child's process group.
     pub(crate) fn of_process(process: &Process) -> io::Result<Watchdog> {
-        Watchdog::spawn("read _; kill -s KILL -- -\"$0\"", process.0.id().to_string().as_ref())
+        Watchdog::spawn("read _; kill -s KILL -- -\"$0\"", process.id().to_string().as_ref())
     }
 
     fn spawn(script: &str, argument: &OsStr) -> io::Result<Watchdog> {

@@ -2,19 +2,18 @@
 
 use std::ffi::OsString;
 use std::future::pending;
-use std::process::ExitStatus;
+use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
-use tokio::process::{Child, Command};
 use tribunal_live::hunt::Ending;
-use tribunal_live::{Environment, LiveRun, Service};
+use tribunal_live::{Environment, LiveRun, Process, Service};
 
 /// The time that the command has to end after a signal, before it is killed.
 const ENDS_WITHIN: Duration = Duration::from_secs(5);
 
 /// A command that still runs is killed when this is dropped.
 pub(super) struct Program {
-    command: Option<Child>,
+    command: Option<Process>,
     service: Option<Service>,
 }
 
@@ -29,30 +28,30 @@ impl Program {
         let service = run.map_or(Ok(None), |run| run.start_service(environment, one_stream))?;
         let [program, arguments @ ..] = command else { return Ok(Program { command: None, service }) };
         let mut command = Command::new(program);
-        command.args(arguments).envs(environment.clone()).kill_on_drop(true);
+        command.args(arguments).envs(environment.clone());
         if one_stream {
             command.stderr(std::io::stdout());
         }
         let wrong =
             |error| format!("cannot run {}: {error}; check the command after `--`, and PATH", program.display());
-        Ok(Program { command: Some(command.spawn().map_err(wrong)?), service })
+        Ok(Program { command: Some(Process::spawn_in_foreground(&mut command).map_err(wrong)?), service })
     }
 
     /// Completes when the command has ended and the deliveries are checked. Without a program it never does.
     pub(super) async fn finished(&mut self) -> Result<Ending, String> {
         let (command, service) = match (&mut self.command, &self.service) {
             (None, None) => return pending().await,
-            (Some(command), None) => return ending(command.wait().await),
+            (Some(command), None) => return Ok(ending(command.ended().await)),
             (command, Some(service)) => (command, service),
         };
         let work = async {
             let mut feed = std::pin::pin!(service.feed());
             if let Some(command) = command {
                 let (status, is_fed) = tokio::select! {
-                    status = command.wait() => (status, false),
-                    () = &mut feed => (command.wait().await, true),
+                    status = command.ended() => (status, false),
+                    () = &mut feed => (command.ended().await, true),
                 };
-                match ending(status)? {
+                match ending(status) {
                     Ending::Passed if service.has_checks() && is_fed => {}
                     Ending::Passed if service.has_checks() => feed.await,
                     ending => return Ok(ending),
@@ -78,22 +77,20 @@ impl Program {
             return Err("stopped before the deliveries were checked".to_owned());
         }
         let Some(command) = &mut self.command else { return Ok(Ending::Passed) };
-        let id = command.id().and_then(|id| rustix::process::Pid::from_raw(id.try_into().ok()?));
-        if let Some(id) = id.filter(|_| pass_on) {
-            // A command that has ended meanwhile needs no signal.
-            let _ = rustix::process::kill_process(id, rustix::process::Signal::TERM);
+        if pass_on {
+            command.terminate(ENDS_WITHIN)
+        } else {
+            command.expect_end(ENDS_WITHIN)
         }
-        match tokio::time::timeout(ENDS_WITHIN, command.wait()).await {
-            Ok(status) => ending(status),
-            Err(_) => Ok(Ending::Failed(format!("the command did not end within {ENDS_WITHIN:?} and was killed"))),
-        }
+        Ok(match command.ended().await {
+            _ if command.is_overdue() => {
+                Ending::Failed(format!("the command did not end within {ENDS_WITHIN:?} and was killed"))
+            }
+            status => ending(status),
+        })
     }
 }
 
-fn ending(status: std::io::Result<ExitStatus>) -> Result<Ending, String> {
-    match status {
-        Ok(status) if status.success() => Ok(Ending::Passed),
-        Ok(status) => Ok(Ending::Failed(format!("the command has failed: {status}"))),
-        Err(error) => Err(format!("cannot wait for the command: {error}")),
-    }
+fn ending(status: ExitStatus) -> Ending {
+    if status.success() { Ending::Passed } else { Ending::Failed(format!("the command has failed: {status}")) }
 }

@@ -6,8 +6,6 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use rustix::process::Signal;
-
 use super::faults::Fault;
 use super::observed::{Ending, Observed};
 use super::targets::Injection;
@@ -47,15 +45,8 @@ impl Trial {
         serve.arg("--").args(&options.command).env("TMPDIR", folder.path());
         let mut serve =
             Process::spawn(serve.stdin(Stdio::null()).stdout(File::create(&output)?).stderr(File::create(&log)?))?;
-        let mut cancelled: Option<Instant> = None;
-        while serve.ended().is_none() && cancelled.is_none_or(|at| at.elapsed() < STOPS_WITHIN) {
-            if cancelled.is_none() && is_cancelled() {
-                serve.signal(Signal::TERM);
-                cancelled = Some(Instant::now());
-            }
-            std::thread::sleep(Duration::from_millis(5));
-        }
-        if cancelled.is_some() {
+        let status = serve.wait(is_cancelled, STOPS_WITHIN);
+        if serve.is_stopping() {
             return Ok(None);
         }
         let observed: Observed =
@@ -64,7 +55,7 @@ impl Trial {
             Ending::NotStarted(why) => Err(Problem::Usage(why)),
             Ending::Aborted => {
                 let why = format!("the trial's cluster has failed:{}", quoted(&tail(&log)?));
-                let is_usage = serve.ended().is_some_and(|status| status.code() == Some(2));
+                let is_usage = status.code() == Some(2);
                 Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
             }
             _ => {

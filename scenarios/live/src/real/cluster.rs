@@ -138,17 +138,17 @@ impl Cluster {
             for node in &self.nodes {
                 let (id, mut slot) = (node.id.0, node.running.borrow_mut());
                 let Some(running) = slot.as_mut() else { continue };
-                match running.process.ended() {
+                match running.process.status() {
                     Some(status) if !is_open => {
                         return format!("broker {id} ended before it was ready ({status}){}", node.last_words());
                     }
-                    Some(status) if running.stopping.is_none() => {
+                    Some(status) if !running.process.is_stopping() => {
                         let detail = format!("b{id} has ended by itself ({status}){}", node.last_words());
                         self.facts.borrow_mut().findings.push((Property::NoNeedlessStop, None, detail));
                     }
                     Some(_) => {}
                     None if self.checks.borrow().awaits_shutdown(node.id) => continue,
-                    None if running.stopping.is_some_and(|since| since.elapsed() > STOPS_WITHIN) => {
+                    None if running.process.is_overdue() => {
                         self.facts
                             .borrow_mut()
                             .notes
@@ -224,14 +224,7 @@ impl Cluster {
             Some((3, _)) => Some(14),
             _ => (!self.brokers.are_ours()).then_some(settings::MIN_SEGMENT),
         };
-        node.running.replace(Some(Running {
-            _watchdog,
-            process,
-            started: Instant::now(),
-            log_start,
-            stopping: None,
-            min_segment,
-        }));
+        node.running.replace(Some(Running { _watchdog, process, started: Instant::now(), log_start, min_segment }));
         if let Kind::Kafka(_, Some(new)) = &self.brokers.kind
             && self.is_upgrading.get()
         {
@@ -250,7 +243,7 @@ impl Cluster {
         let Some(running) = &mut *node.running.borrow_mut() else { return };
         running.process.signal(signal);
         if signal == Signal::TERM {
-            running.stopping.get_or_insert_with(Instant::now);
+            running.process.expect_end(STOPS_WITHIN);
             self.facts.borrow_mut().serving.remove(&node.id);
         }
     }

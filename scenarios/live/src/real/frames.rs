@@ -143,9 +143,7 @@ impl Cluster {
                     broker,
                     News::Acknowledged { partition, offsets: batch.base_offset..batch.next_offset(), all },
                 );
-                if !all && self.program.as_ref().is_none_or(|program| !program.serving.names_lost_write) {
-                    continue;
-                }
+
                 let acknowledged = &mut self.view.borrow_mut().acknowledged;
                 acknowledged.extend((acknowledged.len() < MAX_ACKNOWLEDGED).then_some((partition, batch)));
             }

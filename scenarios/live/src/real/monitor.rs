@@ -106,7 +106,7 @@ impl Cluster {
     async fn poll_process(self: Rc<Self>, id: NodeId) {
         while let Some(node) = self.node(id) {
             let state = match &*node.running.borrow() {
-                Some(running) if running.stopping.is_some() => ProcessState::Stopping,
+                Some(running) if running.process.is_stopping() => ProcessState::Stopping,
                 Some(_) if self.facts.borrow().serving.contains(&id) => ProcessState::Serving,
                 _ => ProcessState::Unready,
             };
@@ -158,7 +158,7 @@ impl Cluster {
             (node.id.0 as i32, metadata.brokers.iter().map(|one| one.node_id).collect::<SortedSet<_>>());
         let is_ready = || {
             node.running.borrow().as_ref().is_some_and(|running| match &self.brokers.kind {
-                _ if running.stopping.is_some() => false,
+                _ if running.process.is_stopping() => false,
                 Kind::Adapter(adapter) if let Some(text) = &adapter.ready_log => {
                     std::fs::read(node.log()).is_ok_and(|log| {
                         String::from_utf8_lossy(log.get(running.log_start as usize..).unwrap_or_default())

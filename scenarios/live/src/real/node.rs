@@ -51,7 +51,6 @@ pub(super) struct Running {
     pub(super) started: Instant,
     /// The length of the log before this process.
     pub(super) log_start: u64,
-    pub(super) stopping: Option<Instant>,
     /// Whether it knows `internal.segment.bytes`, and otherwise its least `segment.bytes`.
     pub(super) min_segment: Option<u64>,
 }

@@ -39,7 +39,7 @@ struct Instance {
 enum State {
     Running,
     Paused { until: Option<Instant> },
-    Stopping { since: Instant, down: Option<Duration> },
+    Stopping { down: Option<Duration> },
     Down { until: Option<Instant> },
 }
 
@@ -87,9 +87,9 @@ impl Apps {
         let (now, mut ended) = (Instant::now(), Vec::new());
         for instance in &mut self.instances {
             let name = &instance.name;
-            if let Some(status) = instance.process.as_mut().and_then(Process::ended) {
+            if let Some(status) = instance.process.as_mut().and_then(Process::supervise) {
                 let (down, failure) = match instance.state {
-                    State::Stopping { down, .. } => (down, None),
+                    State::Stopping { down } => (down, None),
                     _ if status.success() => (None, None),
                     _ => (Some(RESTART_AFTER), Some(format!("app {name} has failed: {status}"))),
                 };
@@ -97,7 +97,7 @@ impl Apps {
                 instance.state = State::Down { until: down.map(|down| now + down.max(RESTART_AFTER)) };
                 ended.push(Ended { failure, expires_sessions: instance.expires_sessions });
             }
-            match (instance.state, &instance.process) {
+            match (instance.state, &mut instance.process) {
                 (State::Down { until: Some(until) }, _) if until <= now => {
                     let process = Process::spawn(&mut instance.command).map_err(|error| {
                         let program = instance.command.get_program().display();
@@ -108,9 +108,6 @@ impl Apps {
                 (State::Paused { until: Some(until) }, Some(process)) if until <= now => {
                     process.signal(Signal::CONT);
                     (instance.state, self.started) = (State::Running, Some(now));
-                }
-                (State::Stopping { since, .. }, Some(process)) if since + TERM_WITHIN <= now => {
-                    process.signal(Signal::KILL)
                 }
                 _ => {}
             }
@@ -158,15 +155,15 @@ impl Apps {
                 (State::Down { until }, _) => State::Down { until: later(until) },
                 (State::Paused { until }, real::Signal::Pause) => State::Paused { until: later(until) },
                 (State::Running, real::Signal::Pause) => State::Paused { until: later(Some(now)) },
-                (State::Stopping { since, down: other }, _) => {
-                    State::Stopping { since, down: other.zip(down).map(|(a, b)| a.max(b)) }
+                (State::Stopping { down: other }, _) => {
+                    State::Stopping { down: other.zip(down).map(|(a, b)| a.max(b)) }
                 }
-                _ => State::Stopping { since: now, down },
+                _ => State::Stopping { down },
             };
-            instance.process.iter().for_each(|process| match signal {
+            instance.process.iter_mut().for_each(|process| match signal {
                 real::Signal::Kill => process.signal(Signal::KILL),
                 real::Signal::Pause => process.signal(Signal::STOP),
-                real::Signal::Terminate => process.signal(Signal::TERM),
+                real::Signal::Terminate => process.terminate(TERM_WITHIN),
             });
             names.push(instance.name.clone());
         }
