@@ -20,11 +20,11 @@ macro_rules! features {
 
 features! {
     Repeatable = "The same seed gives the same run",
-    Programs = "A command, `[[app]]`, `[[delivery]]`, the schema registry server and the console",
+    Programs = "Under `serve`: a command, `[[app]]`, `[[delivery]]`, the schema registry server and the console",
     Internals = "Invariants and events of the brokers' internals",
     BrokerState = "API specifications, `at_most` of requests and causal chains",
     FuzzClients = "`fuzz_clients`",
-    RegistryWorkload = "Registry workloads",
+    RegistryWorkload = "Registry workloads, which `serve` leaves out with a note",
     ConsumerProtocol = "Group workloads with the consumer protocol of KIP-848",
     DataLoss = "A broker's `crash` that loses power or wipes the disk",
     PartialCrash = "A broker's `crash` with `mid_step` or `metadata`",

@@ -6,7 +6,9 @@ use std::path::Path;
 use clap::{Arg, Command, CommandFactory};
 use tribunal_language::internal::Expect;
 use tribunal_language::{faults, reference};
+use tribunal_live::real::Brokers;
 use tribunal_model::{Property, PropertyKind};
+use tribunal_world::capabilities::{Capabilities, Feature};
 
 use super::Exit;
 use super::args::Cli;
@@ -25,6 +27,7 @@ pub(super) fn write(folder: &Path) -> Result<(), String> {
         ("observations.md", observations_page()),
         ("properties.md", properties_page()),
         ("scenario-keys.md", keys_page()),
+        ("worlds.md", worlds_page()),
     ]
     .map(|(name, page)| (folder.join(name), page));
     for (path, _) in &pages {
@@ -36,6 +39,25 @@ pub(super) fn write(folder: &Path) -> Result<(), String> {
     pages.iter().try_for_each(|(path, page)| {
         fs::write(path, format!("{NOTICE}\n\n{page}")).map_err(|error| format!("{}: {error}", path.display()))
     })
+}
+
+fn worlds_page() -> String {
+    let of = |name| Brokers::named(name, &[""; 0]).ok().flatten().expect("it names real brokers").capabilities();
+    let worlds = [
+        Capabilities::SIMULATOR,
+        Capabilities::HOSTED,
+        Capabilities::IN_PROCESS,
+        of("processes"),
+        of("kafka:4.1.1"),
+        of("kafka:3.9.1"),
+    ];
+    let rows = Feature::ALL.iter().map(|&(feature, text)| {
+        let [a, b, c, d, e, f] = worlds.map(|world| if world.has(feature) { "yes" } else { "no" }.to_owned());
+        [text.to_owned(), a, b, c, d, e, f]
+    });
+    "# Features by world\n\nEvery fault, workload and expectation that is not listed works in every world. A scenario that needs a fault, key or\n\
+     workload that its world lacks is refused before the start. A check that a world lacks is named in the report.\n".to_owned()
+        + &table(["Feature", "sim", "turmoil, madsim", "`serve` in one process", "processes", "Kafka 4", "Kafka 3"], rows)
 }
 
 fn commands_page() -> String {

@@ -26,6 +26,7 @@ mod real_brokers;
 mod recordings;
 mod security;
 mod serve;
+mod serve_worlds;
 mod settings;
 mod support;
 mod usage;

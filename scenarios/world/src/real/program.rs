@@ -17,7 +17,7 @@ pub struct Serving {
     pub probes: bool,
     /// The time in which every replica must be in sync at the end, if the file asks for it.
     pub in_sync_within: Option<Span>,
-    /// Whether the file names `lost-write`. Otherwise brokers promise nothing to a program that sends with `acks=1`.
+    /// Whether the file names `lost-write`. Otherwise the loss of a program's `acks=1` record in one process is a warning.
     pub names_lost_write: bool,
     /// `producer.id.expiration.ms` of the brokers, if it is known.
     pub producer_expiration: Option<Span>,
