@@ -68,11 +68,11 @@ impl Results {
 
 /// The checks of one cluster. The cluster passes in what it sees, and the run takes the results.
 pub struct ExternalChecks {
-    pub(crate) plan: Plan,
+    plan: Plan,
     pub(crate) results: Results,
-    pub(crate) names: Names,
+    names: Names,
     /// The run's time at its last look.
-    pub(crate) now: Time,
+    now: Time,
     sampled: Sampled,
     polls: polls::Polls,
     frames: frames::Frames,

@@ -13,7 +13,7 @@ use tribunal_protocol::{RequestBody, ResponseBody, Str};
 
 use super::answers::{self, Replica};
 use super::stored::{Folder, Stored};
-use super::{Finding, files, max_message_bytes};
+use super::{Finding, files};
 use crate::checks::external::{ExternalChecks, Input};
 
 const FILES: Input = Input("replica's segments and aborted transactions", &[FilesAgree]);
@@ -40,12 +40,11 @@ impl ExternalChecks {
     /// Compares a replica's files with each other, and with its broker's responses.
     pub fn examine(&mut self, node: NodeId, (topic, id): (&Str, TopicIdPartition), running: &mut dyn RunningReplica) {
         [FILES, LOOKUPS, DESCRIPTIONS].iter().for_each(|input| self.results.count(input, 0));
-        let limit = max_message_bytes(&self.plan, topic);
-        let Some(first) = examine((topic, id), limit, running) else { return };
+        let Some(first) = examine((topic, id), running) else { return };
         let mut again = None;
         if first.findings.iter().any(|(_, finding)| finding.is_err()) {
             running.wait();
-            again = examine((topic, id), limit, running)
+            again = examine((topic, id), running)
                 .filter(|again| again.folder.0 == first.folder.0 && again.readable == first.readable);
         }
         for (input, finding) in &first.findings {
@@ -58,19 +57,15 @@ impl ExternalChecks {
     }
 }
 
-fn examine(
-    (topic, id): (&Str, TopicIdPartition),
-    max_message_bytes: Option<u64>,
-    running: &mut dyn RunningReplica,
-) -> Option<Examined> {
+fn examine((topic, id): (&Str, TopicIdPartition), running: &mut dyn RunningReplica) -> Option<Examined> {
     let folder = Folder(running.files()?);
     let stored = match Stored::of(&folder) {
         Ok(stored) => stored?,
         Err(wrong) => return Some(Examined { folder, readable: None, findings: vec![(FILES, Err(wrong))] }),
     };
     // Kafka's releases differ in which batches get entries in the indexes of offsets and times.
-    let agree = files::transaction_indexes(&folder, &stored).and(files::sizes(&stored, max_message_bytes));
-    let mut findings = vec![(FILES, agree)];
+    // A user's program may change max.message.bytes, so sizes are left out too.
+    let mut findings = vec![(FILES, files::transaction_indexes(&folder, &stored))];
     let mut replica = Replica { id, topic: topic.clone(), dir: String::new(), readable: 0..0, leads: true };
     let readable = answers::readable(&replica, &mut |version, body| running.ask(version, body));
     replica.readable = readable.clone().unwrap_or_default();
