@@ -18,7 +18,7 @@ madsim_tests() {
     cargo test --profile dev "${MADSIM[@]}" && cargo clippy "${MADSIM[@]}" --all-targets -- -D warnings
 }
 
-# In each simulator the catalog holds, planted bugs are caught, and two processes give one history.
+# In each simulator the catalog holds, planted bugs are caught, two processes give one history, and every action takes effect.
 simulators() {
     cargo build "${MADSIM[@]}" --release --features cli || return 1
     local program=${CARGO_TARGET_DIR:-target}/madsim/release/tribunal-madsim out=${work:?}/simulators world pair copy files
@@ -36,6 +36,7 @@ simulators() {
         cmp "$out"/{a,b}/latest/history.jsonl || return 1
     done
     rm -rf "$out"
+    TRIBUNAL_MADSIM=$(realpath "$program") cargo test --workspace --locked --test command_line every_action_takes_effect
 }
 
 # Builds each example outside the workspace. madsim's must fail with the remedy if it lacks the cfg.

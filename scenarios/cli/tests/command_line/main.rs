@@ -9,6 +9,7 @@ mod compatibility;
 mod cycles;
 mod dock;
 mod drill;
+mod every_action;
 mod explanations;
 mod hunts;
 mod idle_faults;
