@@ -34,7 +34,8 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  * </pre>
  *
  * It needs Java 17. Environment: TRIBUNAL names the binary (default: {@code tribunal} on PATH), TRIBUNAL_TIMEOUT limits each
- * wait (seconds), and TRIBUNAL_CONSOLE attaches to a running cluster.
+ * wait (seconds), and TRIBUNAL_CONSOLE attaches to a running cluster. TRIBUNAL_WORLD is the default for {@code --world}, such as
+ * {@code processes} or {@code kafka:4.1.1}.
  */
 public final class Tribunal implements BeforeAllCallback, AfterTestExecutionCallback, AfterAllCallback {
     /** {@code serve} prints this line once clients can connect. */
@@ -104,7 +105,8 @@ public final class Tribunal implements BeforeAllCallback, AfterTestExecutionCall
         if (owner != null) {
             return;
         }
-        String seconds = environment("TRIBUNAL_TIMEOUT", "120");
+        // The first start of a Kafka release downloads it.
+        String seconds = environment("TRIBUNAL_TIMEOUT", world().startsWith("kafka") ? "600" : "120");
         if (!seconds.matches("[1-9][0-9]{0,5}")) {
             throw error("TRIBUNAL_TIMEOUT is `" + seconds + "`; set it to whole seconds from 1 to 999999");
         }
@@ -176,9 +178,12 @@ public final class Tribunal implements BeforeAllCallback, AfterTestExecutionCall
     private void spawn() throws IOException {
         List<String> command = new ArrayList<>(List.of(environment("TRIBUNAL", "tribunal"), "serve"));
         for (String name : List.of("--console", "--listen")) {
-            if (flags.stream().noneMatch(flag -> flag.equals(name) || flag.startsWith(name + "="))) {
+            if (!hasFlag(name)) {
                 command.add(name + "=127.0.0.1:0");
             }
+        }
+        if (!hasFlag("--world") && !world().isEmpty()) {
+            command.add("--world=" + world());
         }
         command.addAll(QUICK);
         command.addAll(flags);
@@ -204,6 +209,16 @@ public final class Tribunal implements BeforeAllCallback, AfterTestExecutionCall
         bootstrap = ready.group(1);
         registry = ready.group(2);
         console = URI.create(ready.group(3));
+    }
+
+    private boolean hasFlag(String name) {
+        return flags.stream().anyMatch(flag -> flag.equals(name) || flag.startsWith(name + "="));
+    }
+
+    /** The value of {@code --world}, or else of TRIBUNAL_WORLD. It is empty for brokers in one process. */
+    private String world() {
+        Matcher found = Pattern.compile("(?:^| )--world[ =](\\S*)").matcher(String.join(" ", flags));
+        return found.find() ? found.group(1) : environment("TRIBUNAL_WORLD", "");
     }
 
     /** Sends a request to the console, which may hold it for the duration {@code wait}. */

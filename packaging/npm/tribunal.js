@@ -4,7 +4,7 @@
 //     const cluster = await tribunal.start(t, "--brokers", "3", "--create", "orders:3:3");
 //
 // It needs Node.js 20.12 or later. Environment: TRIBUNAL names the binary, TRIBUNAL_TIMEOUT limits each wait (seconds), and
-// TRIBUNAL_CONSOLE attaches to a running cluster.
+// TRIBUNAL_CONSOLE attaches to a running cluster. TRIBUNAL_WORLD is the default for `--world`, such as `processes` or `kafka:4.1.1`.
 
 const { spawn } = require("node:child_process");
 const fs = require("node:fs");
@@ -74,7 +74,8 @@ class Cluster {
    */
   constructor(t, flags) {
     this.test = t;
-    const timeout = process.env.TRIBUNAL_TIMEOUT || "120";
+    // The first start of a Kafka release downloads it.
+    const timeout = process.env.TRIBUNAL_TIMEOUT || (world(flags).startsWith("kafka") ? "600" : "120");
     if (!/^[1-9]\d{0,5}$/.test(timeout)) {
       throw new Error(`TRIBUNAL_TIMEOUT is \`${timeout}\`; set it to whole seconds from 1 to 999999`);
     }
@@ -181,6 +182,7 @@ class Cluster {
     const given = flags.map((flag) => flag.split("=")[0]);
     const ports = ["--console", "--listen"].filter((flag) => !given.includes(flag)).map((flag) => `${flag}=127.0.0.1:0`);
     const settings = QUICK.map((setting) => `--config=${setting}`);
+    if (!given.includes("--world") && world(flags)) settings.push(`--world=${world(flags)}`);
     this.report = path.join(fs.mkdtempSync(path.join(os.tmpdir(), "tribunal-")), "report.log");
     const file = fs.openSync(this.report, "w");
     // The brokers end with `read`: at a line of input, or with this process, however that ends.
@@ -245,6 +247,15 @@ class Cluster {
   #removeReport() {
     fs.rmSync(path.dirname(this.report), { recursive: true });
   }
+}
+
+/**
+ * The value of `--world`, or else of TRIBUNAL_WORLD. It is empty for brokers in one process.
+ * @param {string[]} flags
+ * @returns {string}
+ */
+function world(flags) {
+  return /(?:^| )--world[ =](\S*)/.exec(flags.join(" "))?.[1] ?? process.env.TRIBUNAL_WORLD ?? "";
 }
 
 /**

@@ -3,7 +3,7 @@
 //	cluster := tribunal.Start(t, "--brokers", "3", "--create", "orders:3:3")
 //
 // Environment: TRIBUNAL names the binary (default: tribunal on PATH), TRIBUNAL_TIMEOUT limits each wait (seconds), and
-// TRIBUNAL_CONSOLE attaches to a running cluster.
+// TRIBUNAL_CONSOLE attaches to a running cluster. TRIBUNAL_WORLD is the default for `--world`, such as `processes` or `kafka:4.1.1`.
 package tribunal
 
 import (
@@ -53,7 +53,12 @@ type Cluster struct {
 // Start starts brokers on free ports, with flags of `tribunal serve`. They stop with the test.
 func Start(t testing.TB, flags ...string) *Cluster {
 	t.Helper()
-	timeout := cmp.Or(os.Getenv("TRIBUNAL_TIMEOUT"), "120")
+	timeout := "120"
+	if strings.HasPrefix(world(flags), "kafka") {
+		// The first start of a Kafka release downloads it.
+		timeout = "600"
+	}
+	timeout = cmp.Or(os.Getenv("TRIBUNAL_TIMEOUT"), timeout)
 	seconds, err := strconv.Atoi(timeout)
 	if err != nil || seconds < 1 || seconds > 999999 {
 		t.Fatalf("TRIBUNAL_TIMEOUT is `%s`; set it to whole seconds from 1 to 999999", timeout)
@@ -117,9 +122,10 @@ func (c *Cluster) spawn(flags []string) error {
 	defer report.Close()
 	program := cmp.Or(os.Getenv("TRIBUNAL"), "tribunal")
 	arguments := []string{"serve"}
-	for _, name := range []string{"--console", "--listen"} {
-		if !slices.ContainsFunc(flags, func(flag string) bool { return strings.HasPrefix(flag+"=", name+"=") }) {
-			arguments = append(arguments, name+"=127.0.0.1:0")
+	for _, option := range [][2]string{{"--console", "127.0.0.1:0"}, {"--listen", "127.0.0.1:0"}, {"--world", world(flags)}} {
+		name, value := option[0], option[1]
+		if value != "" && !slices.ContainsFunc(flags, func(flag string) bool { return strings.HasPrefix(flag+"=", name+"=") }) {
+			arguments = append(arguments, name+"="+value)
 		}
 	}
 	// The brokers end with `read`: at a line of input, or with this process, however that ends.
@@ -150,6 +156,14 @@ func (c *Cluster) spawn(flags []string) error {
 		}
 	}
 	return c.kill("start")
+}
+
+// world returns the value of `--world`, or else of TRIBUNAL_WORLD. It is empty for brokers in one process.
+func world(flags []string) string {
+	if found := regexp.MustCompile(`(?:^| )--world[ =](\S*)`).FindStringSubmatch(strings.Join(flags, " ")); found != nil {
+		return found[1]
+	}
+	return os.Getenv("TRIBUNAL_WORLD")
 }
 
 // stop stops the brokers. It fails the test if they violated a property, and keeps the report if the test failed.

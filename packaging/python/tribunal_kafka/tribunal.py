@@ -5,7 +5,7 @@
         return tribunal.start(request, "--brokers", "3", "--create", "orders:3:3")
 
 Environment: TRIBUNAL names the binary, TRIBUNAL_TIMEOUT limits each wait (seconds), and TRIBUNAL_CONSOLE attaches to a
-running cluster.
+running cluster. TRIBUNAL_WORLD is the default for `--world`, such as `processes` or `kafka:4.1.1`.
 """
 
 from __future__ import annotations
@@ -68,12 +68,13 @@ class Cluster:
 
     def __init__(self, session: pytest.Session, flags: Iterable[str | os.PathLike[str]]) -> None:
         self.session, self.failed_before = session, session.testsfailed
-        timeout = os.environ.get("TRIBUNAL_TIMEOUT") or "120"
+        words = [os.fspath(flag) for flag in flags]
+        # The first start of a Kafka release downloads it.
+        timeout = os.environ.get("TRIBUNAL_TIMEOUT") or ("600" if _world(words).startswith("kafka") else "120")
         if not re.fullmatch("[1-9][0-9]{0,5}", timeout):
             raise RuntimeError(f"TRIBUNAL_TIMEOUT is `{timeout}`; set it to whole seconds from 1 to 999999")
         self._timeout = int(timeout)
         self._owner = os.getpid()
-        words = [os.fspath(flag) for flag in flags]
         if console := os.environ.get("TRIBUNAL_CONSOLE"):
             self._attach(console, words)
         else:
@@ -134,6 +135,8 @@ class Cluster:
         given = {flag.partition("=")[0] for flag in flags}
         ports = [f"{flag}=127.0.0.1:0" for flag in ("--console", "--listen") if flag not in given]
         command = [program(), "serve", *ports, *(f"--config={setting}" for setting in QUICK), *flags]
+        if "--world" not in given and (world := _world(flags)):
+            command.append(f"--world={world}")
         # The brokers end with `read`: at a line of input, or with this process, however that ends.
         command += ["--", "sh", "-c", "read -r line || true"]
         file, self.report = tempfile.mkstemp(prefix="tribunal-", suffix=".log")
@@ -197,6 +200,12 @@ class Cluster:
 
     def _error(self, message: str) -> RuntimeError:
         return RuntimeError(f"{message}\nreport of the brokers: {self.report}" if self.report else message)
+
+
+def _world(flags: list[str]) -> str:
+    """The value of `--world`, or else of TRIBUNAL_WORLD. It is empty for brokers in one process."""
+    found = re.search(r"(?:^| )--world[ =](\S*)", " ".join(flags))
+    return found[1] if found else os.environ.get("TRIBUNAL_WORLD", "")
 
 
 def _seconds(duration: str) -> float:

@@ -1,6 +1,7 @@
 """Checks a test helper against a mock console and a mock `tribunal serve`: attach mode, flags, HTTP errors and timeouts."""
 
 import json
+import re
 import threading
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -80,7 +81,11 @@ def check(run, folder):
         require(arguments.exists(), False)
 
         require(case("", FLAGS="--listen=127.0.0.1:0 --console 127.0.0.1:0"), CALLS)
-        require([arguments.read_text().count(flag) for flag in ("--listen", "--console")], [1, 1])
+        require([arguments.read_text().count(flag) for flag in ("--listen", "--console", "--world")], [1, 1, 0])
+        for own, world in (("", "processes"), ("--world kafka:4.1.1", "kafka:4.1.1")):
+            arguments.unlink()
+            case("", FLAGS=own, TRIBUNAL_WORLD="processes")
+            require(re.findall(r"--world[ =](\S+)", arguments.read_text()), [world])
         case("HTTP 502: bad gateway", (502, "bad gateway"))
         case(r"no response from the console at \S+ to POST /faults", "close")
         # A helper must send a line, because a forked child can keep the pipe open.

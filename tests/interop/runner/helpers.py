@@ -26,11 +26,13 @@ COPIES = {
 
 
 def judge(folder):
-    """Runs each example with our brokers, and each probe with mocks."""
+    """Runs each example with our brokers, in one process and in several, and each probe with mocks."""
     folder = folder.resolve()
 
     def judge_one(suite):
-        project(EXAMPLES, suite, folder / suite)(True, "", TRIBUNAL=str(TRIBUNAL.resolve()))
+        example = project(EXAMPLES, suite, folder / suite)
+        for world in ("", "processes"):
+            example(True, "", TRIBUNAL=str(TRIBUNAL.resolve()), TRIBUNAL_WORLD=world)
         probe = folder / f"{suite}-probe"
         helper_mocks.check(project(HERE / "probes", suite, probe), probe)
 
