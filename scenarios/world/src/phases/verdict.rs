@@ -21,7 +21,7 @@ use crate::internal::{Trial, Violation};
 use crate::node::Node;
 use crate::recording::explain::{Observations, snapshots};
 use crate::recording::records;
-use crate::recording::spool::{MAX_EXPLAINED, Spool};
+use crate::recording::spool::{Contents, MAX_EXPLAINED, Spool};
 
 impl Run<'_> {
     /// Judges what needs the whole run, and writes the folder.
@@ -158,8 +158,11 @@ impl Run<'_> {
             violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
         let folder = folder(&told)?;
         if let Some(folder) = &folder {
-            let spool =
-                self.spool.take().unwrap_or_else(|| Spool::new(folder))?.add(&self.kernel, &self.names, self.zero)?;
+            let spool = self.spool.take().unwrap_or_else(|| Spool::new(folder))?.add(
+                Contents::of(&self.kernel),
+                &self.names,
+                self.zero,
+            )?;
             notes.extend(spool.is_compressed.then(|| {
                 "the large files of this run are compressed; `tribunal export RUN --as plain` unpacks them".to_owned()
             }));
@@ -169,7 +172,7 @@ impl Run<'_> {
                 readers: judgement.accounts.iter().map(records::reader).collect(),
                 ..build::conditions(self.plan, &build::broker_settings(self.plan))
             })?;
-            spool.finish(&self.kernel, &self.names, self.zero)?;
+            spool.finish(Contents::of(&self.kernel), &self.names, self.zero)?;
             self.write_scene(folder, &promises.read_committed)?;
             folder.write_properties(&self.outcomes(&told, &promises, &measured))?;
         }

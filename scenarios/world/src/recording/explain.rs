@@ -7,8 +7,8 @@ pub(crate) mod words;
 use tribunal_common::{ClientObs, Obs};
 use tribunal_contract::{NodeId, Time};
 use tribunal_model::{CauseStep, Entity, Names, Property};
+use tribunal_reports::ObservationRecord;
 use tribunal_reports::causal::{ChainStep, Question, Story};
-use tribunal_reports::{ObservationRecord, ReportError, RunFolder};
 use tribunal_sim::trace::{Trace, TraceKind};
 
 use crate::faults::SimKernel;
@@ -103,15 +103,6 @@ impl<'r> Observations<'r> {
                 text: told.text,
             })
         })
-    }
-
-    /// Writes `observations.jsonl`.
-    pub(crate) fn write(&self, folder: &RunFolder) -> Result<(), ReportError> {
-        let mut lines = folder.observations()?;
-        for record in self.records() {
-            lines.push(&record)?;
-        }
-        lines.finish()
     }
 
     /// Adds to each violation its event, its causal chain and its signature. `seen_at` has the number of the

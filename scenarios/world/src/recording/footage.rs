@@ -9,8 +9,8 @@ use tribunal_reports::{ReportError, RunFolder};
 use tribunal_sim::trace::Trace;
 
 use crate::recording::explain::Observations;
-use crate::recording::group_records;
-use crate::recording::records::{self, Series};
+use crate::recording::records::Series;
+use crate::recording::spool::{Contents, Spool};
 use crate::run;
 
 /// Collects observations, and writes them into the folder of a run.
@@ -74,12 +74,18 @@ impl Footage {
     /// If a file cannot be written.
     pub fn write(&self, folder: &RunFolder, run: Filmed<'_>) -> Result<Vec<run::Violation>, ReportError> {
         let Filmed { history, trace, names, zero, violations, seen_at } = run;
-        records::write_recorded(folder, (history, &self.series, trace), &SortedMap::new(), names, zero)?;
-        let mut groups = group_records::GroupLog::default();
-        groups.add(folder, self.observed.iter().chain(&self.inferred), trace, names, zero)?;
-        groups.finish()?;
+        let contents = Contents {
+            trace,
+            trace_hash: trace.map_or(0, Trace::hash),
+            observed: &self.observed,
+            inferred: &self.inferred,
+            series: Some(&self.series),
+            history,
+            ends: &SortedMap::new(),
+            may_compress: false,
+        };
+        Spool::new(folder)?.add(contents, names, zero)?.finish(contents, names, zero)?;
         let observations = Observations::of(trace, &self.observed, names, zero);
-        observations.write(folder)?;
         let mut told: Vec<_> = violations.iter().map(|violation| tell(violation, names, zero)).collect();
         observations.explain(violations, seen_at, &mut told);
         Ok(told)

@@ -9,7 +9,6 @@ use tribunal_language::internal::{Action, Plan};
 use tribunal_model::{History, Names, Op, OpKind};
 use tribunal_protocol::{ErrorCode, Uuid};
 use tribunal_reports::{FaultRecord, OperationRow, ReportError, RunFolder, SeriesRow, Table};
-use tribunal_sim::trace::Trace;
 
 use crate::faults::fault_log::Happened;
 
@@ -131,25 +130,6 @@ impl Series {
         }
         self.rows.push((at, id, node, *point));
     }
-}
-
-/// Writes the clients' history, the series and the trace. `ends` has the clients whose process has ended, with the time.
-pub(crate) fn write_recorded(
-    folder: &RunFolder,
-    (history, series, trace): (&History, &Series, Option<&Trace>),
-    ends: &SortedMap<NodeId, Time>,
-    names: &Names,
-    zero: Time,
-) -> Result<(), ReportError> {
-    write_history(folder.history()?, history, names, zero)?;
-    write_operations(folder, history, ends, names, zero)?;
-    let mut rows = folder.series()?;
-    series.write(&mut rows, names, zero)?;
-    rows.finish()?;
-    if let Some(trace) = trace {
-        folder.write_bytes("trace.bin", &trace.encode())?;
-    }
-    Ok(())
 }
 
 /// Simulated seconds since the workload's zero; negative in the warm-up.

@@ -1,12 +1,14 @@
-//! Writes the large files of a run while it goes on, so that memory does not hold its trace.
+//! Writes what a run, a recording or a counterexample has shown into its folder. A long run does that while it goes on, so that
+//! memory does not hold its trace.
 
 use std::io::{self, Write};
 
-use tribunal_contract::Time;
-use tribunal_model::Names;
+use tribunal_common::Obs;
+use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_model::{History, Names};
 use tribunal_reports::stored::Sink;
 use tribunal_reports::{JsonLines, ReportError, RunFolder, SeriesRow, Table};
-use tribunal_sim::trace::TraceWriter;
+use tribunal_sim::trace::{Trace, TraceWriter};
 
 use crate::faults::SimKernel;
 use crate::recording::explain::Observations;
@@ -21,6 +23,39 @@ pub(crate) const MAX_EXPLAINED: u64 = 4_000_000;
 const MAX_PLAIN: u64 = 128 << 20;
 /// The usual length of a line of `history.jsonl`, which is written last.
 const HISTORY_LINE: u64 = 200;
+
+/// What has been recorded.
+#[derive(Clone, Copy)]
+pub(crate) struct Contents<'a> {
+    pub(crate) trace: Option<&'a Trace>,
+    pub(crate) trace_hash: u64,
+    pub(crate) observed: &'a [(Time, NodeId, Obs)],
+    /// What members of groups would have reported. The trace has no event for it.
+    pub(crate) inferred: &'a [(Time, NodeId, Obs)],
+    pub(crate) series: Option<&'a records::Series>,
+    pub(crate) history: &'a History,
+    /// When the clients have ended that did so before the run.
+    pub(crate) ends: &'a SortedMap<NodeId, Time>,
+    /// Whether large files may be compressed, which the verdict must then say.
+    pub(crate) may_compress: bool,
+}
+
+impl<'a> Contents<'a> {
+    /// What the kernel has recorded since [`forget`].
+    pub(crate) fn of(kernel: &'a SimKernel) -> Contents<'a> {
+        let court = kernel.judge();
+        Contents {
+            trace: kernel.trace(),
+            trace_hash: kernel.trace_hash(),
+            observed: court.record.as_deref().unwrap_or_default(),
+            inferred: &[],
+            series: court.series.as_ref(),
+            history: &court.checks.history,
+            ends: &court.clients.ends,
+            may_compress: true,
+        }
+    }
+}
 
 pub(crate) struct Spool {
     folder: RunFolder,
@@ -46,21 +81,24 @@ impl Spool {
         })
     }
 
-    /// Writes what the kernel has recorded since [`forget`].
-    pub(crate) fn add(mut self, kernel: &SimKernel, names: &Names, zero: Time) -> Result<Spool, ReportError> {
-        let (court, folder) = (kernel.judge(), &self.folder);
-        Observations::new(kernel, names, zero).records().try_for_each(|record| self.observations.push(&record))?;
-        court.series.iter().try_for_each(|series| series.write(&mut self.series, names, zero))?;
-        self.groups.add(folder, court.record.iter().flatten(), kernel.trace(), names, zero)?;
-        let events = kernel.trace().map_or(&[][..], |trace| &trace.events);
+    /// Writes the next part.
+    pub(crate) fn add(mut self, contents: Contents<'_>, names: &Names, zero: Time) -> Result<Spool, ReportError> {
+        let folder = &self.folder;
+        Observations::of(contents.trace, contents.observed, names, zero)
+            .records()
+            .try_for_each(|record| self.observations.push(&record))?;
+        contents.series.iter().try_for_each(|series| series.write(&mut self.series, names, zero))?;
+        self.groups.add(folder, contents.observed.iter().chain(contents.inferred), contents.trace, names, zero)?;
+        let events = contents.trace.map_or(&[][..], |trace| &trace.events);
         self.events.write_all(&self.trace.events(events)).map_err(failed(folder))?;
 
         let mut sinks = vec![self.observations.sink(), &mut self.events];
         sinks.extend(self.groups.lines.as_mut().map(JsonLines::sink));
         let length = sinks.iter().map(|sink| sink.length()).sum::<u64>()
             + self.series.length()
-            + court.checks.history.ops().len() as u64 * HISTORY_LINE;
-        if length > MAX_PLAIN
+            + contents.history.ops().len() as u64 * HISTORY_LINE;
+        if contents.may_compress
+            && length > MAX_PLAIN
             && std::env::var_os("TRIBUNAL_PLAIN_FILES").is_none_or(|value| value.is_empty() || value == "0")
         {
             sinks.into_iter().try_for_each(Sink::compress).map_err(failed(folder))?;
@@ -70,10 +108,13 @@ impl Spool {
     }
 
     /// Completes the files after the last [`Spool::add`].
-    pub(crate) fn finish(self, kernel: &SimKernel, names: &Names, zero: Time) -> Result<(), ReportError> {
-        let (court, folder) = (kernel.judge(), &self.folder);
-        let header = self.trace.header(kernel.trace().map_or(&[][..], |trace| &trace.labels), kernel.trace_hash());
+    pub(crate) fn finish(self, contents: Contents<'_>, names: &Names, zero: Time) -> Result<(), ReportError> {
+        let folder = &self.folder;
+        let header = self.trace.header(contents.trace.map_or(&[][..], |trace| &trace.labels), contents.trace_hash);
         self.events.finish_as(&folder.path().join("trace.bin"), &header).map_err(failed(folder))?;
+        if contents.trace.is_none() {
+            std::fs::remove_file(folder.path().join("trace.bin")).map_err(failed(folder))?;
+        }
         self.observations.finish()?;
         self.series.finish()?;
         self.groups.finish()?;
@@ -81,8 +122,8 @@ impl Spool {
         if self.is_compressed {
             history.sink().compress().map_err(failed(folder))?;
         }
-        records::write_history(history, &court.checks.history, names, zero)?;
-        records::write_operations(folder, &court.checks.history, &court.clients.ends, names, zero)
+        records::write_history(history, contents.history, names, zero)?;
+        records::write_operations(folder, contents.history, contents.ends, names, zero)
     }
 }
 
