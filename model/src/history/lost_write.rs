@@ -70,28 +70,47 @@ fn lost_write(
 
 /// Where nobody reads everything at the end, the last leader's log takes the place of the final polls.
 ///
-/// The last acknowledged offset of each leader epoch, with its time. A log loses its end first, so the others need not be kept.
+/// The acknowledged records of each leader epoch. A log loses its end first, so the last one decides whether any is lost.
 #[derive(Clone, Debug, Default)]
-pub struct Acknowledgements(BTreeMap<(TopicIdPartition, i32), (i64, Time)>);
+pub struct Acknowledgements(BTreeMap<(TopicIdPartition, i32), OfEpoch>);
+
+#[derive(Clone, Debug, Default)]
+struct OfEpoch {
+    /// The last offset, with its time.
+    last: (i64, Time),
+    /// The end of each run of offsets, by its first.
+    runs: BTreeMap<i64, i64>,
+}
 
 impl Acknowledgements {
     /// Notes that `leader` has acknowledged the record at `offset`, with any `acks`.
     pub fn note(&mut self, at: Time, leader: NodeId, id: TopicIdPartition, offset: i64, truth: &Truth) {
         if let Some(batch) = truth.partition(id).and_then(|partition| partition.replica(leader)?.log.batch_at(offset)) {
-            let last = self.0.entry((id, batch.mark.epoch)).or_insert((offset, at));
+            let OfEpoch { last, runs } = self.0.entry((id, batch.mark.epoch)).or_default();
             *last = (offset, at).max(*last);
+            match runs.range_mut(..=batch.mark.base).next_back().filter(|(_, end)| **end >= batch.mark.base) {
+                Some((_, end)) => *end = (*end).max(offset + 1),
+                None => _ = runs.insert(batch.mark.base, offset + 1),
+            }
         }
     }
 
     /// A violation for each epoch whose last acknowledged record the newest leader lacks. Deleted records do not count.
     pub fn lost(&self, truth: &Truth) -> Vec<Violation> {
-        let lost = self.0.iter().filter_map(|(&(id, epoch), &(offset, at))| {
+        let lost = self.0.iter().filter_map(|(&(id, epoch), &OfEpoch { last: (offset, at), ref runs })| {
             let partition = truth.partition(id).filter(|partition| !partition.removed)?;
             let newest = partition.reigns.iter().filter(|reign| reign.epoch > epoch).max_by_key(|reign| reign.epoch)?;
             let there = partition.replica(newest.node).and_then(|replica| replica.log.batch_at(offset));
             (newest.end <= offset || there.is_some_and(|batch| batch.mark.epoch != epoch)).then(|| {
                 let cause = truth.loss(id, offset, at).map(|loss| loss.cause).unwrap_or_default();
-                let subjects = vec![crate::Subject { records: Some((id, offset, offset)), entity: None }];
+                let kept = partition
+                    .reigns
+                    .iter()
+                    .filter(|reign| reign.epoch > epoch)
+                    .fold(offset, |kept, reign| kept.min(reign.end));
+                let gone = runs.iter().flat_map(|(first, end)| kept.max(*first)..*end);
+                let subjects =
+                    gone.map(|offset| crate::Subject { records: Some((id, offset, offset)), entity: None }).collect();
                 Violation {
                     subjects,
                     ..lost_write(truth.names(), id, (offset, at), &format!("absent after epoch {epoch}"), cause)

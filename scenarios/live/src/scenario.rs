@@ -189,8 +189,21 @@ impl LiveScenario {
 
     /// Takes from the brokers' final settings what targets and checks depend on, whichever flag or file has set it.
     pub fn adopt(&mut self, settings: &tribunal_common::BrokerConfig) {
-        self.plan.cluster.offsets_partitions = settings.groups.topic_partitions as u32;
+        let cluster = &mut self.plan.cluster;
+        (cluster.session_timeout, cluster.heartbeat_interval) = (settings.session_timeout, settings.heartbeat_interval);
+        (cluster.fetch_timeout, cluster.request_timeout) = (settings.quorum_fetch_timeout, settings.request_timeout);
+        (cluster.replica_lag, cluster.election_timeout) =
+            (settings.replica_lag, settings.election_timeout.max(cluster.election_timeout));
+        cluster.offsets_partitions = settings.groups.topic_partitions as u32;
         self.serving.producer_expiration = Some(settings.producer_id_expiration);
+    }
+
+    /// Whether a trigger or an expectation counts events.
+    pub fn counts_events(&self) -> bool {
+        let Plan { expect, faults, .. } = &self.plan;
+        !expect.sometimes.is_empty()
+            || !expect.at_most.is_empty()
+            || faults.iter().any(|fault| matches!(fault.trigger, Trigger::When(_)))
     }
 
     fn sets(&self, key: &str) -> bool {

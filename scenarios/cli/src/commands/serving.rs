@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 use tribunal_live::hunt::{Ending, Observed};
 use tribunal_live::real::{Access, Brokers};
 use tribunal_live::{Conclusion, Console, Environment, LiveRun, LiveScenario, Output, Reports};
-use tribunal_server::admin::{create, create_topics};
+use tribunal_protocol::ResponseBody;
+use tribunal_protocol::messages::ListGroupsRequest;
+use tribunal_server::admin::{call, create, create_topics};
 use tribunal_server::{Cluster, ClusterConfig};
 
 use super::args::{DEFAULT_OUT, distinct};
@@ -217,12 +219,29 @@ async fn prepare(
     }
     create_topics(first, &args.create, all, READY_WITHIN).await.map_err(|error| error.to_string())?;
     ready.registry = start_registry(args, security, &addresses, all).await?;
+    if ready.registry.is_some() && script.is_some_and(LiveScenario::counts_events) {
+        tokio::time::timeout(READY_WITHIN, registry_elected(&addresses))
+            .await
+            .map_err(|_| "the registry has not joined its group")?;
+    }
     if let Some(listen) = args.console {
         let bound = Console::bind(listen).await;
         ready.console =
             Some(bound.map_err(|error| format!("the console cannot listen on {listen}: {error}; choose another"))?);
     }
     Ok(ready)
+}
+
+/// The registry joins its group after it serves, which creates `__consumer_offsets`. Those events belong to the start.
+async fn registry_elected(addresses: &[SocketAddr]) {
+    for broker in addresses.iter().cycle() {
+        if let Ok(ResponseBody::ListGroups(listed)) = call(*broker, 4, ListGroupsRequest::default().into()).await
+            && listed.groups.iter().any(|group| group.group_state == *"Stable")
+        {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
 }
 
 /// `all` is the number of brokers, also in other processes.

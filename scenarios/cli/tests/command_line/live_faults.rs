@@ -114,10 +114,17 @@ fn a_lost_write_counts_where_the_file_forbids_it() {
             live.strike("request = { api = \"Produce\", close = true, applied = true }");
         }
         assert_eq!(produce_with(old, "alone", 1).is_some(), is_answered);
+        (0..2).filter(|_| is_answered).for_each(|_| _ = produce_with(old, "alone too", 1).unwrap());
         let others: Vec<_> = live.brokers.iter().copied().filter(|broker| *broker != old).collect();
         at_last(&others, |broker| produce(broker, "in its place"));
         for output in [live.served.interrupt(), tribunal(&live.folder, &["replay", "recording", "--no-report"])] {
             let said = out(&output) + &err(&output);
+            assert!(
+                code == 0
+                    || !said.contains("by the console")
+                    || said.contains("3 acknowledged records of t/0 were lost"),
+                "{said}"
+            );
             assert_eq!((output.status.code(), said.contains("VIOLATION lost-write")), (Some(code), code > 0), "{said}");
         }
     }

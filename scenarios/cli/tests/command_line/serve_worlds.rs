@@ -119,8 +119,8 @@ fn a_fault_of_the_console_shows_in_the_objectives_and_plots_of_a_program() {
             (outcome(folder, "latency-objective"), outcome(folder, "unseen")),
             (Outcome::Violated, Outcome::NotChecked)
         );
-        let report = std::fs::read_to_string(folder.join("target/tribunal/latest/report.html")).unwrap();
-        assert!(report.contains("<svg") && report.contains("Produce"));
+        let read = |file: &str| std::fs::read_to_string(folder.join("target/tribunal/latest").join(file)).unwrap();
+        assert!(read("charts/latency.svg").contains("<svg") && read("report.html").contains("Produce"));
     });
 }
 

@@ -24,7 +24,7 @@ use tribunal_server::recording::Recording;
 use tribunal_server::{Answered, Cluster, Report, View};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::{Local, Socket};
-use tribunal_world::real::{self, Facts, News, Offsets, Order, RealCluster};
+use tribunal_world::real::{self, ExternalChecks, Facts, News, Offsets, Order, RealCluster};
 use tribunal_world::requests::Armed;
 use tribunal_world::run::How;
 
@@ -49,6 +49,8 @@ pub(crate) struct InProcess {
     /// The time between two looks at the reports. Waking the run for each would cost the brokers a system call.
     poll: Duration,
     facts: RefCell<Facts>,
+    /// `None` without a scenario file, which would say how long brokers may take.
+    bounds: Option<Rc<RefCell<ExternalChecks>>>,
     removed: RefCell<SortedSet<Uuid>>,
     armed: Rc<RefCell<Armed>>,
     machines: RefCell<orders::Machines>,
@@ -65,6 +67,7 @@ impl InProcess {
         let brokers = InProcess {
             network: cluster.network().clone(),
             is_part: cluster.voters() > members.len() || members.iter().zip(1..).any(|((id, _), node)| *id != node),
+            bounds: scenario.places.as_ref().map(|_| Rc::new(ExternalChecks::new(&scenario.plan, &[]).into())),
             cluster: RefCell::new(Some(cluster)),
             poll: Duration::from_millis(if has_triggers { 1 } else { 5 }),
             facts: RefCell::new(Facts {
@@ -222,6 +225,10 @@ impl RealCluster for InProcess {
 
     fn requests(&self) -> Rc<RefCell<Armed>> {
         self.armed.clone()
+    }
+
+    fn external_checks(&self) -> Option<Rc<RefCell<ExternalChecks>>> {
+        self.bounds.clone()
     }
 
     /// They have every version of our clients.

@@ -7,7 +7,7 @@ use tribunal_host::wall_clock;
 use tribunal_server::faults::{DiskOperation, End, Host, Slowness};
 use tribunal_server::{Cluster, Death, PATIENCE, StartError};
 use tribunal_sim::{DiskOp, Fault, Repeat};
-use tribunal_world::real::{FOREIGN, News, Order, RealCluster};
+use tribunal_world::real::{FOREIGN, News, Order, ProcessState, RealCluster};
 
 use super::InProcess;
 use crate::duration;
@@ -101,9 +101,14 @@ impl InProcess {
             Ok(())
         });
         self.machines.borrow_mut().running.remove(&id);
+        self.see_process(node, ProcessState::Unready);
         let facts = &mut *self.facts.borrow_mut();
         facts.serving.remove(&node);
         facts.news.push((node, News::Exited));
+    }
+
+    fn see_process(&self, node: NodeId, state: ProcessState) {
+        self.bounds.iter().for_each(|bounds| bounds.borrow_mut().see_process(node, state));
     }
 
     fn change_machine(&self, node: NodeId, id: i32, fault: Fault) {
@@ -196,13 +201,20 @@ impl InProcess {
             else {
                 return;
             };
+            self.see_process(
+                node,
+                leaves.map_or(if serves { ProcessState::Serving } else { ProcessState::Unready }, |_| {
+                    ProcessState::Stopping
+                }),
+            );
+            let is_bounded = || self.bounds.as_ref().is_some_and(|bounds| bounds.borrow().awaits_shutdown(node));
             match (leaves, self.is_up(id)) {
                 (None, true) => {
                     self.facts.borrow_mut().serving.extend(serves.then_some(node));
                     continue;
                 }
                 // Without a quorum a controlled shutdown cannot end.
-                (Some(since), true) if since.elapsed() < PATIENCE => continue,
+                (Some(since), true) if since.elapsed() < PATIENCE || is_bounded() => continue,
                 (Some(_), true) => self
                     .facts
                     .borrow_mut()

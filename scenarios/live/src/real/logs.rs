@@ -179,18 +179,11 @@ impl Cluster {
                     );
                 }
             }
-            for (_, batch) in
-                view.acknowledged.iter().filter(|(of, batch)| *of == id && batch.base_offset >= offsets.start)
-            {
-                self.count(Property::LostWrite, 1, "acknowledged batch");
-                if lacks(&log, batch) {
-                    found(
-                        Property::LostWrite,
-                        format!("offset {} was acknowledged, and is not in the log at the end", batch.base_offset),
-                    );
-                    break;
-                }
-            }
+            let owed = view.acknowledged.iter().filter(|(of, batch)| *of == id && batch.base_offset >= offsets.start);
+            let lost = owed
+                .inspect(|_| self.count(Property::LostWrite, 1, "acknowledged batch"))
+                .filter(|(_, batch)| lacks(&log, batch));
+            checks.see_lost(id, lost.flat_map(|(_, batch)| batch.base_offset..batch.next_offset()).collect());
         }
         checks.compare_client_reports();
         Ok(())

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use tribunal_language::command::CommandLine;
 use tribunal_language::internal::Plan;
 use tribunal_reports::{
     Finding, Outcome, PropertyRecord, ReportError, ReportOptions, RunFolder, ViolationRecord, write_report,
@@ -101,6 +102,12 @@ impl Conclusion {
     ) -> Result<(), ReportError> {
         let (mut answer, mut properties) = (folder.read_answer()?, folder.read_properties()?);
         self.findings = findings_text(&answer, &[], &plan.path);
+        // The steps of the findings say more than a cause in one line.
+        self.verdict
+            .violations
+            .iter_mut()
+            .zip(&run.violations)
+            .for_each(|((_, sentence), one)| sentence.clone_from(&one.detail));
         self.verdict.unstruck.extend(
             properties
                 .iter()
@@ -113,10 +120,8 @@ impl Conclusion {
         run.wall = crate::duration(run.simulated);
         run.verdict = if others.is_empty() { run.verdict } else { run::Verdict::Violated };
         let (mut record, time_s) = (run.record(), folder.read_run()?.end_s);
-        let words: Vec<String> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
         // The rest of the command line may have passwords.
-        record.replay = tribunal_language::command::CommandLine::new("serve").option("--scenario", &plan.path).finish()
-            + if words.iter().any(|word| word == "--") { " -- COMMAND" } else { "" };
+        record.replay = CommandLine::new("serve").option("--scenario", &plan.path).finish();
         for (property, detail) in others.iter().cloned() {
             answer.findings.push(Finding::of_violation(&property, &detail, &[]));
             properties.insert(

@@ -88,7 +88,7 @@ pub(crate) struct Court {
     pub(crate) cluster: Rc<dyn Cluster>,
     /// `None` unless the clients are a user's program.
     pub(crate) reported: Option<Box<Reported>>,
-    /// The checks of brokers that report nothing themselves.
+    /// The checks of real brokers that need no internals.
     pub(crate) external: Option<Rc<RefCell<crate::real::ExternalChecks>>>,
     /// The brokers, if they are real.
     pub(crate) real: Option<Rc<dyn RealCluster>>,
@@ -422,7 +422,7 @@ impl Judge<Node> for Court {
             Some(client) => self.speaker(node, client, obs),
         };
         self.checks.observe(at, (node, speaker), obs, self.auditor);
-        if let Some(external) = &self.external {
+        if let Some(external) = self.external.as_ref().filter(|_| !self.checks.has_truth) {
             external.borrow_mut().see_client(at, speaker, obs, &self.checks.transactions);
         }
         while !self.checks.found.violations.is_empty() {

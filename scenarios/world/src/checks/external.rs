@@ -113,6 +113,28 @@ impl ExternalChecks {
         self.may_have_lost |= !self.plan.cluster.fault_atlas;
     }
 
+    /// These offsets were acknowledged to a user's program, and the leader's final log lacks their records.
+    pub fn see_lost(&mut self, id: TopicIdPartition, offsets: Vec<i64>) {
+        let Some(first) = offsets.first() else { return };
+        let detail = format!(
+            "{} offset {first} was acknowledged, and is not in the log at the end",
+            self.names.of_partition(id)
+        );
+        let subjects = offsets
+            .iter()
+            .map(|&offset| tribunal_model::Subject { records: Some((id, offset, offset)), entity: None })
+            .collect();
+        self.results.report(Violation {
+            property: Property::LostWrite,
+            partition: Some(id),
+            at: self.now,
+            node: None,
+            detail,
+            cause: Vec::new(),
+            subjects,
+        });
+    }
+
     fn voters(&self) -> Vec<i32> {
         self.plan.cluster.controller_ids().map(|id| id as i32).collect()
     }

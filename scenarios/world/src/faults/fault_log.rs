@@ -191,7 +191,7 @@ fn is_momentary(action: &Action) -> bool {
 }
 
 /// Whether an action remains in effect after healing.
-fn outlasts_healing(action: &Action) -> bool {
+pub(crate) fn outlasts_healing(action: &Action) -> bool {
     match action {
         Action::Crash { restart, .. } | Action::Shutdown { restart, .. } => *restart == After::Never,
         _ => false,

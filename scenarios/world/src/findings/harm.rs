@@ -188,7 +188,8 @@ fn sentence(property: Property, cases: u64, place: &str, group: &str) -> Option<
         P::LogMatching => {
             format!("replicas of {place} hold different committed records, so a failover changes what consumers read")
         }
-        P::LostWrite | P::Unseen => format!("{} of {place} {were} never read", count(cases, "acknowledged record")),
+        P::LostWrite => format!("{} of {place} {were} lost", count(cases, "acknowledged record")),
+        P::Unseen => format!("{} of {place} {were} never read", count(cases, "acknowledged record")),
         P::MinInsyncHeld => format!(
             "{place} committed records on fewer replicas than min.insync.replicas, so one failure can lose them"
         ),

@@ -1,4 +1,4 @@
-//! Drives the checks of brokers that report nothing themselves, and takes their results.
+//! Drives the checks of real brokers that need no internals, and takes their results.
 
 use super::{Run, STEP};
 
@@ -6,6 +6,15 @@ impl Run<'_> {
     /// Checks the bounds that are due.
     pub(super) fn look_externally(&mut self) {
         let Some(checks) = self.kernel.judge().external.clone() else { return };
+        if let (court, Some(real)) = (self.kernel.judge(), self.real())
+            && court.checks.has_truth
+        {
+            checks.borrow_mut().see_truth(
+                court.checks.invariants.truth(),
+                court.partitions.values(),
+                &real.facts().borrow(),
+            );
+        }
         checks.borrow_mut().look(self.kernel.now(), &self.names, &|nodes| self.kernel.calm_since(nodes));
     }
 
@@ -14,6 +23,7 @@ impl Run<'_> {
         let Some(checks) = self.kernel.judge().external.clone() else { return };
         let began = self.kernel.now();
         while self.kernel.stop().is_none()
+            && self.healed.is_some()
             && !self.is_cut_short()
             && self.kernel.now().since(began) < checks.borrow().undecided_for()
         {

@@ -164,7 +164,7 @@ pub trait RealCluster {
     fn requests(&self) -> Rc<RefCell<Armed>>;
     /// Fits a request of our clients to a broker's release.
     fn adapt(&self, broker: NodeId, version: &mut i16, body: &mut RequestBody);
-    /// The checks that it feeds, if its brokers report nothing themselves.
+    /// The checks that it feeds from outside the brokers.
     fn external_checks(&self) -> Option<Rc<RefCell<ExternalChecks>>> {
         None
     }

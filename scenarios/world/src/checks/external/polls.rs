@@ -3,10 +3,12 @@
 use tribunal_common::{BatchMark, Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_model::Property::*;
+use tribunal_model::Truth;
 use tribunal_protocol::messages::MetadataResponse;
 use tribunal_protocol::{Str, Uuid};
 
 use super::{ExternalChecks, Input};
+use crate::real::Facts;
 
 const LEADERS: Input = Input("polled leader", &[MonotonicEpochs, OneLeaderPerEpoch]);
 const OFFSETS: Input = Input("polled high watermark", &[MonotonicHighWatermark]);
@@ -115,6 +117,43 @@ impl ExternalChecks {
                 let (since, is_steady) = last.map_or((now, false), |last| (last.since, last.offsets == offsets));
                 self.polls.led.insert(id, Led { state, since, offsets, is_steady, unconfirmed: None });
             }
+        }
+    }
+
+    /// Takes the state of brokers that report their internals, in place of polls. Only the bounds need it: the run's own
+    /// invariants see every step.
+    pub(crate) fn see_truth<'s>(
+        &mut self,
+        truth: &Truth,
+        partitions: impl Iterator<Item = &'s PartitionState>,
+        facts: &Facts,
+    ) {
+        let (now, mut before) = (self.now, std::mem::take(&mut self.polls.led));
+        for node in &facts.serving {
+            let broker = self.bounds.broker(*node);
+            (broker.responded, broker.described_quorum) = (now, now);
+        }
+        if let Some((epoch, node)) = facts.controller {
+            let since = self.polls.controller.filter(|known| known.epoch == epoch).map_or(now, |known| known.polled.0);
+            self.polls.controller = Some(Controller { node, epoch, high_watermark: 0, polled: (since, now) });
+        }
+        for state in partitions.filter(|state| truth.leads(state.partition, NodeId(state.leader as u32))) {
+            let (id, last) = (state.partition, before.remove(&state.partition));
+            let joined = |last: &Led| state.isr.iter().filter(|id| !last.state.isr.contains(id)).count();
+            self.bounds.rejoined += last.as_ref().map_or(0, joined) as u64;
+            for follower in state.replicas.iter().filter(|id| **id != state.leader).map(|id| NodeId(*id as u32)) {
+                self.see_fetch(follower, id, truth.log_end(id, follower));
+            }
+            let since =
+                last.filter(|last| last.state.leader_epoch == state.leader_epoch).map_or(now, |last| last.since);
+            let offsets = truth.high_watermark(id, NodeId(state.leader as u32)).map(|high_watermark| Sample {
+                high_watermark,
+                stable: None,
+                start: None,
+            });
+            self.polls
+                .led
+                .insert(id, Led { state: state.clone(), since, offsets, is_steady: false, unconfirmed: None });
         }
     }
 

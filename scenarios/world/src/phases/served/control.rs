@@ -9,6 +9,7 @@ use tribunal_sim::Mode;
 use super::Stage;
 use crate::checks::bounds::is_in_sync;
 use crate::faults::Task;
+use crate::faults::fault_log::outlasts_healing;
 use crate::phases::Run;
 use crate::real::WireClients;
 
@@ -216,7 +217,11 @@ impl Control<'_, '_> {
 
 impl Run<'_> {
     pub(super) fn active(&self) -> SortedSet<usize> {
-        let lasting = self.faults.log.happened.iter().filter(|one| one.due > 0 && self.why_idle(one).is_none());
+        let lasting = self.faults.log.happened.iter().filter(|one| {
+            one.due > 0
+                && !outlasts_healing(&self.whole_plan().faults[one.fault].action)
+                && self.why_idle(one).is_none()
+        });
         lasting.map(|one| one.fault).chain(self.kernel.judge().requests.borrow().active()).collect()
     }
 }
