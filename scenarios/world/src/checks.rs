@@ -2,11 +2,11 @@
 
 pub(crate) mod app_clients;
 pub(crate) mod bounds;
-pub(crate) mod court;
 pub(crate) mod coverage;
 pub(crate) mod examination;
 pub(crate) mod expiry;
 pub(crate) mod external;
 pub(crate) mod images;
+pub(crate) mod observer;
 pub(crate) mod reported;
 pub(crate) mod service;

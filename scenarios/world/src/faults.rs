@@ -29,14 +29,14 @@ use tribunal_sim::{Fault as KernelFault, Kernel, Mode};
 
 use super::node::Node;
 use super::real::Program;
-use crate::checks::court::Court;
+use crate::checks::observer::Observer;
 use crate::faults::atlas::{Atlas, Damage};
 use crate::faults::fault_log::FaultLog;
 
 /// The interval at which a broker that is about to restart is checked for having stopped.
 const RESTART_POLL: Span = Span::from_millis(100);
 
-pub(super) type SimKernel = Kernel<Node, Court>;
+pub(super) type SimKernel = Kernel<Node, Observer>;
 
 /// Producers as they were at their crash. Their successors go on with the numbers of their records.
 pub(super) type Crashed = Rc<RefCell<SortedMap<NodeId, Box<crate::apps::ProducerApp>>>>;

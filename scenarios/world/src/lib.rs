@@ -19,13 +19,15 @@
 //! | the effects of actions, and their targets | `faults/actions.rs`, `faults/disk_faults.rs`, `faults/membership.rs`, `faults/cuts.rs`, `faults/targets.rs` |
 //! | the schedule of faults: triggers, tasks, healing | `faults.rs`, `faults/triggers.rs`, `faults/healing.rs` |
 //! | the damage that Kafka does not promise to survive | `faults/atlas.rs`, `faults/eligible.rs` |
-//! | passing observations to the properties | `checks/court.rs` |
+//! | passing observations to the properties | `checks/observer.rs` |
 //! | the files and the answers of brokers at the end | `checks/examination.rs` |
 //! | clients that fuzz every API | `fuzz/mod.rs` |
 //! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/outcome.rs`, `run/tally.rs` |
 //! | key figures, findings, their steps and remedies | `phases/answer.rs`, `findings/mod.rs` |
 //! | runs inside turmoil and madsim | `hosted/mod.rs` |
-//! | runs on child processes, such as Apache Kafka's | `real/mod.rs`, `phases/real.rs` |
+//! | what a world can do; the brokers of any world | `capabilities.rs`, `cluster.rs` |
+//! | runs on real brokers, such as Apache Kafka's | `real/mod.rs`, `phases/real.rs` |
+//! | runs whose clients are a user's program | `phases/served.rs`, `checks/reported.rs` |
 //! | the API of our own crates, and its released form | `internal.rs`, `compat/mod.rs` |
 //! | request faults | `requests/mod.rs` |
 //! | the files of a long run | `recording/spool.rs`, `phases/long.rs` |
@@ -75,7 +77,9 @@ use crate::internal::{How, Trial, World};
 
 pub use app::{App, AppSpec, Extras, Watch, WatchSpec};
 pub use node::{Node, NodeInput, Packet, Report, digest_of};
-pub use recording::footage::{Filmed, Footage, tell};
+/// The released names of [`ObservationLog`] and [`RunDetails`].
+pub use recording::observation_log::{ObservationLog as Footage, RunDetails as Filmed};
+pub use recording::observation_log::{ObservationLog, RunDetails, tell};
 pub use replay::counterexample::Script;
 pub use replay::script::{Followed, follow, follow_into};
 pub use stand_in::{Duty, Part};

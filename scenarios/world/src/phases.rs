@@ -36,9 +36,9 @@ use super::node::Node;
 use crate::apps::outbox::OutboxApp;
 use crate::capabilities::{Capabilities, Feature};
 use crate::checks::bounds::Counts;
-use crate::checks::court::Court;
 use crate::checks::examination::examine;
 use crate::checks::images::Images;
+use crate::checks::observer::Observer;
 use crate::checks::reported::{ACKS_ALL, ACKS_ONE};
 use crate::checks::service::{self, LOOK, World};
 use crate::hosted::{Hub, Lent};
@@ -179,26 +179,26 @@ impl<'p> Run<'p> {
         let voters = plan.cluster.controller_ids().map(|id| id as i32).collect();
         let weak = producers.iter().copied().filter(|node| !acks_all.contains(node)).chain([ACKS_ONE]).collect();
         let config = ModelConfig { voters, acks_all, names: names.clone() };
-        let mut court = Court::new(config, weak, plan, how);
+        let mut observer = Observer::new(config, weak, plan, how);
         let is_embedded = hub.as_ref().is_some_and(|hub| hub.is_embedded);
         if is_embedded {
             // Service bounds start when faults end, and the faults of the user's simulator are unknown here.
-            (court.checks.service, court.series) = (None, Some(Default::default()));
+            (observer.checks.service, observer.series) = (None, Some(Default::default()));
         }
         let real = hub.as_ref().and_then(|hub| hub.real.clone());
         if let Some(real) = &real {
-            (court.checks.service, court.gate, court.requests, court.real) =
+            (observer.checks.service, observer.gate, observer.requests, observer.real) =
                 (None, None, real.requests(), Some(real.clone()));
-            (court.checks.has_truth, court.checks.oracles) = (real.capabilities().has(Feature::Internals), None);
-            (court.cluster, court.external) = (Rc::new(real.clone()), real.external_checks());
+            (observer.checks.has_truth, observer.checks.oracles) = (real.capabilities().has(Feature::Internals), None);
+            (observer.cluster, observer.external) = (Rc::new(real.clone()), real.external_checks());
         }
         let program = hub.as_ref().and_then(|hub| hub.program.clone());
-        program.iter().for_each(|program| court.serve(plan, program.serving()));
-        court.auditor = Some(auditor);
-        court.watches = extras.watches.iter().map(|watch| (watch.name.clone(), (watch.make)())).collect();
-        court.checks.transactions = Transactions::new(read_committed(plan, &clients, first_client, auditor));
-        let record = court.record.is_some();
-        court.checks.outboxes = Outboxes::new(outbox_nodes.clone().zip(promises));
+        program.iter().for_each(|program| observer.serve(plan, program.serving()));
+        observer.auditor = Some(auditor);
+        observer.watches = extras.watches.iter().map(|watch| (watch.name.clone(), (watch.make)())).collect();
+        observer.checks.transactions = Transactions::new(read_committed(plan, &clients, first_client, auditor));
+        let record = observer.record.is_some();
+        observer.checks.outboxes = Outboxes::new(outbox_nodes.clone().zip(promises));
         let read_committed = read_committed(plan, &clients, first_client, auditor);
         let mut faults = Faults::new(plan, brokers, producers.clone(), consumers.clone(), groups.clone());
         faults.apps = app_names.into_iter().zip((auditor.0 + 1..).map(NodeId)).collect();
@@ -223,7 +223,7 @@ impl<'p> Run<'p> {
         let factory = move |node, incarnation| machines.make(node, incarnation);
         let mut config = build::kernel_config(plan, record);
         config.epoch = hub.as_ref().and_then(|hub| hub.epoch()).unwrap_or(config.epoch);
-        let mut kernel = Kernel::new(config, court, factory);
+        let mut kernel = Kernel::new(config, observer, factory);
         if hub.is_some() {
             kernel.use_external_network();
         }
@@ -405,13 +405,13 @@ impl<'p> Run<'p> {
             .plan_producers()
             .into_iter()
             .filter_map(|(node, own)| Some((node, *self.faults.ids.get(own.topic.as_str())?)));
-        let court = self.kernel.judge_mut();
-        court.producer_topics = topics.collect();
-        court.checks.invariants.set_names(self.names.clone());
-        court.open = true;
-        court.counts = Counts::new(&self.plan.expect, self.zero);
+        let observer = self.kernel.judge_mut();
+        observer.producer_topics = topics.collect();
+        observer.checks.invariants.set_names(self.names.clone());
+        observer.open = true;
+        observer.counts = Counts::new(&self.plan.expect, self.zero);
         let faults = &self.faults;
-        court.triggers.resolve(|partition| faults.partition(partition));
+        observer.triggers.resolve(|partition| faults.partition(partition));
         for (index, fault) in self.plan.faults.iter().enumerate() {
             if let Trigger::At(at) = fault.trigger {
                 let at = self.zero + at + fault.after;
@@ -512,9 +512,9 @@ impl<'p> Run<'p> {
         let truth = self.kernel.judge().checks.invariants.truth();
         let mut found = service.look(self.kernel.now(), truth, &World(&self.kernel));
         found.extend(self.images.look(&self.kernel, &self.names));
-        let court = self.kernel.judge_mut();
-        court.checks.service = Some(service);
-        found.into_iter().for_each(|violation| court.found(violation));
+        let observer = self.kernel.judge_mut();
+        observer.checks.service = Some(service);
+        found.into_iter().for_each(|violation| observer.found(violation));
     }
 
     /// Gives violations the names of the coordinators' topics, which brokers create when a client needs them.

@@ -1,7 +1,7 @@
 //! Writes a run folder, and explains violations from the recorded observations.
 
 pub(crate) mod explain;
-pub(crate) mod footage;
 pub(crate) mod group_records;
+pub(crate) mod observation_log;
 pub(crate) mod records;
 pub(crate) mod spool;

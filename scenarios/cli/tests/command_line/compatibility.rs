@@ -19,8 +19,8 @@ use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use tribunal_protocol::messages::{FetchRequest, ListTransactionsRequest, OffsetFetchRequest};
 use tribunal_protocol::{ResponseBody, Str};
 
-use super::dock::{Served, ask, brokers, said};
 use super::serve::{at_last, produce, try_call, values};
+use super::serve_scenario::{Served, ask, brokers, said};
 use super::support::{TRIBUNAL, err, lines, out, scratch, tribunal};
 
 /// The first one had no groups, transactions, recordings or HTTP routes.

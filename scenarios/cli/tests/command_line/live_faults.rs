@@ -7,8 +7,8 @@ use std::time::Instant;
 
 use serde_json::Value;
 
-use super::dock::{Served, ask, brokers, said, serve};
 use super::serve::{at_last, produce, produce_with, values};
+use super::serve_scenario::{Served, ask, brokers, said, serve};
 use super::support::{err, lines, out, scratch, tribunal};
 
 const ONE: &str = "name = \"one\"\n[cluster]\nbrokers = 1\n[[topic]]\nname = \"t\"\n";

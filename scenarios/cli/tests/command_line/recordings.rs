@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::dock::{Served, brokers};
 use super::serve::{at_last, produce, values};
+use super::serve_scenario::{Served, brokers};
 use super::support::{TRIBUNAL, err, lines, out, scratch, tribunal};
 
 /// Whether a file of the recording has a text.

@@ -11,8 +11,8 @@ use tribunal_records::{BatchBuilder, Batches, Record};
 use tribunal_reports::{Outcome, RunFolder};
 use tribunal_server::admin::call_as;
 
-use super::dock::{Served, ask, brokers, said, serve};
 use super::serve::at_last;
+use super::serve_scenario::{Served, ask, brokers, said, serve};
 use super::support::{err, scratch};
 
 const ONE: &str = "name = \"one\"\ncluster = { brokers = 1 }\ntopic = [{ name = \"t\" }, { name = \"out\" }]\n";

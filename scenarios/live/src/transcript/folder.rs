@@ -7,7 +7,7 @@ use tribunal_model::OpKind;
 use tribunal_reports::{
     FaultRecord, NodeRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord, VerdictRecord,
 };
-use tribunal_world::Filmed;
+use tribunal_world::RunDetails;
 use tribunal_world::run::{RunOutcome, Violation};
 
 use super::replayed::Seen;
@@ -45,7 +45,9 @@ impl Seen {
     ) -> Result<Vec<Violation>, ReportError> {
         let (history, trace, names) =
             (self.transcript.history(), Some(&self.transcript.wires.trace), self.checks.truth().names());
-        self.transcript.footage.write(folder, Filmed { history, trace, names, zero: self.zero, violations, seen_at })
+        self.transcript
+            .observations
+            .write(folder, RunDetails { history, trace, names, zero: self.zero, violations, seen_at })
     }
 
     /// Writes the rest of the folder, and returns its verdict.
@@ -104,7 +106,7 @@ impl Seen {
     fn run(&self, plan: &Plan, end_s: f64) -> RunRecord {
         let names = self.checks.truth().names();
         let brokers = self.brokers.iter().map(|id| (NodeId(*id as u32), Role::Broker));
-        let nodes = brokers.chain(self.transcript.cast.clients.clone()).map(|(node, role)| NodeRecord {
+        let nodes = brokers.chain(self.transcript.clients.roles.clone()).map(|(node, role)| NodeRecord {
             id: node.0,
             name: names.of_node(node),
             role,
@@ -129,7 +131,7 @@ impl Seen {
             read_committed: self.transcript.read_committed().iter().map(|node| names.of_node(*node)).collect(),
             topics: topics.collect(),
             sometimes: Vec::new(),
-            reached: self.transcript.footage.reached(),
+            reached: self.transcript.observations.reached(),
         }
     }
 }

@@ -84,7 +84,7 @@ impl LiveHistory {
                 if workloads.contains(&*client) {
                     continue;
                 }
-                let (initiator, acceptor) = (self.transcript.cast.client(&client), NodeId(broker as u32));
+                let (initiator, acceptor) = (self.transcript.clients.client(&client), NodeId(broker as u32));
                 self.open.insert(
                     request,
                     (ConnId { initiator, acceptor, lane: lanes::CLIENT, attempt: request as u32 }, port),
@@ -119,13 +119,13 @@ impl LiveHistory {
     }
 
     fn pass_on(&mut self, run: &mut Control<'_, '_>, at: Instant) {
-        for (node, name) in self.transcript.cast.newcomers() {
+        for (node, name) in self.transcript.clients.newcomers() {
             run.name(node, name);
             self.nodes.push(node);
         }
         let at = run.time_of(Span::from_nanos((crate::real::wall::now() - at.elapsed()).as_nanos() as u64));
-        for (_, client, act) in std::mem::take(&mut self.transcript.acts.all) {
-            self.transcript.acts.each_record(&act, &mut self.ids, |operation| {
+        for (_, client, op) in std::mem::take(&mut self.transcript.batches.all) {
+            self.transcript.batches.each_record(&op, &mut self.ids, |operation| {
                 if let ClientObs::Send { key, value, .. } | ClientObs::Polled { key, value, .. } = &operation {
                     self.size = (
                         self.size.0 + 1,
@@ -139,7 +139,7 @@ impl LiveHistory {
 
     fn end(&mut self, run: &mut Control<'_, '_>) {
         self.log.take_payloads(false);
-        (self.unread, self.open, self.transcript.acts) = Default::default();
+        (self.unread, self.open, self.transcript.batches) = Default::default();
         self.nodes.drain(..).for_each(|client| run.forget(client));
         self.has_ended = true;
     }

@@ -2,19 +2,19 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | who the clients and the members of groups are | `cast.rs` |
+//! | who the clients and the members of groups are | `clients.rs` |
 //! | events and messages as a trace | `wires.rs` |
 //! | sends, read off Produce and EndTxn | `sends.rs` |
 //! | polls, read off Fetch | `polls.rs` |
-//! | both as a history, of batches or of records | `acts.rs` |
+//! | both as a history, of batches or of records | `batches.rs` |
 //! | the requests of a live run | `live.rs` |
 //! | the checks and the folder of a replay | `replayed.rs`, `folder.rs` |
 //!
 //! Everything is seen from the brokers: a send begins when its first request arrives, and a record is polled when the answer
 //! with it leaves. The time that a client spends without a broker is not in it.
 
-mod acts;
-mod cast;
+mod batches;
+mod clients;
 mod folder;
 mod live;
 mod polls;
@@ -37,11 +37,11 @@ use tribunal_protocol::{Message, RequestBody, ResponseBody, Str, Uuid};
 use tribunal_server::faults::Strike;
 use tribunal_sim::stable_hash;
 use tribunal_sim::trace::TraceKind;
-use tribunal_world::Footage;
+use tribunal_world::ObservationLog;
 use tribunal_world::real::{OF_ANY_PROGRAM, WireClients};
 
-use acts::{Act, Acts, Contents};
-use cast::Cast;
+use batches::{BatchHistory, BatchOp, Contents};
+use clients::Clients;
 pub use folder::Origin;
 pub(crate) use folder::VIEWPOINT;
 pub(crate) use live::LiveHistory;
@@ -50,7 +50,7 @@ pub use replayed::ReplayChecks;
 /// The transcript of a replay.
 #[derive(Default)]
 pub(crate) struct Transcript {
-    pub(crate) cast: Cast,
+    pub(crate) clients: Clients,
     wires: wires::Wires,
     sends: sends::Sends,
     polls: polls::Polls,
@@ -58,10 +58,10 @@ pub(crate) struct Transcript {
     struck: SortedSet<ConnId>,
     /// What a fault gives the client of a connection in the place of the next answer. `None` is the end of the connection.
     instead: SortedMap<ConnId, Option<Message>>,
-    acts: Acts,
+    batches: BatchHistory,
     /// The history with every record, once the replay is over and somebody has needed it.
     history: OnceCell<History>,
-    footage: Footage,
+    observations: ObservationLog,
     /// The partitions that a cleaner has worked on.
     compacted: SortedSet<TopicIdPartition>,
     /// `min.insync.replicas` of each topic.
@@ -73,10 +73,10 @@ struct Exchange<'a> {
     /// The connection, as the broker names it.
     conn: ConnId,
     client: NodeId,
-    cast: &'a mut Cast,
+    clients: &'a mut Clients,
     topics: &'a SortedMap<String, Uuid>,
     contents: &'a mut Contents,
-    done: Vec<(NodeId, Act)>,
+    done: Vec<(NodeId, BatchOp)>,
 }
 
 impl Exchange<'_> {
@@ -90,7 +90,7 @@ impl Exchange<'_> {
 impl Transcript {
     /// An empty transcript of the brokers with these ids.
     pub(crate) fn of(brokers: &[i32]) -> Transcript {
-        Transcript { cast: Cast::of(brokers), ..Transcript::default() }
+        Transcript { clients: Clients::of(brokers), ..Transcript::default() }
     }
 
     /// The time of the last event. It never goes back, though the threads of brokers read the clock in any order.
@@ -107,7 +107,7 @@ impl Transcript {
         topics: &SortedMap<String, Uuid>,
     ) {
         self.wires.now = self.wires.now.max(at);
-        self.wires.heard(broker, event, caller, &mut self.cast);
+        self.wires.heard(broker, event, caller, &mut self.clients);
         match event {
             Event::Msg { conn, .. } if self.struck.remove(conn) => {}
             Event::Msg { conn, msg, .. } => self.read(*conn, msg, topics),
@@ -147,12 +147,12 @@ impl Transcript {
         topics: &SortedMap<String, Uuid>,
         mut polled: impl FnMut(Time, NodeId, bool, ClientObs),
     ) {
-        let known = self.acts.all.len();
+        let known = self.batches.all.len();
         let instead = self.instead.remove(conn);
         self.leaves(broker, *conn, instead.as_ref().map_or(Some(msg), Option::as_ref), topics);
-        for (at, client, act) in &self.acts.all[known..] {
+        for (at, client, op) in &self.batches.all[known..] {
             let committed = self.read_committed().contains(client);
-            self.acts.polled(act, |obs| polled(*at, *client, committed, obs));
+            self.batches.polled(op, |obs| polled(*at, *client, committed, obs));
         }
     }
 
@@ -164,9 +164,9 @@ impl Transcript {
         let mut cx = Exchange {
             conn,
             client,
-            cast: &mut self.cast,
+            clients: &mut self.clients,
             topics,
-            contents: &mut self.acts.contents,
+            contents: &mut self.batches.contents,
             done: Vec::new(),
         };
         match msg {
@@ -189,12 +189,12 @@ impl Transcript {
         self.note(done);
     }
 
-    fn note(&mut self, done: Vec<(NodeId, Act)>) {
-        self.acts.all.extend(done.into_iter().map(|(client, act)| (self.wires.now, client, act)));
+    fn note(&mut self, done: Vec<(NodeId, BatchOp)>) {
+        self.batches.all.extend(done.into_iter().map(|(client, op)| (self.wires.now, client, op)));
     }
 
     fn history(&self) -> &History {
-        self.history.get_or_init(|| self.acts.by_record())
+        self.history.get_or_init(|| self.batches.by_record())
     }
 
     /// Takes in the end of a broker's process.
@@ -209,14 +209,14 @@ impl Transcript {
         match obs {
             Obs::LogCleaned { log, .. } => drop(self.compacted.insert(*log)),
             Obs::GenerationStarted { group, generation, members, .. } => {
-                for (member, change) in self.cast.generation(group, *generation, members) {
-                    self.footage.infer(self.wires.now, member, Obs::Client(change));
+                for (member, change) in self.clients.generation(group, *generation, members) {
+                    self.observations.infer(self.wires.now, member, Obs::Client(change));
                 }
             }
             _ => {}
         }
         self.wires.push(broker, TraceKind::Observed { digest: stable_hash(obs) });
-        self.footage.observe(self.wires.now, broker, obs)
+        self.observations.observe(self.wires.now, broker, obs)
     }
 
     /// The consumers with `isolation.level=read_committed`.
@@ -246,7 +246,7 @@ impl Transcript {
 
     /// Whether the batches hold without any excuse. Their records then hold too.
     fn batches_hold(&self) -> bool {
-        self.acts.by_batch().is_some_and(|history| {
+        self.batches.by_batch().is_some_and(|history| {
             let found = history.judge(&self.promises(), &Names::default(), None);
             found.duplicates == 0 && !found.violations.iter().any(|one| OF_ANY_PROGRAM.contains(&one.property))
         })

@@ -10,7 +10,7 @@ use tribunal_records::{Batch, Batches, ControlType};
 use tribunal_reports::Role;
 
 use super::Exchange;
-use super::acts::Act;
+use super::batches::BatchOp;
 
 type Offsets = SortedMap<TopicIdPartition, i64>;
 
@@ -27,12 +27,12 @@ pub(super) struct Polls {
 
 impl Polls {
     pub(super) fn fetch(&mut self, request: &FetchRequest, cx: &mut Exchange<'_>) {
-        if cx.cast.clients.get(&cx.client) == Some(&Role::Admin) {
-            cx.cast.clients.insert(cx.client, Role::Consumer);
+        if cx.clients.roles.get(&cx.client) == Some(&Role::Admin) {
+            cx.clients.roles.insert(cx.client, Role::Consumer);
         }
         let mut consumer = cx.client;
         if request.isolation_level == 1 {
-            consumer = cx.cast.part(consumer, "(committed)");
+            consumer = cx.clients.part(consumer, "(committed)");
             self.read_committed.insert(consumer);
         }
         let session = self.sessions.get(&(cx.conn.acceptor, request.session_id));
@@ -53,11 +53,11 @@ impl Polls {
                 let Some((&partition, &from)) = partition.and_then(|id| offsets.get_key_value(&id)) else { continue };
                 let (batches, next) = visible(data, from, self.read_committed.contains(&consumer));
                 if self.positions.insert((consumer, partition), next) != Some(from) {
-                    cx.done.push((consumer, Act::Other(ClientObs::Assigned { partition, offset: from })));
+                    cx.done.push((consumer, BatchOp::Other(ClientObs::Assigned { partition, offset: from })));
                 }
                 for batch in batches {
                     let (base, contents) = (batch.header.base_offset, cx.contents.add(batch));
-                    cx.done.push((consumer, Act::Polled { partition, contents, base, from }));
+                    cx.done.push((consumer, BatchOp::Polled { partition, contents, base, from }));
                 }
             }
         }

@@ -93,7 +93,7 @@ impl Seen {
             }
             checks.hear(transcript.now(), node(&broker), news);
         });
-        transcript.cast.newcomers().for_each(|(client, name)| checks.name(client, name));
+        transcript.clients.newcomers().for_each(|(client, name)| checks.name(client, name));
     }
 
     fn conclude(mut self, scenario: &LiveScenario, into: Option<(RunFolder, Origin)>) -> Concluded {

@@ -16,7 +16,7 @@ use tribunal_records::{Batch, BatchHeader};
 use tribunal_reports::Role;
 
 use super::Exchange;
-use super::acts::Act;
+use super::batches::BatchOp;
 
 #[derive(Default)]
 pub(super) struct Sends {
@@ -56,7 +56,7 @@ impl Sends {
     }
 
     pub(super) fn produce(&mut self, request: &ProduceRequest, cx: &mut Exchange<'_>) {
-        cx.cast.clients.insert(cx.client, Role::Producer);
+        cx.clients.roles.insert(cx.client, Role::Producer);
         let mut waiting = Vec::new();
         for topic in &request.topic_data {
             for data in &topic.partition_data {
@@ -85,7 +85,7 @@ impl Sends {
             }
             node = self.producer(header, cx);
         }
-        cx.done.push((node, Act::Sent { partition, contents: cx.contents.add(batch.clone()) }));
+        cx.done.push((node, BatchOp::Sent { partition, contents: cx.contents.add(batch.clone()) }));
         let is_numbered = header.is_idempotent();
         self.batches.push(Sent { node, partition, send: next, is_numbered, base: None });
         next
@@ -94,7 +94,7 @@ impl Sends {
     /// The producer of a new batch. A transaction begins with its first batch.
     fn producer(&mut self, header: &BatchHeader, cx: &mut Exchange<'_>) -> NodeId {
         let producer = self.producers.entry(header.producer_id).or_insert_with(|| Producer {
-            node: cx.cast.part(cx.client, &format!("#{}", header.producer_id)),
+            node: cx.clients.part(cx.client, &format!("#{}", header.producer_id)),
             transactions: 0,
             last: (-1, false),
         });
@@ -103,11 +103,11 @@ impl Sends {
         }
         if header.producer_epoch < producer.last.0 {
             // The records of a fenced instance are no part of its successor's transaction.
-            let zombie = cx.cast.part(producer.node, "(fenced)");
-            cx.done.push((zombie, Act::Other(ClientObs::TransactionBegun { number: 0 })));
+            let zombie = cx.clients.part(producer.node, "(fenced)");
+            cx.done.push((zombie, BatchOp::Other(ClientObs::TransactionBegun { number: 0 })));
             return zombie;
         }
-        cx.done.push((producer.node, Act::Other(ClientObs::TransactionBegun { number: producer.transactions })));
+        cx.done.push((producer.node, BatchOp::Other(ClientObs::TransactionBegun { number: producer.transactions })));
         (producer.transactions, producer.last) = (producer.transactions + 1, (header.producer_epoch, true));
         producer.node
     }
@@ -129,7 +129,7 @@ impl Sends {
     }
 
     /// Ends the requests of connections that are gone.
-    pub(super) fn hang_up(&mut self, is_gone: impl Fn(ConnId) -> bool) -> Vec<(NodeId, Act)> {
+    pub(super) fn hang_up(&mut self, is_gone: impl Fn(ConnId) -> bool) -> Vec<(NodeId, BatchOp)> {
         let mut done = Vec::new();
         for place in self.waiting.extract_if(.., |conn, _| is_gone(*conn)).flat_map(|(_, places)| places) {
             self.batches[place].fail(ErrorCode::NetworkException, &mut done);
@@ -150,25 +150,25 @@ impl Sends {
         let producer = self.producers.get_mut(&id).filter(|one| one.last.1 && one.transactions == number + 1);
         if let Some(producer) = producer.filter(|_| response.error_code == 0) {
             producer.last.1 = false;
-            cx.done.push((producer.node, Act::Other(ClientObs::TransactionEnded { number, outcome })));
+            cx.done.push((producer.node, BatchOp::Other(ClientObs::TransactionEnded { number, outcome })));
         }
     }
 }
 
 impl Sent {
     /// A second acknowledgement counts only if it names other offsets: then the batch is a duplicate.
-    fn acknowledge(&mut self, base: i64, done: &mut Vec<(NodeId, Act)>) {
+    fn acknowledge(&mut self, base: i64, done: &mut Vec<(NodeId, BatchOp)>) {
         if self.base.replace(base) != Some(base) {
-            done.push((self.node, Act::Acknowledged { send: self.send, partition: self.partition, base }));
+            done.push((self.node, BatchOp::Acknowledged { send: self.send, partition: self.partition, base }));
         }
     }
 
-    fn fail(&self, code: ErrorCode, done: &mut Vec<(NodeId, Act)>) {
+    fn fail(&self, code: ErrorCode, done: &mut Vec<(NodeId, BatchOp)>) {
         let error = code.code();
         if self.is_numbered && (code.is_retriable() || code == ErrorCode::OutOfOrderSequenceNumber) {
-            done.push((self.node, Act::Other(ClientObs::Retried { partition: self.partition, error })));
+            done.push((self.node, BatchOp::Other(ClientObs::Retried { partition: self.partition, error })));
         } else if self.base.is_none() {
-            done.push((self.node, Act::Failed { send: self.send, error }));
+            done.push((self.node, BatchOp::Failed { send: self.send, error }));
         }
     }
 }

@@ -10,7 +10,7 @@ use tribunal_core::BrokerInput;
 use tribunal_protocol::Message;
 use tribunal_sim::trace::{Trace, TraceEvent, TraceKind};
 
-use super::cast::Cast;
+use super::clients::Clients;
 
 #[derive(Default)]
 pub(super) struct Wires {
@@ -38,7 +38,13 @@ impl Wires {
         self.ids.get(&(conn.acceptor, conn)).filter(|_| conn.lane == lanes::CLIENT).map(|id| id.initiator)
     }
 
-    pub(super) fn heard(&mut self, broker: NodeId, event: &Event<Message, BrokerInput>, caller: &str, cast: &mut Cast) {
+    pub(super) fn heard(
+        &mut self,
+        broker: NodeId,
+        event: &Event<Message, BrokerInput>,
+        caller: &str,
+        clients: &mut Clients,
+    ) {
         let kind = match *event {
             Event::Start => {
                 let starts = self.starts.entry(broker).or_default();
@@ -54,7 +60,7 @@ impl Wires {
                 if !inbound {
                     self.dialled.insert(id, false);
                 } else if conn.lane == lanes::CLIENT {
-                    id.initiator = cast.client(caller);
+                    id.initiator = clients.client(caller);
                 } else {
                     let newest = self.dialled.range(ConnId { attempt: 0, ..conn }..id).rfind(|(_, used)| **used);
                     id = newest.map_or(id, |(dialled, _)| *dialled);

@@ -6,11 +6,11 @@ use tribunal_language::internal::{AtMost, Eventually, Expect};
 use tribunal_model::{Names, Property, Violation};
 use tribunal_protocol::ApiKey;
 
-use crate::checks::court::Court;
+use crate::checks::observer::Observer;
 
 /// Whether every replica of a partition is in its ISR, except for those on brokers that stay down by the plan.
-pub(crate) fn is_in_sync(court: &Court, id: TopicIdPartition, buried: &[NodeId]) -> bool {
-    court.partitions.get(&id).is_some_and(|state| {
+pub(crate) fn is_in_sync(observer: &Observer, id: TopicIdPartition, buried: &[NodeId]) -> bool {
+    observer.partitions.get(&id).is_some_and(|state| {
         let mut replicas = state.replicas.iter().filter(|id| !buried.contains(&NodeId(**id as u32)));
         replicas.all(|replica| state.isr.contains(replica))
     })
@@ -18,13 +18,13 @@ pub(crate) fn is_in_sync(court: &Court, id: TopicIdPartition, buried: &[NodeId])
 
 /// The violation for a partition whose replicas were not all in sync in time.
 pub(crate) fn not_in_sync(
-    court: &Court,
+    observer: &Observer,
     id: TopicIdPartition,
     at: Time,
     expected: &Eventually,
     names: &Names,
 ) -> Violation {
-    let state = court.partitions.get(&id);
+    let state = observer.partitions.get(&id);
     let out: Vec<i32> = state.map_or_else(Vec::new, |state| {
         state.replicas.iter().filter(|replica| !state.isr.contains(replica)).copied().collect()
     });

@@ -11,7 +11,7 @@ use tribunal_language::internal::Plan;
 use tribunal_model::{Acknowledgements, Check, Groups, ModelConfig, Names, Promises, Property, Seen, Truth, Violation};
 use tribunal_sim::Judge;
 
-use super::court::{Court, promises};
+use super::observer::{Observer, promises};
 use crate::real::{News, Serving};
 use crate::run::How;
 use crate::{Report, Scene};
@@ -81,7 +81,7 @@ pub(crate) struct Reported {
     pub(crate) deleted_from: SortedSet<TopicIdPartition>,
 }
 
-impl Court {
+impl Observer {
     /// Prepares for the clients of a program.
     pub(crate) fn serve(&mut self, plan: &Plan, serving: Serving) {
         self.checks.has_truth &= serving.is_checked;
@@ -201,18 +201,22 @@ impl Court {
 }
 
 /// The checks of a live run, for the replay of its recording.
-pub struct RecordedChecks(Court);
+pub struct RecordedChecks(Observer);
 
 impl RecordedChecks {
     /// Times count from `zero`.
     pub fn new(plan: &Plan, serving: Serving, zero: Time) -> RecordedChecks {
         let (voters, mut names) = (plan.cluster.controller_ids().map(|id| id as i32).collect(), Names::new(zero));
         names.node(ACKS_ALL, "a client");
-        let mut court =
-            Court::new(ModelConfig { voters, acks_all: vec![ACKS_ALL], names }, vec![ACKS_ONE], plan, &How::default());
-        (court.checks.service, court.checks.oracles, court.checks.objectives) = (None, None, None);
-        court.serve(plan, serving);
-        RecordedChecks(court)
+        let mut observer = Observer::new(
+            ModelConfig { voters, acks_all: vec![ACKS_ALL], names },
+            vec![ACKS_ONE],
+            plan,
+            &How::default(),
+        );
+        (observer.checks.service, observer.checks.oracles, observer.checks.objectives) = (None, None, None);
+        observer.serve(plan, serving);
+        RecordedChecks(observer)
     }
 
     /// Takes what a broker has reported.
@@ -252,15 +256,22 @@ impl RecordedChecks {
 
     /// Returns the violations, with the anomalies of the clients' history, and the observation that showed each.
     pub fn finish(&mut self, mut of_history: Vec<Violation>) -> (Vec<Violation>, Vec<u64>) {
-        let court = &mut self.0;
-        if !court.checks.has_truth {
+        let observer = &mut self.0;
+        if !observer.checks.has_truth {
             return Default::default();
         }
-        of_history.retain(|one| !one.partition.is_some_and(|id| court.is_of_deleted_name(id)));
-        let is_named = court.reported.as_ref().is_some_and(|reported| reported.serving.names_lost_write);
-        let lost = court.lost_acknowledgements().into_iter().filter(|_| is_named);
-        court.checks.invariants.finish().into_iter().chain(lost).chain(of_history).for_each(|one| court.found(one));
-        Violation::count(&mut court.violations, &mut court.seen_at);
-        (std::mem::take(&mut court.violations), std::mem::take(&mut court.seen_at))
+        of_history.retain(|one| !one.partition.is_some_and(|id| observer.is_of_deleted_name(id)));
+        let is_named = observer.reported.as_ref().is_some_and(|reported| reported.serving.names_lost_write);
+        let lost = observer.lost_acknowledgements().into_iter().filter(|_| is_named);
+        observer
+            .checks
+            .invariants
+            .finish()
+            .into_iter()
+            .chain(lost)
+            .chain(of_history)
+            .for_each(|one| observer.found(one));
+        Violation::count(&mut observer.violations, &mut observer.seen_at);
+        (std::mem::take(&mut observer.violations), std::mem::take(&mut observer.seen_at))
     }
 }

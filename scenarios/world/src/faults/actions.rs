@@ -251,9 +251,9 @@ impl Faults {
 
     /// Tells the coverage which nodes the fault strikes.
     fn cover(&self, kernel: &mut SimKernel, action: &Action, struck: &[Vec<NodeId>]) {
-        let court = kernel.judge_mut();
-        if let Some(coverage) = &mut court.coverage {
-            coverage.fault(action.name(), &struck.concat(), &court.partitions);
+        let observer = kernel.judge_mut();
+        if let Some(coverage) = &mut observer.coverage {
+            coverage.fault(action.name(), &struck.concat(), &observer.partitions);
         }
     }
 

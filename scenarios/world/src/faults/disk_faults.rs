@@ -66,9 +66,9 @@ impl Faults {
     pub(crate) fn lose_disk(&self, kernel: &mut SimKernel, node: NodeId, loss: DiskLoss, metadata: bool) {
         let kept = if metadata { "" } else { METADATA };
         if metadata && !kernel.judge().hears_brokers() {
-            let court = kernel.judge_mut();
-            court.checks.invariants.on_metadata_lost(node);
-            court.checks.service.iter_mut().for_each(|service| service.on_metadata_lost(node));
+            let observer = kernel.judge_mut();
+            observer.checks.invariants.on_metadata_lost(node);
+            observer.checks.service.iter_mut().for_each(|service| service.on_metadata_lost(node));
         }
         match loss {
             DiskLoss::Kept => {}

@@ -15,7 +15,7 @@ use tribunal_sim::Fault;
 
 use super::host::Host;
 use super::{Builder, Client, Hosts, Hub, Local, PORT, Simulator, Slot, WORLD_FILE, refusal};
-use crate::checks::court;
+use crate::checks::observer;
 use crate::faults::SimKernel;
 use crate::internal::{How, RunOutcome, Violation, judge};
 use crate::phases::Run;
@@ -120,7 +120,7 @@ impl Kafka {
     /// Records that a property of the test is violated. `check` then fails, with the seed and a report.
     pub fn fail(&self, why: impl Display) {
         self.with_kernel(|kernel| {
-            let violation = court::own(why.to_string(), kernel.now(), None);
+            let violation = observer::own(why.to_string(), kernel.now(), None);
             kernel.judge_mut().found(violation);
         });
     }

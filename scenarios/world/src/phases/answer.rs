@@ -16,9 +16,9 @@ use crate::run::Violation;
 impl<'p> Run<'p> {
     /// Makes the run work out its answer, which is in the cell once it has finished.
     pub(crate) fn answer_into(&mut self, cell: &Rc<Cell<Answer>>) {
-        let court = self.kernel.judge_mut();
-        court.checks.objectives.get_or_insert_default();
-        court.events.get_or_insert_default();
+        let observer = self.kernel.judge_mut();
+        observer.checks.objectives.get_or_insert_default();
+        observer.events.get_or_insert_default();
         self.answer = Some(cell.clone());
     }
 
@@ -73,18 +73,18 @@ impl<'p> Run<'p> {
         found: &[tribunal_model::Violation],
         told: &[Violation],
     ) -> Option<Answer> {
-        let (plan, court) = (self.plan, self.kernel.judge());
+        let (plan, observer) = (self.plan, self.kernel.judge());
         let facts = Facts {
-            events: court.events.as_ref()?,
-            record: court.record.as_deref().filter(|_| !self.has_spilled).unwrap_or_default(),
+            events: observer.events.as_ref()?,
+            record: observer.record.as_deref().filter(|_| !self.has_spilled).unwrap_or_default(),
             plan,
             names: &self.names,
             zero: self.zero,
             faults: &self.faults.log.finish(plan, self.kernel.now()),
-            partitions: &court.partitions,
+            partitions: &observer.partitions,
             producers: &self.plan_producers(),
             members: &self.groups,
-            has_truth: court.checks.has_truth,
+            has_truth: observer.checks.has_truth,
             measures,
         };
         let mut answer = Answer::default();
@@ -92,9 +92,9 @@ impl<'p> Run<'p> {
         if answer.findings.is_empty() && figures.as_ref().is_some_and(|figures| figures.lost == Some(0)) {
             answer.cautions.extend(cautions::of_settings(plan));
         }
-        answer.cautions.extend(cautions::of_excuses(&court.checks.found.excused));
+        answer.cautions.extend(cautions::of_excuses(&observer.checks.found.excused));
         answer.cautions.extend(cautions::of_faults(plan, facts.faults));
-        answer.cautions.extend(cautions::of_blocked_producers(&facts, &court.checks.history));
+        answer.cautions.extend(cautions::of_blocked_producers(&facts, &observer.checks.history));
         answer.figures = figures;
         Some(answer)
     }

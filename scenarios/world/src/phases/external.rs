@@ -6,12 +6,12 @@ impl Run<'_> {
     /// Checks the bounds that are due.
     pub(super) fn look_externally(&mut self) {
         let Some(checks) = self.kernel.judge().external.clone() else { return };
-        if let (court, Some(real)) = (self.kernel.judge(), self.real())
-            && court.checks.has_truth
+        if let (observer, Some(real)) = (self.kernel.judge(), self.real())
+            && observer.checks.has_truth
         {
             checks.borrow_mut().see_truth(
-                court.checks.invariants.truth(),
-                court.partitions.values(),
+                observer.checks.invariants.truth(),
+                observer.partitions.values(),
                 &real.facts().borrow(),
             );
         }
@@ -33,9 +33,9 @@ impl Run<'_> {
 
     pub(super) fn take_external_results(&mut self) {
         let Some((checks, real)) = self.kernel.judge().external.clone().zip(self.real()) else { return };
-        let (results, court) = (&mut checks.borrow_mut().results, self.kernel.judge_mut());
+        let (results, observer) = (&mut checks.borrow_mut().results, self.kernel.judge_mut());
         real.facts().borrow_mut().checked.extend(results.checked.clone());
-        results.taken_again.drain(..).for_each(|(id, offset)| court.checks.history.note_taken_again(id, offset));
-        results.violations.drain(..).for_each(|violation| court.found(violation));
+        results.taken_again.drain(..).for_each(|(id, offset)| observer.checks.history.note_taken_again(id, offset));
+        results.violations.drain(..).for_each(|violation| observer.found(violation));
     }
 }

@@ -218,9 +218,9 @@ impl<'p> Run<'p> {
 
     /// Reports a transaction that hangs in one of these partitions.
     fn find_hanging(&mut self, among: impl Fn(TopicIdPartition) -> bool) {
-        let court = self.kernel.judge();
+        let observer = self.kernel.judge();
         if let Some(detail) =
-            court.checks.transactions.hanging(|id| among(id) && !court.gone.contains(&id.topic), &self.names)
+            observer.checks.transactions.hanging(|id| among(id) && !observer.gone.contains(&id.topic), &self.names)
         {
             let (property, at) = (Property::HangingTransaction, self.kernel.now());
             self.extra.push(Violation {

@@ -5,7 +5,7 @@ use tribunal_model::FUZZED;
 use tribunal_sim::Step;
 
 use super::Run;
-use crate::checks::court::with_view;
+use crate::checks::observer::with_view;
 
 impl Run<'_> {
     pub(super) fn fuzzer(&self) -> Option<NodeId> {
@@ -16,7 +16,7 @@ impl Run<'_> {
         // The faults of an embedding test are unknown, so no broker is known to be calm.
         let is_embedded = self.embedded().is_some();
         let Some(mut oracles) = self.kernel.judge_mut().checks.oracles.take_if(|_| !is_embedded) else { return };
-        let (kernel, court, at) = (&self.kernel, self.kernel.judge(), self.kernel.now());
+        let (kernel, observer, at) = (&self.kernel, self.kernel.judge(), self.kernel.now());
         for &node in &self.faults.brokers {
             let Some((machine, since)) = kernel.machine(node).zip(kernel.calm_since(&[node])) else { continue };
             let step = Step {
@@ -27,10 +27,12 @@ impl Run<'_> {
                 disk: kernel.disk(node),
                 is_harmed: kernel.is_harmed(node),
             };
-            with_view(step, court.checks.invariants.truth(), court.skew, |view| oracles.look(view, at.since(since)));
+            with_view(step, observer.checks.invariants.truth(), observer.skew, |view| {
+                oracles.look(view, at.since(since))
+            });
         }
-        let court = self.kernel.judge_mut();
-        std::iter::from_fn(|| oracles.take()).for_each(|violation| court.found(violation));
-        court.checks.oracles = Some(oracles);
+        let observer = self.kernel.judge_mut();
+        std::iter::from_fn(|| oracles.take()).for_each(|violation| observer.found(violation));
+        observer.checks.oracles = Some(oracles);
     }
 }

@@ -23,9 +23,9 @@ impl Run<'_> {
         promises: &Promises,
         measured: &[Measured],
     ) -> Vec<PropertyRecord> {
-        let (expect, court) = (&self.plan.expect, self.kernel.judge());
-        let mut seen = court.warm_up.clone();
-        seen.add(&court.reached);
+        let (expect, observer) = (&self.plan.expect, self.kernel.judge());
+        let mut seen = observer.warm_up.clone();
+        seen.add(&observer.reached);
         let gaps = self.gaps();
         let record = |&property: &Property| {
             let (mut subject, mut cases) = property.cases(&seen);
@@ -35,9 +35,9 @@ impl Run<'_> {
             let by_cluster =
                 by_cluster.or(property.name().ends_with("-objective").then(|| (samples.unwrap_or(0), "sample")));
             let by_cluster =
-                by_cluster.or_else(|| Some((court.checks.oracles.as_ref()?.cases(property)?, "comparison")));
+                by_cluster.or_else(|| Some((observer.checks.oracles.as_ref()?.cases(property)?, "comparison")));
             let mut excuses = SortedMap::new();
-            for one in court.checks.found.excused.iter().filter(|one| one.property == property) {
+            for one in observer.checks.found.excused.iter().filter(|one| one.property == property) {
                 excuses.entry(one.rule.name()).or_insert((0, &one.event)).0 += 1;
             }
             if !self.can().observes(subject) {
@@ -114,21 +114,21 @@ impl Run<'_> {
     }
 
     fn gaps(&self) -> Vec<Gap> {
-        let court = self.kernel.judge();
+        let observer = self.kernel.judge();
         let mut gaps = vec![Gap::LostRecords, Gap::FuzzedTopics];
-        gaps.retain(|gap| court.checks.invariants.truth().shows(*gap));
+        gaps.retain(|gap| observer.checks.invariants.truth().shows(*gap));
         gaps.extend(self.faults.brokers.iter().any(|node| self.kernel.is_harmed(*node)).then_some(Gap::HarmedDisk));
-        gaps.extend(court.skew.is_none().then_some(Gap::MovedClock));
+        gaps.extend(observer.skew.is_none().then_some(Gap::MovedClock));
         gaps
     }
 
     fn why_off(&self, property: Property) -> Option<&'static str> {
-        let (expect, court) = (&self.plan.expect, self.kernel.judge());
+        let (expect, observer) = (&self.plan.expect, self.kernel.judge());
         Some(match property {
             _ if expect.must.contains(&property) => "in `must`",
             _ if expect.allow.contains(&property) => "in `allow`",
             _ if !counts(expect, property, None) => "not in `never` or `also_never`",
-            Property::RefinesKip320 if court.checks.refinement.is_none() => "needs --check-refinement",
+            Property::RefinesKip320 if observer.checks.refinement.is_none() => "needs --check-refinement",
             _ if property.kind() == PropertyKind::Service && self.embedded().is_some() => {
                 "the test's faults are unknown"
             }
@@ -143,7 +143,7 @@ impl Run<'_> {
             Workload::Group(group) => Some(group),
             _ => None,
         });
-        let mut listeners = crate::checks::court::listeners(plan).into_iter();
+        let mut listeners = crate::checks::observer::listeners(plan).into_iter();
         match property {
             Property::AbortedRead => seen(ObsKind::RecordFailed) || seen(ObsKind::TransactionAborted),
             Property::AtMost => plan.expect.at_most.iter().any(|bound| {

@@ -69,9 +69,9 @@ impl Run<'_> {
         loop {
             let (since, before) = (self.kernel.now(), self.kernel.judge().observed);
             self.run_to(since + STEP.times(3)).await;
-            let court = self.kernel.judge();
-            let is_led = |id: &TopicIdPartition| court.cluster.final_end(&self.kernel, *id, true, since).is_some();
-            if court.observed == before && court.partitions.keys().all(is_led)
+            let observer = self.kernel.judge();
+            let is_led = |id: &TopicIdPartition| observer.cluster.final_end(&self.kernel, *id, true, since).is_some();
+            if observer.observed == before && observer.partitions.keys().all(is_led)
                 || self.kernel.now() >= limit
                 || self.kernel.stop().is_some()
             {

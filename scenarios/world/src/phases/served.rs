@@ -12,7 +12,7 @@ pub use self::control::Control;
 use super::{Run, STEP};
 use crate::capabilities::Feature;
 use crate::checks::bounds::{is_in_sync, not_in_sync};
-use crate::checks::court::Court;
+use crate::checks::observer::Observer;
 use crate::real::{FOREIGN, Serving};
 
 /// A wait that lets the nodes take the steps that are due.
@@ -119,9 +119,9 @@ impl Run<'_> {
 
     /// Heals the cluster and reads it, as far as a check needs that: a test should not wait for it otherwise.
     pub(super) async fn end_program(&mut self) {
-        let (court, plan) = (self.kernel.judge(), self.plan);
-        let Some(reported) = &court.reported else { return };
-        let (serving, id_of) = (reported.serving, |name: &str| court.cluster.topic_id(&self.kernel, name));
+        let (observer, plan) = (self.kernel.judge(), self.plan);
+        let Some(reported) = &observer.reported else { return };
+        let (serving, id_of) = (reported.serving, |name: &str| observer.cluster.topic_id(&self.kernel, name));
         let mut compacted =
             plan.topics.iter().filter(|topic| topic.cleanup.compacts()).filter_map(|topic| id_of(&topic.name));
         let has_deleted_keys = compacted.any(|topic| reported.deleted_from.iter().any(|id| id.topic == topic));
@@ -145,30 +145,31 @@ impl Run<'_> {
         let healed = *self.healed.insert(self.kernel.now());
         let lags = |run: &Self, id: TopicIdPartition| !is_in_sync(run.kernel.judge(), id, &run.faults.buried);
         let is_settled = |run: &Self| {
-            let court = run.kernel.judge();
-            court
+            let observer = run.kernel.judge();
+            observer
                 .partitions
                 .keys()
-                .all(|id| !lags(run, *id) && court.cluster.final_end(&run.kernel, *id, false, healed).is_some())
+                .all(|id| !lags(run, *id) && observer.cluster.final_end(&run.kernel, *id, false, healed).is_some())
         };
         while !is_settled(self) && self.kernel.now() < healed + within && self.kernel.stop().is_none() {
             self.run_to(self.kernel.now() + STEP).await;
         }
-        let (court, now) = (self.kernel.judge(), self.kernel.now());
-        let late = court.partitions.keys().filter(|id| serving.in_sync_within.is_some() && lags(self, **id));
-        self.extra
-            .extend(Vec::from_iter(late.map(|id| not_in_sync(court, *id, now, &plan.expect.eventually, &self.names))));
+        let (observer, now) = (self.kernel.judge(), self.kernel.now());
+        let late = observer.partitions.keys().filter(|id| serving.in_sync_within.is_some() && lags(self, **id));
+        self.extra.extend(Vec::from_iter(
+            late.map(|id| not_in_sync(observer, *id, now, &plan.expect.eventually, &self.names)),
+        ));
     }
 }
 
 impl Served {
     /// Of the anomalies at the end, keeps those that the program cannot have caused itself, and adds its lost records.
-    pub(super) fn sift(&mut self, plan: &Plan, court: &Court, found: &mut Vec<Violation>) {
-        let Some(reported) = &court.reported else { return };
-        let (mut clients, names) = (reported.clients.clone(), court.checks.invariants.truth().names());
+    pub(super) fn sift(&mut self, plan: &Plan, observer: &Observer, found: &mut Vec<Violation>) {
+        let Some(reported) = &observer.reported else { return };
+        let (mut clients, names) = (reported.clients.clone(), observer.checks.invariants.truth().names());
         let has_weak =
             plan.workloads.iter().any(|workload| matches!(workload, Workload::Producer(own) if own.acks != Acks::All));
-        for &id in court.partitions.keys() {
+        for &id in observer.partitions.keys() {
             let is_kept =
                 plan.topics.iter().any(|topic| Some(&*topic.name) == names.of_topic(id) && !topic.cleanup.compacts());
             clients.compacted.extend((!is_kept).then_some(id));
@@ -180,9 +181,9 @@ impl Served {
         found.retain(|one| {
             one.property.kind() != PropertyKind::Validation
                 || is_of_workloads(one)
-                || clients.blames_brokers(one) && !one.partition.is_some_and(|id| court.is_of_deleted_name(id))
+                || clients.blames_brokers(one) && !one.partition.is_some_and(|id| observer.is_of_deleted_name(id))
         });
-        for lost in court.lost_acknowledgements().into_iter().filter(|one| !is_of_workloads(one)) {
+        for lost in observer.lost_acknowledgements().into_iter().filter(|one| !is_of_workloads(one)) {
             match reported.serving.names_lost_write || reported.serving.probes {
                 true => found.push(lost),
                 false => self.notes.push(format!(

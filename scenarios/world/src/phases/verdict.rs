@@ -76,13 +76,13 @@ impl Run<'_> {
         if self.has_spilled && self.kernel.judge().violations.is_empty() {
             self.kernel.discard_disks();
         }
-        let court = self.kernel.judge_mut();
-        promises.by_age.extend(court.checks.service.iter().flat_map(|service| service.deleted_by_age()));
-        let mut violations = std::mem::take(&mut court.violations);
-        let mut seen_at = std::mem::take(&mut court.seen_at);
-        court.finish_watches(now);
-        violations.append(&mut court.violations);
-        let judgement = court.checks.finish(
+        let observer = self.kernel.judge_mut();
+        promises.by_age.extend(observer.checks.service.iter().flat_map(|service| service.deleted_by_age()));
+        let mut violations = std::mem::take(&mut observer.violations);
+        let mut seen_at = std::mem::take(&mut observer.seen_at);
+        observer.finish_watches(now);
+        violations.append(&mut observer.violations);
+        let judgement = observer.checks.finish(
             now,
             self.audited && !self.is_stuck,
             Some(&promises).filter(|_| self.limit.is_none()),
@@ -92,16 +92,20 @@ impl Run<'_> {
         let is_void = |violation: &tribunal_model::Violation| {
             violation.property.kind() != PropertyKind::Invariant
                 && violation.partition.is_some_and(|id| {
-                    court.gone.contains(&id.topic)
+                    observer.gone.contains(&id.topic)
                         || violation.property == Property::SendOrder && self.faults.renewed.contains(&id.topic)
                 })
         };
         let mut late: Vec<_> =
-            court.checks.found.violations.drain(..).filter(|violation| !is_void(violation)).collect();
-        self.served.sift(self.plan, court, &mut late);
+            observer.checks.found.violations.drain(..).filter(|violation| !is_void(violation)).collect();
+        self.served.sift(self.plan, observer, &mut late);
         for all in [&mut late, &mut self.extra] {
             all.retain_mut(|one| {
-                court.checks.excuses.sift(one, court.checks.invariants.truth(), &mut court.checks.found.excused)
+                observer.checks.excuses.sift(
+                    one,
+                    observer.checks.invariants.truth(),
+                    &mut observer.checks.found.excused,
+                )
             });
         }
         let is_note = |one: &mut tribunal_model::Violation| {
@@ -112,7 +116,7 @@ impl Run<'_> {
         // The other anomalies of a history follow from a loss, and the first violation names a hunt's failure.
         late.sort_by_key(|one| one.property != Property::LostWrite);
         violations.append(&mut late);
-        if let Some(schemas) = court.checks.schemas.take().filter(|_| self.audited) {
+        if let Some(schemas) = observer.checks.schemas.take().filter(|_| self.audited) {
             let registries = self.registries.iter().filter_map(|&node| match self.kernel.machine(node) {
                 Some(Node::Registry(registry, _)) => Some((node, registry.registry().state())),
                 _ => None,
@@ -201,20 +205,20 @@ impl Run<'_> {
         } else {
             Vec::new()
         };
-        let court = self.kernel.judge_mut();
-        let (marks, acks) = court.coverage.take().map(Coverage::finish).unwrap_or_default();
-        let court = self.kernel.judge();
+        let observer = self.kernel.judge_mut();
+        let (marks, acks) = observer.coverage.take().map(Coverage::finish).unwrap_or_default();
+        let observer = self.kernel.judge();
         Ok(Trial {
             violations: told,
             marks,
             acks,
             simulated: now.since(Time(0)),
-            operations: court.operations,
+            operations: observer.operations,
             faults: self.faults.count,
             events: self.kernel.stats().events,
             struck: self.faults.log.struck(self.zero),
             trace_hash,
-            reached: court.reached.iter().filter(|(_, count)| *count > 0).map(|(kind, _)| kind).collect(),
+            reached: observer.reached.iter().filter(|(_, count)| *count > 0).map(|(kind, _)| kind).collect(),
             limit: self.limit.or(self.served.limit),
             notes,
             outcomes,
@@ -265,7 +269,7 @@ impl Run<'_> {
     }
 
     fn tell(&self, violation: &tribunal_model::Violation, cycles: &BTreeMap<Property, Vec<CycleStep>>) -> Violation {
-        let mut told = crate::recording::footage::tell(violation, &self.names, self.zero);
+        let mut told = crate::recording::observation_log::tell(violation, &self.names, self.zero);
         told.line = self.faults.last_line(self.plan, violation.at);
         let record = |step: &CycleStep| CycleRecord {
             node: self.names.of_node(step.node),

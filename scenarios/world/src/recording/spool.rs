@@ -43,15 +43,15 @@ pub(crate) struct Contents<'a> {
 impl<'a> Contents<'a> {
     /// What the kernel has recorded since [`forget`].
     pub(crate) fn of(kernel: &'a SimKernel) -> Contents<'a> {
-        let court = kernel.judge();
+        let observer = kernel.judge();
         Contents {
             trace: kernel.trace(),
             trace_hash: kernel.trace_hash(),
-            observed: court.record.as_deref().unwrap_or_default(),
+            observed: observer.record.as_deref().unwrap_or_default(),
             inferred: &[],
-            series: court.series.as_ref(),
-            history: &court.checks.history,
-            ends: &court.clients.ends,
+            series: observer.series.as_ref(),
+            history: &observer.checks.history,
+            ends: &observer.clients.ends,
             may_compress: true,
         }
     }
@@ -130,9 +130,9 @@ impl Spool {
 /// Drops what has been recorded.
 pub(crate) fn forget(kernel: &mut SimKernel) {
     kernel.clear_trace();
-    let court = kernel.judge_mut();
-    court.record.iter_mut().for_each(|record| *record = Vec::new());
-    court.series.iter_mut().for_each(records::Series::clear);
+    let observer = kernel.judge_mut();
+    observer.record.iter_mut().for_each(|record| *record = Vec::new());
+    observer.series.iter_mut().for_each(records::Series::clear);
 }
 
 fn failed(folder: &RunFolder) -> impl FnOnce(io::Error) -> ReportError {

@@ -14,7 +14,7 @@ use tribunal_reports::{
 use tribunal_sim::{Kernel, Stop};
 
 use crate::Script;
-use crate::recording::footage::{Filmed, Footage};
+use crate::recording::observation_log::{ObservationLog, RunDetails};
 use crate::recording::records;
 use crate::replay::script::{Actor, Bench};
 use crate::run;
@@ -22,14 +22,14 @@ use crate::run;
 /// The observations of a followed counterexample.
 #[derive(Default)]
 pub(crate) struct Recorded {
-    footage: Footage,
+    observations: ObservationLog,
     /// The number of the observation that broke the property, from 0.
     broken_at: Option<u64>,
 }
 
 impl Recorded {
     pub(crate) fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, broken: bool) {
-        let number = self.footage.observe(at, node, obs);
+        let number = self.observations.observe(at, node, obs);
         if broken {
             self.broken_at.get_or_insert(number);
         }
@@ -94,8 +94,8 @@ impl ReplayedRun<'_> {
             _ => self.ended.iter().filter_map(|ended| ended.stuck.clone()).collect(),
         };
         let (history, seen_at) = (&History::new(), recorded.broken_at.as_slice());
-        let filmed = Filmed { history, trace, names: &names, zero, violations: &broken, seen_at };
-        let told = recorded.footage.write(folder, filmed)?;
+        let details = RunDetails { history, trace, names: &names, zero, violations: &broken, seen_at };
+        let told = recorded.observations.write(folder, details)?;
         folder.write_text("plan.toml", &script.to_toml())?;
         folder.write_verdict(&VerdictRecord {
             format: FORMAT,
@@ -116,7 +116,7 @@ impl ReplayedRun<'_> {
             other_hash: None,
             limit: None,
             notes: Vec::new(),
-            reached: recorded.footage.reached().into_keys().collect(),
+            reached: recorded.observations.reached().into_keys().collect(),
             bugs: self.config.bugs.iter().map(|bug| bug.id().to_owned()).collect(),
             replay: CommandLine::new("replay").word(path).finish(),
             folder: Some(folder.path().display().to_string()),
@@ -161,7 +161,7 @@ impl ReplayedRun<'_> {
             read_committed: Vec::new(),
             topics: topic.into_iter().collect(),
             sometimes: Vec::new(),
-            reached: recorded.footage.reached(),
+            reached: recorded.observations.reached(),
         })?;
         let mut lines = folder.faults()?;
         for (at, (kind, nodes, began, ended)) in self.faults.0.iter().enumerate() {

@@ -84,9 +84,9 @@ impl Control<'_, '_> {
 
     /// Notes that such a client does nothing more, as far as the history goes.
     pub fn forget(&mut self, client: NodeId) {
-        let (now, court) = (self.0.kernel.now(), self.0.kernel.judge_mut());
-        court.checks.objectives.iter_mut().for_each(|objectives| objectives.on_stop(now, client));
-        court.clients.ends.entry(client).or_insert(now);
+        let (now, observer) = (self.0.kernel.now(), self.0.kernel.judge_mut());
+        observer.checks.objectives.iter_mut().for_each(|objectives| objectives.on_stop(now, client));
+        observer.clients.ends.entry(client).or_insert(now);
     }
 
     /// Notes that the history has none of the program's later requests, because of this limit.
@@ -196,7 +196,7 @@ impl Control<'_, '_> {
 
     /// Whether no fault keeps a broker from working, and all that run serve and are in sync.
     pub fn is_well(&self) -> bool {
-        let (kernel, court) = (&self.0.kernel, self.0.kernel.judge());
+        let (kernel, observer) = (&self.0.kernel, self.0.kernel.judge());
         let is_mild = |index: &usize| {
             matches!(
                 self.plan().faults[*index].action,
@@ -210,8 +210,8 @@ impl Control<'_, '_> {
         let (down, up): (Vec<NodeId>, Vec<NodeId>) =
             self.0.faults.brokers.iter().partition(|node| matches!(kernel.mode(**node), Mode::Down | Mode::Off));
         self.0.active().iter().all(is_mild)
-            && up.iter().all(|node| court.cluster.is_registered(kernel, *node))
-            && court.partitions.keys().all(|id| is_in_sync(court, *id, &down))
+            && up.iter().all(|node| observer.cluster.is_registered(kernel, *node))
+            && observer.partitions.keys().all(|id| is_in_sync(observer, *id, &down))
     }
 }
 

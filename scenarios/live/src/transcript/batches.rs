@@ -12,7 +12,7 @@ use tribunal_protocol::Bytes;
 use tribunal_records::{Batch, BatchHeader, Record};
 
 /// Something that a client did or learned. `send` counts the sends of all clients.
-pub(super) enum Act {
+pub(super) enum BatchOp {
     Sent {
         partition: TopicIdPartition,
         contents: usize,
@@ -73,17 +73,17 @@ impl Contents {
     }
 }
 
-/// The acts of all clients, in the order of time.
+/// The operations of all clients, in the order of time.
 #[derive(Default)]
-pub(super) struct Acts {
-    pub(super) all: Vec<(Time, NodeId, Act)>,
+pub(super) struct BatchHistory {
+    pub(super) all: Vec<(Time, NodeId, BatchOp)>,
     pub(super) contents: Contents,
 }
 
-impl Acts {
-    /// Calls `each` with every record that an act polls.
-    pub(super) fn polled(&self, act: &Act, mut each: impl FnMut(ClientObs)) {
-        let &Act::Polled { partition, contents, base, from } = act else { return };
+impl BatchHistory {
+    /// Calls `each` with every record that an operation polls.
+    pub(super) fn polled(&self, op: &BatchOp, mut each: impl FnMut(ClientObs)) {
+        let &BatchOp::Polled { partition, contents, base, from } = op else { return };
         for Record { offset, timestamp, key, value, .. } in self.contents.records(contents) {
             if base + offset >= from {
                 each(ClientObs::Polled { partition, offset: base + offset, timestamp, key, value });
@@ -97,14 +97,14 @@ impl Acts {
         let mut ids = Vec::new();
         self.all
             .iter()
-            .for_each(|(at, node, act)| self.each_record(act, &mut ids, |obs| history.record(*at, *node, &obs)));
+            .for_each(|(at, node, op)| self.each_record(op, &mut ids, |obs| history.record(*at, *node, &obs)));
         history
     }
 
     /// The operations on single records that make up one on a batch. `ids` has those of the records of each earlier send.
-    pub(super) fn each_record(&self, act: &Act, ids: &mut Vec<Range<u64>>, mut record: impl FnMut(ClientObs)) {
-        match *act {
-            Act::Sent { partition, contents } => {
+    pub(super) fn each_record(&self, op: &BatchOp, ids: &mut Vec<Range<u64>>, mut record: impl FnMut(ClientObs)) {
+        match *op {
+            BatchOp::Sent { partition, contents } => {
                 let first = ids.last().map_or(0, |last| last.end);
                 let mut id = first;
                 for Record { key, value, .. } in self.contents.records(contents) {
@@ -113,17 +113,17 @@ impl Acts {
                 }
                 ids.push(first..id);
             }
-            Act::Acknowledged { send, partition, base } => {
+            BatchOp::Acknowledged { send, partition, base } => {
                 for (id, offset) in ids[send].clone().zip(base..) {
                     record(ClientObs::Acknowledged { id, partition, offset: if base < 0 { -1 } else { offset } });
                 }
             }
             // No failure is definite, because the program may send the same value again.
-            Act::Failed { send, error } => {
+            BatchOp::Failed { send, error } => {
                 ids[send].clone().for_each(|id| record(ClientObs::Failed { id, error, definite: false }));
             }
-            Act::Polled { .. } => self.polled(act, record),
-            Act::Other(ref obs) => record(obs.clone()),
+            BatchOp::Polled { .. } => self.polled(op, record),
+            BatchOp::Other(ref obs) => record(obs.clone()),
         }
     }
 
@@ -134,23 +134,23 @@ impl Acts {
         let (mut sends, mut polled) = (Vec::new(), SortedSet::new());
         let mut places = SortedSet::new();
         let value = |contents: usize| Some(Bytes::copy_from_slice(&contents.to_le_bytes()));
-        for (at, node, act) in &self.all {
-            let obs = match *act {
-                Act::Sent { partition, contents } => {
+        for (at, node, op) in &self.all {
+            let obs = match *op {
+                BatchOp::Sent { partition, contents } => {
                     sends.push(contents);
                     ClientObs::Send { id: sends.len() as u64 - 1, partition, key: None, value: value(contents) }
                 }
-                Act::Acknowledged { send, partition, base } => {
+                BatchOp::Acknowledged { send, partition, base } => {
                     places.extend((base >= 0).then_some((partition, base, sends[send])));
                     ClientObs::Acknowledged { id: send as u64, partition, offset: base }
                 }
-                Act::Failed { send, error } => ClientObs::Failed { id: send as u64, error, definite: false },
-                Act::Polled { partition, contents, base, .. } => {
+                BatchOp::Failed { send, error } => ClientObs::Failed { id: send as u64, error, definite: false },
+                BatchOp::Polled { partition, contents, base, .. } => {
                     polled.insert(contents);
                     places.insert((partition, base, contents));
                     ClientObs::Polled { partition, offset: base, timestamp: 0, key: None, value: value(contents) }
                 }
-                Act::Other(ref obs) => obs.clone(),
+                BatchOp::Other(ref obs) => obs.clone(),
             };
             history.record(*at, *node, &obs);
         }

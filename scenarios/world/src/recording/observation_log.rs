@@ -15,7 +15,7 @@ use crate::run;
 
 /// Collects observations, and writes them into the folder of a run.
 #[derive(Default)]
-pub struct Footage {
+pub struct ObservationLog {
     observed: Vec<(Time, NodeId, Obs)>,
     /// What members of groups would have reported. The trace has no event for it.
     inferred: Vec<(Time, NodeId, Obs)>,
@@ -25,7 +25,7 @@ pub struct Footage {
 
 /// The rest of a run, beside its observations.
 #[derive(Clone, Copy)]
-pub struct Filmed<'a> {
+pub struct RunDetails<'a> {
     /// The operations of clients.
     pub history: &'a History,
     /// The trace, with one `Observed` event for each observation.
@@ -40,7 +40,7 @@ pub struct Filmed<'a> {
     pub seen_at: &'a [u64],
 }
 
-impl Footage {
+impl ObservationLog {
     /// Takes in an observation. Returns its number, from 0.
     pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs) -> u64 {
         if let Obs::PartitionCommitted { state, .. } = obs {
@@ -72,8 +72,8 @@ impl Footage {
     ///
     /// # Errors
     /// If a file cannot be written.
-    pub fn write(&self, folder: &RunFolder, run: Filmed<'_>) -> Result<Vec<run::Violation>, ReportError> {
-        let Filmed { history, trace, names, zero, violations, seen_at } = run;
+    pub fn write(&self, folder: &RunFolder, run: RunDetails<'_>) -> Result<Vec<run::Violation>, ReportError> {
+        let RunDetails { history, trace, names, zero, violations, seen_at } = run;
         let contents = Contents {
             trace,
             trace_hash: trace.map_or(0, Trace::hash),

@@ -1,4 +1,4 @@
-//! The judge of a run. It passes every observation to the invariants, the history and the triggers.
+//! Passes every observation of a run to the invariants, the history and the triggers.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -31,8 +31,8 @@ use crate::real::RealCluster;
 use crate::recording::records::Series;
 use crate::requests::{Armed, Gate};
 
-/// The judge of one run.
-pub(crate) struct Court {
+/// The checks, triggers and records of one run.
+pub(crate) struct Observer {
     pub(crate) checks: Checks<Oracles, Schemas>,
     /// How far clocks may differ, until a fault moves one.
     pub(crate) skew: Option<Span>,
@@ -126,7 +126,7 @@ pub(crate) fn with_view(step: Step<'_, Node>, truth: &Truth, skew: Option<Span>,
     read(&View { at, now_ms: clock.as_millis(), node, broker, files, is_harmed, skew, truth });
 }
 
-impl Court {
+impl Observer {
     #[inline]
     fn consult(&mut self, step: Step<'_, Node>, ask: impl FnOnce(&mut Oracles, &View<'_>)) {
         let Some(oracles) = &mut self.checks.oracles else { return };
@@ -136,7 +136,7 @@ impl Court {
         }
     }
 
-    pub(crate) fn new(config: ModelConfig, weak: Vec<NodeId>, plan: &Plan, how: &How<'_>) -> Court {
+    pub(crate) fn new(config: ModelConfig, weak: Vec<NodeId>, plan: &Plan, how: &How<'_>) -> Observer {
         let record = how.folder.is_some() || how.explain;
         let checks = Checks {
             service: Some(crate::checks::service::judge(plan)),
@@ -153,7 +153,7 @@ impl Court {
             excuses: Excuses::new(plan.expect.excuses.clone().unwrap_or_default(), weak),
             ..Checks::new(Invariants::new(config))
         };
-        Court {
+        Observer {
             checks,
             skew: Some(plan.cluster.clock_skew.times(2)),
             generations: SortedMap::new(),
@@ -399,7 +399,7 @@ pub(crate) fn listeners(plan: &Plan) -> Vec<ListenerPromise> {
     plan.workloads.iter().filter_map(promise).collect()
 }
 
-impl Judge<Node> for Court {
+impl Judge<Node> for Observer {
     type Violation = Ended;
 
     fn observe(&mut self, at: Time, node: NodeId, report: &Report) {

@@ -12,24 +12,24 @@ type Owned = (Str, (Str, i32));
 
 /// The clients, their producers and readers, and the members of groups.
 #[derive(Default)]
-pub(crate) struct Cast {
+pub(crate) struct Clients {
     /// The node id after those of the brokers.
     first: u32,
     names: Vec<String>,
     nodes: BTreeMap<String, NodeId>,
-    /// The number of names that [`Cast::newcomers`] has told.
+    /// The number of names that [`Clients::newcomers`] has told.
     told: usize,
-    /// The clients, which are the nodes that the trace knows.
-    pub(super) clients: BTreeMap<NodeId, Role>,
+    /// The role of each client. These are the nodes that the trace knows.
+    pub(super) roles: BTreeMap<NodeId, Role>,
     /// The partitions of each group's members.
     owned: BTreeMap<Str, BTreeSet<Owned>>,
     /// The node of each member id.
     members: BTreeMap<Str, NodeId>,
 }
 
-impl Cast {
-    pub(super) fn of(brokers: &[i32]) -> Cast {
-        Cast { first: brokers.iter().max().map_or(0, |last| *last as u32 + 1), ..Cast::default() }
+impl Clients {
+    pub(super) fn of(brokers: &[i32]) -> Clients {
+        Clients { first: brokers.iter().max().map_or(0, |last| *last as u32 + 1), ..Clients::default() }
     }
 
     fn node(&mut self, name: String) -> NodeId {
@@ -42,7 +42,7 @@ impl Cast {
     /// The client with a client id. It counts as an administrator until it writes or reads.
     pub(super) fn client(&mut self, id: &str) -> NodeId {
         let node = self.node(if id.is_empty() { "a client without an id" } else { id }.to_owned());
-        self.clients.entry(node).or_insert(Role::Admin);
+        self.roles.entry(node).or_insert(Role::Admin);
         node
     }
 
