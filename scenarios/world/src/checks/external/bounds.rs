@@ -106,9 +106,8 @@ impl ExternalChecks {
 
     /// The longest time that a healed cluster needs to show whether it keeps its bounds. Zero if none is running.
     pub(crate) fn undecided_for(&self) -> Span {
-        let is_expected = |id: &i32| {
-            self.bounds.brokers.get(&NodeId(*id as u32)).is_some_and(|broker| broker.responsive_since.is_some())
-        };
+        // A broker that has just started may be slow to respond, which must not end the wait.
+        let is_expected = |id: &i32| self.bounds.is_serving(NodeId(*id as u32));
         let lacks_follower = self.polls.led.iter().any(|(id, led)| {
             !self.results.reported.contains(&(FollowerRejoins, Some(*id)))
                 && is_expected(&led.state.leader)
