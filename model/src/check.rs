@@ -165,20 +165,32 @@ impl<A: Check, B: Check> Checks<A, B> {
 
     /// Ends every check. Without `promises` the history is not analysed.
     pub fn finish(&mut self, at: Time, is_complete: bool, promises: Option<&Promises>, names: &Names) -> Judgement {
+        self.finish_and_count(at, is_complete, promises, names, None).0
+    }
+
+    /// The same. With a `prober`, promises and ground truth it also returns [`History::count_sends`], which then costs little.
+    pub fn finish_and_count(
+        &mut self,
+        at: Time,
+        is_complete: bool,
+        promises: Option<&Promises>,
+        names: &Names,
+        prober: Option<NodeId>,
+    ) -> (Judgement, Option<crate::SendCounts>) {
         self.found.violations.extend(self.invariants.finish());
         let end = End { at, is_complete, names, truth: self.has_truth.then_some(self.invariants.truth()) };
         let judgement = promises.map(|promises| match end.truth {
-            Some(_) => self.history.judge(promises, names, end.truth),
-            None => self.history.judge_alone(promises, names),
+            Some(_) => self.history.judge_and_count(promises, names, end.truth, prober),
+            None => (self.history.judge_alone(promises, names), None),
         });
-        let mut judgement = judgement.unwrap_or_default();
+        let (mut judgement, counts) = judgement.unwrap_or_default();
         self.found.violations.append(&mut judgement.violations);
         self.found.excused.append(&mut judgement.excused);
         each!(self, |check| Check::finish(check, &end, &mut self.found));
         if is_complete {
             self.deliveries.skipped(at, &self.groups, names, self.invariants.truth(), &mut self.found);
         }
-        judgement
+        (judgement, counts)
     }
 }
 

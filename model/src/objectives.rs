@@ -158,7 +158,9 @@ pub struct Objectives {
     rebalance: Samples,
     stall: Option<Wait>,
     /// Like `behind`, without the records from before a reader began.
-    new_lag: SortedMap<Reader, u64>,
+    new_lag: Vec<u64>,
+    /// The place of each reader in `new_lag`.
+    numbers: SortedMap<Reader, usize>,
     peak_lag: Option<u64>,
 }
 
@@ -265,18 +267,25 @@ impl Objectives {
     }
 
     fn grown(&mut self, at: Time, id: TopicIdPartition, end: i64) {
-        self.raise_lag(id, end);
         let partition = self.partitions.entry(id).or_default();
-        for (reader, position) in partition.positions.iter().filter(|_| end > partition.end) {
+        if end <= partition.end {
+            return;
+        }
+        self.peak_lag = self.peak_lag.max(partition.raise_lag(end, &mut self.new_lag));
+        for (reader, position) in &partition.positions {
             let behind = self.behind.entry(reader.clone()).or_default();
             *behind += (end - partition.end.max(*position)).max(0) as u64;
             self.lag.add(at, *behind, None, Some(reader));
         }
-        partition.end = partition.end.max(end);
+        partition.end = end;
     }
 
-    /// Returns whether the reader has not been this far before.
+    /// Returns whether the reader has not been this far before. Only objectives need that.
+    #[inline]
     fn advance(&mut self, node: NodeId, id: TopicIdPartition, to: i64) -> bool {
+        if self.objectives.is_empty() {
+            return false;
+        }
         let reader = self.reader(node);
         let partition = self.partitions.entry(id).or_default();
         let before = partition.positions.get(&reader).copied();

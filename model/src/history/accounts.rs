@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_contract::{SortedMap, Time};
+use tribunal_contract::{SortedMap, SortedSet, Time};
 
 use super::analysis::{Ack, Analysis};
 use super::{OpKind, PartitionRef, Promises, ValueRef};
@@ -43,18 +43,20 @@ pub(super) fn of(analysis: &Analysis, promises: &Promises, violations: &mut Vec<
             (*node, group.as_ref().map_or_else(|| analysis.names.of_node(*node), |group| format!("group {group}")))
         })
         .collect();
-    let mut readings: SortedMap<PartitionRef, SortedMap<&str, Reading>> = SortedMap::new();
+    // Readers are numbered in the order of their names, which spares each record a comparison of texts.
+    let ordered = Vec::from_iter(SortedSet::from_iter(names.values().map(String::as_str)));
+    let numbers: SortedMap<_, _> =
+        names.iter().map(|(node, name)| (*node, ordered.partition_point(|other| **other < **name))).collect();
+    let mut readings: SortedMap<PartitionRef, SortedMap<usize, Reading>> = SortedMap::new();
     for op in analysis.history.ops().iter().take_while(|_| !names.is_empty()) {
-        let (
-            OpKind::Polled { partition, offset, .. }
-            | OpKind::Assigned { partition, offset }
-            | OpKind::Reset { partition, offset, .. },
-            Some(name),
-        ) = (op.kind, names.get(&op.node))
+        let (OpKind::Polled { partition, offset, .. }
+        | OpKind::Assigned { partition, offset }
+        | OpKind::Reset { partition, offset, .. }) = op.kind
         else {
             continue;
         };
-        let reading = readings.entry(partition).or_default().entry(name).or_insert_with(|| Reading {
+        let Some(&number) = numbers.get(&op.node) else { continue };
+        let reading = readings.entry(partition).or_default().entry(number).or_insert_with(|| Reading {
             is_alone: promises.readers[&op.node].is_none(),
             is_committed: promises.read_committed.contains(&op.node),
             ..Reading::default()
@@ -66,27 +68,40 @@ pub(super) fn of(analysis: &Analysis, promises: &Promises, violations: &mut Vec<
     }
     readings.values_mut().flat_map(SortedMap::values_mut).for_each(|reading| reading.polls.sort_unstable());
     let (mut accounts, mut skipped) = (SortedMap::<&str, Account>::new(), SortedMap::new());
-    for ack in analysis.acks.iter().take_while(|_| !names.is_empty()) {
-        for (name, reading) in readings.get(&ack.partition).into_iter().flatten() {
+    for acks in analysis.acks.chunk_by(|a, b| a.partition == b.partition).take_while(|_| !names.is_empty()) {
+        for (number, reading) in readings.get(&acks[0].partition).into_iter().flatten() {
+            let (name, mut next) = (&ordered[*number], 0);
             let account =
                 accounts.entry(name).or_insert_with(|| Account { reader: (*name).to_owned(), ..Account::default() });
-            let times = reading.polls.partition_point(|poll| *poll <= (ack.offset, ack.value))
-                - reading.polls.partition_point(|poll| *poll < (ack.offset, ack.value));
-            match times {
-                _ if times == 0 || !analysis.is_read(ack) => {
-                    let cause = reading.missed(analysis, ack, promises);
-                    *account.missed.entry(cause).or_default() += 1;
-                    if reading.is_alone && [DELETED, BEGAN_LATER, RESET].contains(&cause) {
-                        skipped.entry((*name, cause)).or_insert((0, ack)).0 += 1;
-                    }
+            for ack in acks {
+                let record = (ack.offset, ack.value);
+                // Mostly the polls of one record follow those of the record before.
+                if reading.polls.get(next) != Some(&record) {
+                    next = reading.polls.partition_point(|poll| *poll < record);
                 }
-                1 => account.once += 1,
-                _ => {
-                    let is_reset = reading.jumps.iter().rfind(|jump| jump.0 <= ack.offset).is_some_and(|jump| jump.2);
-                    *account
-                        .repeated
-                        .entry(if is_reset { "its position was reset" } else { "it resumed from an earlier offset" })
-                        .or_default() += 1;
+                let times = reading.polls[next..].iter().take_while(|poll| **poll == record).count();
+                next += times;
+                match times {
+                    _ if times == 0 || !analysis.is_read(ack) => {
+                        let cause = reading.missed(analysis, ack, promises);
+                        *account.missed.entry(cause).or_default() += 1;
+                        if reading.is_alone && [DELETED, BEGAN_LATER, RESET].contains(&cause) {
+                            skipped.entry((*name, cause)).or_insert((0, ack)).0 += 1;
+                        }
+                    }
+                    1 => account.once += 1,
+                    _ => {
+                        let is_reset =
+                            reading.jumps.iter().rfind(|jump| jump.0 <= ack.offset).is_some_and(|jump| jump.2);
+                        *account
+                            .repeated
+                            .entry(if is_reset {
+                                "its position was reset"
+                            } else {
+                                "it resumed from an earlier offset"
+                            })
+                            .or_default() += 1;
+                    }
                 }
             }
         }

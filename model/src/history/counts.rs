@@ -41,12 +41,22 @@ pub struct LostRecords {
 impl History {
     /// Counts the sends of every client but `prober`.
     pub fn count_sends(&self, promises: &Promises, names: &Names, truth: Option<&Truth>, prober: NodeId) -> SendCounts {
-        let analysis = Analysis::new(self, names, truth, &promises.compacted);
+        self.count(&Analysis::new(self, names, truth, &promises.compacted), promises, prober, true)
+    }
+
+    /// `may_have_lost` is false if `lost-write` is known to hold.
+    pub(super) fn count(
+        &self,
+        analysis: &Analysis,
+        promises: &Promises,
+        prober: NodeId,
+        may_have_lost: bool,
+    ) -> SendCounts {
         let audited = promises.auditor.map(|auditor| analysis.polled_by(auditor));
         let mut counts = SendCounts::default();
         for ack in analysis.acks.iter().filter(|ack| ack.producer != prober) {
             counts.acknowledged += 1;
-            if lost_write::is_lost(&analysis, promises, audited.as_deref(), ack) {
+            if may_have_lost && lost_write::is_lost(analysis, promises, audited.as_deref(), ack) {
                 let first = LostRecords {
                     count: 0,
                     offsets: [ack.offset; 2],
@@ -58,12 +68,25 @@ impl History {
                 counts.lost += 1;
             }
         }
-        counts.duplicated = promises.auditor.map_or(0, |auditor| self.surplus(&analysis, auditor, prober));
+        let (mut polls, mut lacks_offsets) = (0, false);
+        for op in self.ops().iter().filter(|op| op.node != prober) {
+            match op.kind {
+                OpKind::Polled { .. } => polls += usize::from(Some(op.node) == promises.auditor),
+                OpKind::Failed { .. } => counts.failed += 1,
+                OpKind::Acknowledged { offset: ..0, .. } => lacks_offsets = true,
+                _ => {}
+            }
+        }
+        let has_repeats = audited.as_ref().is_some_and(|audited| audited.chunk_by(|a, b| a == b).count() < polls);
+        counts.duplicated =
+            promises.auditor.filter(|_| has_repeats).map_or(0, |auditor| self.surplus(analysis, auditor, prober));
+        if !lacks_offsets {
+            return counts;
+        }
         let mut values = ById::new();
         for op in self.ops().iter().filter(|op| op.node != prober) {
             match op.kind {
                 OpKind::Send { id, value, .. } => values.insert(op.node, id, value),
-                OpKind::Failed { .. } => counts.failed += 1,
                 // With acks=0 there is no offset, so a loss shows only in a log from which nothing was deleted.
                 OpKind::Acknowledged { id, partition, offset: ..0 } => {
                     counts.acknowledged += 1;

@@ -305,6 +305,17 @@ impl History {
     /// Judges the whole history. With `truth`, records that retention deleted do not count as lost, and violations
     /// explain how records were lost.
     pub fn judge(&self, promises: &Promises, names: &Names, truth: Option<&Truth>) -> Judgement {
+        self.judge_and_count(promises, names, truth, None).0
+    }
+
+    /// The same. With a `prober` it also counts the sends of every other client, from the same analysis.
+    pub(crate) fn judge_and_count(
+        &self,
+        promises: &Promises,
+        names: &Names,
+        truth: Option<&Truth>,
+        prober: Option<NodeId>,
+    ) -> (Judgement, Option<SendCounts>) {
         let analysis = Analysis::new(self, names, truth, &promises.compacted);
         let mut judgement = Judgement::default();
         let violations = &mut judgement.violations;
@@ -329,6 +340,7 @@ impl History {
         if promises.final_polls {
             exactly_once::check(&analysis, promises, violations);
         }
-        judgement
+        let may_have_lost = violations.iter().any(|one| one.property == Property::LostWrite);
+        (judgement, prober.map(|prober| self.count(&analysis, promises, prober, may_have_lost)))
     }
 }

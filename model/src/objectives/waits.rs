@@ -3,7 +3,7 @@
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
 
-use super::{Measure, Objectives, Reader, Samples};
+use super::{Measure, Objectives, Partition, Reader, Samples};
 
 /// The waits of a run's workload. Each is `None` without a sample.
 #[derive(Clone, Debug)]
@@ -40,6 +40,26 @@ pub(super) struct Reading {
     pub(super) next_send: Option<Time>,
     /// Its furthest position, or the end of the partition when it began. The backlog at its start would hide that of a fault.
     counted_from: i64,
+    /// The place of its reader among the lags.
+    number: usize,
+}
+
+impl Reading {
+    fn lower_lag(&mut self, position: i64, end: i64, lags: &mut [u64]) {
+        lags[self.number] -= (position.min(end) - self.counted_from).max(0) as u64;
+        self.counted_from = self.counted_from.max(position);
+    }
+}
+
+impl Partition {
+    /// The partition is about to end at `end`. Returns the greatest lag of its readers then.
+    pub(super) fn raise_lag(&self, end: i64, lags: &mut [u64]) -> Option<u64> {
+        let raised = self.readers.values().map(|reading| {
+            lags[reading.number] += (end - self.end.max(reading.counted_from)).max(0) as u64;
+            lags[reading.number]
+        });
+        raised.max()
+    }
 }
 
 impl Objectives {
@@ -51,38 +71,22 @@ impl Objectives {
     pub(super) fn begin_reading(&mut self, at: Time, node: NodeId, id: TopicIdPartition, offset: i64) {
         let reader = self.reader(node);
         let partition = self.partitions.entry(id).or_default();
-        partition.readers.entry(reader.clone()).or_insert(Reading {
-            last: at,
-            next_send: None,
-            counted_from: partition.end,
-        });
+        let number = *self.numbers.entry(reader.clone()).or_insert(self.new_lag.len());
+        self.new_lag.resize(self.numbers.len(), 0);
+        let first = Reading { last: at, next_send: None, counted_from: partition.end, number };
+        partition.readers.entry(reader).or_insert(first).lower_lag(offset, partition.end, &mut self.new_lag);
         self.peak_lag.get_or_insert(0);
-        self.lower_lag(reader, id, offset);
-    }
-
-    /// A partition is about to end at `end`.
-    pub(super) fn raise_lag(&mut self, id: TopicIdPartition, end: i64) {
-        let Some(partition) = self.partitions.get(&id).filter(|partition| end > partition.end) else { return };
-        for (reader, reading) in &partition.readers {
-            let lag = self.new_lag.entry(reader.clone()).or_default();
-            *lag += (end - partition.end.max(reading.counted_from)).max(0) as u64;
-            self.peak_lag = self.peak_lag.max(Some(*lag));
-        }
-    }
-
-    fn lower_lag(&mut self, reader: Reader, id: TopicIdPartition, position: i64) {
-        let partition = self.partitions.entry(id).or_default();
-        let Some(reading) = partition.readers.get_mut(&reader) else { return };
-        *self.new_lag.entry(reader).or_default() -= (position.min(partition.end) - reading.counted_from).max(0) as u64;
-        reading.counted_from = reading.counted_from.max(position);
     }
 
     pub(super) fn end_stall(&mut self, at: Time, reader: Reader, id: TopicIdPartition, offset: i64) {
-        self.lower_lag(reader.clone(), id, offset + 1);
         let partition = self.partitions.entry(id).or_default();
         let Some(reading) = partition.readers.get_mut(&reader) else { return };
+        reading.lower_lag(offset + 1, partition.end, &mut self.new_lag);
         let before = *reading;
         (reading.last, reading.next_send) = (at, None);
+        if self.stall.is_some_and(|longest| at.since(before.last) <= longest.length) {
+            return;
+        }
         let Some(sent) = before.next_send.into_iter().chain(partition.sent.get(&offset).copied()).min() else { return };
         let since = sent.max(before.last);
         if self.stall.is_none_or(|longest| longest.length < at.since(since)) {

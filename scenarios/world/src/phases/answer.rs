@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use tribunal_contract::NodeId;
 use tribunal_language::internal::{Producer, Workload};
-use tribunal_model::{Account, Promises, Property, Wait};
+use tribunal_model::{Account, Promises, Property, SendCounts, Wait};
 use tribunal_reports::{Answer, KeyFigures, Outage};
 
 use super::Run;
@@ -35,6 +35,7 @@ impl<'p> Run<'p> {
     pub(super) fn key_figures(
         &mut self,
         promises: &Promises,
+        sends: Option<SendCounts>,
         readers: &[Account],
         measures: &mut Measures,
     ) -> Option<KeyFigures> {
@@ -49,7 +50,7 @@ impl<'p> Run<'p> {
         let waits = objectives.waits(now);
         let checks = &self.kernel.judge().checks;
         let truth = checks.has_truth.then(|| checks.invariants.truth());
-        let sends = checks.history.count_sends(promises, &self.names, truth, self.prober);
+        let sends = sends.unwrap_or_else(|| checks.history.count_sends(promises, &self.names, truth, self.prober));
         let mut figures = KeyFigures::default();
         (figures.acknowledged, figures.failed) = (sends.acknowledged, sends.failed);
         (figures.lost, figures.duplicated) = self.audited.then_some((sends.lost, sends.duplicated)).unzip();

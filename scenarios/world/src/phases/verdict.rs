@@ -82,11 +82,12 @@ impl Run<'_> {
         let mut seen_at = std::mem::take(&mut observer.seen_at);
         observer.finish_watches(now);
         violations.append(&mut observer.violations);
-        let judgement = observer.checks.finish(
+        let (judgement, sends) = observer.checks.finish_and_count(
             now,
             self.audited && !self.is_stuck,
             Some(&promises).filter(|_| self.limit.is_none()),
             &self.names,
+            self.answer.as_ref().map(|_| self.prober),
         );
         // A deleted topic promises nothing about its records, and its successor nothing about their order.
         let is_void = |violation: &tribunal_model::Violation| {
@@ -146,7 +147,7 @@ impl Run<'_> {
             *measures.cases.entry((one.property, one.partition)).or_default() += one.subjects.len().max(1) as u64;
         }
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
-        let figures = self.key_figures(&promises, &judgement.accounts, &mut measures);
+        let figures = self.key_figures(&promises, sends, &judgement.accounts, &mut measures);
         let objectives = self.kernel.judge_mut().checks.objectives.take().filter(|_| !self.is_cut_short());
         measures.missed = objectives.map_or(Vec::new(), |objectives| objectives.finish_with_onsets(now, &self.names));
         let measured = Vec::from_iter(measures.missed.iter().map(|(one, _)| one.clone()));
