@@ -79,6 +79,9 @@ impl LiveHistory {
             _ => true,
         };
         while let Some(Payload { at, request, broker, message, .. }) = self.unread.pop_front_if(is_readable) {
+            if let Message::Request { body: RequestBody::Produce(request), .. } = &message {
+                run.produce(request);
+            }
             if let Some(broker) = broker {
                 let (client, port) = self.log.read(|all| (all[request].client.clone(), all[request].port.clone()));
                 if workloads.contains(&*client) {

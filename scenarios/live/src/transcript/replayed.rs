@@ -3,9 +3,9 @@
 use std::thread::JoinHandle;
 
 use tribunal_common::Obs;
-use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_contract::{Event, NodeId, SortedMap, Time};
 use tribunal_language::internal::Expect;
-use tribunal_protocol::Uuid;
+use tribunal_protocol::{Message, RequestBody, Uuid};
 use tribunal_reports::{ReportError, RunFolder, VerdictRecord};
 use tribunal_server::Report;
 use tribunal_world::internal::{RunOutcome, Trial};
@@ -67,6 +67,11 @@ impl Seen {
     fn hear(&mut self, report: Report) {
         let Seen { checks, transcript, topics, .. } = self;
         let node = |broker: &i32| NodeId(*broker as u32);
+        if let Report::Heard { at, event, .. } = &report
+            && let Event::Msg { msg: Message::Request { body: RequestBody::Produce(request), .. }, .. } = &**event
+        {
+            checks.produce(*at, request);
+        }
         match &report {
             Report::Ended { broker, at, power_lost } => transcript.ended(*at, node(broker), *power_lost),
             Report::Named { topic, name, min_insync } => {

@@ -239,6 +239,11 @@ impl RecordedChecks {
         results.into_iter().filter_map(Result::err).for_each(|violation| self.0.found(*violation));
     }
 
+    /// Takes a request that reaches a broker at this time since the Unix epoch.
+    pub fn produce(&mut self, at: Time, request: &tribunal_protocol::messages::ProduceRequest) {
+        super::expiry::note_batches(&mut self.0.checks.invariants, request, at);
+    }
+
     /// Gives a client its name.
     pub fn name(&mut self, client: NodeId, name: &str) {
         self.0.checks.invariants.name_node(client, name);

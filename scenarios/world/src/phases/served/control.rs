@@ -77,6 +77,12 @@ impl Control<'_, '_> {
         self.0.kernel.judge_mut().observe_request(at, client, operation);
     }
 
+    /// Shows the checks a request of the program.
+    pub fn produce(&mut self, request: &tribunal_protocol::messages::ProduceRequest) {
+        let clock = self.0.kernel.clock(crate::build::ADMIN);
+        crate::checks::expiry::note_batches(&mut self.0.kernel.judge_mut().checks.invariants, request, clock);
+    }
+
     /// Gives such a client its name.
     pub fn name(&mut self, client: NodeId, name: &str) {
         self.0.names.node(client, name);
