@@ -68,7 +68,7 @@ fn measurements_fail_without_their_faults() {
         let kept = if row.faults[1] == row.faults[2] { 1 } else { 2 };
         for (kept, unmet) in [(0, &row.shows[..]), (kept, &row.shows[row.shows.len() - 1..])] {
             let folder = folder.join(format!("{}-{kept}", row.action));
-            let run = Run::read(&Sim.run(&row.scenario(kept), &folder), &folder).unwrap();
+            let run = Run::read(&Sim.run(&row.scenario(Sim, kept), &folder), &folder).unwrap();
             let met = unmet.iter().filter(|(_, holds)| holds(&run));
             failures.extend(met.map(|(claim, _)| format!("{}: with {kept} faults, {claim}", folder.display())));
         }
@@ -154,7 +154,7 @@ fn disk_rows() -> Vec<Row> {
             .refused(&[Processes]),
         // The factor is large enough for a real sync on a file system in memory.
         Row::lasting("slow_disk", "for", ["{ broker = 'broker 1', factor = 1000000 }"; 2])
-            .cluster("sync_latency = '300ns'")
+            .simulated("sync_latency = '300ns'")
             .topic("flush = 'every-write'")
             .refused(&[Processes]),
         Row::lasting("full_disk", "for", ["{ broker = 'broker 1', free = 0 }"; 2])
@@ -265,6 +265,8 @@ struct Row {
     brokers: Option<u32>,
     seconds: Option<u32>,
     cluster: &'static str,
+    /// Keys of `[cluster]` that only simulated worlds take.
+    simulated: &'static str,
     topic: &'static str,
     /// Further tables of the scenario. Control runs have them too.
     tables: String,
@@ -315,6 +317,10 @@ impl Row {
         Row { cluster, ..self }
     }
 
+    fn simulated(self, simulated: &'static str) -> Row {
+        Row { simulated, ..self }
+    }
+
     fn topic(self, topic: &'static str) -> Row {
         Row { topic, ..self }
     }
@@ -335,13 +341,14 @@ impl Row {
     }
 
     /// The scenario with the first `faults` of the row's faults. Short back-offs make a recovery show at once.
-    fn scenario(&self, faults: usize) -> String {
+    fn scenario(&self, world: World, faults: usize) -> String {
         let Row { cluster, topic, tables, .. } = self;
+        let simulated = if matches!(world, Processes | Serve) { "" } else { self.simulated };
         let (brokers, seconds) = (self.brokers.unwrap_or(1), self.seconds.unwrap_or(8));
         let faults = self.faults[..faults].iter().flat_map(|keys| ["[[fault]]\n", keys, "\n"]).collect::<String>();
         format!(
             "name = 's'\nseeds = '1..2'\nduration = '{seconds}s'\n\
-             [cluster]\nbrokers = {brokers}\ncontrollers = 1\nfault_atlas = false\n{cluster}\n\
+             [cluster]\nbrokers = {brokers}\ncontrollers = 1\nfault_atlas = false\n{cluster}\n{simulated}\n\
              settings = {{ 'replica.fetch.backoff.ms' = 100 }}\n\
              [[topic]]\nname = 't'\n{topic}\n\
              [[workload]]\nkind = 'producer'\ntopic = 't'\nrate = '10/s'\nlinger = '0s'\nmax_in_flight = 1\n\
@@ -351,7 +358,7 @@ impl Row {
     }
 
     fn check(&self, world: World, folder: &Path) -> Result<(), String> {
-        let scenario = self.scenario(self.faults.len());
+        let scenario = self.scenario(world, self.faults.len());
         let output = world.run(&scenario, folder);
         if self.refused.contains(&world) {
             let line = 1 + scenario.lines().position(|line| line.starts_with(&format!("{} =", self.action))).unwrap();
