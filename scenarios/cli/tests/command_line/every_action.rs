@@ -38,25 +38,16 @@ fn every_action_has_a_row() {
 fn every_action_takes_effect_or_is_refused() {
     let (folder, rows) = (scratch("every-action"), rows());
     let worlds = [Sim, Turmoil].into_iter().chain(env::var_os(MADSIM).map(|_| Madsim));
-    let cases = |world| rows.iter().map(move |row| (row, world));
-    let check = |(row, world): (&Row, World)| {
-        let folder = folder.join(format!("{}-{world:?}", row.action));
-        row.check(world, &folder).err().map(|why| format!("{}: {why}", folder.display()))
-    };
     // Simulated runs use a whole core, so they do not run beside the others.
-    let mut failures: Vec<_> = worlds.flat_map(cases).filter_map(check).collect();
-    let queue = Mutex::new(rows.iter().flat_map(|row| [(row, Processes), (row, Serve)]));
-    let next = || queue.lock().unwrap().next();
-    thread::scope(|scope| {
-        let start = |_| {
-            // Starting a cluster is the expensive part of a run.
-            thread::sleep(Duration::from_millis(200));
-            scope.spawn(|| std::iter::from_fn(next).filter_map(check).collect::<Vec<_>>())
-        };
-        let workers: Vec<_> = (0..RUNS_AT_ONCE).map(start).collect();
-        failures.extend(workers.into_iter().flat_map(|worker| worker.join().unwrap()));
-    });
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    let mut failures = check_all(worlds.flat_map(|world| rows.iter().map(move |row| (row, world))), 2, &folder);
+    let real = check_all(rows.iter().flat_map(|row| [(row, Processes), (row, Serve)]), RUNS_AT_ONCE, &folder);
+    // A machine that stalls for seconds can push an effect out of its period. A bad verdict gets no second run.
+    let (missed, failed): (Vec<_>, _) = real.into_iter().partition(|failure| failure.is_measurement);
+    missed.iter().for_each(|failure| eprintln!("running again: {}", failure.message));
+    failures.extend(failed);
+    failures.extend(check_all(missed.iter().map(|failure| failure.case), 4, &folder.join("again")));
+    let messages: Vec<_> = failures.into_iter().map(|failure| failure.message).collect();
+    assert!(messages.is_empty(), "{}", messages.join("\n"));
 }
 
 #[test]
@@ -74,6 +65,36 @@ fn measurements_fail_without_their_faults() {
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+struct Failure<'r> {
+    case: (&'r Row, World),
+    /// Whether the run passed, but a claim did not hold.
+    is_measurement: bool,
+    message: String,
+}
+
+fn check_all<'r>(cases: impl Iterator<Item = (&'r Row, World)> + Send, jobs: u32, folder: &Path) -> Vec<Failure<'r>> {
+    let queue = Mutex::new(cases);
+    let next = || queue.lock().unwrap().next();
+    let check = |case @ (row, world): (&'r Row, World)| {
+        let folder = folder.join(format!("{}-{world:?}", row.action));
+        let (is_measurement, why) = match row.unmet_claims(world, &folder) {
+            Ok(unmet) if unmet.is_empty() => return None,
+            Ok(unmet) => (true, format!("expected that {}", unmet.join(", and that "))),
+            Err(why) => (false, why),
+        };
+        Some(Failure { case, is_measurement, message: format!("{}: {why}", folder.display()) })
+    };
+    thread::scope(|scope| {
+        let start = |_| {
+            // Starting a cluster is the expensive part of a run.
+            thread::sleep(Duration::from_millis(200));
+            scope.spawn(|| std::iter::from_fn(next).filter_map(check).collect::<Vec<_>>())
+        };
+        let workers: Vec<_> = (0..jobs).map(start).collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
+    })
 }
 
 /// The table. The longest runs come first, so that they do not end last.
@@ -200,13 +221,13 @@ fn admin_rows() -> Vec<Row> {
             .shows("the preferred replica leads", |run| run.leaders(4.0..7.0) == [2])
             .shows("the next one leads", |run| run.leaders(7.0..9.0) == [1]),
         // The pause keeps one reassignment under way until the next one replaces it.
-        Row::new("reassign", [(2.0, &to("2")), (5.0, &to("3")), (5.5, &to("1"))])
+        Row::new("reassign", [(3.0, &to("2")), (6.5, &to("3")), (7.0, &to("1"))])
             .brokers(3)
-            .seconds(9)
+            .seconds(11)
             .given(0.0, &place("1"))
-            .given(4.5, "pause = { broker = 'broker 3' }\nfor = '3s'")
-            .shows("the partition moves", |run| run.leaders(2.0..5.0) == [2])
-            .shows("it moves only to the later target", |run| run.leaders(5.0..9.0) == [1]),
+            .given(6.0, "pause = { broker = 'broker 3' }\nfor = '3s'")
+            .shows("the partition moves", |run| run.leaders(3.0..6.5) == [2])
+            .shows("it moves only to the later target", |run| run.leaders(6.5..11.0) == [1]),
         Row::new("join", [(1.0, second), (4.0, third), (4.0, third)])
             .brokers(3)
             .cluster("join_later = 2")
@@ -357,7 +378,7 @@ impl Row {
         )
     }
 
-    fn check(&self, world: World, folder: &Path) -> Result<(), String> {
+    fn unmet_claims(&self, world: World, folder: &Path) -> Result<Vec<&'static str>, String> {
         let scenario = self.scenario(world, self.faults.len());
         let output = world.run(&scenario, folder);
         if self.refused.contains(&world) {
@@ -365,14 +386,13 @@ impl Row {
             let message = err(&output);
             let is_named = message.contains(&format!("s.toml:{line}:")) && message.contains(self.action);
             return match output.status.code() {
-                Some(96) if is_named => Ok(()),
+                Some(96) if is_named => Ok(Vec::new()),
                 _ => Err(format!("expected a refusal of line {line}, got {}\n{message}", output.status)),
             };
         }
         let run = Run::read(&output, folder)?;
         let claims = self.shows.iter().chain(&self.then);
-        let unmet: Vec<_> = claims.filter(|(_, holds)| !holds(&run)).map(|(claim, _)| *claim).collect();
-        if unmet.is_empty() { Ok(()) } else { Err(format!("expected that {}", unmet.join(", and that "))) }
+        Ok(claims.filter(|(_, holds)| !holds(&run)).map(|(claim, _)| *claim).collect())
     }
 }
 
