@@ -112,20 +112,20 @@ fn process_rows() -> Vec<Row> {
         format!("random = {{ {keys}, from = '{from}s', until = '{from}.5s', heal_after = '{length}s' }}")
     };
     vec![
-        Row::new("rolling_restart", [(2.0, rolling), (8.0, rolling), (9.5, rolling)])
+        Row::new("rolling_restart", [(2.0, rolling), (10.0, rolling), (11.5, rolling)])
             .brokers(2)
-            .seconds(17)
+            .seconds(20)
             .topic("partitions = 2")
             .given(0.0, "reassign = { partition = 't/0', replicas = [1] }")
             .given(0.0, "reassign = { partition = 't/1', replicas = [2] }")
-            .shows("each broker restarts", |run| ["t/0", "t/1"].map(|of| run.restarts(of, 2.0..8.0)) == [1, 1])
-            .shows("each restarts twice", |run| ["t/0", "t/1"].map(|of| run.restarts(of, 8.0..17.0)) == [2, 2]),
-        Row::new("restart_loop", [(2.0, looping), (8.0, looping), (9.5, looping)])
+            .shows("each broker restarts", |run| ["t/0", "t/1"].map(|of| run.restarts(of, 2.0..10.0)) == [1, 1])
+            .shows("each restarts twice", |run| ["t/0", "t/1"].map(|of| run.restarts(of, 10.0..20.0)) == [2, 2]),
+        Row::new("restart_loop", [(2.0, looping), (10.0, looping), (11.5, looping)])
             .brokers(2)
-            .seconds(17)
+            .seconds(20)
             .given(0.0, "reassign = { partition = 't/0', replicas = [2] }")
-            .shows("the broker restarts twice", |run| run.restarts("t/0", 2.0..8.0) == 2)
-            .shows("it restarts four times", |run| run.restarts("t/0", 8.0..17.0) == 4),
+            .shows("the broker restarts twice", |run| run.restarts("t/0", 2.0..10.0) == 2)
+            .shows("it restarts four times", |run| run.restarts("t/0", 10.0..20.0) == 4),
         Row::lasting("crash", "restart_after", ["{ broker = 'broker 1' }"; 2]).cluster(SHORT_SESSION),
         Row::lasting("shutdown", "restart_after", ["{ broker = 'broker 1' }"; 2]),
         Row::lasting("pause", "for", ["{ broker = 'broker 1' }"; 2]),
