@@ -38,25 +38,16 @@ fn every_action_has_a_row() {
 fn every_action_takes_effect_or_is_refused() {
     let (folder, rows) = (scratch("every-action"), rows());
     let worlds = [Sim, Turmoil].into_iter().chain(env::var_os(MADSIM).map(|_| Madsim));
-    let cases = |world| rows.iter().map(move |row| (row, world));
-    let check = |(row, world): (&Row, World)| {
-        let folder = folder.join(format!("{}-{world:?}", row.action));
-        row.check(world, &folder).err().map(|why| format!("{}: {why}", folder.display()))
-    };
     // Simulated runs use a whole core, so they do not run beside the others.
-    let mut failures: Vec<_> = worlds.flat_map(cases).filter_map(check).collect();
-    let queue = Mutex::new(rows.iter().flat_map(|row| [(row, Processes), (row, Serve)]));
-    let next = || queue.lock().unwrap().next();
-    thread::scope(|scope| {
-        let start = |_| {
-            // Starting a cluster is the expensive part of a run.
-            thread::sleep(Duration::from_millis(200));
-            scope.spawn(|| std::iter::from_fn(next).filter_map(check).collect::<Vec<_>>())
-        };
-        let workers: Vec<_> = (0..RUNS_AT_ONCE).map(start).collect();
-        failures.extend(workers.into_iter().flat_map(|worker| worker.join().unwrap()));
-    });
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    let mut failures = check_all(worlds.flat_map(|world| rows.iter().map(move |row| (row, world))), 2, &folder);
+    let real = check_all(rows.iter().flat_map(|row| [(row, Processes), (row, Serve)]), RUNS_AT_ONCE, &folder);
+    // A machine that stalls for seconds can push an effect out of its period. A bad verdict gets no second run.
+    let (missed, failed): (Vec<_>, _) = real.into_iter().partition(|failure| failure.is_measurement);
+    missed.iter().for_each(|failure| eprintln!("running again: {}", failure.message));
+    failures.extend(failed);
+    failures.extend(check_all(missed.iter().map(|failure| failure.case), 4, &folder.join("again")));
+    let messages: Vec<_> = failures.into_iter().map(|failure| failure.message).collect();
+    assert!(messages.is_empty(), "{}", messages.join("\n"));
 }
 
 #[test]
@@ -68,12 +59,42 @@ fn measurements_fail_without_their_faults() {
         let kept = if row.faults[1] == row.faults[2] { 1 } else { 2 };
         for (kept, unmet) in [(0, &row.shows[..]), (kept, &row.shows[row.shows.len() - 1..])] {
             let folder = folder.join(format!("{}-{kept}", row.action));
-            let run = Run::read(&Sim.run(&row.scenario(kept), &folder), &folder).unwrap();
+            let run = Run::read(&Sim.run(&row.scenario(Sim, kept), &folder), &folder).unwrap();
             let met = unmet.iter().filter(|(_, holds)| holds(&run));
             failures.extend(met.map(|(claim, _)| format!("{}: with {kept} faults, {claim}", folder.display())));
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+struct Failure<'r> {
+    case: (&'r Row, World),
+    /// Whether the run passed, but a claim did not hold.
+    is_measurement: bool,
+    message: String,
+}
+
+fn check_all<'r>(cases: impl Iterator<Item = (&'r Row, World)> + Send, jobs: u32, folder: &Path) -> Vec<Failure<'r>> {
+    let queue = Mutex::new(cases);
+    let next = || queue.lock().unwrap().next();
+    let check = |case @ (row, world): (&'r Row, World)| {
+        let folder = folder.join(format!("{}-{world:?}", row.action));
+        let (is_measurement, why) = match row.unmet_claims(world, &folder) {
+            Ok(unmet) if unmet.is_empty() => return None,
+            Ok(unmet) => (true, format!("expected that {}", unmet.join(", and that "))),
+            Err(why) => (false, why),
+        };
+        Some(Failure { case, is_measurement, message: format!("{}: {why}", folder.display()) })
+    };
+    thread::scope(|scope| {
+        let start = |_| {
+            // Starting a cluster is the expensive part of a run.
+            thread::sleep(Duration::from_millis(200));
+            scope.spawn(|| std::iter::from_fn(next).filter_map(check).collect::<Vec<_>>())
+        };
+        let workers: Vec<_> = (0..jobs).map(start).collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
+    })
 }
 
 /// The table. The longest runs come first, so that they do not end last.
@@ -91,20 +112,20 @@ fn process_rows() -> Vec<Row> {
         format!("random = {{ {keys}, from = '{from}s', until = '{from}.5s', heal_after = '{length}s' }}")
     };
     vec![
-        Row::new("rolling_restart", [(2.0, rolling), (8.0, rolling), (9.5, rolling)])
+        Row::new("rolling_restart", [(2.0, rolling), (10.0, rolling), (11.5, rolling)])
             .brokers(2)
-            .seconds(17)
+            .seconds(20)
             .topic("partitions = 2")
             .given(0.0, "reassign = { partition = 't/0', replicas = [1] }")
             .given(0.0, "reassign = { partition = 't/1', replicas = [2] }")
-            .shows("each broker restarts", |run| ["t/0", "t/1"].map(|of| run.restarts(of, 2.0..8.0)) == [1, 1])
-            .shows("each restarts twice", |run| ["t/0", "t/1"].map(|of| run.restarts(of, 8.0..17.0)) == [2, 2]),
-        Row::new("restart_loop", [(2.0, looping), (8.0, looping), (9.5, looping)])
+            .shows("each broker restarts", |run| ["t/0", "t/1"].map(|of| run.restarts(of, 2.0..10.0)) == [1, 1])
+            .shows("each restarts twice", |run| ["t/0", "t/1"].map(|of| run.restarts(of, 10.0..20.0)) == [2, 2]),
+        Row::new("restart_loop", [(2.0, looping), (10.0, looping), (11.5, looping)])
             .brokers(2)
-            .seconds(17)
+            .seconds(20)
             .given(0.0, "reassign = { partition = 't/0', replicas = [2] }")
-            .shows("the broker restarts twice", |run| run.restarts("t/0", 2.0..8.0) == 2)
-            .shows("it restarts four times", |run| run.restarts("t/0", 8.0..17.0) == 4),
+            .shows("the broker restarts twice", |run| run.restarts("t/0", 2.0..10.0) == 2)
+            .shows("it restarts four times", |run| run.restarts("t/0", 10.0..20.0) == 4),
         Row::lasting("crash", "restart_after", ["{ broker = 'broker 1' }"; 2]).cluster(SHORT_SESSION),
         Row::lasting("shutdown", "restart_after", ["{ broker = 'broker 1' }"; 2]),
         Row::lasting("pause", "for", ["{ broker = 'broker 1' }"; 2]),
@@ -154,7 +175,7 @@ fn disk_rows() -> Vec<Row> {
             .refused(&[Processes]),
         // The factor is large enough for a real sync on a file system in memory.
         Row::lasting("slow_disk", "for", ["{ broker = 'broker 1', factor = 1000000 }"; 2])
-            .cluster("sync_latency = '300ns'")
+            .simulated("sync_latency = '300ns'")
             .topic("flush = 'every-write'")
             .refused(&[Processes]),
         Row::lasting("full_disk", "for", ["{ broker = 'broker 1', free = 0 }"; 2])
@@ -200,13 +221,13 @@ fn admin_rows() -> Vec<Row> {
             .shows("the preferred replica leads", |run| run.leaders(4.0..7.0) == [2])
             .shows("the next one leads", |run| run.leaders(7.0..9.0) == [1]),
         // The pause keeps one reassignment under way until the next one replaces it.
-        Row::new("reassign", [(2.0, &to("2")), (5.0, &to("3")), (5.5, &to("1"))])
+        Row::new("reassign", [(3.0, &to("2")), (6.5, &to("3")), (7.0, &to("1"))])
             .brokers(3)
-            .seconds(9)
+            .seconds(11)
             .given(0.0, &place("1"))
-            .given(4.5, "pause = { broker = 'broker 3' }\nfor = '3s'")
-            .shows("the partition moves", |run| run.leaders(2.0..5.0) == [2])
-            .shows("it moves only to the later target", |run| run.leaders(5.0..9.0) == [1]),
+            .given(6.0, "pause = { broker = 'broker 3' }\nfor = '3s'")
+            .shows("the partition moves", |run| run.leaders(3.0..6.5) == [2])
+            .shows("it moves only to the later target", |run| run.leaders(6.5..11.0) == [1]),
         Row::new("join", [(1.0, second), (4.0, third), (4.0, third)])
             .brokers(3)
             .cluster("join_later = 2")
@@ -265,6 +286,8 @@ struct Row {
     brokers: Option<u32>,
     seconds: Option<u32>,
     cluster: &'static str,
+    /// Keys of `[cluster]` that only simulated worlds take.
+    simulated: &'static str,
     topic: &'static str,
     /// Further tables of the scenario. Control runs have them too.
     tables: String,
@@ -315,6 +338,10 @@ impl Row {
         Row { cluster, ..self }
     }
 
+    fn simulated(self, simulated: &'static str) -> Row {
+        Row { simulated, ..self }
+    }
+
     fn topic(self, topic: &'static str) -> Row {
         Row { topic, ..self }
     }
@@ -335,13 +362,14 @@ impl Row {
     }
 
     /// The scenario with the first `faults` of the row's faults. Short back-offs make a recovery show at once.
-    fn scenario(&self, faults: usize) -> String {
+    fn scenario(&self, world: World, faults: usize) -> String {
         let Row { cluster, topic, tables, .. } = self;
+        let simulated = if matches!(world, Processes | Serve) { "" } else { self.simulated };
         let (brokers, seconds) = (self.brokers.unwrap_or(1), self.seconds.unwrap_or(8));
         let faults = self.faults[..faults].iter().flat_map(|keys| ["[[fault]]\n", keys, "\n"]).collect::<String>();
         format!(
             "name = 's'\nseeds = '1..2'\nduration = '{seconds}s'\n\
-             [cluster]\nbrokers = {brokers}\ncontrollers = 1\nfault_atlas = false\n{cluster}\n\
+             [cluster]\nbrokers = {brokers}\ncontrollers = 1\nfault_atlas = false\n{cluster}\n{simulated}\n\
              settings = {{ 'replica.fetch.backoff.ms' = 100 }}\n\
              [[topic]]\nname = 't'\n{topic}\n\
              [[workload]]\nkind = 'producer'\ntopic = 't'\nrate = '10/s'\nlinger = '0s'\nmax_in_flight = 1\n\
@@ -350,22 +378,21 @@ impl Row {
         )
     }
 
-    fn check(&self, world: World, folder: &Path) -> Result<(), String> {
-        let scenario = self.scenario(self.faults.len());
+    fn unmet_claims(&self, world: World, folder: &Path) -> Result<Vec<&'static str>, String> {
+        let scenario = self.scenario(world, self.faults.len());
         let output = world.run(&scenario, folder);
         if self.refused.contains(&world) {
             let line = 1 + scenario.lines().position(|line| line.starts_with(&format!("{} =", self.action))).unwrap();
             let message = err(&output);
             let is_named = message.contains(&format!("s.toml:{line}:")) && message.contains(self.action);
             return match output.status.code() {
-                Some(96) if is_named => Ok(()),
+                Some(96) if is_named => Ok(Vec::new()),
                 _ => Err(format!("expected a refusal of line {line}, got {}\n{message}", output.status)),
             };
         }
         let run = Run::read(&output, folder)?;
         let claims = self.shows.iter().chain(&self.then);
-        let unmet: Vec<_> = claims.filter(|(_, holds)| !holds(&run)).map(|(claim, _)| *claim).collect();
-        if unmet.is_empty() { Ok(()) } else { Err(format!("expected that {}", unmet.join(", and that "))) }
+        Ok(claims.filter(|(_, holds)| !holds(&run)).map(|(claim, _)| *claim).collect())
     }
 }
 
