@@ -57,6 +57,8 @@ impl Quorum {
             return;
         }
         match &self.role {
+            // The only voter waits for nothing but its disk. Starting over would never end on one that is slower than this timer.
+            Role::Prospective(_) | Role::Candidate(_) if io.cfg.voters == [io.cfg.node_id] => {}
             Role::Unattached | Role::Candidate(_) => self.stand(io),
             // There is no leader to return to, so it stands again at once.
             Role::Prospective(_) if self.election.leader.is_none() => self.stand(io),

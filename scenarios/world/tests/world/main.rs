@@ -5,6 +5,7 @@ mod checks;
 mod expectations;
 mod names;
 mod notes;
+mod only_voter;
 mod rare_paths;
 mod released;
 mod requests;
