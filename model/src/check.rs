@@ -301,8 +301,11 @@ impl Check for Vec<Progress> {
 }
 
 impl Check for Objectives {
+    #[inline]
     fn observe(&mut self, seen: &Seen<'_>, _: &mut Findings) {
-        if seen.auditor.is_none_or(|auditor| !(auditor.0 - 1..=auditor.0).contains(&seen.node.0)) {
+        if matches!(seen.obs, Obs::Client(_) | Obs::HighWatermark { leader: true, .. })
+            && seen.auditor.is_none_or(|auditor| !(auditor.0 - 1..=auditor.0).contains(&seen.node.0))
+        {
             self.observe(seen.at, seen.speaker, seen.obs);
         }
     }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the CPU time of builds, tests, runs and shrinking at HEAD, as ratios to an earlier commit.
 
-Both commits run the earlier one's scenarios and plans. It needs Linux, several hours on two cores, and about 20 GB.
+Both commits run the earlier one's scenarios and plans. It needs Linux, kcat, valgrind, several hours on two cores, and about 20 GB.
 """
 
 import argparse
@@ -15,6 +15,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
+from statistics import median
 
 ROOT = Path(__file__).resolve().parents[2]
 VIOLATED = 100
@@ -115,6 +116,25 @@ def compare_runs(old: Side, builds: dict[str, Path]) -> None:
             show(f"{name}, {build}", results[0][0], seconds)
 
 
+def compare_instructions(folder: Path, binaries: list[Path]) -> None:
+    def count(binary: Path) -> float:
+        _, output = timed(folder, binary, "bench", "scenario", "--rounds", "1", "--message-format", "json")
+        return float(json.loads(next(line for line in output.splitlines() if "instructions/event" in line))["median"])
+
+    show("instructions per event", *map(count, binaries))
+
+
+def compare_serving(folder: Path, binaries: list[Path], rounds: int = 15) -> None:
+    """The median time in which kcat sends records to `serve --scenario`. The binaries take turns."""
+    (folder / "served.toml").write_text('name = "served"\ntopic = [{ name = "t", partitions = 3, replication = 3 }]\n')
+    for records, batch in [(2_000_000, 10_000), (200_000, 10)]:
+        (folder / "records").write_text("".join(f"{number:0100}\n" for number in range(records)))
+        send = f"TIMEFORMAT='took %R'; time kcat -P -b $TRIBUNAL_BOOTSTRAP -t t -l records -X acks=all -X batch.num.messages={batch}"
+        serve = ["serve", "--listen=127.0.0.1:0", "--scenario=served.toml", "--", "bash", "-c", f"{send} -X queue.buffering.max.messages={records}"]
+        times = [[float(re.findall(r"took (\S+)", timed(folder, binary, *serve)[1])[0]) for binary in binaries] for _ in range(rounds)]
+        show(f"serve --scenario, wall ms for {records:,} records in batches of {batch:,}", *(1e3 * median(one) for one in zip(*times, strict=True)))
+
+
 def compare_shrinking(old: Side, new: Side, every: int) -> None:
     known = re.findall(r'\[(\S+)]="(\S+) (\S+)"', (old.folder / ".ci/bugs.sh").read_text())[::every]
     pairs, sizes = [], []
@@ -150,6 +170,8 @@ def main() -> None:
     for name, seconds in before.items():
         show(name, seconds, after[name])
     compare_runs(old, {"release build": new.binary} | ({"packaged build": args.packaged.resolve()} if args.packaged else {}))
+    compare_instructions(old.folder, [old.binary, new.binary])
+    compare_serving(old.folder, [old.binary, new.binary])
     compare_shrinking(old, new, args.every)
 
 

@@ -315,9 +315,11 @@ impl<'a> Analysis<'a> {
     }
 
     /// Whether the record at `offset` is one that a leader took again, because it had rightly forgotten the producer.
+    #[inline]
     pub(super) fn was_taken_again(&self, partition: PartitionRef, offset: i64) -> bool {
         self.truth_of(partition).is_some_and(|truth| truth.taken_again.contains(&offset))
-            || self.history.taken_again.contains(&(self.history.partition(partition), offset))
+            || !self.history.taken_again.is_empty()
+                && self.history.taken_again.contains(&(self.history.partition(partition), offset))
     }
 
     /// The step by which a leader's high watermark first passed `offset`. None without ground truth.

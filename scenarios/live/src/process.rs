@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, waitpid};
 use tempfile::TempDir;
+use tokio::signal::unix::{SignalKind, signal};
 
 /// The time between two looks at a process that somebody waits for.
 const POLL: Duration = Duration::from_millis(5);
@@ -104,9 +105,15 @@ impl Process {
 
     /// Supervises it until it ends, without blocking.
     pub async fn ended(&mut self) -> ExitStatus {
+        let mut children = signal(SignalKind::child()).ok();
         loop {
             match self.supervise() {
                 Some(status) => return status,
+                None if !self.is_stopping()
+                    && let Some(children) = &mut children =>
+                {
+                    _ = children.recv().await
+                }
                 None => tokio::time::sleep(POLL).await,
             }
         }

@@ -249,7 +249,7 @@ impl Chosen<'_> {
             |runs: &[RunRequest]| Some((runs[0].subject.path().to_owned(), runs.iter().take(INSPECTED).find_map(why)?));
         let files = requests.chunk_by(|a, b| a.subject.path() == b.subject.path());
         let mut refused: BTreeMap<_, _> = files.filter_map(refusal).collect();
-        if skip {
+        if skip && !refused.is_empty() {
             requests.retain(|run| !refused.contains_key(run.subject.path()));
             note(format!(
                 "note: {} built-in files need faults that {} lacks, and are left out",

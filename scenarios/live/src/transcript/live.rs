@@ -18,7 +18,7 @@ use super::Transcript;
 /// The nodes of the program's clients follow this one, beyond those of the run and of its applications.
 const BEFORE_CLIENTS: i32 = 1 << 25;
 /// The sent and polled records in a history, and their size in MiB. A program may move more in a second, and must not be slowed.
-const LIMIT: (u64, u64) = (50_000, 16);
+const LIMIT: (u64, u64) = (30_000, 16);
 /// Objectives are worth so many times as much.
 const FOR_OBJECTIVES: u64 = 20;
 /// The time in which polls show a topic that a program has created.
