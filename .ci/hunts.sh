@@ -7,6 +7,11 @@ catalog_holds() {
     "$release" sweep commit-survives-a-crash-at-each-step --out "$work/steps"
 }
 
+# Every built-in file holds with one seed.
+catalog_holds_once() {
+    "$release" run --seeds 0..1 --no-fail-fast --check-refinement --no-report --out "$work/catalog"
+}
+
 # A hunt finds a planted bug that it is not told about, shrinks the find and replays it.
 demonstration() {
     "$release" demo --planted-bug
