@@ -117,6 +117,8 @@ struct Partition {
     waiting: u64,
     /// Since when a send has gone without any acknowledgement.
     silent_since: Option<Time>,
+    /// The time of the last acknowledgement.
+    acknowledged: Time,
     end: i64,
     /// The furthest position of each reader.
     positions: SortedMap<Reader, i64>,
@@ -184,7 +186,8 @@ impl Objectives {
                 self.sends.insert((node, *id), (at, *partition));
                 let partition = self.partitions.entry(*partition).or_default();
                 partition.waiting += 1;
-                partition.silent_since.get_or_insert(at);
+                // A send that is read off a request is reported late.
+                partition.silent_since.get_or_insert(at.max(partition.acknowledged));
                 partition.readers.values_mut().for_each(|reading| _ = reading.next_send.get_or_insert(at));
             }
             ClientObs::Acknowledged { id, partition, offset } => {
@@ -256,6 +259,7 @@ impl Objectives {
         }
         if let Some(offset) = offset {
             partition.silent_since = (partition.waiting > 0).then_some(at);
+            partition.acknowledged = at;
             partition.sent.insert(offset, sent);
         }
     }

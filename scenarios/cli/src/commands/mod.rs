@@ -142,15 +142,8 @@ fn suggested(mut error: clap::Error) -> clap::Error {
 
 fn run(args: &RunArgs, chosen: &Chosen<'_>) -> Exit {
     let (output, world) = (args.how.output, chosen.world());
-    let supported = |mut runs: Vec<RunRequest>| {
-        if chosen.brokers().is_some() {
-            // A scenario's own seeds are meant for the simulator's speed, and so is what they must reach together.
-            let mut seen = std::collections::BTreeSet::new();
-            runs.retain(|run| args.seeds.seeds.is_some() || seen.insert(run.subject.path().to_owned()));
-            runs.iter_mut().for_each(|run| run.required = false);
-        }
-        chosen.supported(runs, args.paths.is_empty())
-    };
+    let supported =
+        |runs| chosen.supported(chosen.with_own_seeds(runs, args.seeds.seeds.is_some()), args.paths.is_empty());
     let corrected = |runs| regressions::with_settings(runs, args.settings_from.as_deref(), &args.options().out, output);
     match select::runs(&args.paths, &args.seeds).and_then(corrected).and_then(supported) {
         Ok(requests) => {

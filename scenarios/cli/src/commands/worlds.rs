@@ -12,7 +12,7 @@ use tribunal_language::command::CommandLine;
 use tribunal_live::real::{Brokers, RealWorld};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::WORLD_FILE;
-use tribunal_world::internal::{RunRequest, World};
+use tribunal_world::internal::{RunRequest, Subject, World};
 
 use super::args::Command;
 use super::output::note;
@@ -214,6 +214,31 @@ impl Chosen<'_> {
         }
     }
 
+    /// On real brokers, keeps only the first seed of each scenario unless seeds `are_given`: its own are meant for the simulator's
+    /// speed. As in the simulator, `must` and `sometimes` decide the verdict if all of them run.
+    pub(super) fn with_own_seeds(&self, mut runs: Vec<RunRequest>, are_given: bool) -> Vec<RunRequest> {
+        let Some(brokers) = self.brokers() else { return runs };
+        let mut seen = std::collections::BTreeSet::new();
+        runs.retain_mut(|run| {
+            let is_first = seen.insert(run.subject.path().to_owned());
+            if let (Subject::Seed(scenario, _), true) = (&mut run.subject, is_first || are_given) {
+                run.required &= are_given || scenario.seeds.count() == 1;
+                let sometimes = &mut std::sync::Arc::make_mut(scenario).expect.sometimes;
+                for kind in
+                    sometimes.extract_if(.., |kind| !brokers.capabilities().observes(*kind)).filter(|_| is_first)
+                {
+                    note(format!(
+                        "note: `sometimes` is not checked for `{}`, which {} does not show",
+                        kind.name(),
+                        brokers.name()
+                    ));
+                }
+            }
+            is_first || are_given
+        });
+        runs
+    }
+
     /// A stored run with its planted bugs, as far as they carry over to this world.
     pub(super) fn admit(
         &self,
@@ -239,9 +264,7 @@ impl Chosen<'_> {
         let simulator = if self.name() == SIM { Capabilities::SIMULATOR } else { Capabilities::HOSTED };
         let can = self.brokers().map_or(simulator, Brokers::capabilities);
         // Only a plan file can have more than the simulator does, because the parser of scenarios refuses it.
-        if can == Capabilities::SIMULATOR
-            && requests.iter().all(|run| matches!(run.subject, tribunal_world::internal::Subject::Seed(..)))
-        {
+        if can == Capabilities::SIMULATOR && requests.iter().all(|run| matches!(run.subject, Subject::Seed(..))) {
             return Ok(requests);
         }
         let why = |run: &RunRequest| can.error(self.name(), &run.subject.plan());

@@ -13,7 +13,7 @@ use tribunal_server::admin::call_as;
 
 use super::serve::at_last;
 use super::serve_scenario::{Served, ask, brokers, said, serve};
-use super::support::{err, scratch};
+use super::support::{err, out, scratch, tribunal};
 
 const ONE: &str = "name = \"one\"\ncluster = { brokers = 1 }\ntopic = [{ name = \"t\" }, { name = \"out\" }]\n";
 
@@ -121,6 +121,33 @@ fn a_fault_of_the_console_shows_in_the_objectives_and_plots_of_a_program() {
         );
         let read = |file: &str| std::fs::read_to_string(folder.join("target/tribunal/latest").join(file)).unwrap();
         assert!(read("charts/latency.svg").contains("<svg") && read("report.html").contains("Produce"));
+    });
+}
+
+#[test]
+fn the_time_in_which_a_program_reaches_no_broker_is_an_outage() {
+    let fault = "fault = [{ at = \"0s\", partition = { isolate = \"clients\" }, heal_after = \"3s\" }]";
+    let scenario = format!("{ONE}{fault}\nexpect = {{ longest_outage = \"1s\" }}");
+    in_each_world("outage", |folder, world| {
+        let (served, line) = Served::start(serve(folder, &scenario, &[world, &["--no-report"]].concat()));
+        put(brokers(&line)[0], "t", "k", Some(b"late")).unwrap();
+        let said = err(&served.interrupt());
+        assert!(
+            said.contains("acknowledged 1 · lost 0") && outcome(folder, "outage-objective") == Outcome::Violated,
+            "{said}"
+        );
+    });
+}
+
+#[test]
+fn run_requires_an_expected_event_in_each_world() {
+    let workload = "workload = [{ kind = \"producer\", topic = \"t\", rate = \"10/s\" }]";
+    let scenario =
+        format!("{ONE}{workload}\nseeds = \"0..1\"\nduration = \"1s\"\nexpect = {{ sometimes = [\"isr-shrunk\"] }}");
+    in_each_world("expected", |folder, world| {
+        std::fs::write(folder.join("s.toml"), &scenario).unwrap();
+        let output = tribunal(folder, &[&["run", "s.toml", "--no-report"], world].concat());
+        assert_eq!((output.status.code(), out(&output).contains("isr-shrunk")), (Some(100), true), "{output:?}");
     });
 }
 

@@ -72,7 +72,7 @@ mod tests {
         for seed in 0..50 {
             let text = super::scenario(seed, "drawn");
             let plan = Plan::generate(&Scenario::parse(Source::new("drawn", &*text)).unwrap(), seed);
-            assert_eq!(tribunal_world::real::unsupported(&plan), None);
+            assert_eq!(tribunal_world::capabilities::Capabilities::CHILD_PROCESSES.refusal("processes", &plan), None);
             let [violations, ..] = judge(&plan.expect, KernelWorld.run(&plan, &How::default()).unwrap().violations);
             assert_eq!(violations, [], "seed {seed}:\n{text}");
         }

@@ -16,7 +16,9 @@ use super::context::Context;
 use crate::Verdict;
 use crate::hunt::Ending;
 use crate::real::copy_tree;
-use crate::transcript::VIEWPOINT;
+
+const VIEWPOINT: &str = "a program's sends and polls are read off its requests, so records that it never sent are missing. Clients \
+                         with one client id count as one";
 
 /// The result of a [`super::LiveRun`].
 #[derive(Debug, Default)]
@@ -52,7 +54,7 @@ impl Conclusion {
             run.notes.push(format!("`sometimes` is not checked for `{}`, which needs {needs}", kind.name()));
         }
         if !plan.expect.objectives.all().is_empty() && plan.workloads.is_empty() {
-            run.notes.push("objectives leave out the time in which your program reaches no leader; a producer [[workload]] measures it".to_owned());
+            run.notes.push("objectives leave out the records that your program never sent; a producer [[workload]] counts those too".to_owned());
         }
         let (judged, unjudged, killed) = (scenario.serving.is_checked, scenario.unchecked(), context.cluster.killed());
         let mut verdict = Verdict { judged, unjudged, killed, ..Verdict::of(&run, &expect) };
@@ -115,7 +117,7 @@ impl Conclusion {
                 .map(|one| format!("{} is excused, {}", one.property, one.detail)),
         );
         self.summary
-            .extend(answer.figures.iter().filter(|figures| figures.lost.is_some()).map(|figures| figures.line()));
+            .extend(answer.figures.iter().filter(|figures| figures.acknowledged > 0).map(|figures| figures.line()));
         run.notes.push(VIEWPOINT.to_owned());
         run.wall = crate::duration(run.simulated);
         run.verdict = if others.is_empty() { run.verdict } else { run::Verdict::Violated };

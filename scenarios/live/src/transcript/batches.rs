@@ -97,18 +97,25 @@ impl BatchHistory {
         let mut ids = Vec::new();
         self.all
             .iter()
-            .for_each(|(at, node, op)| self.each_record(op, &mut ids, |obs| history.record(*at, *node, &obs)));
+            .for_each(|(at, node, op)| self.each_record(op, &mut ids, |obs, _| history.record(*at, *node, &obs)));
         history
     }
 
-    /// The operations on single records that make up one on a batch. `ids` has those of the records of each earlier send.
-    pub(super) fn each_record(&self, op: &BatchOp, ids: &mut Vec<Range<u64>>, mut record: impl FnMut(ClientObs)) {
+    /// The operations on single records that make up one on a batch, a send with its timestamp.
+    /// `ids` has those of the records of each earlier send.
+    pub(super) fn each_record(
+        &self,
+        op: &BatchOp,
+        ids: &mut Vec<Range<u64>>,
+        mut each: impl FnMut(ClientObs, Option<i64>),
+    ) {
+        let mut record = |obs| each(obs, None);
         match *op {
             BatchOp::Sent { partition, contents } => {
                 let first = ids.last().map_or(0, |last| last.end);
                 let mut id = first;
-                for Record { key, value, .. } in self.contents.records(contents) {
-                    record(ClientObs::Send { id, partition, key, value });
+                for Record { key, value, timestamp, .. } in self.contents.records(contents) {
+                    each(ClientObs::Send { id, partition, key, value }, Some(timestamp));
                     id += 1;
                 }
                 ids.push(first..id);

@@ -12,7 +12,7 @@ use tribunal_world::run::{RunOutcome, Violation};
 
 use super::replayed::Seen;
 
-pub(crate) const VIEWPOINT: &str = "Sends and polls are read off the frames at the brokers, so latency and availability leave out the time in \
+const VIEWPOINT: &str = "Sends and polls are read off the frames at the brokers, so latency and availability leave out the time in \
                          which a client reached none: a partition whose leader is down shows a gap. Clients with one client id \
                          count as one";
 

@@ -35,6 +35,8 @@ pub(crate) struct LiveHistory {
     /// The records and bytes so far.
     size: (u64, u64),
     limit: (u64, u64),
+    /// A service may give its output the timestamps of its input.
+    trusts_timestamps: bool,
     has_ended: bool,
 }
 
@@ -44,7 +46,18 @@ impl LiveHistory {
         let times = if plan.expect.objectives.all().is_empty() { 1 } else { FOR_OBJECTIVES };
         let (transcript, limit) = (Transcript::of(&[BEFORE_CLIENTS]), (LIMIT.0 * times, LIMIT.1 * times));
         let (unread, open, ids, nodes, size) = Default::default();
-        LiveHistory { log, transcript, unread, open, ids, nodes, size, limit, has_ended: false }
+        LiveHistory {
+            log,
+            transcript,
+            unread,
+            open,
+            ids,
+            nodes,
+            size,
+            limit,
+            trusts_timestamps: plan.live.apps.is_empty(),
+            has_ended: false,
+        }
     }
 
     pub(crate) fn has_news(&self) -> bool {
@@ -126,16 +139,26 @@ impl LiveHistory {
             run.name(node, name);
             self.nodes.push(node);
         }
-        let at = run.time_of(Span::from_nanos((crate::real::wall::now() - at.elapsed()).as_nanos() as u64));
+        let at = run
+            .time_of(Span::from_nanos((crate::real::wall::now() - at.elapsed()).as_nanos() as u64))
+            .unwrap_or_default();
         for (_, client, op) in std::mem::take(&mut self.transcript.batches.all) {
-            self.transcript.batches.each_record(&op, &mut self.ids, |operation| {
+            self.transcript.batches.each_record(&op, &mut self.ids, |operation, timestamp| {
                 if let ClientObs::Send { key, value, .. } | ClientObs::Polled { key, value, .. } = &operation {
                     self.size = (
                         self.size.0 + 1,
                         self.size.1 + key.iter().chain(value).map(|bytes| bytes.len() as u64).sum::<u64>(),
                     );
                 }
-                run.record(at, client, operation);
+                // A client stamps a record when it gets it, so the timestamp shows the time in which it reached no leader.
+                let stamped = timestamp
+                    .filter(|_| self.trusts_timestamps)
+                    .and_then(|ms| u64::try_from(ms).ok()?.checked_mul(1_000_000));
+                run.record(
+                    stamped.and_then(|nanos| run.time_of(Span::from_nanos(nanos))).unwrap_or(at).min(at),
+                    client,
+                    operation,
+                );
             });
         }
     }

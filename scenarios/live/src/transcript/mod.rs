@@ -11,7 +11,7 @@
 //! | the checks and the folder of a replay | `replayed.rs`, `folder.rs` |
 //!
 //! Everything is seen from the brokers: a send begins when its first request arrives, and a record is polled when the answer
-//! with it leaves. The time that a client spends without a broker is not in it.
+//! with it leaves. The time that a client spends without a broker is not in it, except that a live run takes it from timestamps.
 
 mod batches;
 mod clients;
@@ -43,7 +43,6 @@ use tribunal_world::real::{OF_ANY_PROGRAM, WireClients};
 use batches::{BatchHistory, BatchOp, Contents};
 use clients::Clients;
 pub use folder::Origin;
-pub(crate) use folder::VIEWPOINT;
 pub(crate) use live::LiveHistory;
 pub use replayed::ReplayChecks;
 

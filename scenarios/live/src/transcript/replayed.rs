@@ -57,7 +57,7 @@ impl ReplayChecks {
     /// # Errors
     /// If the folder cannot be written.
     pub fn conclude(self, into: Option<(&RunFolder, Origin)>) -> Concluded {
-        drop(into.map(|(folder, origin)| self.into.send((folder.clone(), origin))));
+        into.into_iter().for_each(|(folder, origin)| drop(self.into.send((folder.clone(), origin))));
         drop(self.into);
         self.thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     }

@@ -2,6 +2,7 @@
 
 use proptest::prelude::*;
 use tribunal_common::lanes;
+use tribunal_model::Property;
 use tribunal_protocol::Bytes;
 use tribunal_protocol::messages::end_txn_request::EndTxnRequest;
 use tribunal_protocol::messages::end_txn_response::EndTxnResponse;

@@ -39,7 +39,7 @@ impl<'p> Run<'p> {
         readers: &[Account],
         measures: &mut Measures,
     ) -> Option<KeyFigures> {
-        if self.answer.is_none() || self.is_cut_short() || !self.kernel.judge().checks.has_history {
+        if self.answer.is_none() || self.is_cut_short() || self.served.is_partial {
             return None;
         }
         let now = self.kernel.now();
@@ -55,9 +55,8 @@ impl<'p> Run<'p> {
         (figures.acknowledged, figures.failed) = (sends.acknowledged, sends.failed);
         (figures.lost, figures.duplicated) = self.audited.then_some((sends.lost, sends.duplicated)).unzip();
         figures.redelivered = readers.iter().flat_map(|reader| reader.repeated.values()).sum();
-        // A program's requests do not show the time in which it reaches no leader.
-        let sees_outages = self.serving().is_none() || !self.producers.is_empty();
-        figures.write_outage = waits.outage.filter(|_| sees_outages).map(|wait| self.outage(wait));
+        figures.lost = figures.lost.or_else(|| self.lost_by_logs(measures));
+        figures.write_outage = waits.outage.map(|wait| self.outage(wait));
         figures.consumer_stall = waits.stall.map(|wait| self.outage(wait));
         figures.peak_lag = waits.lag;
         (figures.send_p50_s, figures.send_p99_s) =

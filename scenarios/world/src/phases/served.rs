@@ -46,7 +46,7 @@ pub(super) struct Served {
     origins: SortedMap<usize, &'static str>,
     told: lines::Told,
     /// Whether the history lacks the program's last requests.
-    is_partial: bool,
+    pub(super) is_partial: bool,
 }
 
 impl Run<'_> {
@@ -115,6 +115,21 @@ impl Run<'_> {
         let effective: SortedSet<usize> = self.effective().map(|one| one.fault).collect();
         self.faults.count = effective.len() as u64;
         self.served.plan.take().unwrap_or_else(|| self.plan.clone())
+    }
+
+    /// The acknowledged records that the leaders' logs lack, where those take the place of the final reads.
+    pub(super) fn lost_by_logs(&self, measures: &crate::findings::Measures) -> Option<u64> {
+        if self.kernel.judge().hears_brokers() {
+            return Some(self.kernel.judge().lost_acknowledgements().iter().map(|one| one.subjects.len() as u64).sum());
+        }
+        let lost = measures.cases.iter().filter(|((property, _), _)| *property == Property::LostWrite);
+        self.serving()
+            .and(self.real())?
+            .facts()
+            .borrow()
+            .checked
+            .contains_key(&Property::LostWrite)
+            .then(|| lost.map(|(_, count)| count).sum())
     }
 
     /// Heals the cluster and reads it, as far as a check needs that: a test should not wait for it otherwise.

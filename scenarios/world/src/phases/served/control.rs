@@ -66,10 +66,10 @@ impl Control<'_, '_> {
                 .all(|node| self.0.kernel.machine(*node).is_some() || self.0.faults.buried.contains(node))
     }
 
-    /// The run's time at so long after the Unix epoch.
-    pub fn time_of(&self, wall: Span) -> Time {
+    /// The run's time at so long after the Unix epoch. `None` before the run.
+    pub fn time_of(&self, wall: Span) -> Option<Time> {
         let began = self.0.kernel.clock(crate::build::ADMIN).0 - self.0.kernel.now().0;
-        Time(wall.0.saturating_sub(began)).max(self.0.zero)
+        Some(Time(wall.0.checked_sub(began)?).max(self.0.zero))
     }
 
     /// Adds to the history what a client of the program has done.
