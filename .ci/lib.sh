@@ -7,11 +7,11 @@ fail() {
 
 # Runs a step: its title, and its command.
 step() {
-    local what=$1 started=$SECONDS
+    local what=$1
     shift
     printf '\n== %s\n' "$what"
-    "$@" || fail "$what"
-    printf -- '-- %s: %d s\n' "$what" $((SECONDS - started))
+    local TIMEFORMAT="-- $what: %0R s, CPU %0U + %0S s"
+    time { "$@" || fail "$what"; }
 }
 
 # Runs a function beside the following steps, until `joined`: its title, its niceness, and its name.
