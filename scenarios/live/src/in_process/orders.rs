@@ -40,6 +40,9 @@ impl InProcess {
                 if !self.is_up(id) {
                     self.change(|cluster| cluster.start_again(id));
                 }
+                // A fault of time zero may ask before the first poll.
+                let serves = self.cluster.borrow().as_ref().is_some_and(|cluster| cluster.serves(id));
+                self.facts.borrow_mut().serving.extend(serves.then_some(node));
             }
             Order::ShutDown(node) if let Some((id, _)) = self.broker(node) => {
                 self.machines
