@@ -7,7 +7,7 @@ use tribunal_tests::{catalog, run};
 const OUT: &str = concat!(env!("CARGO_TARGET_TMPDIR"), "/catalog");
 
 #[test]
-#[ignore = "slow; `.ci/nightly slow_tests` runs it, and `.ci/run` runs the catalog at all its seeds"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it, and `.ci/run` runs the catalog with one seed"]
 fn every_scenario_of_the_catalog_holds() {
     let runs = run(&catalog(), 0..2, &[], Path::new(OUT));
     assert_eq!(runs.runs.len(), 2 * catalog().len());

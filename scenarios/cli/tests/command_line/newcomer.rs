@@ -27,7 +27,7 @@ fn a_new_scenario_runs_as_it_is() {
 }
 
 #[test]
-#[ignore = "slow; `.ci/nightly slow_tests` runs it, and `.ci/run` runs the same files at all their seeds"]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it, and `.ci/run` runs the same files"]
 fn in_an_empty_folder_the_built_in_scenarios_run() {
     let folder = scratch("empty-run");
     let run = tribunal(&folder, &["run", "--seed", "0", "--no-report"]);
