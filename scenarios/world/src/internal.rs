@@ -11,4 +11,8 @@ pub use crate::run::execute::{Refined, World, answer_caught, execute, run_caught
 pub use crate::run::outcome::Trial;
 pub use crate::run::request::{RunRequest, Subject};
 pub use crate::run::tally::{counts, judge};
-pub use crate::run::*;
+// `Reporter` is left out, because the semver check takes a trait with a hidden path for a sealed one.
+pub use crate::run::{
+    AckLatency, EndsAt, Fate, How, Kept, Mark, MarkClass, Marks, RunError, RunOptions, RunOutcome, ScenarioOutcome,
+    Signature, Struck, Summary, Tally, Verdict, Violation, findings_text, guard_memory, seeds, show_progress,
+};

@@ -67,7 +67,8 @@ use tribunal_language::command::CommandLine;
 use tribunal_language::files::{FileError, LoadError};
 use tribunal_language::nearest::nearest;
 use tribunal_language::template;
-use tribunal_world::internal::{Reporter, RunOptions, RunRequest, World, execute};
+use tribunal_world::internal::{RunOptions, RunRequest, World, execute};
+use tribunal_world::run::Reporter;
 use worlds::{Chosen, Worlds};
 
 pub use compat::{main, main_with_madsim};

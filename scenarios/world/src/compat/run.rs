@@ -12,7 +12,8 @@ use tribunal_reports::ReportError;
 
 use super::{Adapted, Trial, World};
 use crate::hosted::{Hosts, Simulator, Slot};
-use crate::internal::{self, How, Reporter, RunError, RunOptions, RunOutcome, Summary, Tally, Violation};
+use crate::internal::{self, How, RunError, RunOptions, RunOutcome, Summary, Tally, Violation};
+use crate::run::Reporter;
 use crate::{Extras, KernelWorld};
 
 /// A request to run a plan.
