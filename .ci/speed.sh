@@ -2,8 +2,8 @@
 # Keeps simulations from getting slower. Unlike time, a count of instructions does not depend on the machine's load.
 
 # Instructions per event of the standard scenario, in the test profile for x86-64 Linux. Lower it after a gain.
-# `run` is counted, so about 8% of them compute the key figures, which a hunt does not.
-readonly INSTRUCTIONS=19100
+# `run` is counted, so about 4% of them compute the key figures, which a hunt does not.
+readonly INSTRUCTIONS=18400
 
 instruction_count() {
     local line

@@ -127,7 +127,7 @@ def compare_instructions(folder: Path, binaries: list[Path]) -> None:
 def compare_serving(folder: Path, binaries: list[Path], rounds: int = 15) -> None:
     """The median time in which kcat sends records to `serve --scenario`. The binaries take turns."""
     (folder / "served.toml").write_text('name = "served"\ntopic = [{ name = "t", partitions = 3, replication = 3 }]\n')
-    for records, batch in [(2_000_000, 10_000), (200_000, 10)]:
+    for records, batch in [(2_000_000, 10_000), (6_000_000, 10_000), (200_000, 10)]:
         (folder / "records").write_text("".join(f"{number:0100}\n" for number in range(records)))
         send = f"TIMEFORMAT='took %R'; time kcat -P -b $TRIBUNAL_BOOTSTRAP -t t -l records -X acks=all -X batch.num.messages={batch}"
         serve = ["serve", "--listen=127.0.0.1:0", "--scenario=served.toml", "--", "bash", "-c", f"{send} -X queue.buffering.max.messages={records}"]

@@ -56,7 +56,7 @@ impl Script {
     fn working(&self) -> LiveScenario {
         let serving = Serving { in_sync_within: self.in_sync_within, is_checked: self.judged, ..self.read.serving };
         let plan = internal::Plan { live: self.read.live().clone(), ..self.plan.to_working() };
-        LiveScenario { plan, serving, ..self.read.clone() }
+        LiveScenario { plan, serving, reads_requests: false, ..self.read.clone() }
     }
 
     /// Reads a scenario file.

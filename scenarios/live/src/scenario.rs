@@ -65,6 +65,8 @@ pub struct LiveScenario {
     pub left_out: Vec<String>,
     /// How its run begins and ends.
     pub serving: Serving,
+    /// Whether the program's history is read off its requests. A recording that hides values leaves placeholders in those.
+    pub reads_requests: bool,
     /// `None` without a file.
     pub(crate) places: Option<Places>,
 }
@@ -161,7 +163,7 @@ impl LiveScenario {
             wrong.push(places.mistake(&format!("expect.must[{place}]"), message, "add a [[workload]]"));
         }
         if wrong.is_empty() {
-            Ok(LiveScenario { plan, left_out, serving, places: Some(places) })
+            Ok(LiveScenario { plan, left_out, serving, reads_requests: true, places: Some(places) })
         } else {
             Err(Diagnostics(wrong))
         }

@@ -177,6 +177,11 @@ fn in_process(
         Some(blank)
     });
     script.iter_mut().for_each(|script| script.adopt(&config.settings));
+    if let Some(script) = script.as_mut().filter(|_| args.scenario.is_some() && args.record_values != RecordValues::All)
+    {
+        script.reads_requests = false;
+        script.left_out.push("your program's history, because --record-values hides it; a replay checks it".to_owned());
+    }
     config.restarts = script.is_some();
     let recording = args.record.as_ref().map(|folder| recording::begin(folder, args)).transpose();
     config.recording = recording.map_err(|error| fail(Exit::Usage, format!("--record: {error}")))?;

@@ -152,6 +152,18 @@ fn run_requires_an_expected_event_in_each_world() {
 }
 
 #[test]
+fn hidden_values_are_no_anomaly_and_stay_out_of_the_folder() {
+    let (folder, flags) =
+        (scratch("hidden-values"), ["--no-report", "--record", "recording", "--record-values", "hash"]);
+    let (served, line) = Served::start(serve(&folder, ONE, &flags));
+    put(brokers(&line)[0], "t", "k", Some(b"a secret")).unwrap();
+    assert_eq!(fetch(brokers(&line)[0], 0).unwrap().len(), 1);
+    let output = served.interrupt();
+    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+    assert!(!std::fs::read_to_string(folder.join("target/tribunal/latest/history.jsonl")).unwrap().contains("secret"));
+}
+
+#[test]
 fn a_deleted_key_of_a_program_must_not_return_unless_that_is_excused() {
     let topic = r#"name = "s"
         topic = [{ name = "t", replication = 3, min_insync = 2, cleanup = "compact", segment_ms = 200, delete_retention_ms = 1000, min_dirty_percent = 1 }]

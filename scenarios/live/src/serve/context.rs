@@ -67,7 +67,7 @@ pub(crate) struct Context {
     jobs: RefCell<VecDeque<Job>>,
     /// Tells the other threads that the run cannot go on.
     pub(crate) failure: watch::Sender<Option<String>>,
-    /// `None` without a scenario file.
+    /// `None` without a scenario file, or if requests are not read.
     history: Option<RefCell<LiveHistory>>,
     /// The last lines that were said, the newest first.
     pub(crate) events: RefCell<VecDeque<String>>,
@@ -93,7 +93,9 @@ impl Context {
         (handle, mut received): (Handle, mpsc::UnboundedReceiver<Job>),
         failure: watch::Sender<Option<String>>,
     ) -> Rc<Context> {
-        let history = scenario.places.as_ref().map(|_| RefCell::new(LiveHistory::new(cluster.log(), &scenario.plan)));
+        let log = scenario.places.as_ref().map(|_| cluster.log());
+        let history =
+            log.filter(|_| scenario.reads_requests).map(|log| RefCell::new(LiveHistory::new(log, &scenario.plan)));
         let (jobs, events, apps, app_failures, undelivered, attached, registry_requests, is_telling, ended) =
             Default::default();
         let context = Rc::new(Context {
