@@ -33,6 +33,7 @@ mod conditions;
 pub mod data;
 mod error;
 mod export;
+mod fault_coverage;
 mod figures;
 mod folder;
 mod groups;

@@ -8,6 +8,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::cases::{Case, Failure, Suite};
+pub use crate::fault_coverage::FaultCoverage;
 
 const KIND: &str = "program";
 const FORMAT: u32 = 1;
@@ -29,12 +30,24 @@ pub struct ProgramHunt {
     pub wall_s: f64,
     /// Each kind of request of a run without faults, with its count.
     pub traffic: Vec<(String, usize)>,
-    /// Every schedule that was enumerated: in the order of the trials, and then those left out.
+    /// Each single fault and each tried combination: in the order of their results, and then those left out.
     pub attempts: Vec<Attempt>,
     /// The distinct failures.
     pub findings: Vec<Finding>,
     /// Why the hunt could not go on, if it could not.
     pub problem: Option<String>,
+    /// The number of runs after those without faults. It is 0 in a record of an earlier release, which had one per attempt.
+    #[serde(default)]
+    pub trials: usize,
+    /// The single faults by kind.
+    #[serde(default)]
+    pub coverage: FaultCoverage,
+    /// What limits the meaning of the result, in sentences.
+    #[serde(default)]
+    pub warnings: Vec<String>,
+    /// The failures of trials as they were first seen, before any was confirmed.
+    #[serde(default)]
+    pub seen: Vec<String>,
 }
 
 /// One schedule of faults.
@@ -46,7 +59,7 @@ pub struct Attempt {
     pub outcome: Outcome,
     /// Details; may be empty.
     pub note: String,
-    /// The time of the program, in seconds.
+    /// The time of the program, or of the fault's turn in a service, in seconds.
     pub program_s: f64,
     /// The time around the program, in seconds: start, checks and removal of the cluster.
     pub overhead_s: f64,
@@ -174,6 +187,11 @@ impl ProgramHunt {
         }
         if !other.parts.is_subset(&self.parts) {
             self.attempts.extend(other.attempts);
+            self.trials = self.trials.saturating_add(other.trials);
+            self.coverage.merge(other.coverage);
+            self.seen.extend(other.seen);
+            self.warnings.retain(|warning| !other.warnings.contains(warning));
+            self.warnings.extend(other.warnings);
         }
         self.parts.extend(other.parts);
         (self.healthy_s, self.wall_s) = (self.healthy_s.max(other.healthy_s), self.wall_s.max(other.wall_s));
@@ -203,10 +221,25 @@ impl ProgramHunt {
             1 => "1 finding".to_owned(),
             n => format!("{n} findings"),
         };
-        let all = [Passed, Failed, Unconfirmed, Waiting, NotInjected, LeftOut];
-        let counts = all.into_iter().filter(|outcome| self.count(*outcome) > 0);
-        let counts: String = counts.map(|outcome| format!(" · {} {}", self.count(outcome), outcome.name())).collect();
-        let trials = self.attempts.len() - self.count(LeftOut);
+        let counts = |outcomes: &[Outcome]| -> String {
+            let present = outcomes.iter().filter(|outcome| self.count(**outcome) > 0);
+            present.map(|outcome| format!(" · {} {}", self.count(*outcome), outcome.name())).collect()
+        };
+        let (trials, counts) = match self.coverage.share() {
+            Some(share) => {
+                let combined = self.attempts.iter().filter(|one| one.faults.len() > 1 && one.outcome != NotInjected);
+                let combined = match combined.count() {
+                    0 => "no combinations".to_owned(),
+                    1 => "1 combination".to_owned(),
+                    n => format!("{n} combinations"),
+                };
+                (self.trials, format!(" · {share} · {combined}{}", counts(&[Failed, Unconfirmed, Waiting])))
+            }
+            None => (
+                self.attempts.len() - self.count(LeftOut),
+                counts(&[Passed, Failed, Unconfirmed, Waiting, NotInjected, LeftOut]),
+            ),
+        };
         format!("{found} in {trials} {}{counts}", if trials == 1 { "trial" } else { "trials" })
     }
 

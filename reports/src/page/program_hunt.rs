@@ -31,6 +31,7 @@ impl ProgramHunt {
         let findings = self.findings.iter().enumerate().map(finding).reduce(|all, one| all + &one);
         let sections = [
             Section { id: "findings", title: "Findings", body: findings.unwrap_or_else(|| NONE.into()) },
+            Section { id: "coverage", title: "Coverage", body: coverage(self) },
             Section { id: "tried", title: "Faults tried", body: attempts(&tried) },
             Section { id: "left-out", title: "Faults left out", body: attempts(&left) },
             Section { id: "traffic", title: "Requests without faults", body: table(&["request", "#count"], &traffic) },
@@ -45,6 +46,17 @@ const NONE: &str = "<p>None.</p>";
 
 fn pre(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("<pre>{}</pre>", escaped(text)) }
+}
+
+fn coverage(hunt: &ProgramHunt) -> String {
+    if hunt.coverage.possible() == 0 {
+        return "<p>Not recorded.</p>".into();
+    }
+    let rows = hunt.coverage.rows();
+    let numbers = Vec::from_iter(rows[0][1..].iter().map(|heading| format!("#{heading}")));
+    let head = Vec::from_iter(rows[0][..1].iter().chain(&numbers).map(String::as_str));
+    let notes = hunt.coverage.rest().into_iter().chain(hunt.warnings.iter().map(|one| format!("Warning: {one}")));
+    notes.fold(table(&head, &rows[1..]), |body, note| format!("{body}<p>{}</p>", escaped(&note)))
 }
 
 fn finding((n, found): (usize, &Finding)) -> String {

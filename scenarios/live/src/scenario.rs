@@ -208,7 +208,7 @@ impl LiveScenario {
             || faults.iter().any(|fault| matches!(fault.trigger, Trigger::When(_)))
     }
 
-    fn sets(&self, key: &str) -> bool {
+    pub(crate) fn sets(&self, key: &str) -> bool {
         self.places.as_ref().is_some_and(|places| places.has(key))
     }
 

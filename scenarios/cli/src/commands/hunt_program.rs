@@ -115,21 +115,28 @@ pub(super) fn hunt(args: &HuntArgs, brokers: Option<&Brokers>) -> Exit {
     let _ = ctrlc::set_handler(|| INTERRUPTED.store(true, Ordering::Relaxed));
     let is_human = output.message_format == MessageFormat::Human;
     let bar = if is_human { ProgressBar::new(1) } else { ProgressBar::hidden() };
-    let style = ProgressStyle::with_template("{bar:20} {pos}/{len} trials  {elapsed}  {wide_msg}");
+    let style = ProgressStyle::with_template("{bar:20} {pos}/{len} faults  {elapsed}  {wide_msg}");
     bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
     bar.enable_steady_tick(Duration::from_millis(500));
     let (is_announced, shown) = (AtomicBool::new(false), AtomicUsize::new(0));
+    let (warned, seen) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let progress = |record: &ProgramHunt, waiting: usize, activity: &str| {
-        bar.set_length((record.attempts.len() + waiting + 1) as u64);
+        bar.set_length((record.attempts.len() + waiting) as u64);
         bar.set_position(record.attempts.len() as u64);
         bar.set_message(one_line(activity));
         if is_human && !record.traffic.is_empty() && !is_announced.swap(true, Ordering::Relaxed) {
             let requests: usize = record.traffic.iter().map(|(_, count)| count).sum();
-            let (seconds, faults, seed) = (record.healthy_s, waiting + 1, options.seeds.start);
+            let (seconds, faults, seed) = (record.healthy_s, waiting, options.seeds.start);
             let line = format!(
                 "passes without faults in {seconds:.1} s with {requests} requests; trying {faults} single faults, then pairs, then seeds from {seed:#x}\n"
             );
             bar.suspend(|| print(&line));
+        }
+        for (label, all, told) in [("warning", &record.warnings, &warned), ("a trial has failed", &record.seen, &seen)]
+        {
+            for line in all[told.swap(all.len(), Ordering::Relaxed)..].iter().filter(|_| is_human) {
+                bar.suspend(|| print_line(format!("{label}: {line}")));
+            }
         }
         for found in &record.findings[shown.swap(record.findings.len(), Ordering::Relaxed)..] {
             match is_human {
@@ -226,6 +233,8 @@ fn conclude(record: &ProgramHunt, file: &Path, page: bool, machines: &MachineArg
         MessageFormat::Human if record.attempts.is_empty() && record.problem.is_some() => {}
         MessageFormat::Human => {
             print(&format!("HUNT {:.0}s  {}\n", record.wall_s, record.summary()));
+            record.coverage.lines().iter().for_each(|line| print_line(format!("  {line}")));
+            record.warnings.iter().for_each(|warning| print_line(format!("  warning: {warning}")));
             for doubt in
                 record.attempts.iter().filter(|one| matches!(one.outcome, Outcome::Unconfirmed | Outcome::Waiting))
             {

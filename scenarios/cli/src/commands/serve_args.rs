@@ -113,6 +113,9 @@ pub(crate) struct ServeArgs {
     /// For `hunt`: the file for what this trial has observed
     #[arg(long, hide = true, requires = "scenario")]
     pub(crate) observed: Option<PathBuf>,
+    /// For `hunt`: the file with the faults that this trial injects one after the other
+    #[arg(long, hide = true, requires = "observed")]
+    pub(crate) sequence: Option<PathBuf>,
     /// Run only this broker in this process; --peers names the others
     #[arg(long, value_name = "ID", requires = "peers", conflicts_with = "brokers", help_heading = "Several processes")]
     pub(crate) node_id: Option<i32>,

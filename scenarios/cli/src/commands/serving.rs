@@ -122,6 +122,9 @@ pub(super) async fn run(
     }
     served.run().into_iter().for_each(LiveRun::start_telling);
     served.run().zip(console).into_iter().for_each(|(run, console)| run.serve(console));
+    if let Some(Err(why)) = served.run().zip(args.sequence.as_ref()).map(|(run, file)| run.follow(file)) {
+        return fail(Exit::Failed, why);
+    }
     let (began, is_trial) = (Instant::now(), args.observed.is_some());
     let timeout = script.as_ref().and_then(|script| script.live().serve.timeout);
     let timeout = timeout.map(|timeout| Duration::from_nanos(timeout.as_nanos()));

@@ -72,7 +72,14 @@ fn a_lost_response_is_found_explained_and_saved() {
     let folder = scratch("program-found");
     let output = hunt(&folder, &["--junit", "junit.xml"], PRODUCER);
     assert_eq!(output.status.code(), Some(110), "{output:?}");
-    for says in ["lost response", "(topic orders, client #1)", "reproduced 5 of 5", "enable.idempotence=true"] {
+    for says in [
+        "lost response",
+        "Produce 1 (topic orders)",
+        "orders has one replica",
+        "a trial has failed",
+        "reproduced 5 of 5",
+        "enable.idempotence=true",
+    ] {
         assert!(out(&output).contains(says), "{says}: {}", out(&output));
     }
     let record = record(&folder);

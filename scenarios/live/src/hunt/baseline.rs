@@ -9,6 +9,12 @@ use super::{Options, Problem};
 
 /// A program that takes longer runs twice without faults, and a faster one three times. In seconds.
 const SLOW: f64 = 8.0;
+/// The same for a service, whose sequences get through several faults in that time.
+const SLOW_SERVICE: f64 = 2.0;
+/// The runs that a budget must hold: two without faults, and a trial.
+const FEWEST_RUNS: u32 = 3;
+/// A budget that holds fewer runs of a program with fixed input gets a warning.
+const FEW_RUNS: f64 = 12.0;
 /// The request timeout of most clients, in seconds. Only Produce shows it on the wire.
 const REQUEST_TIMEOUT: f64 = 30.0;
 
@@ -18,6 +24,7 @@ pub(super) struct Baseline {
     /// The time of the slowest run.
     pub(super) seconds: f64,
     pub(super) longest_join: f64,
+    pub(super) warnings: Vec<String>,
     /// The time after which a trial counts as hung.
     pub(super) timeout: Duration,
 }
@@ -27,14 +34,14 @@ impl Baseline {
     pub(super) fn measure(options: &Options, is_cancelled: &dyn Fn() -> bool) -> Result<Option<Baseline>, Problem> {
         let given = options.timeout.or(options.template.timeout());
         let limit = given
-            .or(options.budget.map(|budget| budget.max(Duration::from_secs(30))))
+            .or(options.budget.map(|budget| (budget / FEWEST_RUNS).max(Duration::from_secs(30))))
             .unwrap_or(Duration::from_secs(600));
         let (mut runs, mut failed) = (Vec::<Observed>::new(), Vec::new());
         for run in 1..=3 {
-            let Some(trial) = Trial::run(options, &options.template.with(&[], limit), is_cancelled)? else {
+            let Some(trial) = Trial::run(options, &options.scenario(&[], limit), None, is_cancelled)? else {
                 return Ok(None);
             };
-            let is_last = run == 2 && trial.observed.seconds > SLOW;
+            let is_last = run == 2 && trial.observed.seconds > if options.can_feed() { SLOW_SERVICE } else { SLOW };
             match trial.failure() {
                 _ if trial.observed.requests.is_empty()
                     && trial.observed.registry_requests == 0
@@ -45,6 +52,19 @@ impl Baseline {
                         "the program never connected to the cluster. {CONNECT}{}",
                         quoted(&trial.output)
                     )));
+                }
+                Some(("hang", _))
+                    if given.is_none()
+                        && let Some(budget) = options.budget =>
+                {
+                    let help = "If it never ends, it hangs without faults; declare a service as an [[app]]";
+                    let why = too_long("over ", limit, budget);
+                    return Err(Problem::Unhealthy(format!("{why}. {help}{}", quoted(&trial.output))));
+                }
+                None if run == 1
+                    && let Some(budget) = options.budget.filter(|all| trial.wall * FEWEST_RUNS > *all) =>
+                {
+                    return Err(Problem::Unhealthy(too_long("", trial.wall, budget)));
                 }
                 Some(("hang", why)) => {
                     let help = "Allow more with --timeout, or declare a service that never ends as an [[app]]";
@@ -61,13 +81,19 @@ impl Baseline {
             return Err(if runs.is_empty() { broken(trial) } else { flaky(trial) });
         }
         let most = |of: fn(&Observed) -> f64| runs.iter().map(of).fold(0.0, f64::max);
-        let (seconds, names) = (most(|run| run.seconds), StableNames::of(&runs));
+        let (seconds, names) = (most(|run| run.seconds), StableNames::of(&runs, &options.skipped_clients));
         let produces = runs[0].requests.iter().filter(|request| request.api == "Produce");
         let patience = produces.filter_map(|request| request.timeout_ms).max().map_or(0.0, |ms| f64::from(ms) / 1e3);
         let derived = 2.0 * seconds + patience.clamp(REQUEST_TIMEOUT, 120.0) + options.max_delay.as_secs_f64();
         // The requests of the run with the fewest are the likeliest to come again.
         let leanest = runs.iter().min_by_key(|run| run.requests.len()).unwrap_or(&runs[0]);
+        let mut warnings = super::coverage::warnings(options, leanest);
+        let fitting = options.budget.map_or(f64::MAX, |budget| budget.as_secs_f64() * options.jobs as f64 / seconds);
+        if fitting < FEW_RUNS && !options.can_feed() {
+            warnings.push(format!("the budget holds only about {fitting:.0} runs of the program. {SHORTEN}"));
+        }
         Ok(Some(Baseline {
+            warnings,
             classes: names.classes(leanest),
             names,
             seconds,
@@ -79,6 +105,18 @@ impl Baseline {
 
 const CONNECT: &str =
     "It must read its brokers from KAFKA_BOOTSTRAP_SERVERS; for a fixed address, give --listen 127.0.0.1:9092";
+
+const SHORTEN: &str = "Select a few tests that use Kafka (pytest -k, go test -run, mvn -Dtest=), build before the hunt, \
+                       or raise --budget";
+
+fn too_long(over: &str, run: Duration, budget: Duration) -> String {
+    format!(
+        "the program is too long for the budget of {budget:?}: one run takes {over}{:.1} s, and a hunt needs two without \
+         faults before its first trial. {SHORTEN} to {:.0}m or more",
+        run.as_secs_f64(),
+        (run.as_secs_f64() * FEW_RUNS / 60.0).ceil(),
+    )
+}
 
 fn broken(trial: &Trial) -> Problem {
     let why = trial.failure().unwrap_or_default().1;

@@ -17,8 +17,8 @@ use super::{Hunter, Problem};
 
 /// The number of runs of a failure, with the one that found it.
 const RUNS: u32 = 5;
-/// A failure that has always reproduced is not repeated beyond this time.
-const REPEAT_FOR: Duration = Duration::from_secs(40);
+/// A failure that has always reproduced is not repeated beyond this time, nor beyond the budget.
+const REPEAT_FOR: Duration = Duration::from_secs(30);
 /// The control runs without faults that each repeat adds that has passed.
 const CONTROLS_PER_MISS: u32 = 4;
 
@@ -28,6 +28,15 @@ pub(super) fn signature(kind: &str, schedule: &[Injection]) -> String {
         schedule.iter().map(|one| format!("{} at {}", one.fault.family(), one.selector.subject())).collect();
     format!("{kind} after {}", faults.join(" and "))
 }
+
+/// What is confirmed only once. A violated property says what went wrong, whichever request was hit. An exit code does not.
+pub(super) fn cause(kind: &str, schedule: &[Injection]) -> Cause {
+    let subject = |one: &Injection| matches!(kind, "failure" | "hang").then(|| one.selector.subject());
+    (kind.to_owned(), schedule.iter().map(|one| (one.fault.family(), subject(one))).collect())
+}
+
+/// The kind of a failure, and the family of each fault with its request if that matters.
+pub(super) type Cause = (String, Vec<(&'static str, Option<String>)>);
 
 impl Hunter<'_> {
     /// Runs a schedule, even past the budget. The inner `None` is a trial that did not fail in this way.
@@ -69,7 +78,8 @@ impl Hunter<'_> {
         while runs < RUNS && 2 * (runs - failed) < RUNS {
             let Some(trial) = self.fails(schedule, kind)? else { break };
             (failed, runs) = (failed + u32::from(trial.is_some()), runs + 1);
-            if trial.is_some_and(|trial| failed == runs && started.elapsed() + trial.wall > REPEAT_FOR) {
+            let is_late = |trial: Trial| started.elapsed() + trial.wall > REPEAT_FOR || self.is_over();
+            if failed == runs && trial.is_some_and(is_late) {
                 break;
             }
         }
@@ -91,7 +101,7 @@ impl Hunter<'_> {
         reproduced: (u32, u32),
     ) -> Result<Finding, Problem> {
         let (options, (kind, detail)) = (self.options, trial.failure().unwrap_or_default());
-        let scenario = options.template.with(schedule, self.baseline.timeout);
+        let scenario = options.scenario(schedule, self.baseline.timeout);
         let name =
             format!("{} {}", schedule[0].selector.api.to_lowercase(), schedule[0].fault.family()).replace(' ', "-");
         let path = options

@@ -1,22 +1,26 @@
 //! The search for faults that break a user's program.
 //!
 //! ```text
-//! baseline ─▶ targets ─▶ faults ─▶ queue ─▶ template ─▶ trial ─▶ confirm ─▶ explain
-//!                ▲                                        │
-//!                └────────── requests of a recovery ◀─────┘
+//! baseline ─▶ targets ─▶ faults ─▶ queue, singles ─▶ trial ─▶ batches ─▶ confirm ─▶ explain
+//!                ▲                                              │  └─▶ coverage
+//!                └───────────── requests of a recovery ◀────────┘
 //! ```
 //!
 //! A program is slow and not deterministic, so a fault is addressed by the request that it hits, never by time.
 
 mod baseline;
+mod batches;
 mod confirm;
+mod coverage;
 mod explain;
 mod faults;
 mod observed;
 mod queue;
+mod singles;
 mod targets;
 mod template;
 mod trial;
+mod trial_scenario;
 
 use std::ffi::OsString;
 use std::ops::Range;
@@ -25,11 +29,13 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use tribunal_contract::SortedMap;
 use tribunal_host::lock;
 use tribunal_reports::program_hunt::{Attempt, Outcome, ProgramHunt};
 
 use self::baseline::{Baseline, flaky};
-use self::confirm::signature;
+use self::confirm::{Cause, cause, signature};
+use self::coverage::attempt;
 use self::faults::Scope;
 pub use self::observed::{Ending, Observed};
 use self::queue::{Queue, Schedule};
@@ -37,6 +43,8 @@ use self::targets::{Injection, described};
 pub use self::template::{ClusterFlags, Template};
 use self::trial::Trial;
 pub(crate) use self::trial::{quoted, tail};
+
+const SLOW: &str = "slow: a client or the program waited out a timeout";
 
 /// What to hunt, and how.
 #[derive(Clone, Debug)]
@@ -111,10 +119,19 @@ struct Hunter<'h> {
     state: &'h Mutex<State>,
 }
 
+#[derive(Default)]
 struct State {
     record: ProgramHunt,
     queue: Queue,
     problem: Option<Problem>,
+    /// The signature of each confirmed cause.
+    causes: SortedMap<Cause, String>,
+    /// The number of single faults.
+    possible: usize,
+    /// The number of jobs that work on single faults.
+    busy_jobs: usize,
+    /// The seconds and the number of the trials with fixed input.
+    fixed_trials: (f64, u32),
 }
 
 /// Hunts until the budget or the schedules are used up, or `interrupted` is set.
@@ -130,14 +147,15 @@ pub fn hunt(options: &Options, interrupted: &AtomicBool, progress: Progress<'_>)
     };
     let record = ProgramHunt::new(tribunal_language::build::id(), options.subject(), options.part);
     progress(&record, 0, "running without faults");
-    let state = Mutex::new(State { record, queue, problem: None });
+    let state = Mutex::new(State { record, queue, ..State::default() });
     let is_interrupted = || interrupted.load(Ordering::Relaxed);
     match Baseline::measure(options, &is_interrupted) {
         Ok(Some(baseline)) => Hunter { options, baseline, started, interrupted, progress, state: &state }.search(),
         Ok(None) => {}
         Err(problem) => lock(&state).problem = Some(problem),
     }
-    let State { record, queue, problem } = &mut *lock(&state);
+    let state = &mut *lock(&state);
+    let State { record, problem, .. } = state;
     if matches!(problem, Some(Problem::Unhealthy(_))) {
         // The program has turned out to be flaky, which also explains a failure that did not always reproduce.
         record.findings.retain(|found| found.reproduced.0 == found.reproduced.1);
@@ -148,16 +166,12 @@ pub fn hunt(options: &Options, interrupted: &AtomicBool, progress: Progress<'_>)
         () if options.fail_fast && !record.findings.is_empty() => "--fail-fast",
         () => "the budget was used up",
     };
-    queue.pair();
-    queue.waiting.sort_by_key(|(rank, _)| *rank);
-    let slow = queue.too_slow.iter().map(|schedule| (schedule, "longer than --max-delay"));
-    for (schedule, note) in queue.waiting.iter().map(|(_, schedule)| (schedule, why)).chain(slow) {
-        let (faults, note) = (described(schedule), note.to_owned());
-        record.attempts.push(Attempt { faults, outcome: Outcome::LeftOut, note, program_s: 0.0, overhead_s: 0.0 });
-    }
+    let has_tried_all = state.queue.singles.waiting.is_empty();
+    state.leave_out(why, options.jobs);
+    let State { record, problem, .. } = state;
     let is_empty_part = options.part.1 > 1 && record.attempts.is_empty() && !is_interrupted();
     if record.count(Outcome::Passed) + record.count(Outcome::Failed) == 0 && !is_empty_part {
-        let why = if queue.waiting.is_empty() && !is_interrupted() { "no request could be hit" } else { why };
+        let why = if has_tried_all && !is_interrupted() { "no request could be hit" } else { why };
         problem
             .get_or_insert(Problem::Unhealthy(format!("no fault was tested: {why}; check --budget and --skip-client")));
     }
@@ -176,76 +190,144 @@ impl Hunter<'_> {
             state.record.healthy_s = self.baseline.seconds;
             state.record.traffic =
                 classes.iter().map(|class| (class.selector.to_string(), class.occurrences.len())).collect();
+            state.record.warnings.clone_from(&self.baseline.warnings);
+            state.queue.singles.can_feed = self.options.can_feed();
             state.queue.learn(classes, &[]);
+            state.possible = state.queue.singles.waiting.len() + state.queue.too_slow.len();
         }
+        self.report("");
         let work = || {
             while !self.is_over() {
-                let Some(schedule) = lock(self.state).queue.next() else { return };
-                if let Err(problem) = self.attempt(schedule) {
-                    lock(self.state).problem.get_or_insert(problem);
+                match self.work() {
+                    Ok(true) => self.report(""),
+                    Ok(false) => return,
+                    Err(problem) => _ = lock(self.state).problem.get_or_insert(problem),
                 }
             }
         };
         std::thread::scope(|scope| (0..self.options.jobs).for_each(|_| drop(scope.spawn(work))));
     }
 
+    /// Runs the next trial, and those that its failure calls for. Returns whether there may be more to do.
+    fn work(&self) -> Result<bool, Problem> {
+        let mut state = lock(self.state);
+        let busy_jobs = state.busy_jobs;
+        if let Some(batch) = state.queue.singles.next(self.options.jobs - busy_jobs) {
+            state.busy_jobs += 1;
+            drop(state);
+            self.report_trial(&batch.singles[0].injection, batch.singles.len());
+            let tried = self.try_batch(batch, false);
+            lock(self.state).busy_jobs -= 1;
+            return tried.map(|_| true);
+        }
+        let combination = state.queue.next();
+        drop(state);
+        match combination {
+            Some(schedule) => _ = self.try_combination(&schedule)?,
+            // Another job may return faults to the queue.
+            None if busy_jobs > 0 => std::thread::sleep(Duration::from_millis(100)),
+            None => return Ok(false),
+        }
+        Ok(true)
+    }
+
     fn is_interrupted(&self) -> bool {
         self.interrupted.load(Ordering::Relaxed)
     }
 
-    fn is_over(&self) -> bool {
+    /// Whether something else than the budget ends the hunt.
+    fn is_stopped(&self) -> bool {
         let state = lock(self.state);
         self.is_interrupted()
-            || self.options.budget.is_some_and(|budget| self.started.elapsed() >= budget)
             || state.problem.is_some()
             || (self.options.fail_fast && !state.record.findings.is_empty())
     }
 
+    /// Whether the hunt is stopped, or has exceeded its budget by `grace`.
+    fn is_past(&self, grace: Duration) -> bool {
+        self.is_stopped() || self.options.budget.is_some_and(|budget| self.started.elapsed() >= budget + grace)
+    }
+
+    fn is_over(&self) -> bool {
+        self.is_past(Duration::ZERO)
+    }
+
+    fn is_slow(&self, trial: &Trial) -> bool {
+        trial.observed.seconds > 2.0 * self.baseline.seconds + 10.0
+    }
+
     fn report(&self, activity: &str) {
         let state = lock(self.state);
-        (self.progress)(&state.record, state.queue.waiting.len(), activity);
+        let singles = state.possible - state.record.coverage.possible();
+        (self.progress)(&state.record, singles + state.queue.waiting.len(), activity);
+    }
+
+    fn report_trial(&self, first: &Injection, faults: usize) {
+        let (request, fault) = described(std::slice::from_ref(first)).remove(0);
+        self.report(&format!("{fault} at {request}{}", if faults > 1 { ", and more" } else { "" }));
+    }
+
+    /// Tells of a failure at once, unless one of its kind is confirmed.
+    fn announce(&self, trial: &Trial) {
+        let ((kind, why), mut state) = (trial.failure().unwrap_or_default(), lock(self.state));
+        if state.causes.keys().all(|(known, _)| known != kind) && !state.record.seen.contains(&why) {
+            state.record.seen.push(why);
+        }
+        drop(state);
+        self.report("");
     }
 
     fn trial(&self, schedule: &[Injection], is_cancelled: &dyn Fn() -> bool) -> Result<Option<Trial>, Problem> {
         if is_cancelled() {
             return Ok(None);
         }
-        Trial::run(self.options, &self.options.template.with(schedule, self.baseline.timeout), is_cancelled)
+        let scenario = self.options.scenario(schedule, self.baseline.timeout);
+        Ok(Trial::run(self.options, &scenario, None, is_cancelled)?.inspect(|trial| {
+            let State { record, fixed_trials: (seconds, count), .. } = &mut *lock(self.state);
+            record.trials += 1;
+            *seconds += trial.wall.as_secs_f64();
+            *count += 1;
+        }))
     }
 
-    fn attempt(&self, schedule: Schedule) -> Result<(), Problem> {
-        let faults = described(&schedule);
-        self.report(&format!("{} at {}", faults[0].1, faults[0].0));
-        let Some(trial) = self.trial(&schedule, &|| self.is_over())? else {
-            lock(self.state).queue.waiting.push((0, schedule));
-            return Ok(());
-        };
-        let (injected, program_s) = (trial.injected(&schedule), trial.observed.seconds);
-        let overhead_s = trial.wall.as_secs_f64() - program_s;
-        let is_slow = program_s > 2.0 * self.baseline.seconds + 10.0;
-        let (outcome, note) = match (trial.failure(), trial.waited(self.baseline.longest_join)) {
-            (Some(_), _) if injected.is_empty() => return Err(flaky(&trial)),
-            (_, Some(excuse)) => (Outcome::Waiting, excuse),
-            (Some(_), None) => self.investigate(injected, trial)?,
-            (None, _) if injected != schedule => (Outcome::NotInjected, "the request did not come in this run".into()),
-            (None, _) if is_slow => (Outcome::Passed, "slow: a client or the program waited out a timeout".into()),
-            (None, _) => {
-                if let [single] = &schedule[..] {
-                    let queue = &mut lock(self.state).queue;
-                    queue.survived.push(single.clone());
-                    queue.learn(&self.baseline.names.classes(&trial.observed), &schedule);
-                }
-                (Outcome::Passed, String::new())
+    /// Returns whether the program has failed.
+    fn try_combination(&self, schedule: &[Injection]) -> Result<bool, Problem> {
+        self.report_trial(&schedule[0], schedule.len());
+        let Some(trial) = self.trial(schedule, &|| self.is_over())? else { return Ok(false) };
+        let (injected, has_failed) = (trial.injected(schedule), trial.failure().is_some());
+        let result = match has_failed {
+            true if injected.is_empty() => return Err(flaky(&trial)),
+            true => {
+                self.announce(&trial);
+                self.judge(schedule, injected, trial)?
             }
+            false if injected != schedule => {
+                trial.timed(attempt(schedule, Outcome::NotInjected, "a request did not come in this run"))
+            }
+            false => trial.timed(attempt(schedule, Outcome::Passed, if self.is_slow(&trial) { SLOW } else { "" })),
         };
-        if let [single] = &schedule[..]
-            && (is_slow || matches!(outcome, Outcome::Failed | Outcome::Waiting))
+        lock(self.state).record.attempts.push(result);
+        Ok(has_failed)
+    }
+
+    /// The result of a schedule whose trial has failed.
+    fn judge(&self, schedule: &[Injection], injected: Schedule, trial: Trial) -> Result<Attempt, Problem> {
+        let timed = trial.timed(attempt(schedule, Outcome::Failed, ""));
+        let (outcome, note) = match trial.waited(self.baseline.longest_join) {
+            Some(excuse) => (Outcome::Waiting, excuse),
+            None => self.investigate(injected, trial)?,
+        };
+        if let [single] = schedule
+            && outcome != Outcome::Unconfirmed
         {
             lock(self.state).queue.postpone(single);
         }
-        lock(self.state).record.attempts.push(Attempt { faults, outcome, note, program_s, overhead_s });
-        self.report("");
-        Ok(())
+        Ok(Attempt { outcome, note, ..timed })
+    }
+
+    /// The note for a failure whose cause is confirmed.
+    fn duplicate(&self, kind: &str, schedule: &[Injection]) -> Option<String> {
+        lock(self.state).causes.get(&cause(kind, schedule)).map(|signature| format!("duplicate: {signature}"))
     }
 
     /// Decides whether a failed trial is a finding, a duplicate or chance.
@@ -254,9 +336,8 @@ impl Hunter<'_> {
         let kind = trial.failure().unwrap_or_default().0.to_owned();
         let (schedule, trial) = self.shrink(schedule, trial, &kind)?;
         let signature = signature(&kind, &schedule);
-        let is_known = |state: &State| state.record.findings.iter().any(|found| found.signature == signature);
-        if is_known(&lock(self.state)) {
-            return Ok((Outcome::Failed, format!("duplicate: {signature}")));
+        if let Some(note) = self.duplicate(&kind, &schedule) {
+            return Ok((Outcome::Failed, note));
         }
         let (failed, runs) = self.repeat(&schedule, &kind)?;
         if 2 * failed <= runs {
@@ -267,7 +348,7 @@ impl Hunter<'_> {
         }
         let mut state = lock(self.state);
         // Another job may have confirmed it meanwhile.
-        if !is_known(&state) {
+        if state.causes.insert(cause(&kind, &schedule), signature.clone()).is_none() {
             state.record.findings.push(self.finding(&schedule, &trial, (failed, runs))?);
         }
         Ok((Outcome::Failed, signature))

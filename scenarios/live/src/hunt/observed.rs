@@ -7,6 +7,7 @@ use tribunal_language::internal::Action;
 use tribunal_server::faults::{Logged, RequestLog};
 
 use crate::LiveRun;
+use crate::service::sequence::Turns;
 
 /// The API name that stands for HTTP requests to the schema registry.
 pub(super) const REGISTRY: &str = "schema registry request";
@@ -34,6 +35,10 @@ pub struct Observed {
     /// The violated properties, each with a sentence.
     pub violations: Vec<(String, String)>,
     pub(super) seconds: f64,
+    /// What has become of the faults of a sequence.
+    pub(super) turns: Option<Turns>,
+    /// The topics with one replica.
+    pub(super) unreplicated: Vec<String>,
     pub(super) requests: Vec<Request>,
     pub(super) registry_requests: u32,
     /// Client ids, topics and groups, each in order of first appearance.
@@ -66,12 +71,14 @@ pub(super) struct Request {
 impl LiveRun {
     /// What the program that started at `started` has done.
     pub fn observed(&self, started: Instant, ending: Ending) -> Observed {
-        let observed = self.handle.blocking(move |context, _| {
+        let observed = self.handle.blocking(move |context, run| {
             let faults = context.scenario.plan.faults.iter().enumerate();
             let mut requests = Vec::from_iter(faults.filter(|(_, fault)| matches!(fault.action, Action::Request(_))));
             requests.sort_by_key(|(_, fault)| fault.line);
             let met = requests.iter().map(|(index, _)| context.cluster.requests().borrow().has_begun(*index)).collect();
             Observed {
+                turns: context.sequence.borrow_mut().as_mut().map(|sequence| sequence.turns(context)),
+                unreplicated: run.unreplicated_topics(),
                 registry_requests: context.registry_requests.get(),
                 ..Observed::of(&context.cluster.log(), started, ending, met)
             }
@@ -105,6 +112,8 @@ impl Observed {
             ending,
             violations: Vec::new(),
             seconds: (now - started).as_secs_f64(),
+            turns: None,
+            unreplicated: Vec::new(),
             requests,
             registry_requests: 0,
             names: [names.clients, names.topics, names.groups],

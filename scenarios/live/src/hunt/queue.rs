@@ -1,4 +1,4 @@
-//! The order of a hunt: single faults by rank, then pairs, then seeded random schedules.
+//! The order of a hunt: single faults, then faults during a recovery, then pairs, then seeded random schedules.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -7,14 +7,13 @@ use tribunal_contract::SortedSet;
 use tribunal_sim::stable_hash;
 
 use super::faults::{Fault, Scope, suited};
+use super::singles::{Single, Singles, step};
 use super::targets::{Class, Injection, Selector};
 
 /// What each further occurrence adds to a fault's rank: first, middle, last.
 const PER_OCCURRENCE: u32 = 20;
-/// What a request that appears only during recovery adds.
-const RECOVERY: u32 = 15;
 /// What a fault adds that resembles one that has failed or was slow.
-const RESEMBLES: u32 = 200;
+pub(super) const RESEMBLES: u32 = 200;
 /// The number of survived faults whose pairs are enumerated.
 const PAIRED: usize = 12;
 /// The number of seeds in a row without a new schedule that ends the hunt.
@@ -30,10 +29,11 @@ pub(super) struct Queue {
     pub(super) seeds: Range<u64>,
     pub(super) max_delay: Duration,
     pub(super) skipped_clients: Vec<String>,
-    /// The schedules that wait, with their ranks.
+    pub(super) singles: Singles,
+    /// The combinations that wait, with their ranks.
     pub(super) waiting: Vec<(u32, Schedule)>,
-    /// The schedules that need a longer delay than is allowed.
-    pub(super) too_slow: Vec<Schedule>,
+    /// The single faults that need a longer delay than is allowed.
+    pub(super) too_slow: Vec<Injection>,
     /// Each class so far, and whether it aborts transactions.
     pub(super) classes: SortedSet<(Selector, bool)>,
     pub(super) known: SortedSet<Schedule>,
@@ -59,34 +59,41 @@ impl Queue {
                     if after.is_empty() && stable_hash(&(selector, fault, round)) % self.part.1 + 1 != self.part.0 {
                         continue;
                     }
-                    let schedule = [after, &[Injection { selector: selector.clone(), nth, fault }]].concat();
-                    self.push(rank + round * PER_OCCURRENCE + after.len() as u32 * RECOVERY, schedule);
+                    let injection = Injection { selector: selector.clone(), nth, fault };
+                    let (rank, step) = (rank + round * PER_OCCURRENCE, step(class, classes, fault, round));
+                    let is_too_slow =
+                        matches!(fault, Fault::SlowResponse(ms) if u128::from(ms) > self.max_delay.as_millis());
+                    match (after, is_too_slow) {
+                        ([], true) => self.too_slow.push(injection),
+                        ([], false) => {
+                            let single = Single { injection, rank, step, has_missed: false, is_postponed: false };
+                            self.singles.waiting.push(single);
+                        }
+                        (_, true) => {}
+                        (_, false) => self.push(rank, [after, &[injection]].concat()),
+                    }
                 }
             }
         }
     }
 
-    pub(super) fn push(&mut self, rank: u32, schedule: Schedule) {
-        let is_too_slow = |one: &Injection| matches!(one.fault, Fault::SlowResponse(ms) if u128::from(ms) > self.max_delay.as_millis());
-        if !is_fair(&schedule) || !self.known.insert(schedule.clone()) {
-            return;
-        }
-        if schedule.iter().any(is_too_slow) {
-            self.too_slow.push(schedule)
-        } else {
-            self.waiting.push((rank, schedule))
+    fn push(&mut self, rank: u32, schedule: Schedule) {
+        if schedule.len() > 1 && is_fair(&schedule) && self.known.insert(schedule.clone()) {
+            self.waiting.push((rank, schedule));
         }
     }
 
     /// Tries the faults like this one last.
     pub(super) fn postpone(&mut self, like: &Injection) {
         let resembles = |one: &Injection| one.selector == like.selector && one.fault.family() == like.fault.family();
+        self.singles.postponed.insert((like.selector.clone(), like.fault.family()));
         self.waiting
             .iter_mut()
             .filter(|(_, schedule)| schedule.iter().any(resembles))
             .for_each(|(rank, _)| *rank += RESEMBLES);
     }
 
+    /// The next combination.
     pub(super) fn next(&mut self) -> Option<Schedule> {
         if self.waiting.is_empty() {
             self.pair();
@@ -101,7 +108,7 @@ impl Queue {
     }
 
     /// Two faults at one request hit it and its retry.
-    pub(super) fn pair(&mut self) {
+    fn pair(&mut self) {
         let likeliest: Vec<Injection> = self.survived.iter().take(PAIRED).cloned().collect();
         for (a, first) in likeliest.iter().enumerate() {
             for (b, second) in likeliest.iter().enumerate().skip(a) {
@@ -133,7 +140,7 @@ impl Queue {
 }
 
 /// Whether a correct program with default retries and timeouts should survive these faults together.
-fn is_fair(schedule: &[Injection]) -> bool {
+pub(super) fn is_fair(schedule: &[Injection]) -> bool {
     let alike = |one: &Injection| schedule.iter().filter(|other| other.selector.api == one.selector.api).count();
     schedule.iter().filter(|one| one.fault.is_long()).count() <= 1
         && schedule.iter().all(|one| alike(one) <= if one.fault.is_long() { 1 } else { 2 })
@@ -164,28 +171,54 @@ mod tests {
 
     fn queue(part: (u64, u64)) -> Queue {
         let mut queue = Queue { part, seeds: 0..20, max_delay: Duration::from_secs(6), ..Queue::default() };
-        queue.learn(&StableNames::of(&[]).classes(&run(&["orders"; 9])), &[]);
+        queue.learn(&StableNames::of(&[], &[]).classes(&run(&["orders"; 9])), &[]);
         queue
     }
 
+    fn singles(queue: &Queue) -> SortedSet<Injection> {
+        queue.singles.waiting.iter().map(|one| one.injection.clone()).collect()
+    }
+
     #[test]
-    fn single_faults_come_first_and_the_likeliest_leads() {
-        let (mut queue, mut order) = (queue((1, 1)), Vec::new());
-        while let Some(schedule) = queue.next() {
-            queue.survived.extend(schedule.first().filter(|_| schedule.len() == 1).cloned());
-            order.push(schedule);
+    fn batches_hold_each_fault_once_and_pairs_follow() {
+        let mut queue = queue((1, 1));
+        let (all, mut trials) = (singles(&queue), 0);
+        while let Some(batch) = queue.singles.next(1) {
+            let schedule = Vec::from_iter(batch.singles.into_iter().map(|one| one.injection));
+            assert!(is_fair(&schedule) && schedule.windows(2).all(|pair| pair[0].nth != pair[1].nth));
+            queue.survived.extend(schedule);
+            trials += 1;
         }
-        let singles: Vec<&Injection> = order.iter().take_while(|schedule| schedule.len() == 1).flatten().collect();
-        assert_eq!(singles[0].fault, Fault::LostResponse);
-        assert_eq!(singles.iter().map(|one| one.nth).collect::<SortedSet<_>>(), [1, 5, 9].into());
-        assert_eq!(order[singles.len()], [singles[0].clone(), singles[0].clone()]);
-        assert_eq!((queue.too_slow.len(), queue.too_slow[0][0].fault), (3, Fault::SlowResponse(30_500)));
+        assert!(trials < all.len() && queue.survived.len() == all.len());
+        assert_eq!(all.iter().map(|one| one.nth).collect::<SortedSet<_>>(), [1, 5, 9].into());
+        assert_eq!((queue.too_slow.len(), queue.too_slow[0].fault), (3, Fault::SlowResponse(30_500)));
+        let first = queue.survived[0].clone();
+        assert_eq!((first.fault, queue.next()), (Fault::LostResponse, Some(vec![first.clone(), first])));
+        while queue.next().is_some() {}
         assert!(queue.seeds.is_empty());
     }
 
     #[test]
+    fn a_client_is_named_only_where_needed() {
+        let named = |runs: [[&str; 2]; 2], skipped: &[String]| {
+            let runs = runs.map(|clients| {
+                let mut run = run(&["orders"; 2]);
+                run.requests.iter_mut().zip(clients).for_each(|(request, client)| request.client = client.into());
+                run.names[0] = clients.map(String::from).to_vec();
+                run
+            });
+            let classes = StableNames::of(&runs, skipped).classes(&runs[0]);
+            Vec::from_iter(classes.into_iter().map(|class| class.selector.client.unwrap_or_default()))
+        };
+        assert_eq!(named([["a", "a"], ["a", "a"]], &[]), [""]);
+        assert_eq!(named([["a", "b"], ["b", "a"]], &[]), ["a", "b"]);
+        assert_eq!(named([["a1", "b1"], ["b2", "a2"]], &[]), [""]);
+        assert_eq!(named([["a", "b1"], ["a", "b2"]], &["a".into()]), ["a", "#2"]);
+    }
+
+    #[test]
     fn parts_divide_the_single_faults() {
-        let [whole, one, two] = [(1, 1), (1, 2), (2, 2)].map(|part| queue(part).known);
+        let [whole, one, two] = [(1, 1), (1, 2), (2, 2)].map(|part| singles(&queue(part)));
         assert!(one.is_disjoint(&two) && !one.is_empty() && !two.is_empty());
         assert_eq!(SortedSet::from_iter(one.iter().chain(&two).cloned()), whole);
     }
@@ -193,9 +226,8 @@ mod tests {
     #[test]
     fn requests_of_a_recovery_become_targets() {
         let mut queue = queue((1, 1));
-        let first = queue.next().unwrap();
-        queue.waiting.clear();
-        queue.learn(&StableNames::of(&[]).classes(&run(&["orders", "dead"])), &first);
+        let first = [queue.singles.waiting[0].injection.clone()];
+        queue.learn(&StableNames::of(&[], &[]).classes(&run(&["orders", "dead"])), &first);
         let pair = queue.next().unwrap();
         assert_eq!((&pair[0], pair[1].selector.topic.as_deref(), pair[1].nth), (&first[0], Some("dead"), 1));
     }
@@ -204,7 +236,7 @@ mod tests {
     fn generated_names_are_addressed_by_their_order() {
         let runs = [run(&["orders", "test-17"]), run(&["orders", "test-93"])];
         let topics: Vec<_> =
-            StableNames::of(&runs).classes(&runs[0]).into_iter().flat_map(|class| class.selector.topic).collect();
+            StableNames::of(&runs, &[]).classes(&runs[0]).into_iter().flat_map(|class| class.selector.topic).collect();
         assert_eq!(topics, ["orders", "#2"]);
     }
 }

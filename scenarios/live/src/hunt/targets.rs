@@ -33,51 +33,83 @@ pub(super) struct Class {
     pub(super) occurrences: Vec<u32>,
 }
 
-/// For client ids, topics and groups: the names that every healthy run had, or `None` if no name differed.
+const CLIENT: usize = 0;
+const TOPIC: usize = 1;
+const GROUP: usize = 2;
+
+/// The names that can address a request in another run, and where they are needed.
 #[derive(Debug)]
-pub(super) struct StableNames([Option<SortedSet<String>>; 3]);
+pub(super) struct StableNames {
+    /// For client ids, topics and groups: the names that every healthy run had, or `None` if no name differed.
+    stable: [Option<SortedSet<String>>; 3],
+    /// The clients that have sent the requests of each selector.
+    senders: SortedMap<Selector, SortedSet<String>>,
+    skipped_clients: Vec<String>,
+}
 
 impl StableNames {
-    pub(super) fn of(runs: &[Observed]) -> StableNames {
-        StableNames([0, 1, 2].map(|kind| {
+    pub(super) fn of(runs: &[Observed], skipped_clients: &[String]) -> StableNames {
+        let stable = [CLIENT, TOPIC, GROUP].map(|kind| {
             let all = runs.iter().flat_map(|run| &run.names[kind]).cloned();
             let (stable, others): (SortedSet<_>, _) =
                 all.partition(|name| runs.iter().all(|run| run.names[kind].contains(name)));
             (!others.is_empty()).then_some(stable)
-        }))
+        });
+        let mut names = StableNames { stable, senders: SortedMap::new(), skipped_clients: skipped_clients.to_vec() };
+        for (run, request) in runs.iter().flat_map(|run| run.requests.iter().map(move |request| (run, request))) {
+            for selector in names.subjects(run, request).into_iter().chain([Selector::any(request)]) {
+                names.senders.entry(selector).or_default().insert(request.client.clone());
+            }
+        }
+        names
+    }
+
+    fn is_generated(&self, kind: usize, name: &String) -> bool {
+        self.stable[kind].as_ref().is_some_and(|stable| !stable.contains(name))
     }
 
     /// The name, or `#N` for a generated one.
     fn address(&self, run: &Observed, kind: usize, name: &String) -> String {
-        let is_generated = self.0[kind].as_ref().is_some_and(|stable| !stable.contains(name));
-        let place = run.names[kind].iter().position(|known| is_generated && known == name);
+        let place = run.names[kind].iter().position(|known| known == name).filter(|_| self.is_generated(kind, name));
         place.map_or_else(|| name.clone(), |place| format!("#{}", place + 1))
+    }
+
+    /// A request's selectors without a client. A generated group or transactional id is left out: their order varies, and a
+    /// restarted process has a new one.
+    fn subjects(&self, run: &Observed, request: &Request) -> SortedSet<Selector> {
+        let any = Selector::any(request);
+        let topics = request.topics.iter().map(|topic| Some(self.address(run, TOPIC, topic)));
+        let group = request.groups.first().filter(|group| !self.is_generated(GROUP, group)).cloned();
+        match request.api.as_str() {
+            "Produce" | "Fetch" | "ListOffsets" | "Metadata" if request.topics.is_empty() => [any].into(),
+            "Produce" | "Fetch" | "ListOffsets" | "Metadata" => {
+                topics.map(|topic| Selector { topic, ..any.clone() }).collect()
+            }
+            _ => [Selector { group, ..any }].into(),
+        }
+    }
+
+    /// Whether a selector must name its client. Generated ids appear in any order, so they serve only to spare a skipped client.
+    fn needs_client(&self, selector: &Selector, client: &String) -> bool {
+        let mut others = self.senders.get(selector).into_iter().flatten().filter(|other| *other != client);
+        match self.is_generated(CLIENT, client) {
+            true => others.any(|other| self.skipped_clients.contains(other)),
+            false => !self.skipped_clients.is_empty() || others.next().is_some(),
+        }
     }
 
     /// The classes of a run's requests in order of first appearance. Requests that a fault has hit do not count, as in `nth`.
     pub(super) fn classes(&self, run: &Observed) -> Vec<Class> {
         let (mut classes, mut places, mut counts) = (Vec::new(), SortedMap::new(), SortedMap::new());
         for request in run.requests.iter().filter(|request| !request.injected) {
-            let any = Selector {
-                api: request.api.clone(),
-                client: Some(self.address(run, 0, &request.client)),
-                ..Selector::default()
-            };
-            let topics =
-                request.topics.iter().map(|topic| Selector { topic: Some(self.address(run, 1, topic)), ..any.clone() });
-            let groups =
-                request.groups.iter().map(|group| Selector { group: Some(self.address(run, 2, group)), ..any.clone() });
-            let mut selectors: SortedSet<Selector> = match request.api.as_str() {
-                "Produce" | "Fetch" | "ListOffsets" | "Metadata" => topics.collect(),
-                _ => groups.take(1).collect(),
-            };
-            for selector in selectors.iter().chain([&any]) {
-                *counts.entry(selector.clone()).or_insert(0) += 1;
+            let (subjects, client) = (self.subjects(run, request), self.address(run, CLIENT, &request.client));
+            let of_client = |selector: &Selector| Selector { client: Some(client.clone()), ..selector.clone() };
+            let matching = subjects.iter().cloned().chain([Selector::any(request)]);
+            for selector in SortedSet::from_iter(matching.flat_map(|selector| [of_client(&selector), selector])) {
+                *counts.entry(selector).or_insert(0) += 1;
             }
-            if selectors.is_empty() {
-                selectors.insert(any);
-            }
-            for selector in selectors {
+            for subject in subjects {
+                let selector = if self.needs_client(&subject, &request.client) { of_client(&subject) } else { subject };
                 // Two clients often share an id, so their settings tell them apart.
                 let settings =
                     (request.acks, request.idempotent, request.groups.is_empty(), request.is_member, request.aborts);
@@ -101,6 +133,10 @@ impl StableNames {
 }
 
 impl Selector {
+    fn any(request: &Request) -> Selector {
+        Selector { api: request.api.clone(), ..Selector::default() }
+    }
+
     /// Its API with its topic or group, such as `Produce orders`.
     pub(super) fn subject(&self) -> String {
         self.topic

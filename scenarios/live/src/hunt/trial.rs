@@ -6,11 +6,14 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use tribunal_reports::program_hunt::Attempt;
+
 use super::faults::Fault;
 use super::observed::{Ending, Observed};
 use super::targets::Injection;
 use super::{Options, Problem};
 use crate::process::Process;
+use crate::service::sequence::Steps;
 
 /// The time that a cancelled trial has to clean up.
 const STOPS_WITHIN: Duration = Duration::from_secs(3);
@@ -32,6 +35,7 @@ impl Trial {
     pub(super) fn run(
         options: &Options,
         scenario: &str,
+        sequence: Option<&Steps>,
         is_cancelled: &dyn Fn() -> bool,
     ) -> Result<Option<Trial>, Problem> {
         let started = Instant::now();
@@ -41,6 +45,11 @@ impl Trial {
         fs::write(&file, scenario)?;
         let mut serve = Command::new(&options.tribunal);
         serve.arg("serve").args(&options.serve_flags).arg("--scenario").arg(file).arg("--observed").arg(&result);
+        if let Some(steps) = sequence {
+            let file = folder.path().join("sequence.json");
+            fs::write(&file, serde_json::to_vec(steps).map_err(io::Error::from)?)?;
+            serve.arg("--sequence").arg(file);
+        }
         // A killed program cannot remove its temporary files.
         serve.arg("--").args(&options.command).env("TMPDIR", folder.path());
         let mut serve =
@@ -68,6 +77,12 @@ impl Trial {
                 Ok(Some(Trial { observed, output, wall: started.elapsed() }))
             }
         }
+    }
+
+    /// An entry of the record, with the times of this trial.
+    pub(super) fn timed(&self, attempt: Attempt) -> Attempt {
+        let program_s = self.observed.seconds;
+        Attempt { program_s, overhead_s: self.wall.as_secs_f64() - program_s, ..attempt }
     }
 
     /// The kind of its failure and a sentence, if it has failed.

@@ -24,6 +24,7 @@ use super::request_events::Event;
 use crate::LiveScenario;
 use crate::hunt::Ending;
 use crate::service::apps::Apps;
+use crate::service::sequence::Sequence;
 use crate::transcript::LiveHistory;
 
 /// The number of lines that the console shows.
@@ -69,6 +70,8 @@ pub(crate) struct Context {
     pub(crate) failure: watch::Sender<Option<String>>,
     /// `None` without a scenario file, or if requests are not read.
     history: Option<RefCell<LiveHistory>>,
+    /// The faults that a hunt has the run inject one after the other.
+    pub(crate) sequence: RefCell<Option<Sequence>>,
     /// The last lines that were said, the newest first.
     pub(crate) events: RefCell<VecDeque<String>>,
     pub(crate) apps: RefCell<Apps>,
@@ -106,6 +109,7 @@ impl Context {
             jobs,
             failure,
             history,
+            sequence: RefCell::default(),
             events,
             apps,
             app_failures,

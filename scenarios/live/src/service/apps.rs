@@ -120,6 +120,11 @@ impl Apps {
         self.instances.iter().all(|instance| matches!(instance.state, State::Running | State::Down { until: None }))
     }
 
+    /// Whether a process has ended, and will start again.
+    pub(super) fn is_any_about_to_start(&self) -> bool {
+        self.instances.iter().any(|instance| matches!(instance.state, State::Down { until: Some(_) }))
+    }
+
     /// Whether every process has ended for good.
     pub(super) fn are_over(&self) -> bool {
         self.instances.iter().all(|instance| matches!(instance.state, State::Down { until: None }))

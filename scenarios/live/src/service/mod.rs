@@ -3,6 +3,8 @@
 pub(crate) mod apps;
 mod delivery;
 mod reader;
+pub(crate) mod sequence;
+mod transactions;
 
 use std::time::{Duration, Instant};
 
@@ -14,6 +16,7 @@ use tribunal_server::GroupView;
 
 use self::apps::{Apps, Environment};
 use self::reader::Reader;
+use self::sequence::{Health, Next};
 use crate::serve::context::Context;
 use crate::serve::handle::Handle;
 use crate::serve::request_events::expire_sessions;
@@ -101,6 +104,7 @@ impl Service {
                     // The brokers must first see the connections close.
                     sleep(POLL).await;
                     expire_sessions(&self.cluster, |request| request.port.strong_count() == 0).await;
+                    transactions::abort_abandoned(&self.cluster).await;
                 }
             }
         }
@@ -115,6 +119,14 @@ impl Service {
         while !self.cluster.with(|_, run| run.is_fed()).await {
             sleep(POLL / 5).await;
         }
+    }
+
+    /// Lets a hunt's sequence of faults go on, if the run has one.
+    async fn advance(&self, health: Health) -> Next {
+        let next = self.cluster.with(move |context, run| {
+            context.sequence.borrow_mut().as_mut().map(|sequence| sequence.advance(health, context, run))
+        });
+        next.await.unwrap_or(Next::Conclude)
     }
 
     /// Waits until every process has ended for good.
@@ -142,6 +154,7 @@ impl Service {
         let mut offsets = Vec::new();
         let mut progressed = Instant::now();
         loop {
+            let is_fed = self.cluster.with(|_, run| run.is_fed()).await;
             let look = self.cluster.with(|context, run| {
                 let is_busy = !run.is_healed() || !context.apps.borrow().are_steady() || context.is_app_starting();
                 let brokers: SortedMap<_, _> =
@@ -176,10 +189,25 @@ impl Service {
             }
             let has_all = compared.iter().all(|one| one.missing == 0);
             let is_done = is_read && groups.iter().all(|group| has_committed_all(group, &reader));
-            if is_busy || (is_waiting && !(has_all && is_done)) {
+            let is_processed = has_all || (may_drop && is_done);
+            let health = match () {
+                () if is_busy || !is_fed || !is_read || !is_processed => Health::Working,
+                () if compared.iter().any(|one| !one.violations.is_empty()) => Health::Violated,
+                () => Health::Idle,
+            };
+            let next = self.advance(health).await;
+            if next == Next::Abandon {
+                return Ok(());
+            }
+            // The requests do not show that a dead process's transaction has been aborted for it.
+            let is_waiting = is_waiting
+                && (views.iter().any(|view| transactions::open(view).next().is_some())
+                    || groups.iter().any(|group| group.state != "Stable"));
+            let awaits_input = next == Next::Continue && (health == Health::Idle || !is_fed);
+            if is_busy || awaits_input || (is_waiting && !(has_all && is_done)) {
                 quiet = Instant::now();
             }
-            let enough = match is_done {
+            let enough = match is_done && next == Next::Conclude {
                 true if has_all && groups.iter().any(|group| !group.offsets.is_empty()) => QUIET,
                 true if has_all || may_drop => QUIET_UNSURE,
                 _ => within,
@@ -187,7 +215,7 @@ impl Service {
             if quiet.elapsed() >= enough.min(within) || (!is_busy && is_overdue(progressed + within)) {
                 break;
             }
-            sleep(POLL).await;
+            sleep(if next == Next::Continue { POLL / 3 } else { POLL }).await;
         }
         let conclude = self.cluster.with(|context, run| {
             for one in compared {

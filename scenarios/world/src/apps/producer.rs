@@ -24,7 +24,7 @@ pub struct ProducerAppConfig {
 /// Commands of the runner.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum ProducerInput {
-    /// Sends these records of a [`Source::Given`] after all others.
+    /// Sends these records after all others.
     SendToo(Vec<DueRecord>),
     /// Sends nothing more, and flushes records that linger.
     Stop,
@@ -60,6 +60,8 @@ pub struct ProducerApp {
     /// The time from which records are due, once the first process has started.
     origin: Option<Time>,
     counters: ProducerCounters,
+    /// The generated source, once further records have replaced it by a given one.
+    generator: Option<Box<Source>>,
 }
 
 const DUE: TimerId = TimerId { class: timers::WORKLOAD, index: 0 };
@@ -77,6 +79,7 @@ impl ProducerApp {
             stopped: false,
             origin: None,
             counters: ProducerCounters::default(),
+            generator: None,
         }
     }
 
@@ -185,8 +188,22 @@ impl ProducerApp {
         }
     }
 
+    /// The records that would follow the last one of a generated source, `interval` apart.
+    pub(crate) fn continuation(&self, count: u64, interval: Span) -> Vec<DueRecord> {
+        let source = &self.config.source;
+        let generator @ Source::Generated(_) = self.generator.as_deref().unwrap_or(source) else { return Vec::new() };
+        let (first, last_due) = (source.count(), source.due(source.count().saturating_sub(1)));
+        let record = |n: u64| generator.record(n, |below| (tribunal_sim::stable_hash(&n) % u64::from(below)) as u32);
+        (0..count).map(|n| DueRecord { due: last_due + interval.times(n + 1), record: record(first + n) }).collect()
+    }
+
     fn send_too(&mut self, more: Vec<DueRecord>, fx: &mut DynFx<'_>) {
         let idle = self.is_finished();
+        if let source @ Source::Generated(_) = &self.config.source {
+            let all = (0..source.count()).map(|n| DueRecord { due: source.due(n), record: self.record(n, fx) });
+            let given = Source::Given(all.collect());
+            self.generator = Some(Box::new(std::mem::replace(&mut self.config.source, given)));
+        }
         if let Source::Given(records) = &mut self.config.source {
             *records = records.iter().cloned().chain(more).collect();
             if idle {

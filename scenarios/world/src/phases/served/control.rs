@@ -7,9 +7,11 @@ use tribunal_reports::FaultRecord;
 use tribunal_sim::Mode;
 
 use super::Stage;
+use crate::apps::ProducerInput;
 use crate::checks::bounds::is_in_sync;
 use crate::faults::Task;
 use crate::faults::fault_log::outlasts_healing;
+use crate::node::{Node, NodeInput};
 use crate::phases::Run;
 use crate::real::WireClients;
 
@@ -54,6 +56,16 @@ impl Control<'_, '_> {
     /// Starts the producers that feed a service.
     pub fn feed(&mut self) {
         self.0.producers.iter().for_each(|node| _ = self.0.kernel.start(*node));
+    }
+
+    /// Has each producer of generated records send so many more, a few milliseconds apart.
+    pub fn feed_more(&mut self, records: u64) {
+        for &node in &self.0.producers {
+            if let Some(Node::Producer(producer)) = self.0.kernel.machine(node) {
+                let more = producer.continuation(records, Span::from_millis(4));
+                self.0.kernel.input(node, NodeInput::Producer(ProducerInput::SendToo(more)));
+            }
+        }
     }
 
     /// Whether every producer knows the outcome of all its records.
@@ -185,6 +197,14 @@ impl Control<'_, '_> {
             .map(|(name, id)| (name.to_string(), count(*id)))
             .filter(|(_, count)| *count > 0)
             .collect()
+    }
+
+    /// The topics that have a partition with only one replica.
+    pub fn unreplicated_topics(&mut self) -> Vec<String> {
+        self.0.learn_topics();
+        let partitions = &self.0.kernel.judge().partitions;
+        let has_one = |topic| partitions.iter().any(|(id, state)| id.topic == topic && state.replicas.len() == 1);
+        self.0.faults.ids.iter().filter(|(_, id)| has_one(**id)).map(|(name, _)| name.to_string()).collect()
     }
 
     /// Whether a `rolling_restart` or a `restart_loop` has steps left.

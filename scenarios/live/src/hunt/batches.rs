@@ -1,0 +1,260 @@
+//! Runs many single faults in one trial, and splits them after a failure.
+
+use std::slice::from_ref;
+use std::time::Duration;
+
+use tribunal_host::lock;
+use tribunal_reports::program_hunt::Outcome;
+
+use super::coverage::attempt;
+use super::queue::{Schedule, is_fair};
+use super::singles::{Batch, Single, schedule};
+use super::targets::Injection;
+use super::trial::Trial;
+use super::{Hunter, Problem};
+use crate::service::sequence::{Fate, Step, Steps, Turns};
+
+/// The seconds after which a sequence ends, unless the service is slow to start. Some requests come only in a fresh cluster.
+const SEQUENCE_LASTS: f64 = 30.0;
+/// The seconds of the budget that are kept for the last turn and the final check.
+const LAST_TURN: f64 = 3.0;
+/// The time past the budget in which a failed trial is still split.
+const SPLITS_WITHIN: Duration = Duration::from_secs(30);
+/// The most faults that a program is blamed for together.
+const BLAMED: usize = 4;
+
+/// A fault that was injected, with its turn.
+type Hit = (Single, usize);
+
+impl Hunter<'_> {
+    /// Gives each fault a result, or returns it to the queue. Returns whether a failure was seen.
+    pub(super) fn try_batch(&self, batch: Batch, is_split: bool) -> Result<bool, Problem> {
+        let Batch { singles, is_sequence } = batch;
+        let trial = match is_sequence {
+            true => self.sequence(&singles, is_split),
+            false if is_split => self.trial(&schedule(&singles), &|| self.is_past(SPLITS_WITHIN)),
+            false => self.trial(&schedule(&singles), &|| self.is_over()),
+        };
+        let Ok(Some(trial)) = trial else {
+            self.put_back(singles);
+            return trial.map(|_| false);
+        };
+        let mut hits = self.hits(singles, &trial);
+        if trial.failure().is_none() {
+            if let Some(turns) = trial.observed.turns.as_ref().filter(|turns| turns.is_cut) {
+                let checked = if self.options.checks_each_turn() { turns.ends.len() } else { 0 };
+                self.put_back(hits.extract_if(.., |(_, turn)| *turn >= checked).map(|(one, _)| one).collect());
+            }
+            self.pass(&hits, &trial);
+            return Ok(false);
+        }
+        if !is_split {
+            self.announce(&trial);
+        }
+        match (&trial.observed.turns, &hits[..]) {
+            (Some(turns), _) => self.split_sequence(hits, turns, &trial)?,
+            (None, []) => return Err(super::flaky(&trial)),
+            (None, [(one, _)]) => {
+                let judged = self.judge(from_ref(&one.injection), vec![one.injection.clone()], trial);
+                let result = judged.inspect_err(|_| self.put_back(vec![one.clone()]))?;
+                lock(self.state).settle(&one.injection, result);
+            }
+            (None, _) => {
+                let suspects = Vec::from_iter(hits.into_iter().map(|(one, _)| one));
+                let together = schedule(&suspects);
+                if !self.split(suspects, false)? {
+                    self.try_together(together, &trial)?;
+                }
+            }
+        }
+        Ok(true)
+    }
+
+    fn sequence(&self, singles: &[Single], is_split: bool) -> Result<Option<Trial>, Problem> {
+        let end = self.options.budget.map(|budget| budget + if is_split { SPLITS_WITHIN } else { Duration::ZERO });
+        let deadline = end.map(|end| end.saturating_sub(self.started.elapsed()).as_secs_f64());
+        let usual = SEQUENCE_LASTS.max(8.0 * self.baseline.seconds);
+        // A short rest would not pay for another start.
+        let last_turn = deadline.filter(|left| *left < 1.5 * usual).map_or(usual, |left| left - LAST_TURN);
+        let timeout = self.baseline.timeout + Duration::from_secs_f64(last_turn.max(0.0));
+        let faults = Vec::from_iter(singles.iter().map(|one| one.injection.clone()));
+        let steps = singles.iter().filter_map(|one| one.step).collect();
+        let steps = Steps { scenario: self.options.scenario(&faults, timeout), steps, last_turn, deadline };
+        // The trial keeps its deadline itself, unless its service is still starting.
+        let is_late = || end.is_some_and(|end| self.started.elapsed() > end + Duration::from_secs(3));
+        let scenario = self.options.scenario(&[], timeout);
+        let trial = Trial::run(self.options, &scenario, Some(&steps), &|| self.is_stopped() || is_late())?;
+        lock(self.state).record.trials += usize::from(trial.is_some());
+        Ok(trial)
+    }
+
+    fn put_back(&self, singles: Vec<Single>) {
+        lock(self.state).queue.singles.waiting.extend(singles);
+    }
+
+    /// The faults that were injected. One whose request did not come gets a second trial.
+    fn hits(&self, singles: Vec<Single>, trial: &Trial) -> Vec<Hit> {
+        let fates = trial.observed.turns.as_ref().map_or_else(|| fixed_fates(&singles, trial), |of| of.fates.clone());
+        let (state, mut hits) = (&mut *lock(self.state), Vec::new());
+        for (mut one, fate) in singles.into_iter().zip(fates) {
+            match fate {
+                Fate::Hit(turn) => hits.push((one, turn)),
+                Fate::Missed if one.has_missed => {
+                    let note = "the request did not come in two runs";
+                    state.settle(&one.injection, attempt(from_ref(&one.injection), Outcome::NotInjected, note));
+                }
+                Fate::Missed if trial.observed.turns.is_some() && one.step != Some(Step::StartUp) => {
+                    state.queue.singles.waiting.push(Single { step: None, ..one });
+                }
+                Fate::Missed => {
+                    // The number of requests varies with batching.
+                    one.injection.nth -= one.injection.nth / 4;
+                    state.queue.singles.waiting.push(Single { has_missed: true, ..one });
+                }
+                Fate::Unreached => state.queue.singles.waiting.push(one),
+            }
+        }
+        hits.sort_by_key(|(one, turn)| (*turn, one.step == Some(Step::StartUp)));
+        hits
+    }
+
+    fn pass(&self, hits: &[Hit], trial: &Trial) {
+        let ends = trial.observed.turns.as_ref().map(|turns| &turns.ends[..]);
+        let is_slow = ends.is_none() && self.is_slow(trial);
+        let state = &mut *lock(self.state);
+        for (Single { injection, step, .. }, turn) in hits {
+            let note = if is_slow { super::SLOW } else { "" };
+            let mut result = trial.timed(attempt(from_ref(injection), Outcome::Passed, note));
+            if let Some((end, earlier)) = ends.and_then(|ends| ends.get(..=*turn)?.split_last()) {
+                result.program_s = end - earlier.last().unwrap_or(&0.0);
+                if *turn > 0 && *step != Some(Step::StartUp) {
+                    state.queue.singles.note_turn(injection, result.program_s);
+                }
+            }
+            state.settle(injection, result);
+            match is_slow {
+                true if hits.len() == 1 => state.queue.postpone(injection),
+                true => {}
+                false => state.queue.survived.push(injection.clone()),
+            }
+        }
+        // A request that appears only now belongs to the recovery from the fault before it.
+        for mut class in self.baseline.names.classes(&trial.observed).into_iter().filter(|_| !is_slow) {
+            let at = class.example.at;
+            let Some(hit) = trial.observed.requests.iter().rfind(|one| one.injected && one.at < at) else { continue };
+            let turn = ends.map_or(0, |ends| ends.partition_point(|end| *end < hit.at));
+            let mut causes = hits.iter().filter(|(one, of)| *of == turn && one.injection.selector.api == hit.api);
+            let (Some((cause, _)), None) = (causes.next(), causes.next()) else { continue };
+            let mut cause = cause.injection.clone();
+            if ends.is_some() {
+                (cause.nth, class.occurrences) = (1, vec![1]);
+            }
+            state.queue.learn(&[class], &[cause]);
+        }
+    }
+
+    fn split_sequence(&self, mut hits: Vec<Hit>, turns: &Turns, trial: &Trial) -> Result<(), Problem> {
+        let kind = trial.failure().unwrap_or_default().0;
+        let last = hits.last().map_or(0, |(_, turn)| *turn);
+        if last == turns.ends.len() {
+            // The service did not get through this turn. The harm of the one before may also show only now.
+            let earlier = Vec::from_iter(hits.extract_if(.., |(_, turn)| *turn + 1 < last));
+            match self.options.checks_each_turn()
+                && trial.observed.violations.iter().all(|(name, _)| is_of_delivery(name))
+            {
+                true => self.pass(&earlier, trial),
+                false => hits.extend(earlier),
+            }
+            hits.sort_by_key(|(_, turn)| last - turn);
+            if let Some((first, _)) = hits.first()
+                && let Some(note) = self.duplicate(kind, from_ref(&first.injection))
+            {
+                let first = hits.remove(0).0.injection;
+                self.put_back(hits.into_iter().map(|(one, _)| one).collect());
+                let state = &mut *lock(self.state);
+                state.settle(&first, trial.timed(attempt(from_ref(&first), Outcome::Failed, &note)));
+                state.queue.postpone(&first);
+                return Ok(());
+            }
+        }
+        let together = hits.iter().filter(|(_, turn)| *turn == last).map(|(one, _)| self.at_start(one, last)).collect();
+        let suspects = Vec::from_iter(hits.into_iter().map(|(one, _)| one));
+        // A failure in the final check may be that of a verifier which expects just the scenario's input.
+        if (suspects.is_empty() || last < turns.ends.len()) && !self.takes_more_input(&suspects)? {
+            self.put_back(suspects);
+        } else if !self.split(suspects, true)? && self.takes_more_input(&[])? {
+            self.try_together(together, trial)?;
+        }
+        Ok(())
+    }
+
+    /// A fault of this turn, addressed for a run in which a process starts at most twice.
+    fn at_start(&self, one: &Single, turn: usize) -> Injection {
+        let classes = self.baseline.classes.iter().filter(|class| class.selector == one.injection.selector);
+        let first_start = classes.flat_map(|class| class.occurrences.last()).max();
+        let before = first_start.filter(|_| turn > 0 && one.step == Some(Step::StartUp)).unwrap_or(&0);
+        Injection { nth: one.injection.nth + before, ..one.injection.clone() }
+    }
+
+    /// Runs the service with more input and no fault. If it fails, there are no more sequences.
+    fn takes_more_input(&self, held: &[Single]) -> Result<bool, Problem> {
+        let control = self.sequence(&[], true).inspect_err(|_| self.put_back(held.to_vec()))?;
+        let Some((_, why)) = control.as_ref().and_then(Trial::failure) else { return Ok(true) };
+        self.stop_feeding(&why);
+        Ok(false)
+    }
+
+    fn stop_feeding(&self, why: &str) {
+        let state = &mut *lock(self.state);
+        if std::mem::take(&mut state.queue.singles.can_feed) {
+            state.record.warnings.push(format!(
+                "without faults the service fails on more input than the scenario has ({why}), so trials now get only that \
+                 input, and fewer faults each"
+            ));
+        }
+    }
+
+    /// Tries the first suspect alone, and then half of the rest at a time. Returns whether a part has failed.
+    fn split(&self, mut suspects: Vec<Single>, is_sequence: bool) -> Result<bool, Problem> {
+        let (mut size, mut has_failed) = (1, Ok(false));
+        while !suspects.is_empty() && matches!(has_failed, Ok(false)) && !self.is_past(SPLITS_WITHIN) {
+            self.report("looking for the fault behind a failure");
+            let singles = suspects.drain(..size).collect();
+            has_failed = self.try_batch(Batch { singles, is_sequence: is_sequence && size > 1 }, true);
+            size = suspects.len().div_ceil(2);
+        }
+        self.put_back(suspects);
+        has_failed
+    }
+
+    /// Deals with a failure that no single fault has brought back.
+    fn try_together(&self, together: Schedule, failed: &Trial) -> Result<(), Problem> {
+        let why = failed.failure().unwrap_or_default().1;
+        if together.is_empty() {
+            self.stop_feeding(&why);
+            return Ok(());
+        }
+        if (2..=BLAMED).contains(&together.len()) && is_fair(&together) && self.try_combination(&together)? {
+            return Ok(());
+        }
+        let note = match self.is_past(SPLITS_WITHIN) {
+            true => format!("the hunt ended before the cause was found: {why}"),
+            false => format!("failed once in a trial with several faults, and not with fewer: {why}"),
+        };
+        let result = failed.timed(attempt(&together, Outcome::Unconfirmed, &note));
+        lock(self.state).record.attempts.push(result);
+        Ok(())
+    }
+}
+
+/// Whether the check after each turn would have seen this violation.
+fn is_of_delivery(property: &str) -> bool {
+    tribunal_model::Property::ALL.iter().all(|of_brokers| of_brokers.name() != property) && property != "expect"
+}
+
+/// The fates of faults that were each aimed at their `nth`. A program that fails may end before their requests.
+fn fixed_fates(singles: &[Single], trial: &Trial) -> Vec<Fate> {
+    let injected = trial.injected(&schedule(singles));
+    let otherwise = if trial.failure().is_some() { Fate::Unreached } else { Fate::Missed };
+    singles.iter().map(|one| if injected.contains(&one.injection) { Fate::Hit(0) } else { otherwise }).collect()
+}

@@ -1,0 +1,145 @@
+//! The single faults of a hunt: their order, and which of them share a trial.
+
+use tribunal_contract::{SortedMap, SortedSet};
+
+use super::coverage::Kind;
+use super::faults::Fault;
+use super::queue::{RESEMBLES, Schedule, is_fair};
+use super::targets::{Class, Injection, Selector};
+use crate::service::sequence::Step;
+
+/// The most faults in a trial whose input is fixed. A test has deadlines of its own.
+const PER_TRIAL: usize = 6;
+/// The most faults that a sequence is offered.
+const PER_SEQUENCE: usize = 300;
+/// What a fault adds to its rank once its kind has met its API.
+const MET: u32 = 100;
+/// What each second that such a fault takes in a sequence adds.
+const PER_SECOND: f64 = 80.0;
+
+/// A fault that has no result yet.
+#[derive(Clone, Debug)]
+pub(super) struct Single {
+    pub(super) injection: Injection,
+    pub(super) rank: u32,
+    /// Its request in a sequence. `None` if only its `nth` finds it.
+    pub(super) step: Option<Step>,
+    /// Whether its request has once failed to come.
+    pub(super) has_missed: bool,
+    /// Whether it resembles a fault that has failed or was slow.
+    pub(super) is_postponed: bool,
+}
+
+/// The faults of one trial.
+#[derive(Debug)]
+pub(super) struct Batch {
+    /// The likeliest first.
+    pub(super) singles: Vec<Single>,
+    /// Whether they are injected in turns with more input, and not each at its `nth`.
+    pub(super) is_sequence: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Singles {
+    pub(super) waiting: Vec<Single>,
+    /// Whether the program is a service that can get more input.
+    pub(super) can_feed: bool,
+    /// The requests and fault families that have failed or were slow.
+    pub(super) postponed: SortedSet<(Selector, &'static str)>,
+    met: SortedSet<(Kind, String)>,
+    /// The seconds that each turn has taken.
+    turns: SortedMap<(Kind, String), Vec<f64>>,
+}
+
+/// Where a sequence finds the first, the middle or the last request of a class: `round` is 0, 1 or 2.
+pub(super) fn step(class: &Class, all: &[Class], fault: Fault, round: u32) -> Option<Step> {
+    let is_ambiguous = all.iter().filter(|other| other.selector == class.selector).count() > 1;
+    match class.selector.api.as_str() {
+        "AddOffsetsToTxn"
+        | "AddPartitionsToTxn"
+        | "ConsumerGroupHeartbeat"
+        | "EndTxn"
+        | "Fetch"
+        | "Heartbeat"
+        | "OffsetCommit"
+        | "Produce"
+        | "TxnOffsetCommit" => (!is_ambiguous).then(|| [Step::First, Step::Middle, Step::Last][round as usize]),
+        _ => (fault != Fault::RegistryOutage).then_some(Step::StartUp),
+    }
+}
+
+fn meeting(injection: &Injection) -> (Kind, String) {
+    (Kind::of(injection.fault), injection.selector.api.clone())
+}
+
+/// The faults in the order of their requests, because one does not count the requests that an earlier one has hit.
+pub(super) fn schedule(singles: &[Single]) -> Schedule {
+    let mut schedule = Vec::from_iter(singles.iter().map(|one| one.injection.clone()));
+    schedule.sort_by_key(|one| one.nth);
+    schedule
+}
+
+impl Singles {
+    /// Takes the faults of the next trial. A sequence leaves a share for each of the other `idle_jobs`.
+    pub(super) fn next(&mut self, idle_jobs: usize) -> Option<Batch> {
+        self.sort();
+        let first = self.waiting.first()?.clone();
+        let can_feed = self.can_feed;
+        let takes_turn = |one: &Single| can_feed && one.step.is_some() && !one.is_postponed;
+        let (is_sequence, mut seen, mut taken) = (takes_turn(&first), 0, Schedule::new());
+        let is_alone = |one: &Single| one.is_postponed || one.has_missed;
+        let singles = self.waiting.extract_if(.., |one| {
+            let is_taken = match is_sequence {
+                true => takes_turn(one) && seen % idle_jobs == 0 && taken.len() < PER_SEQUENCE,
+                false => taken.is_empty() || !is_alone(&first) && !is_alone(one) && fits(&taken, &one.injection),
+            };
+            seen += 1;
+            taken.extend(is_taken.then(|| one.injection.clone()));
+            is_taken
+        });
+        Some(Batch { singles: singles.collect(), is_sequence })
+    }
+
+    /// First one fault of each kind at each API, then the others by rank and time.
+    fn sort(&mut self) {
+        let (mut waiting, mut met) = (std::mem::take(&mut self.waiting), self.met.clone());
+        waiting.sort_by_key(|one| one.rank);
+        let mut ranked = Vec::from_iter(waiting.into_iter().map(|mut one| {
+            one.is_postponed = self.postponed.contains(&(one.injection.selector.clone(), one.injection.fault.family()));
+            let time = if self.can_feed { self.turn_seconds(&one).unwrap_or(2.0) * PER_SECOND } else { 0.0 };
+            let later = if !one.has_missed && met.insert(meeting(&one.injection)) { 0 } else { MET + time as u32 };
+            ((one.is_postponed, one.rank + later + u32::from(one.has_missed) * RESEMBLES), one)
+        }));
+        ranked.sort_by_key(|(rank, _)| *rank);
+        self.waiting = ranked.into_iter().map(|(_, one)| one).collect();
+    }
+
+    /// The expected time of a fault in a sequence. `None` if it needs another kind of trial.
+    pub(super) fn turn_seconds(&self, one: &Single) -> Option<f64> {
+        one.step.filter(|_| self.can_feed && !one.is_postponed)?;
+        let (kind, api) = meeting(&one.injection);
+        let mean = |times: &[f64]| (!times.is_empty()).then(|| times.iter().sum::<f64>() / times.len() as f64);
+        let of_kind = self.turns.iter().filter(|((other, _), _)| *other == kind).flat_map(|(_, times)| times);
+        let measured = self.turns.get(&(kind, api)).and_then(|times| mean(times));
+        Some(measured.or_else(|| mean(&Vec::from_iter(of_kind.copied()))).unwrap_or(kind.usual_seconds()))
+    }
+
+    pub(super) fn note_injected(&mut self, injection: &Injection) {
+        self.met.insert(meeting(injection));
+    }
+
+    pub(super) fn note_turn(&mut self, injection: &Injection, seconds: f64) {
+        self.turns.entry(meeting(injection)).or_default().push(seconds);
+    }
+}
+
+/// Whether a fault can join a trial with fixed input. Records that are delivered again would hide an earlier loss.
+fn fits(taken: &[Injection], new: &Injection) -> bool {
+    let redelivers =
+        |one: &Injection| matches!(Kind::of(one.fault), Kind::Kill | Kind::Pause | Kind::Rebalance | Kind::Restart);
+    let hides = |a: &Injection, b: &Injection| redelivers(a) && (redelivers(b) || b.selector.api == "Produce");
+    let clashes = |old: &Injection| {
+        (&old.selector.api, old.nth) == (&new.selector.api, new.nth) || hides(old, new) || hides(new, old)
+    };
+    taken.len() < PER_TRIAL && !taken.iter().any(clashes) && is_fair(&[taken, std::slice::from_ref(new)].concat())
+}

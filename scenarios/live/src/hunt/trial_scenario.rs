@@ -1,0 +1,50 @@
+//! What the user's scenario allows a trial to do.
+
+use std::time::Duration;
+
+use toml_edit::{DocumentMut, table, value};
+use tribunal_language::internal::Workload;
+
+use super::Options;
+use super::targets::Injection;
+
+/// The `[cluster]` keys that decide how long a failover takes.
+const QUICK_FAILOVER: [(&str, &str); 3] =
+    [("session_timeout", "1s"), ("heartbeat_interval", "100ms"), ("fetch_timeout", "1s")];
+
+impl Options {
+    /// The scenario of a trial. Its failovers are quick, unless something that the user wrote may depend on the timeouts.
+    pub(super) fn scenario(&self, schedule: &[Injection], timeout: Duration) -> String {
+        let (text, given) = (self.template.with(schedule, timeout), &self.template.scenario);
+        let mut settings = given.live().serve.config.iter().flatten();
+        let mut keys = QUICK_FAILOVER.iter().map(|(key, _)| *key).chain(["election_timeout", "config", "settings"]);
+        if !given.plan.faults.is_empty()
+            || self.serve_flags.iter().any(|flag| flag.starts_with("--world"))
+            || settings.any(|setting| setting.starts_with("broker.") || setting.starts_with("controller."))
+            || keys.any(|key| given.sets(&format!("cluster.{key}")))
+        {
+            return text;
+        }
+        let mut document: DocumentMut = text.parse().expect("the template has written it as TOML");
+        for (key, time) in QUICK_FAILOVER {
+            document["cluster"].or_insert(table())[key] = value(time);
+        }
+        document.to_string()
+    }
+
+    /// Whether the program is a service whose input can be continued. The records of a file would repeat their identities.
+    pub(super) fn can_feed(&self) -> bool {
+        let (scenario, workloads) = (&self.template.scenario, &self.template.scenario.plan.workloads);
+        let is_generated = |workload: &Workload| matches!(workload, Workload::Producer(of) if of.file.is_none());
+        self.command.is_empty()
+            && scenario.plan.faults.is_empty()
+            && !scenario.serving.probes
+            && !workloads.is_empty()
+            && workloads.iter().all(is_generated)
+    }
+
+    /// Whether the check between two turns of a sequence sees all that the final check sees of the service.
+    pub(super) fn checks_each_turn(&self) -> bool {
+        !self.template.scenario.live().deliveries.is_empty()
+    }
+}

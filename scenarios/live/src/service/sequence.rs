@@ -1,0 +1,350 @@
+//! Injects a hunt's faults into a running service one after the other, with more input for each.
+//!
+//! A *turn* arms one fault, feeds the service until the fault has met its request, and ends when the service has recovered.
+//! The faults of start-up requests join a turn in which a process starts.
+
+use std::path::Path;
+use std::time::Instant;
+
+use serde::{Deserialize, Serialize};
+use tribunal_contract::{SortedSet, Span};
+use tribunal_language::internal::{Action, Fault, RequestFault, Source, Trigger};
+use tribunal_language::live::RequestEvent;
+use tribunal_protocol::{ApiKey, ErrorCode};
+use tribunal_server::faults::Logged;
+use tribunal_world::real::Control;
+
+use crate::serve::context::Context;
+use crate::{LiveRun, LiveScenario};
+
+/// The number of records that each producer sends at a time.
+const BURST: u64 = 6;
+/// The seconds between bursts, once a few have not brought the awaited request.
+const BURST_INTERVAL: f64 = 0.3;
+/// The seconds for which a fault waits for its request. Auto-commit and an idle Fetch take up to 5 s by default.
+const PATIENCE: f64 = 6.0;
+/// A request that input does not bring within so many seconds is sent by a timer.
+const PROMPT: f64 = 1.0;
+/// The pause of a service's only process. Its session is expired for it, and no other member has to learn of that.
+const LONE_PAUSE: Span = Span::from_millis(500);
+
+/// What a hunt asks of a trial. Times are seconds since the start of the service.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Steps {
+    /// A scenario whose last faults are those of `steps`.
+    pub(crate) scenario: String,
+    /// In order of preference.
+    pub(crate) steps: Vec<Step>,
+    /// No turn begins after this time.
+    pub(crate) last_turn: f64,
+    /// The time at which the run ends without its final check.
+    pub(crate) deadline: Option<f64>,
+}
+
+/// The request that a fault is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Step {
+    /// The fault's `nth` since the start of a process.
+    StartUp,
+    /// The first one after the service was idle. More input follows.
+    First,
+    /// A later one. More input follows.
+    Middle,
+    /// One after which the service must recover without more input.
+    Last,
+}
+
+/// What has become of a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Fate {
+    /// Its turn did not come.
+    Unreached,
+    /// Its request did not come.
+    Missed,
+    /// It was injected in this turn, counted from 0.
+    Hit(usize),
+}
+
+/// What a trial tells its hunt.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Turns {
+    /// One for each step.
+    pub(crate) fates: Vec<Fate>,
+    /// The end of each turn that the service has recovered from, in seconds.
+    pub(crate) ends: Vec<f64>,
+    /// Whether the deadline has ended the run.
+    pub(crate) is_cut: bool,
+}
+
+/// The state of the service, as the delivery check sees it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Health {
+    /// A fault lasts, or input has not been processed.
+    Working,
+    /// All input so far has been processed.
+    Idle,
+    /// A guarantee is violated, whatever still arrives.
+    Violated,
+}
+
+/// What the delivery check does next.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Next {
+    /// It goes on, unless the service stalls.
+    Continue,
+    /// It concludes as in any run.
+    Conclude,
+    /// It ends without a result.
+    Abandon,
+}
+
+pub(crate) struct Sequence {
+    asked: Steps,
+    faults: Vec<(Fault, RequestFault)>,
+    started: Instant,
+    turns: Turns,
+    /// `None` after the last one.
+    turn: Option<Turn>,
+    /// The APIs whose requests are sent by a timer.
+    timed: SortedSet<ApiKey>,
+}
+
+#[derive(Default)]
+struct Turn {
+    /// The step that is not for a start-up request.
+    main: Option<usize>,
+    /// Each armed step, with the index of its fault in the run.
+    armed: Vec<(usize, usize)>,
+    has_start_up: bool,
+    /// When the service was first idle while the fault waited for a request.
+    waits_since: Option<f64>,
+    bursts: u32,
+    fed_at: f64,
+    is_fed_after_hit: bool,
+}
+
+impl LiveRun {
+    /// For a hunt's trial: reads the faults to inject one after the other, and arms the first ones.
+    ///
+    /// # Errors
+    /// If no hunt of this build has written the file.
+    #[doc(hidden)]
+    pub fn follow(&self, file: &Path) -> Result<(), String> {
+        let read = || std::io::Result::Ok(serde_json::from_slice::<Steps>(&std::fs::read(file)?)?);
+        let asked = read().map_err(|error| format!("{}: {error}", file.display()))?;
+        let begun = self.handle.blocking(move |context, run| {
+            let mut sequence = Sequence::new(asked, context)?;
+            let mut turn = sequence.begin(sequence.choose(context), context, run);
+            sequence.arm_start_up(&mut turn, run);
+            sequence.turn = Some(turn);
+            context.sequence.replace(Some(sequence));
+            Ok(())
+        });
+        begun.unwrap_or(Ok(()))
+    }
+}
+
+impl Sequence {
+    fn new(asked: Steps, context: &Context) -> Result<Sequence, String> {
+        let source = Source::new("the hunt's faults", asked.scenario.clone());
+        let scenario = LiveScenario::read_for(source, context.cluster.capabilities());
+        let all = scenario.map_err(|wrong| wrong.to_string())?.plan.faults;
+        let mut faults = Vec::from_iter(all.iter().filter_map(|fault| match &fault.action {
+            Action::Request(request) => Some((fault.clone(), request.clone())),
+            _ => None,
+        }));
+        faults.sort_by_key(|(fault, _)| fault.line);
+        let own = faults.len().checked_sub(asked.steps.len()).ok_or("a step of the sequence has no fault")?;
+        Ok(Sequence {
+            faults: faults.split_off(own),
+            started: Instant::now(),
+            turns: Turns { fates: vec![Fate::Unreached; asked.steps.len()], ..Turns::default() },
+            turn: None,
+            timed: [ApiKey::ConsumerGroupHeartbeat, ApiKey::Heartbeat].into(),
+            asked,
+        })
+    }
+
+    /// What has happened so far.
+    pub(crate) fn turns(&mut self, context: &Context) -> Turns {
+        self.note_hits(context);
+        self.turns.clone()
+    }
+
+    fn now(&self) -> f64 {
+        self.started.elapsed().as_secs_f64()
+    }
+
+    fn note_hits(&mut self, context: &Context) {
+        for &(step, index) in self.turn.iter().flat_map(|turn| &turn.armed) {
+            if context.cluster.requests().borrow().has_begun(index) {
+                self.turns.fates[step] = Fate::Hit(self.turns.ends.len());
+            }
+        }
+    }
+
+    fn is_hit(&self, step: usize) -> bool {
+        matches!(self.turns.fates[step], Fate::Hit(_))
+    }
+
+    /// Feeds the service, or goes on to the next fault, if that is due.
+    pub(super) fn advance(&mut self, health: Health, context: &Context, run: &mut Control<'_, '_>) -> Next {
+        let main = self.turn.as_ref().and_then(|turn| turn.main);
+        let was_hit = main.is_some_and(|main| self.is_hit(main));
+        self.note_hits(context);
+        if health != Health::Violated && self.asked.deadline.is_some_and(|deadline| self.now() > deadline) {
+            self.turns.is_cut = true;
+            return Next::Abandon;
+        }
+        let Some(mut turn) = self.turn.take() else { return Next::Conclude };
+        if health == Health::Violated {
+            self.disarm_waiting(&turn, run);
+            return Next::Conclude;
+        }
+        if !turn.has_start_up && context.apps.borrow().is_any_about_to_start() {
+            self.arm_start_up(&mut turn, run);
+        }
+        match main {
+            // `health` may be older than the hit.
+            Some(main) if !was_hit && self.is_hit(main) => self.on_hit(main, &mut turn, run),
+            _ if health == Health::Idle && self.has_recovered(&mut turn, context, run) => {
+                self.end(&turn, run);
+                let Some(next) = self.choose(context).filter(|_| self.now() < self.asked.last_turn) else {
+                    return Next::Continue;
+                };
+                turn = self.begin(Some(next), context, run);
+                self.feed(&mut turn, run);
+            }
+            _ => {}
+        }
+        self.turn = Some(turn);
+        Next::Continue
+    }
+
+    fn on_hit(&mut self, main: usize, turn: &mut Turn, run: &mut Control<'_, '_>) {
+        if turn.waits_since.take().is_some_and(|since| self.now() - since > PROMPT)
+            && matches!(self.faults[main].1.api, ApiKey::OffsetCommit)
+        {
+            self.timed.insert(ApiKey::OffsetCommit);
+        }
+        turn.bursts = 0;
+        if self.asked.steps[main] != Step::Last {
+            self.feed(turn, run);
+        }
+    }
+
+    /// Whether the turn of an idle service is over. If only more input can tell, it is sent.
+    fn has_recovered(&self, turn: &mut Turn, context: &Context, run: &mut Control<'_, '_>) -> bool {
+        let needs_input = match turn.main {
+            None => turn.bursts == 0,
+            Some(main) if !self.is_hit(main) || run.active().iter().any(|(index, _)| *index == turn.armed[0].1) => {
+                self.now() - *turn.waits_since.get_or_insert(self.now()) < PATIENCE
+            }
+            Some(main) => {
+                let api = self.faults[main].1.api;
+                !turn.is_fed_after_hit && !context.cluster.log().read(|requests| is_retried(requests, api))
+            }
+        };
+        if needs_input && (turn.bursts < 3 || self.now() - turn.fed_at > BURST_INTERVAL) {
+            self.feed(turn, run);
+        }
+        !needs_input && run.is_well()
+    }
+
+    fn feed(&self, turn: &mut Turn, run: &mut Control<'_, '_>) {
+        turn.is_fed_after_hit = turn.main.is_some_and(|main| self.is_hit(main));
+        let is_last = turn.main.is_some_and(|main| self.asked.steps[main] == Step::Last);
+        run.feed_more(if is_last && !turn.is_fed_after_hit { 1 } else { BURST });
+        (turn.bursts, turn.fed_at) = (turn.bursts + 1, self.now());
+    }
+
+    fn unreached(&self) -> impl Iterator<Item = usize> + Clone {
+        (0..self.faults.len()).filter(|step| self.turns.fates[*step] == Fate::Unreached)
+    }
+
+    /// The next step. One for a timer's request waits until that is due, as long as there are others.
+    fn choose(&self, context: &Context) -> Option<usize> {
+        let mut steps = self.unreached().filter(|step| self.asked.steps[*step] != Step::StartUp);
+        let is_ready = |step: &usize| {
+            let api = self.faults[*step].1.api;
+            !self.timed.contains(&api) || context.cluster.log().read(|requests| is_due(requests, api))
+        };
+        steps.clone().find(is_ready).or_else(|| steps.next())
+    }
+
+    fn begin(&self, main: Option<usize>, context: &Context, run: &mut Control<'_, '_>) -> Turn {
+        let mut turn = Turn { main, ..Turn::default() };
+        if let Some(step) = main {
+            let mut request = self.faults[step].1.clone();
+            request.nth = 1 + u32::from(self.asked.steps[step] == Step::Middle && !self.timed.contains(&request.api));
+            let processes: u32 = context.scenario.live().apps.iter().map(|app| app.instances).sum();
+            if request.event == Some(RequestEvent::Pause) && processes == 1 {
+                request.down = Some(LONE_PAUSE);
+            }
+            self.arm(step, request, &mut turn, run);
+        }
+        turn
+    }
+
+    /// Arms at most one fault for each request of a start-up. A client sends those one after the other.
+    fn arm_start_up(&self, turn: &mut Turn, run: &mut Control<'_, '_>) {
+        let mut steps = Vec::from_iter(self.unreached().filter(|step| self.asked.steps[*step] == Step::StartUp));
+        let has_failover = turn.main.is_some_and(|main| self.faults[main].1.event == Some(RequestEvent::Failover));
+        let (mut requests, mut has_event) = (SortedSet::new(), has_failover);
+        steps.retain(|step| {
+            let request = &self.faults[*step].1;
+            let is_second_event = request.event.is_some() && std::mem::replace(&mut has_event, true);
+            !is_second_event && requests.insert((request.api, request.nth))
+        });
+        // A fault does not count the requests that an earlier one has hit.
+        steps.sort_by_key(|step| self.faults[*step].1.nth);
+        steps.into_iter().for_each(|step| self.arm(step, self.faults[step].1.clone(), turn, run));
+        turn.has_start_up = true;
+    }
+
+    fn arm(&self, step: usize, request: RequestFault, turn: &mut Turn, run: &mut Control<'_, '_>) {
+        turn.armed.push((step, run.plan().faults.len()));
+        let (trigger, action) = (Trigger::At(run.elapsed()), Action::Request(request));
+        // Only a run that has ended refuses a request fault, which then stays unreached.
+        let _ = run.inject(Fault { trigger, action, ..self.faults[step].0.clone() }, "by the hunt");
+    }
+
+    fn disarm_waiting(&self, turn: &Turn, run: &mut Control<'_, '_>) {
+        turn.armed.iter().filter(|(step, _)| !self.is_hit(*step)).for_each(|(_, index)| _ = run.heal(Some(*index)));
+    }
+
+    fn end(&mut self, turn: &Turn, run: &mut Control<'_, '_>) {
+        for &(step, index) in &turn.armed {
+            run.heal(Some(index));
+            // A restart need not repeat every request of the first start.
+            if !self.is_hit(step) && self.turns.ends.is_empty() {
+                self.turns.fates[step] = Fate::Missed;
+            }
+        }
+        if let Some(main) = turn.main.filter(|main| !self.is_hit(*main)) {
+            let address = |step: usize| {
+                let request = &self.faults[step].1;
+                (request.api, &request.topic, &request.group, &request.client_id)
+            };
+            for step in Vec::from_iter(self.unreached().filter(|step| address(*step) == address(main))) {
+                self.turns.fates[step] = Fate::Missed;
+            }
+        }
+        self.turns.ends.push(self.now());
+    }
+}
+
+/// Whether a request of this API has succeeded since the last fault. A Fetch may be for other partitions, and shows nothing.
+fn is_retried(requests: &[Logged], api: ApiKey) -> bool {
+    let mut since = requests.iter().rev().take_while(|request| !request.injected);
+    api != ApiKey::Fetch && since.any(|one| one.api == api && matches!(one.response, Some((_, ErrorCode::None))))
+}
+
+/// Whether a timer is about to send a request of this API, to judge by its last intervals.
+fn is_due(requests: &[Logged], api: ApiKey) -> bool {
+    let times = Vec::from_iter(requests.iter().rev().filter(|one| one.api == api).take(6).map(|one| one.at));
+    let mut intervals = Vec::from_iter(times.windows(2).map(|pair| pair[0] - pair[1]));
+    intervals.sort();
+    let usual = intervals.get(intervals.len() / 2);
+    usual.is_some_and(|usual| (usual.as_secs_f64() - times[0].elapsed().as_secs_f64()).abs() < PROMPT / 2.0)
+}
