@@ -11,7 +11,7 @@ pub use crate::disk_action::{Corrupt, DiskFault, FullDisk, SlowDisk, StallDisk};
 pub use crate::expect::Expect;
 pub use crate::fault::{ACTIONS, Fault, ScenarioFault};
 pub use crate::group::Group;
-pub use crate::live_tables::Live;
+pub use crate::live_tables::{Live, variable_name};
 pub use crate::member_action::{Decommission, Join, Unregister};
 pub use crate::network_action::{Cut, Reset, SlowLink};
 pub use crate::objectives::{Objectives, Percentiles, Share};

@@ -35,6 +35,7 @@ mod disk_action;
 mod expect;
 mod fault;
 pub mod files;
+mod filter;
 mod group;
 #[doc(hidden)]
 pub mod internal;

@@ -8,6 +8,7 @@ use toml::de::DeValue;
 use tribunal_contract::Span;
 
 use crate::action::defaults;
+use crate::filter::Filter;
 use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
 use crate::units::{quote, read_str, string_value, word_value};
 
@@ -24,6 +25,44 @@ pub struct Live {
     pub outages: Vec<RegistryOutage>,
 }
 
+impl Live {
+    /// Every command, with the path of its key.
+    pub fn commands(&self) -> Vec<(String, &Vec<String>)> {
+        let mut all = vec![
+            ("serve.setup".to_owned(), self.serve.setup.as_ref()),
+            ("serve.teardown".to_owned(), self.serve.teardown.as_ref()),
+        ];
+        for (index, app) in self.apps.iter().enumerate() {
+            all.push((format!("app[{index}].command"), Some(&app.command)));
+            all.push((format!("app[{index}].verify"), app.verify.as_ref()));
+        }
+        for (index, delivery) in self.deliveries.iter().enumerate() {
+            all.push((format!("delivery[{index}].to_command"), delivery.to_command.as_ref()));
+        }
+        all.into_iter().filter_map(|(path, words)| Some((path, words?))).collect()
+    }
+
+    /// Whether a run may kill processes, and so must clean up after them.
+    pub fn supervises(&self) -> bool {
+        !self.commands().is_empty() || self.serve.timeout.is_some()
+    }
+
+    /// Whether a delivery or a verifier checks the service.
+    pub fn has_checks(&self) -> bool {
+        !self.deliveries.is_empty() || self.apps.iter().any(|app| app.verify.is_some())
+    }
+}
+
+/// Reads the name of an environment variable.
+///
+/// # Errors
+/// If it is none.
+pub fn variable_name(text: &str) -> Result<String, String> {
+    let is_name =
+        !text.is_empty() && text.chars().all(|letter| letter.is_ascii_alphanumeric() || "_.-".contains(letter));
+    is_name.then(|| text.to_owned()).ok_or_else(|| "write only a variable's name, such as KAFKA_BROKERS".to_owned())
+}
+
 /// Flags of `tribunal serve`, so that a file reproduces a run without them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -38,6 +77,12 @@ pub struct Serve {
     pub attach: Option<bool>,
     /// The time after which the command counts as hung.
     pub timeout: Option<Span>,
+    /// Values of `--bootstrap-env`.
+    pub bootstrap_env: Option<Vec<String>>,
+    /// A command that runs before the brokers start.
+    pub setup: Option<Vec<String>>,
+    /// A command that runs after they have stopped.
+    pub teardown: Option<Vec<String>>,
 }
 
 /// Processes that Tribunal starts and supervises.
@@ -54,6 +99,10 @@ pub struct App {
     pub env: BTreeMap<String, String>,
     /// Whether the group sessions of a dead process expire at once.
     pub expire_sessions: bool,
+    /// A command that checks the result, once input, faults and processing have ended.
+    pub verify: Option<Vec<String>>,
+    /// The time without progress after which `verify` runs. `None` is the default of a delivery.
+    pub within: Option<Span>,
 }
 
 /// What must become of the records of an input topic.
@@ -62,8 +111,12 @@ pub struct App {
 pub struct Delivery {
     /// The input topic.
     pub from: String,
-    /// The output topic.
+    /// The output topic. Empty with `to_command`.
     pub to: String,
+    /// A command that prints the output, one record per line.
+    pub to_command: Option<Vec<String>>,
+    /// The input records that must arrive. The others must not.
+    pub filter: Filter,
     /// The dead-letter topic, if there is one.
     pub dead_letters: Option<String>,
     /// How often each record must arrive.
@@ -113,10 +166,12 @@ pub struct RegistryOutage {
 }
 
 defaults! {
-    App App { name: String::new(), command: Vec::new(), instances: 1, env: BTreeMap::new(), expire_sessions: true };
+    App App { name: String::new(), command: Vec::new(), instances: 1, env: BTreeMap::new(), expire_sessions: true, verify: None, within: None };
     Delivery Delivery {
         from: String::new(),
         to: String::new(),
+        to_command: None,
+        filter: Filter::default(),
         dead_letters: None,
         guarantee: Guarantee::AtLeastOnce,
         order_per_key: false,
@@ -143,6 +198,9 @@ impl Keys for Serve {
         v.key("registry", "Whether a schema registry starts; its URL is in SCHEMA_REGISTRY_URL.", &mut self.registry);
         v.key("attach", "Whether the test helpers use this cluster instead of their own.", &mut self.attach);
         v.key("timeout", "Time after which the command or service counts as hung.", &mut self.timeout);
+        v.key("bootstrap_env", "More variables that get the brokers' address.", &mut self.bootstrap_env);
+        v.key("setup", "A command before each run, such as one that resets a database.", &mut self.setup);
+        v.key("teardown", "A command after each run, whatever its result.", &mut self.teardown);
     }
 }
 
@@ -153,13 +211,17 @@ impl Keys for App {
         v.key("instances", "Number of processes; TRIBUNAL_INSTANCE counts them from 0.", &mut self.instances);
         v.key("env", "Variables; `${KAFKA_BOOTSTRAP_SERVERS}` is replaced here and in `command`.", &mut self.env);
         v.key("expire_sessions", "Whether a dead process leaves its groups at once.", &mut self.expire_sessions);
+        v.key("verify", "A command that checks the result. The file TRIBUNAL_INPUT has the input.", &mut self.verify);
+        v.key("within", "Time without progress after which `verify` runs; by default 10s.", &mut self.within);
     }
 }
 
 impl Keys for Delivery {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
         v.required("from", "The input topic.", &mut self.from);
-        v.required("to", "The output topic, read as by `read_committed`.", &mut self.to);
+        v.key("to", "The output topic, read as by `read_committed`.", &mut self.to);
+        v.key("to_command", "Instead of `to`: a command that prints one identity per line.", &mut self.to_command);
+        v.key("filter", "Which inputs must arrive, such as `json:amount >= 100`. Others must not.", &mut self.filter);
         v.key("dead_letters", "A topic in which a record also counts as delivered.", &mut self.dead_letters);
         v.key("guarantee", "\"at-least-once\", \"at-most-once\" or \"exactly-once\".", &mut self.guarantee);
         v.key("order_per_key", "Whether the records of a key must first arrive in order.", &mut self.order_per_key);
@@ -187,7 +249,7 @@ impl fmt::Display for Identity {
     }
 }
 
-fn parse_identity(text: &str) -> Result<Identity, String> {
+pub(crate) fn parse_identity(text: &str) -> Result<Identity, String> {
     match (text, text.split_once(':').filter(|(_, name)| !name.is_empty())) {
         ("key", _) => Ok(Identity::Key),
         ("value", _) => Ok(Identity::Value),

@@ -10,6 +10,8 @@
 //! | our brokers in threads | `in_process/mod.rs` |
 //! | Apache Kafka and other brokers in child processes | `real/mod.rs` |
 //! | the user's processes, their input and their output | `service/mod.rs`, `process.rs` |
+//! | set-up, verifiers, and why a record is missing | `service/fixture.rs`, `service/verify.rs`, `service/diagnosis.rs` |
+//! | the assertion or exception in a program's output | `excerpt.rs` |
 //! | the search for faults that break a user's program | `hunt/mod.rs` |
 //! | the history of a program's clients, live and from a recording | `transcript/mod.rs` |
 //! | the page, and the same for tests and for Prometheus | `console/mod.rs` |
@@ -19,6 +21,7 @@
 
 mod compat;
 mod console;
+mod excerpt;
 pub mod hunt;
 mod in_process;
 mod process;
@@ -37,6 +40,8 @@ pub use scenario::LiveScenario;
 pub use serve::{Conclusion, FAULTS, LiveRun, Output};
 pub use service::Service;
 pub use service::apps::Environment;
+pub use service::fixture::Fixture;
+pub use service::verify::Settled;
 pub use transcript::{Origin, ReplayChecks};
 pub use verdict::Verdict;
 

@@ -19,6 +19,8 @@ const MAX_REQUESTS: usize = 100_000;
 #[derive(Debug, Default)]
 pub struct RequestLog {
     requests: Mutex<Vec<Logged>>,
+    /// One for each request.
+    details: Mutex<Vec<Details>>,
     pub(super) names: Mutex<Names>,
     /// `None` unless somebody takes them.
     payloads: Mutex<Option<Vec<Payload>>>,
@@ -71,6 +73,18 @@ pub struct Logged {
     pub response: Option<(Instant, ErrorCode)>,
 }
 
+/// The parts of a request that decide which errors Kafka can return to it.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Details {
+    /// The API version.
+    pub version: i16,
+    /// Whether it is a Fetch that names the leader epoch of its partitions.
+    pub has_leader_epoch: bool,
+    /// Whether it is a ListOffsets for the latest offsets.
+    pub asks_for_latest: bool,
+}
+
 /// The place of a request in a log.
 #[derive(Clone, Debug)]
 pub struct Entry(Arc<RequestLog>, usize);
@@ -79,6 +93,11 @@ impl RequestLog {
     /// Reads the log. Brokers wait meanwhile.
     pub fn read<T>(&self, read: impl FnOnce(&[Logged]) -> T) -> T {
         read(&lock(&self.requests))
+    }
+
+    /// The details of the request at this place.
+    pub fn details(&self, place: usize) -> Details {
+        lock(&self.details).get(place).copied().unwrap_or_default()
     }
 
     /// Whether later requests are not logged.
@@ -109,6 +128,7 @@ impl RequestLog {
         }
         lock(&self.names).note(&request.client, &request.topics, &request.groups);
         requests.push(request);
+        lock(&self.details).push(Details::default());
         Some(Entry(self.clone(), requests.len() - 1))
     }
 }
@@ -117,6 +137,15 @@ impl Entry {
     /// Notes the request as this broker has got it.
     pub fn requested(&self, broker: i32, body: &RequestBody) {
         self.keep(body.api_key(), Some(broker), || Message::Request { version: 0, body: body.clone() });
+    }
+
+    /// Notes the request's [`Details`].
+    pub fn detail(&self, version: i16, body: &RequestBody) {
+        let has_leader_epoch = matches!(body, RequestBody::Fetch(fetch)
+            if fetch.topics.iter().flat_map(|topic| &topic.partitions).any(|one| one.current_leader_epoch >= 0));
+        let asks_for_latest = matches!(body, RequestBody::ListOffsets(list)
+            if list.topics.iter().flat_map(|topic| &topic.partitions).all(|one| one.timestamp == -1));
+        lock(&self.0.details)[self.1] = Details { version, has_leader_epoch, asks_for_latest };
     }
 
     fn keep(&self, api: ApiKey, broker: Option<i32>, message: impl FnOnce() -> Message) {

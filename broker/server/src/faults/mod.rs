@@ -17,7 +17,7 @@ mod network;
 mod requests;
 mod wire;
 
-pub use log::{Entry, INTERNAL_CLIENT, Logged, Payload, RequestLog};
+pub use log::{Details, Entry, INTERNAL_CLIENT, Logged, Payload, RequestLog};
 pub use network::{End, Network, Slowness};
 pub use requests::{Held, Hold, RequestFault, Strike};
 pub use tribunal_faults::{

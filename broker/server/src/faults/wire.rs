@@ -229,6 +229,7 @@ impl Wire {
         let entry = log.and_then(|log| log.add(logged()));
         if let (Some(entry), End::Broker(me)) = (&entry, self.me) {
             entry.requested(me, sent);
+            entry.detail(version, body);
         }
         let hit = faults.find_map(|fault| {
             let names = log.map(|log| lock(&log.names));

@@ -58,6 +58,9 @@ pub(crate) struct ProgramArgs {
     /// Address of the first broker, for a program with a fixed one [default: free ports]
     #[arg(long, value_name = "HOST:PORT", value_parser = listen_address, requires = "live")]
     listen: Option<SocketAddr>,
+    /// Also put the brokers' address in this variable, such as SPRING_KAFKA_BOOTSTRAP_SERVERS; may be given several times
+    #[arg(long, value_name = "NAME", value_parser = tribunal_language::internal::variable_name, requires = "live")]
+    bootstrap_env: Vec<String>,
     /// Address that clients are told to connect to, as for `serve`
     #[arg(long, value_name = "HOST:PORT", requires = "listen")]
     advertised: Option<String>,
@@ -175,8 +178,8 @@ fn options(args: &HuntArgs, brokers: Option<&Brokers>) -> Result<Options, Wrong>
     let live = template.scenario.live();
     let mistakes = [
         (
-            program.command.is_empty() && (live.apps.is_empty() || live.deliveries.is_empty()),
-            "there is no program to test: add `-- COMMAND`, or an [[app]] and a [[delivery]] to the scenario",
+            program.command.is_empty() && (live.apps.is_empty() || !live.has_checks()),
+            "there is no program to test: add `-- COMMAND`, or an [[app]] with `verify` or a [[delivery]] to the scenario",
         ),
         (
             jobs > 1 && program.listen.iter().chain(&program.registry).any(|address| address.port() != 0),
@@ -194,6 +197,7 @@ fn options(args: &HuntArgs, brokers: Option<&Brokers>) -> Result<Options, Wrong>
         ("--cluster-id", program.cluster_id.clone()),
     ];
     let passed_on = passed_on.into_iter().chain(args.how.bugs.iter().map(|bug| ("--bug", Some(bug.id().to_owned()))));
+    let passed_on = passed_on.chain(program.bootstrap_env.iter().map(|name| ("--bootstrap-env", Some(name.clone()))));
     let passed_on = passed_on.filter_map(|(flag, value)| Some([flag.to_owned(), value?])).flatten();
     let passed_on = passed_on.chain(program.security.flags()).chain(args.world.flags());
     let (seeds, Part(part, parts)) = (args.seeds.unwrap_or_else(fresh_seeds), args.partition.unwrap_or(Part(1, 1)));

@@ -6,7 +6,7 @@ use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
 use tribunal_live::hunt::Ending;
-use tribunal_live::{Environment, LiveRun, Process, Service};
+use tribunal_live::{Environment, LiveRun, Process, Service, Settled};
 
 /// The time that the command has to end after a signal, before it is killed.
 const ENDS_WITHIN: Duration = Duration::from_secs(5);
@@ -15,6 +15,7 @@ const ENDS_WITHIN: Duration = Duration::from_secs(5);
 pub(super) struct Program {
     command: Option<Process>,
     service: Option<Service>,
+    settled: Option<Settled>,
 }
 
 impl Program {
@@ -26,7 +27,7 @@ impl Program {
         one_stream: bool,
     ) -> Result<Program, String> {
         let service = run.map_or(Ok(None), |run| run.start_service(environment, one_stream))?;
-        let [program, arguments @ ..] = command else { return Ok(Program { command: None, service }) };
+        let [program, arguments @ ..] = command else { return Ok(Program { command: None, service, settled: None }) };
         let mut command = Command::new(program);
         command.args(arguments).envs(environment.clone());
         if one_stream {
@@ -34,10 +35,14 @@ impl Program {
         }
         let wrong =
             |error| format!("cannot run {}: {error}; check the command after `--`, and PATH", program.display());
-        Ok(Program { command: Some(Process::spawn_in_foreground(&mut command).map_err(wrong)?), service })
+        Ok(Program {
+            command: Some(Process::spawn_in_foreground(&mut command).map_err(wrong)?),
+            service,
+            settled: None,
+        })
     }
 
-    /// Completes when the command has ended and the deliveries are checked. Without a program it never does.
+    /// Completes when the command has ended and the service has settled. Without a program it never does.
     pub(super) async fn finished(&mut self) -> Result<Ending, String> {
         let (command, service) = match (&mut self.command, &self.service) {
             (None, None) => return pending().await,
@@ -62,13 +67,20 @@ impl Program {
             if !service.has_checks() {
                 service.ended().await;
             }
-            service.check().await.map(|()| Ending::Passed)
+            self.settled = service.settle().await?;
+            Ok(Ending::Passed)
         };
         tokio::select! {
             biased;
             why = service.supervise() => Ok(Ending::Failed(why)),
             ending = work => ending,
         }
+    }
+
+    /// Checks a service that has settled.
+    pub(super) async fn verify(&mut self) -> Result<(), String> {
+        let Some((service, settled)) = self.service.as_ref().zip(self.settled.take()) else { return Ok(()) };
+        service.verify(settled).await
     }
 
     /// Lets the command end after a signal. Ctrl-C has reached it too, and SIGTERM has to be passed on.

@@ -73,10 +73,7 @@ pub(super) fn serve(args: &ServeArgs, brokers: Option<&Brokers>) -> Exit {
         Err(wrong) => return args.machines.refuse("serve", &wrong, HUMAN),
     };
     let args = &with_flags_of(script.as_ref(), args);
-    let supervises = script
-        .as_ref()
-        .map(LiveScenario::live)
-        .is_some_and(|live| !live.apps.is_empty() || live.serve.timeout.is_some());
+    let supervises = script.as_ref().map(LiveScenario::live).is_some_and(|live| live.supervises());
     let _reaper = supervises.then(|| Reaper::install(args.observed.is_some()));
     let security = match super::security::Security::install(args) {
         Ok(security) => security,
@@ -211,6 +208,7 @@ fn with_flags_of(script: Option<&LiveScenario>, args: &ServeArgs) -> ServeArgs {
     let more: Vec<_> =
         script.created().into_iter().filter(|topic| args.create.iter().all(|own| own.name != topic.name)).collect();
     args.create.extend(more);
+    args.bootstrap_env.extend(live.serve.bootstrap_env.iter().flatten().cloned());
     args.settings.splice(..0, live.serve.config.iter().flatten().cloned());
     if live.serve.attach == Some(true) {
         args.console.get_or_insert(any_port);

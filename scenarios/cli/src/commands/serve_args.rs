@@ -98,6 +98,9 @@ pub(crate) struct ServeArgs {
     /// Read settings from a Kafka server.properties; flags override it
     #[arg(long, value_name = "FILE")]
     pub(crate) config_file: Option<PathBuf>,
+    /// Also put the brokers' address in this variable, such as SPRING_KAFKA_BOOTSTRAP_SERVERS; may be given several times
+    #[arg(long, value_name = "NAME", value_parser = tribunal_language::internal::variable_name)]
+    pub(crate) bootstrap_env: Vec<String>,
     /// What to log to standard error: error, warn, info, debug, trace, or a filter as for RUST_LOG
     #[arg(long, value_name = "FILTER", help_heading = "Output")]
     pub(crate) log: Option<String>,

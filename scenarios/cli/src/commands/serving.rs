@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use tribunal_live::hunt::{Ending, Observed};
 use tribunal_live::real::{Access, Brokers};
-use tribunal_live::{Conclusion, Console, Environment, LiveRun, LiveScenario, Output, Reports};
+use tribunal_live::{Conclusion, Console, Environment, Fixture, LiveRun, LiveScenario, Output, Reports};
 use tribunal_protocol::ResponseBody;
 use tribunal_protocol::messages::ListGroupsRequest;
 use tribunal_server::admin::{call, create, create_topics};
@@ -64,7 +64,7 @@ pub(super) struct Results {
     pub(super) observed: Observed,
 }
 
-/// Starts the brokers, and serves until a signal, the end of the command, or a failure.
+/// Serves between the scenario's `setup` and `teardown`.
 pub(super) async fn run(
     args: &ServeArgs,
     security: &Security,
@@ -76,6 +76,46 @@ pub(super) async fn run(
         Ok(signals) => signals,
         Err(error) => return fail(Exit::Failed, format!("cannot listen for Ctrl-C: {error}")),
     };
+    let mut fixture = match Fixture::new(start.scenario().map(LiveScenario::live).cloned().unwrap_or_default()) {
+        Ok(fixture) => fixture,
+        Err(why) => return unusable(why, results),
+    };
+    let set_up = tokio::select! {
+        set_up = fixture.set_up() => set_up.map_err(|why| unusable(why, results)),
+        _ = signals.next() => Err(fail(Exit::Failed, "stopped before it was ready")),
+    };
+    let exit = match set_up {
+        Ok(()) => serve(args, security, (start, started), &fixture, &mut signals, results).await,
+        Err(exit) => exit,
+    };
+    let torn_down = tokio::select! {
+        biased;
+        torn_down = fixture.tear_down() => torn_down,
+        () = signals.insists() => Err("stopped before `teardown` had ended".to_owned()),
+    };
+    match torn_down {
+        Ok(()) => exit,
+        Err(why) if exit == Exit::AllHeld => unusable(why, results),
+        Err(why) => fail(exit, why),
+    }
+}
+
+/// Reports a failure of a command beside the program. It says nothing about the program.
+fn unusable(why: String, results: &mut Results) -> Exit {
+    results.observed = Observed::unusable(why.clone());
+    results.text += &format!("{why}\n");
+    exit_of(&Ending::NotStarted(why), results)
+}
+
+/// Starts the brokers, and serves until a signal, the end of the command, or a failure.
+async fn serve(
+    args: &ServeArgs,
+    security: &Security,
+    (start, started): (Start<'_>, Instant),
+    fixture: &Fixture,
+    signals: &mut Signals,
+    results: &mut Results,
+) -> Exit {
     let (script, bugs) = (start.scenario().cloned(), distinct(&args.bugs));
     let launched = match start {
         Start::InProcess(config, script) => launch(*config, script.is_some(), security),
@@ -96,7 +136,7 @@ pub(super) async fn run(
     let (served, ready) = match (served, ready, reports.zip(script.as_ref())) {
         (Served::Run(_), Err(why), _) => return fail(Exit::Failed, why),
         (served, Err(why), _) => {
-            return stop(served, args, &mut signals, (fail(Exit::Failed, why), Ending::Aborted), results).await;
+            return stop(served, args, signals, (fail(Exit::Failed, why), Ending::Aborted), results).await;
         }
         (Served::Plain(cluster), Ok(ready), Some((reports, script))) => {
             match LiveRun::in_process(cluster, reports, script, &bugs, output(args)) {
@@ -114,6 +154,9 @@ pub(super) async fn run(
     let attaches = script.as_ref().is_some_and(|script| script.live().serve.attach == Some(true));
     let mut environment = environment(&bootstrap, registry.as_ref(), console.as_ref().filter(|_| attaches));
     environment.extend(security.environment.clone());
+    environment.extend(fixture.environment());
+    // The names are needed until the process ends.
+    environment.extend(args.bootstrap_env.iter().map(|name| (&*name.clone().leak(), bootstrap.clone())));
     #[cfg(feature = "registry")]
     for outage in script.iter().flat_map(|script| &script.live().outages) {
         registry
@@ -157,7 +200,7 @@ pub(super) async fn run(
     if ending == Ok(Ending::Aborted) {
         return exit;
     }
-    stop(served, args, &mut signals, (exit, ending.unwrap_or_else(Ending::Failed)), results).await
+    stop(served, args, signals, (exit, ending.unwrap_or_else(Ending::Failed)), results).await
 }
 
 /// Starts our brokers in this process. Those that are `checked` report what they do.
@@ -295,6 +338,8 @@ impl Served {
             ending = program.finished() => ending?,
             ending = hung => ending,
         };
+        // A slow verifier is no hang of the program.
+        let ending = program.verify().await.map_or_else(Ending::NotStarted, |()| ending);
         if let Some(run) = self.run().filter(|_| ending == Ending::Passed) {
             run.workloads_ended().await;
         }

@@ -2,7 +2,7 @@
 
 use super::{bounds, positive};
 use crate::keys::{Clients, Context};
-use crate::live_tables::{Identity, Live};
+use crate::live_tables::{Identity, Live, variable_name};
 
 const MAX_INSTANCES: u32 = 32;
 
@@ -14,6 +14,14 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
         }
     }
     live.serve.timeout.into_iter().for_each(|timeout| positive(cx, "serve.timeout", timeout));
+    for (path, _) in live.commands().into_iter().filter(|(_, words)| words.is_empty()) {
+        cx.error_at(&path, "the command is empty", "such as [\"python3\", \"worker.py\"]");
+    }
+    for (index, name) in live.serve.bootstrap_env.iter().flatten().enumerate() {
+        if let Err(help) = variable_name(name) {
+            cx.error_at(&format!("serve.bootstrap_env[{index}]"), "this is no environment variable", help);
+        }
+    }
     for (index, app) in live.apps.iter().enumerate() {
         let at = |key: &str| format!("app[{index}].{key}");
         if app.name.is_empty() || app.name.contains('/') {
@@ -22,13 +30,26 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
         if live.apps[..index].iter().any(|other| other.name == app.name) {
             cx.error_at(&at("name"), format!("two apps are called `{}`", app.name), "rename one, or use `instances`");
         }
-        if app.command.is_empty() {
-            cx.error_at(&at("command"), "the command is empty", "such as [\"python3\", \"worker.py\"]");
+        app.within.into_iter().for_each(|within| positive(cx, &at("within"), within));
+        if app.within.is_some() && app.verify.is_none() {
+            cx.error_at(
+                &at("within"),
+                "an app's `within` is for its `verify`",
+                "add that, or move this to a [[delivery]]",
+            );
         }
         bounds(cx, &at("instances"), app.instances, 1..=MAX_INSTANCES);
     }
     for (index, delivery) in live.deliveries.iter().enumerate() {
         let at = |key: &str| format!("delivery[{index}].{key}");
+        if delivery.to.is_empty() == delivery.to_command.is_none() {
+            cx.error_at(&at("to"), "a delivery needs one output", "give either a topic in `to`, or `to_command`");
+        }
+        if delivery.to_command.is_some()
+            && matches!(delivery.output_matched_by, Some(Identity::Key | Identity::Header(_)))
+        {
+            cx.error_at(&at("match_output"), "a command's lines have no key and no headers", "leave it out");
+        }
         if delivery.from == delivery.to {
             cx.error_at(&at("to"), "the output topic is the input topic", "name the topic that the service writes");
         }

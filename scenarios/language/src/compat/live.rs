@@ -2,6 +2,7 @@
 
 pub use super::request::RequestOptions;
 use crate::RequestFault;
+pub use crate::filter::Filter;
 pub use crate::live_tables::{App, Delivery, Guarantee, Identity, RegistryOutage, Serve};
 pub use crate::request_action::RequestEvent;
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::explain::broken_check;
 use super::observed::Observed;
 use super::targets::{Class, StableNames};
 use super::trial::{Trial, quoted};
@@ -78,7 +79,11 @@ impl Baseline {
             }
         }
         if let Some(trial) = failed.first() {
-            return Err(if runs.is_empty() { broken(trial) } else { flaky(trial) });
+            return Err(if runs.is_empty() {
+                broken_check(options, trial).unwrap_or_else(|| broken(trial))
+            } else {
+                flaky(trial)
+            });
         }
         let most = |of: fn(&Observed) -> f64| runs.iter().map(of).fold(0.0, f64::max);
         let (seconds, names) = (most(|run| run.seconds), StableNames::of(&runs, &options.skipped_clients));
@@ -103,8 +108,7 @@ impl Baseline {
     }
 }
 
-const CONNECT: &str =
-    "It must read its brokers from KAFKA_BOOTSTRAP_SERVERS; for a fixed address, give --listen 127.0.0.1:9092";
+const CONNECT: &str = "It must read its brokers from KAFKA_BOOTSTRAP_SERVERS, or from a variable that --bootstrap-env names; for a fixed address, give --listen 127.0.0.1:9092";
 
 const SHORTEN: &str = "Select a few tests that use Kafka (pytest -k, go test -run, mvn -Dtest=), build before the hunt, \
                        or raise --budget";

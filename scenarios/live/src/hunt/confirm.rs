@@ -9,7 +9,7 @@ use tribunal_reports::program_hunt::Finding;
 use tribunal_sim::stable_hash;
 
 use super::baseline::flaky;
-use super::explain::{next_requests, remedies};
+use super::explain::{consequences, remedies};
 use super::queue::Schedule;
 use super::targets::{Injection, described};
 use super::trial::Trial;
@@ -102,6 +102,7 @@ impl Hunter<'_> {
     ) -> Result<Finding, Problem> {
         let (options, (kind, detail)) = (self.options, trial.failure().unwrap_or_default());
         let scenario = options.scenario(schedule, self.baseline.timeout);
+        let (scenario, secrets) = options.template.without_secrets(&scenario);
         let name =
             format!("{} {}", schedule[0].selector.api.to_lowercase(), schedule[0].fault.family()).replace(' ', "-");
         let path = options
@@ -110,6 +111,7 @@ impl Hunter<'_> {
         let words = options.serve_flags.iter().fold(CommandLine::new("serve"), |line, flag| line.word(flag));
         let words = words.word("--scenario").path(&path).flag("--", !options.command.is_empty());
         let replay = options.command.iter().fold(words, |line, word| line.word(&word.to_string_lossy())).finish();
+        let (detail, replay) = (secrets.hide(&detail), secrets.assignments() + &secrets.hide(&replay));
         let comment = |text: &str| format!("# {}\n", text.replace(char::is_control, " "));
         let head =
             comment(&format!("Found by tribunal {}: {detail}", tribunal_language::build::id())) + &comment(&replay);
@@ -129,8 +131,8 @@ impl Hunter<'_> {
             detail,
             faults: described(schedule),
             reproduced,
-            next: next_requests(&trial.observed),
-            output: trial.output.clone(),
+            next: consequences(&trial.observed),
+            output: secrets.hide(&trial.output),
             remedies: remedies(&trial.observed, schedule, kind),
             scenario: path.display().to_string(),
             replay,

@@ -3,12 +3,39 @@
 use super::faults::Fault;
 use super::observed::{Observed, Request};
 use super::targets::Injection;
+use super::trial::{Trial, quoted};
+use super::{Options, Problem};
+use crate::service::verify::VERIFY;
 
 /// The number of lines about the client's next requests.
 const STEPS: usize = 4;
 
+/// What the client did after the fault, and what became of the records of a violation.
+pub(super) fn consequences(run: &Observed) -> Vec<String> {
+    [next_requests(run), run.diagnosis.facts.clone()].concat()
+}
+
+/// The problem of a service whose check fails without faults, if this trial shows one.
+pub(super) fn broken_check(options: &Options, trial: &Trial) -> Option<Problem> {
+    let ((kind, why), run) = (trial.failure()?, &trial.observed);
+    let has_both = !options.command.is_empty() && !options.template.scenario.live().apps.is_empty();
+    let message = match kind {
+        VERIFY => format!(
+            "the verifier fails without faults ({why}). Make it pass on a healthy cluster first; `setup` of [serve] can reset a database"
+        ),
+        "failure" if has_both => format!(
+            "the program fails without faults ({why}). The command after `--` and the [[app]] start together. A command that \
+             checks the app's results belongs in its `verify`, which runs after the input is processed"
+        ),
+        _ if run.diagnosis.facts.is_empty() => return None,
+        _ => format!("the service fails without faults ({why}). Check it, and the delivery's `match` and `filter`"),
+    };
+    let facts: String = run.diagnosis.facts.iter().flat_map(|fact| ["\n  ", fact]).collect();
+    Some(Problem::Unhealthy(message + &facts + &quoted(&trial.output)))
+}
+
 /// The requests of the affected client from the first fault on, without routine ones that succeeded.
-pub(super) fn next_requests(run: &Observed) -> Vec<String> {
+fn next_requests(run: &Observed) -> Vec<String> {
     let mut after = run.requests.iter().skip_while(|request| !request.injected).peekable();
     let Some(&hit) = after.peek() else { return Vec::new() };
     let is_routine = |request: &Request| {
@@ -37,6 +64,11 @@ pub(super) fn next_requests(run: &Observed) -> Vec<String> {
 
 /// What the requests suggest. `kind` is the violated property, `failure` or `hang`.
 pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Vec<String> {
+    match kind {
+        "at-least-once" | "at-most-once" => return run.diagnosis.remedies.clone(),
+        "delivery-checked" | "filtered-out" => return Vec::new(),
+        _ => {}
+    }
     let any = |test: &dyn Fn(&Request) -> bool| run.requests.iter().any(test);
     let produced = |test: &dyn Fn(&Request) -> bool| any(&|one| one.injected && one.api == "Produce" && test(one));
     let has = |test: &dyn Fn(Fault) -> bool| schedule.iter().any(|one| test(one.fault));
@@ -58,14 +90,26 @@ pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Ve
     let is_slow = has(&|fault| matches!(fault, Fault::SlowResponse(_)));
     let failed =
         |one: &Request| at_request && one.acks != Some(0) && (is_slow || one.response.as_deref() != Some("ok"));
-    let reprocesses = has(&|fault| matches!(fault.family(), "rebalance" | "process restart"));
+    let is_rejected = |one: &Request| {
+        let errors = ["ILLEGAL_GENERATION", "REBALANCE_IN_PROGRESS", "STALE_MEMBER_EPOCH", "UNKNOWN_MEMBER_ID"];
+        one.api.ends_with("OffsetCommit") && one.response.as_deref().is_some_and(|error| errors.contains(&error))
+    };
+    let is_never_aborted = |hit: &Request| {
+        // A new InitProducerId aborts it too.
+        let ends = |one: &&Request| {
+            one.at > hit.at && one.groups == hit.groups && matches!(&*one.api, "EndTxn" | "InitProducerId")
+        };
+        hit.response.as_deref() == Some("UNKNOWN_SERVER_ERROR")
+            && run.requests.iter().find(ends).is_none_or(|end| end.api == "EndTxn" && !end.aborts)
+    };
     let all = [
         (
             produced(&|one| one.acks == Some(0)),
             "the producer has acks=0, so it cannot notice a lost record: set acks=all",
         ),
         (
-            produced(&|one| one.acks == Some(1)) && has(&|fault| matches!(fault, Fault::Failover { .. })),
+            produced(&|one| one.acks == Some(1) && one.response.as_deref() == Some("ok"))
+                && has(&|fault| matches!(fault, Fault::Failover { .. })),
             "the producer has acks=1, so a failover loses acknowledged records: set acks=all",
         ),
         (
@@ -73,7 +117,7 @@ pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Ve
             "the failed Produce was not sent again: allow retries, flush before exit, and check the result of every send",
         ),
         (
-            produced(&|one| !one.idempotent && failed(one) && is_followed(one)) && kind != "at-least-once",
+            produced(&|one| !one.idempotent && failed(one) && is_followed(one)),
             "idempotence is off, so a retry can duplicate or reorder records: set enable.idempotence=true",
         ),
         (
@@ -81,7 +125,7 @@ pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Ve
             "a consumer has read_uncommitted, so it reads aborted records: set isolation.level=read_committed",
         ),
         (
-            !aborted && has(&|fault| fault == Fault::ErrorAfter("UNKNOWN_SERVER_ERROR")),
+            produced(&is_never_aborted),
             "the failed transaction was never aborted: abort it, and send its records in a new one",
         ),
         (
@@ -89,15 +133,7 @@ pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Ve
             "a send that times out may still be written: wait for its result, and leave retries to the client",
         ),
         (
-            kind == "at-least-once" && any(&|one| one.api == "OffsetCommit"),
-            "commit an offset only after the output of its record is acknowledged",
-        ),
-        (
-            kind == "at-most-once" && reprocesses,
-            "records after the last commit are delivered again: write output and offsets in one transaction, or deduplicate",
-        ),
-        (
-            matches!(kind, "failure" | "hang") && has(&|fault| fault == Fault::Rebalance),
+            matches!(kind, "failure" | "hang" | VERIFY) && any(&is_rejected),
             "a commit fails after a rebalance, and its records are delivered again: catch the error, keep polling, and process idempotently",
         ),
         (

@@ -4,6 +4,7 @@ use std::fmt;
 
 use toml_edit::Value;
 
+use super::errors::returned_to;
 use super::observed::{REGISTRY, Request};
 
 /// What happens at a request.
@@ -104,18 +105,10 @@ pub(super) struct Scope {
     pub(super) all: bool,
 }
 
-const NOT_LEADER: Fault = Error("NOT_LEADER_OR_FOLLOWER");
 const FAILOVER: Fault = Failover { applied: false };
 
 /// The faults that Kafka can cause at a request, each with a rank. Low ranks are tried first.
-///
-/// An error is listed only if a passing condition explains it and leaves no trace, such as a leader that has moved away and
-/// back. Errors that imply a new state, such as ILLEGAL_GENERATION, come from an event that really changes it.
 pub(super) fn suited(request: &Request, scope: Scope) -> Vec<(u32, Fault)> {
-    let coordinator = |rank: u32| {
-        let errors = ["NOT_COORDINATOR", "COORDINATOR_LOAD_IN_PROGRESS", "COORDINATOR_NOT_AVAILABLE"];
-        (rank..).step_by(25).zip(errors.map(Error))
-    };
     let (api, mut faults) = (request.api.as_str(), Vec::new());
     match api {
         "Produce" => faults = produce(request),
@@ -128,52 +121,21 @@ pub(super) fn suited(request: &Request, scope: Scope) -> Vec<(u32, Fault)> {
                 (42, Late),
                 (48, SlowResponse(2_000)),
             ]);
-            faults.extend(coordinator(14).chain([(27, Burst("COORDINATOR_LOAD_IN_PROGRESS"))]));
-            faults.push((55, ErrorAfter("COORDINATOR_NOT_AVAILABLE")));
         }
         // A late EndTxn is left out: before KIP-890 it ends the next transaction, whatever the program does.
-        "EndTxn" => faults.extend(coordinator(24).chain([
-            (9, LostResponse),
-            (19, SlowResponse(2_000)),
-            (29, FAILOVER),
-            (45, LostRequest),
-        ])),
-        "AddOffsetsToTxn" | "AddPartitionsToTxn" => {
-            faults.extend(coordinator(46).chain([(38, Error("CONCURRENT_TRANSACTIONS")), (52, LostResponse)]));
-        }
-        "InitProducerId" if request.groups.is_empty() => {
-            faults.extend([(50, Error("COORDINATOR_LOAD_IN_PROGRESS")), (60, LostResponse)])
-        }
-        "InitProducerId" => {
-            faults.extend(coordinator(40).chain([(50, LostResponse), (70, Error("CONCURRENT_TRANSACTIONS"))]))
-        }
-        "Fetch" => faults.extend([
-            (16, NOT_LEADER),
-            (20, LostRequest),
-            (30, FAILOVER),
-            (36, SlowResponse(1_500)),
-            (62, Error("KAFKA_STORAGE_ERROR")),
-            (72, Error("UNKNOWN_LEADER_EPOCH")),
-            (74, Error("FENCED_LEADER_EPOCH")),
-            (76, Error("REPLICA_NOT_AVAILABLE")),
-        ]),
-        "OffsetFetch" if scope.all => faults.extend(coordinator(32).chain([(54, LostRequest)])),
-        // After the other coordinator errors librdkafka does not ask again, and its partitions stall.
-        "OffsetFetch" => faults.extend([(32, Error("COORDINATOR_LOAD_IN_PROGRESS")), (54, LostRequest)]),
-        "ListOffsets" => faults.extend([(37, NOT_LEADER), (58, LostRequest), (78, Error("LEADER_NOT_AVAILABLE"))]),
-        "FindCoordinator" => faults.extend([(47, Error("COORDINATOR_NOT_AVAILABLE")), (75, LostRequest)]),
+        "EndTxn" => faults.extend([(9, LostResponse), (19, SlowResponse(2_000)), (29, FAILOVER), (45, LostRequest)]),
+        "AddOffsetsToTxn" | "AddPartitionsToTxn" => faults.push((52, LostResponse)),
+        "InitProducerId" => faults.push((if request.groups.is_empty() { 60 } else { 50 }, LostResponse)),
+        "Fetch" => faults.extend([(20, LostRequest), (30, FAILOVER), (36, SlowResponse(1_500))]),
+        "OffsetFetch" => faults.push((54, LostRequest)),
+        "ListOffsets" => faults.push((58, LostRequest)),
+        "FindCoordinator" => faults.push((75, LostRequest)),
         // A member that is lost while it joins or leaves holds up its group for a session, whatever the program does.
-        "JoinGroup" if !request.is_member => faults.extend(coordinator(44).chain([(68, LostRequest)])),
-        "SyncGroup" | "Heartbeat" => {
-            faults.extend([(56, Error("NOT_COORDINATOR")), (66, LostResponse), (80, FAILOVER)])
-        }
+        "JoinGroup" if !request.is_member => faults.push((68, LostRequest)),
+        "SyncGroup" | "Heartbeat" => faults.extend([(66, LostResponse), (80, FAILOVER)]),
         "ConsumerGroupHeartbeat" => faults.push((56, LostResponse)),
-        "Metadata" if scope.all => {
-            // The `subscribe` of kafkajs does not retry this.
-            faults.push((59, LostRequest));
-            // A whole topic has this error only while it is created. aiokafka then waits minutes for its next refresh.
-            faults.extend((!request.topics.is_empty()).then_some((49, Error("LEADER_NOT_AVAILABLE"))));
-        }
+        // The `subscribe` of kafkajs does not retry this.
+        "Metadata" if scope.all => faults.push((59, LostRequest)),
         REGISTRY => faults.push((6, RegistryOutage)),
         "CreateTopics"
         | "CreatePartitions"
@@ -184,24 +146,17 @@ pub(super) fn suited(request: &Request, scope: Scope) -> Vec<(u32, Fault)> {
         | "IncrementalAlterConfigs"
             if scope.all =>
         {
-            faults.extend([(25, LostResponse), (35, ErrorAfter("REQUEST_TIMED_OUT")), (55, LostRequest)]);
+            faults.extend([(25, LostResponse), (55, LostRequest)]);
         }
         _ => {}
     }
+    faults.extend(returned_to(request, scope.all));
     let [before, after] = [false, true].map(|applied| Kill { applied });
     match api {
         "OffsetCommit" | "TxnOffsetCommit" if scope.apps => faults.extend([(1, before), (4, after), (23, Pause)]),
         "Produce" if scope.apps => faults.extend([(2, before), (11, after), (15, Restart), (21, Pause)]),
         "EndTxn" if scope.apps => faults.extend([(5, before), (7, after), (31, Pause)]),
         "Fetch" if scope.apps => faults.extend([(33, before), (34, Restart)]),
-        _ => {}
-    }
-    match api {
-        "Produce" if scope.all => {
-            faults.extend([(12, Error("MESSAGE_TOO_LARGE")), (40, Error("TOPIC_AUTHORIZATION_FAILED"))])
-        }
-        "Fetch" if scope.all => faults.push((40, Error("TOPIC_AUTHORIZATION_FAILED"))),
-        "OffsetCommit" if scope.all => faults.push((40, Error("GROUP_AUTHORIZATION_FAILED"))),
         _ => {}
     }
     faults
@@ -215,28 +170,12 @@ fn produce(request: &Request) -> Vec<(u32, Fault)> {
     let mut faults = vec![
         (if request.idempotent { 10 } else { 0 }, LostResponse),
         (if waits_for_isr { 17 } else { 1 }, Failover { applied: true }),
-        // Without idempotence a retry can be overtaken.
-        (if request.idempotent { 8 } else { 1 }, NOT_LEADER),
         (13, SlowResponse(2_500)),
         (25, LostRequest),
         (30, Late),
-        (64, Error("KAFKA_STORAGE_ERROR")),
-        (77, Error("UNKNOWN_TOPIC_OR_PARTITION")),
     ];
     // Clients wait a little longer than the timeout that they send.
     let timeout = request.timeout_ms.and_then(|millis| u32::try_from(millis).ok()).filter(|millis| *millis > 2_000);
     faults.extend(timeout.map(|millis| (35, SlowResponse(millis + 500))));
-    if waits_for_isr {
-        faults.extend([
-            (12, Burst("NOT_ENOUGH_REPLICAS")),
-            (21, ErrorAfter("REQUEST_TIMED_OUT")),
-            (41, Error("NOT_ENOUGH_REPLICAS")),
-            (43, ErrorAfter("NOT_ENOUGH_REPLICAS_AFTER_APPEND")),
-        ]);
-    }
-    if !request.groups.is_empty() {
-        // Clients do not retry it, so the transaction must abort with its records in the log.
-        faults.push((2, ErrorAfter("UNKNOWN_SERVER_ERROR")));
-    }
     faults
 }

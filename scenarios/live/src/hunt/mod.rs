@@ -12,10 +12,12 @@ mod baseline;
 mod batches;
 mod confirm;
 mod coverage;
+mod errors;
 mod explain;
 mod faults;
 mod observed;
 mod queue;
+mod secrets;
 mod singles;
 mod targets;
 mod template;
@@ -84,7 +86,11 @@ pub struct Options {
 impl Options {
     fn subject(&self) -> String {
         let words: Vec<_> = self.command.iter().map(|word| word.to_string_lossy()).collect();
-        if words.is_empty() { self.template.scenario.plan.scenario.clone() } else { words.join(" ") }
+        if words.is_empty() {
+            self.template.scenario.plan.scenario.clone()
+        } else {
+            self.template.hide(&words.join(" "))
+        }
     }
 }
 
@@ -177,7 +183,7 @@ pub fn hunt(options: &Options, interrupted: &AtomicBool, progress: Progress<'_>)
     }
     if let Some(Problem::Usage(why) | Problem::NoTraffic(why) | Problem::Unhealthy(why) | Problem::Tool(why)) = problem
     {
-        record.problem = Some(why.clone());
+        record.problem = Some(options.template.hide(why));
     }
     record.wall_s = started.elapsed().as_secs_f64();
     (std::mem::take(record), problem.take())

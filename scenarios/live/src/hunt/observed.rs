@@ -4,9 +4,10 @@ use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 use tribunal_language::internal::Action;
-use tribunal_server::faults::{Logged, RequestLog};
+use tribunal_server::faults::{Details, Logged, RequestLog};
 
 use crate::LiveRun;
+use crate::service::diagnosis::Diagnosis;
 use crate::service::sequence::Turns;
 
 /// The API name that stands for HTTP requests to the schema registry.
@@ -21,7 +22,7 @@ pub enum Ending {
     Failed(String),
     /// It was killed at its timeout.
     Hung(String),
-    /// It could not be started.
+    /// It could not be started, or a command beside it has failed, such as `setup`.
     NotStarted(String),
     /// The cluster ended first, by a signal or a failure of its own.
     #[default]
@@ -45,6 +46,7 @@ pub struct Observed {
     pub(super) names: [Vec<String>; 3],
     /// Whether each request fault of the file met its request.
     pub(super) injected: Vec<bool>,
+    pub(super) diagnosis: Diagnosis,
 }
 
 /// A [`Logged`] request, with times in seconds.
@@ -55,6 +57,9 @@ pub(super) struct Request {
     pub(super) took: f64,
     pub(super) client: String,
     pub(super) api: String,
+    pub(super) version: i16,
+    pub(super) has_leader_epoch: bool,
+    pub(super) asks_for_latest: bool,
     pub(super) topics: Vec<String>,
     pub(super) groups: Vec<String>,
     pub(super) is_member: bool,
@@ -76,11 +81,14 @@ impl LiveRun {
             let mut requests = Vec::from_iter(faults.filter(|(_, fault)| matches!(fault.action, Action::Request(_))));
             requests.sort_by_key(|(_, fault)| fault.line);
             let met = requests.iter().map(|(index, _)| context.cluster.requests().borrow().has_begun(*index)).collect();
+            let mut observed = Observed::of(&context.cluster.log(), started, ending, met);
+            observed.requests.truncate(context.verified_from.get().unwrap_or(usize::MAX));
             Observed {
                 turns: context.sequence.borrow_mut().as_mut().map(|sequence| sequence.turns(context)),
                 unreplicated: run.unreplicated_topics(),
                 registry_requests: context.registry_requests.get(),
-                ..Observed::of(&context.cluster.log(), started, ending, met)
+                diagnosis: context.diagnosis.take(),
+                ..observed
             }
         });
         observed.unwrap_or_default()
@@ -88,13 +96,21 @@ impl LiveRun {
 }
 
 impl Observed {
+    /// A run that says nothing about the program, for this reason.
+    pub fn unusable(why: String) -> Observed {
+        Observed { ending: Ending::NotStarted(why), ..Observed::default() }
+    }
+
     pub(crate) fn of(log: &RequestLog, started: Instant, ending: Ending, injected: Vec<bool>) -> Observed {
         let now = Instant::now();
-        let request = |logged: &Logged| Request {
+        let request = |(logged, details): (&Logged, Details)| Request {
             at: (logged.at - started).as_secs_f64(),
             took: (logged.response.map_or(now, |(at, _)| at) - logged.at).as_secs_f64(),
             client: logged.client.clone(),
             api: logged.api.name().to_owned(),
+            version: details.version,
+            has_leader_epoch: details.has_leader_epoch,
+            asks_for_latest: details.asks_for_latest,
             topics: logged.topics.clone(),
             groups: logged.groups.clone(),
             is_member: logged.member.is_some(),
@@ -106,7 +122,7 @@ impl Observed {
             injected: logged.injected,
             response: logged.response.map(|(_, error)| if error.is_error() { error.name() } else { "ok" }.to_owned()),
         };
-        let requests = log.read(|all| all.iter().map(request).collect());
+        let requests = log.read(|all| all.iter().zip((0..).map(|place| log.details(place))).map(request).collect());
         let names = log.names();
         Observed {
             ending,
@@ -118,6 +134,7 @@ impl Observed {
             registry_requests: 0,
             names: [names.clients, names.topics, names.groups],
             injected,
+            diagnosis: Diagnosis::default(),
         }
     }
 

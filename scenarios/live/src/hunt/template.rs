@@ -1,11 +1,14 @@
 //! The scenario that every trial starts from.
 
+use std::path::{Path, absolute};
 use std::time::Duration;
 
-use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, Table, table, value};
+use toml_edit::visit_mut::VisitMut;
+use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, KeyMut, Table, table, value};
 use tribunal_language::internal::{Diagnostics, Source, Workload};
 
 use super::faults::Fault;
+use super::secrets::Secrets;
 use super::targets::{Injection, Selector};
 use crate::duration;
 use crate::{LiveScenario, Script};
@@ -60,6 +63,7 @@ impl Template {
                 document["workload"][index]["file"] = value(file);
             }
         }
+        anchor_settings_files(&mut document, &source);
         let lists = [
             ("cluster", "racks", &flags.racks),
             ("serve", "create", &flags.create),
@@ -82,6 +86,16 @@ impl Template {
             script: crate::compat::script_of(source),
             document,
         })
+    }
+
+    /// A trial's scenario as it is saved, and the passwords that it then lacks.
+    pub(super) fn without_secrets(&self, scenario: &str) -> (String, Secrets) {
+        Secrets::remove(scenario, &self.scenario.plan.cluster.ignored_settings)
+    }
+
+    /// A text without this scenario's passwords, and without any that it marks itself.
+    pub(super) fn hide(&self, text: &str) -> String {
+        self.without_secrets(&self.document.to_string()).1.hide(text)
     }
 
     /// The scenario's own timeout.
@@ -123,6 +137,21 @@ impl Template {
     }
 }
 
+/// Makes each `settings_file` absolute. The file is not copied, because it may have passwords.
+fn anchor_settings_files(document: &mut DocumentMut, source: &Source) {
+    struct Anchor<'p>(&'p Path);
+    impl VisitMut for Anchor<'_> {
+        fn visit_table_like_kv_mut(&mut self, key: KeyMut<'_>, item: &mut Item) {
+            match (key.get(), item.as_str().map(|file| absolute(self.0.join(file)))) {
+                ("settings_file", Some(Ok(path))) => *item = value(path.display().to_string()),
+                ("cluster" | "topic" | "workload", _) => self.visit_item_mut(item),
+                _ => {}
+            }
+        }
+    }
+    Anchor(Path::new(source.name()).parent().unwrap_or(Path::new(""))).visit_document_mut(document);
+}
+
 #[cfg(test)]
 mod tests {
     use tribunal_protocol::ApiKey;
@@ -139,6 +168,9 @@ mod tests {
             let request = Request {
                 api: api.into(),
                 acks: Some(-1),
+                version: 9,
+                has_leader_epoch: true,
+                asks_for_latest: true,
                 groups: vec!["g".into()],
                 is_member: api != "JoinGroup",
                 ..Request::default()

@@ -1,7 +1,7 @@
 //! One trial: `tribunal serve --scenario FILE -- COMMAND` as a child process, as a user would run the saved file.
 
 use std::fs::{self, File};
-use std::io::{self, Read, Seek, SeekFrom};
+use std::io;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -12,6 +12,7 @@ use super::faults::Fault;
 use super::observed::{Ending, Observed};
 use super::targets::Injection;
 use super::{Options, Problem};
+use crate::excerpt::{end_of, excerpt_of};
 use crate::process::Process;
 use crate::service::sequence::Steps;
 
@@ -24,7 +25,7 @@ const WAITS_FOR_SESSION: f64 = 5.0;
 
 pub(super) struct Trial {
     pub(super) observed: Observed,
-    /// The end of the program's output.
+    /// The part of the program's output, or of its verifier's, that tells of a failure.
     pub(super) output: String,
     /// The time of the whole trial.
     pub(super) wall: Duration,
@@ -68,7 +69,7 @@ impl Trial {
                 Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
             }
             _ => {
-                let mut output = tail(&output)?;
+                let mut output = observed.diagnosis.output.clone().map_or_else(|| excerpt_of(&output), Ok)?;
                 // The warnings of `serve` about a program's TLS and SASL settings say what to change.
                 output.extend(
                     tail(&log)?.lines().filter(|line| line.contains(" refused a ")).flat_map(|line| ["\n", line]),
@@ -122,11 +123,7 @@ pub(crate) fn quoted(output: &str) -> String {
 
 /// The end of a file, without colours and other control characters.
 pub(crate) fn tail(path: &Path) -> io::Result<String> {
-    let (mut file, mut bytes) = (File::open(path)?, Vec::new());
-    file.seek(SeekFrom::Start(file.metadata()?.len().saturating_sub(TAIL)))?;
-    file.take(TAIL).read_to_end(&mut bytes)?;
-    let text = anstream::adapter::strip_str(&String::from_utf8_lossy(&bytes)).to_string();
-    Ok(text.trim_end().replace("\r\n", "\n").replace('\r', "\n"))
+    end_of(path, TAIL)
 }
 
 #[cfg(test)]

@@ -238,7 +238,10 @@ impl Relay<'_> {
             let logged = Logged::of(port, client_id, session.in_full(body).as_ref().unwrap_or(body), topic_name);
             let held = hit.as_ref().filter(|hit| hit.wait == Wait::Request);
             program.held.borrow_mut().extend(held.map(|hit| (hit.ticket, logged.clone())));
-            program.log.add(logged).inspect(|entry| entry.requested(self.broker.0 as i32, body))
+            program.log.add(logged).inspect(|entry| {
+                entry.requested(self.broker.0 as i32, body);
+                entry.detail(i16::from_be_bytes([v0, v1]), body);
+            })
         });
         if hit.is_some() {
             entry.iter().for_each(Entry::injected);

@@ -24,7 +24,9 @@ use super::request_events::Event;
 use crate::LiveScenario;
 use crate::hunt::Ending;
 use crate::service::apps::Apps;
+use crate::service::diagnosis::Diagnosis;
 use crate::service::sequence::Sequence;
+use crate::service::wire::Wire;
 use crate::transcript::LiveHistory;
 
 /// The number of lines that the console shows.
@@ -79,6 +81,10 @@ pub(crate) struct Context {
     pub(crate) app_failures: Cell<u32>,
     /// The violations of `[[delivery]]`.
     pub(crate) undelivered: RefCell<Vec<(String, String)>>,
+    /// The explanation of those violations.
+    pub(crate) diagnosis: RefCell<Diagnosis>,
+    /// The place in the request log at which the requests of verifiers begin.
+    pub(crate) verified_from: Cell<Option<usize>>,
     /// The topics that attached tests have asked for.
     pub(crate) attached: RefCell<SortedSet<String>>,
     pub(crate) registry_requests: Cell<u32>,
@@ -114,6 +120,8 @@ impl Context {
             apps,
             app_failures,
             undelivered,
+            diagnosis: RefCell::default(),
+            verified_from: Cell::default(),
             attached,
             registry_requests,
             is_telling,
@@ -139,6 +147,11 @@ impl Context {
     /// The addresses of the brokers that run.
     pub(crate) fn running(&self) -> Vec<SocketAddr> {
         self.cluster.brokers().into_iter().filter(|(.., is_up)| *is_up).map(|(_, address, _)| address).collect()
+    }
+
+    /// What the requests so far show about single records, if the history has them all.
+    pub(crate) fn take_wire(&self) -> Option<Wire> {
+        self.history.as_ref()?.borrow_mut().wire.take()
     }
 
     pub(crate) fn say(&self, run: &Control<'_, '_>, what: &str) {

@@ -1,7 +1,7 @@
 //! The processes of `[[app]]`.
 
 use std::io;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
@@ -66,12 +66,7 @@ impl Apps {
         let instance = |app: &App, number: u32| {
             let mut ours = environment.clone();
             ours.push(("TRIBUNAL_INSTANCE", number.to_string()));
-            let expand = |text: &String| {
-                ours.iter().fold(text.clone(), |text, (name, value)| text.replace(&format!("${{{name}}}"), value))
-            };
-            let mut command = Command::new(&app.command[0]);
-            command.args(app.command[1..].iter().map(expand)).stdin(Stdio::null()).envs(ours.clone());
-            command.envs(app.env.iter().map(|(name, value)| (name, expand(value))));
+            let mut command = super::commands::command(&app.command, &app.env, &ours);
             if one_stream {
                 command.stderr(io::stdout());
             }

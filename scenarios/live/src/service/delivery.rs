@@ -16,13 +16,41 @@ pub(super) struct Compared {
     pub(super) violations: Vec<(String, String)>,
     /// The counts, in a line.
     pub(super) summary: String,
+    /// The inputs that violate `at-least-once`.
+    pub(super) absent: Vec<Input>,
+    /// The inputs that violate `at-most-once`.
+    pub(super) repeated: Vec<Input>,
+    /// The number of outputs that match no input.
+    pub(super) unmatched: usize,
+}
+
+/// An identity that has arrived too seldom or too often.
+#[derive(Debug)]
+pub(super) struct Input {
+    pub(super) id: Vec<u8>,
+    /// The partition and offset of its last input record.
+    pub(super) place: (i32, i64),
+    /// Whether only that record has it.
+    pub(super) is_unique: bool,
+    /// The number of arrivals that are missing, or too many.
+    pub(super) excess: usize,
+}
+
+/// A command prints the identities themselves, unless `match_output` says otherwise.
+pub(super) fn output_identity(delivery: &Delivery) -> &Identity {
+    let default = if delivery.to_command.is_some() { &Identity::Value } else { &delivery.matched_by };
+    delivery.output_matched_by.as_ref().unwrap_or(default)
 }
 
 /// A record without the part that identifies it, such as malformed JSON, is identified by its value.
-fn identify(record: &Record, identity: &Identity) -> Vec<u8> {
-    let part = || match identity {
+pub(super) fn identify(record: &Record, identity: &Identity) -> Vec<u8> {
+    part(record, identity).unwrap_or_else(|| record.value.as_deref().unwrap_or_default().to_vec())
+}
+
+fn part(record: &Record, identity: &Identity) -> Option<Vec<u8>> {
+    match identity {
         Identity::Key => Some(record.key.as_ref()?.to_vec()),
-        Identity::Value => None,
+        Identity::Value => Some(record.value.as_ref()?.to_vec()),
         Identity::Header(name) => {
             Some(record.headers.iter().rfind(|header| header.key == *name)?.value.as_ref()?.to_vec())
         }
@@ -34,11 +62,10 @@ fn identify(record: &Record, identity: &Identity) -> Vec<u8> {
             let field = path.split('.').try_fold(&json, |value, name| value.get(name))?;
             Some(field.as_str().map_or_else(|| field.to_string(), str::to_owned).into_bytes())
         }
-    };
-    part().unwrap_or_else(|| record.value.as_deref().unwrap_or_default().to_vec())
+    }
 }
 
-fn records(topic: &Topic) -> impl Iterator<Item = (i32, &Record)> {
+pub(super) fn records(topic: &Topic) -> impl Iterator<Item = (i32, &Record)> {
     topic.iter().flat_map(|(partition, records)| records.iter().map(|record| (*partition, record)))
 }
 
@@ -52,34 +79,43 @@ fn shown(bytes: &[u8]) -> String {
 type Inputs<'r> = SortedMap<Vec<u8>, (Vec<(i32, &'r Record)>, usize)>;
 
 pub(super) fn compare(delivery: &Delivery, input: &Topic, output: &Topic, dead: &Topic) -> Compared {
-    let Delivery { from, to, matched_by, guarantee, .. } = delivery;
-    let of_output = delivery.output_matched_by.as_ref().unwrap_or(matched_by);
-    let mut inputs = Inputs::new();
-    records(input).for_each(|record| inputs.entry(identify(record.1, matched_by)).or_default().0.push(record));
-    let outputs = records(output).map(|(_, record)| identify(record, of_output));
+    let Delivery { from, matched_by, guarantee, filter, .. } = delivery;
+    let to = if delivery.to_command.is_some() { "the command's output" } else { &delivery.to };
+    let (of_output, mut inputs, mut excluded) = (output_identity(delivery), Inputs::new(), Inputs::new());
+    for record in records(input) {
+        let among = if filter.passes(|which| part(record.1, which)) { &mut inputs } else { &mut excluded };
+        among.entry(identify(record.1, matched_by)).or_default().0.push(record);
+    }
+    let outputs = records(output).map(|(_, record)| (identify(record, of_output), false));
     let mut strangers = Vec::new();
-    for id in outputs.chain(records(dead).map(|(_, record)| identify(record, matched_by))) {
-        match inputs.get_mut(&id) {
-            Some((_, arrived)) => *arrived += 1,
-            None => strangers.push(id),
+    for (id, is_dead) in outputs.chain(records(dead).map(|(_, record)| (identify(record, matched_by), true))) {
+        match (inputs.get_mut(&id), excluded.get_mut(&id)) {
+            (Some((_, arrived)), _) => *arrived += 1,
+            // A malformed record fails the filter, and may still become a dead letter.
+            (None, Some((_, arrived))) => *arrived += usize::from(!is_dead),
+            (None, None) => strangers.push(id),
         }
     }
-    let [sent, written, dead] = [input, output, dead].map(|topic| records(topic).count());
-    let count = |excess: fn(usize, usize) -> usize, what: &str| {
-        let excesses = inputs.iter().map(|(id, (same, arrived))| (excess(same.len(), *arrived), id, same[0]));
-        let total: usize = excesses.clone().map(|(excess, ..)| excess).sum();
-        let first = excesses.filter(|(excess, ..)| *excess > 0).min_by_key(|(.., (_, record))| record.offset);
-        let sentence = first.map(|(_, id, (partition, record))| {
-            let example = format!("{matched_by} {} from {from}/{partition} offset {}", shown(id), record.offset);
-            format!("{to} has {total} {what} of {sent} input records, such as {example}")
-        });
-        (total, sentence)
+    let [all, written, dead] = [input, output, dead].map(|topic| records(topic).count());
+    let sent: usize = inputs.values().map(|(same, _)| same.len()).sum();
+    let mut absent = excesses(&inputs, usize::saturating_sub);
+    let mut repeated = excesses(&inputs, |sent, arrived| arrived.saturating_sub(sent));
+    let total = |inputs: &[Input]| inputs.iter().map(|input| input.excess).sum::<usize>();
+    let (missing, duplicates, unmatched) = (total(&absent), total(&repeated), strangers.len());
+    absent.retain(|_| *guarantee != Guarantee::AtMostOnce);
+    repeated.retain(|_| *guarantee != Guarantee::AtLeastOnce);
+    let sentence = |inputs: &[Input], what: String| {
+        let Input { id, place: (partition, offset), .. } = inputs.iter().min_by_key(|input| input.place.1)?;
+        Some(format!(
+            "{to} has {} {what}, such as {matched_by} {} from {from}/{partition} offset {offset}",
+            total(inputs),
+            shown(id)
+        ))
     };
-    let (missing, lost) = count(usize::saturating_sub, "missing");
-    let (repeated, duplicated) = count(|sent, arrived| arrived.saturating_sub(sent), "duplicates");
     // Other records may come from another input. If nothing matches, the check has seen nothing.
     let vacuous = match strangers.first() {
-        _ if sent == 0 => Some(format!("{from} has no records; add a producer [[workload]] for it")),
+        _ if all == 0 => Some(format!("{from} has no records; add a producer [[workload]] for it")),
+        _ if sent == 0 => Some(format!("no record of {from} has {filter}; check `filter` and the workload")),
         Some(id) if missing == sent => {
             Some(format!("no output matches an input: {to} has {of_output} {}; check `match`", shown(id)))
         }
@@ -87,18 +123,39 @@ pub(super) fn compare(delivery: &Delivery, input: &Topic, output: &Topic, dead: 
     };
     let found = [
         ("delivery-checked", vacuous),
-        ("at-least-once", lost.filter(|_| *guarantee != Guarantee::AtMostOnce)),
-        ("at-most-once", duplicated.filter(|_| *guarantee != Guarantee::AtLeastOnce)),
+        ("at-least-once", sentence(&absent, format!("missing of {sent} input records"))),
+        ("at-most-once", sentence(&repeated, format!("duplicates of {sent} input records"))),
+        (
+            "filtered-out",
+            sentence(&excesses(&excluded, |_, arrived| arrived), "records that `filter` excludes".to_owned()),
+        ),
         ("order-per-key", delivery.order_per_key.then(|| disorder(&inputs, output, of_output, to)).flatten()),
     ];
+    let filtered = if all > sent { format!(" {} filtered out,", all - sent) } else { String::new() };
     Compared {
         missing,
         violations: found.into_iter().filter_map(|(name, sentence)| Some((name.to_owned(), sentence?))).collect(),
         summary: format!(
-            "delivery {from} → {to}: {sent} in, {written} out, {dead} dead letters, {missing} missing, {repeated} duplicates, {} unmatched",
-            strangers.len()
+            "delivery {from} → {to}: {all} in,{filtered} {written} out, {dead} dead letters, {missing} missing, {duplicates} duplicates, {unmatched} unmatched"
         ),
+        absent,
+        repeated,
+        unmatched,
     }
+}
+
+/// The identities for which `excess` of the numbers of inputs and arrivals is positive.
+fn excesses(inputs: &Inputs<'_>, excess: fn(usize, usize) -> usize) -> Vec<Input> {
+    let found = inputs.iter().filter_map(|(id, (same, arrived))| {
+        let ((partition, record), excess) = (same.last()?, excess(same.len(), *arrived));
+        (excess > 0).then(|| Input {
+            id: id.clone(),
+            place: (*partition, record.offset),
+            is_unique: same.len() == 1,
+            excess,
+        })
+    });
+    found.collect()
 }
 
 /// The first record that arrives out of order. Only the first arrival counts, and Kafka orders only within a partition.

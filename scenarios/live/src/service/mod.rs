@@ -1,22 +1,31 @@
 //! The user's service: its processes, their input, and the check of their output.
 
 pub(crate) mod apps;
+mod commands;
 mod delivery;
+pub(crate) mod diagnosis;
+pub(crate) mod fixture;
+mod outputs;
 mod reader;
 pub(crate) mod sequence;
 mod transactions;
+pub(crate) mod verify;
+pub(crate) mod wire;
 
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 use tribunal_contract::{SortedMap, SortedSet};
-use tribunal_language::live::{Delivery, Guarantee};
+use tribunal_language::internal::Workload;
+use tribunal_language::live::{App, Delivery, Guarantee};
 use tribunal_protocol::ApiKey;
 use tribunal_server::GroupView;
 
 use self::apps::{Apps, Environment};
+use self::outputs::Outputs;
 use self::reader::Reader;
 use self::sequence::{Health, Next};
+use self::verify::Settled;
 use crate::serve::context::Context;
 use crate::serve::handle::Handle;
 use crate::serve::request_events::expire_sessions;
@@ -40,6 +49,11 @@ pub struct Service {
     cluster: Handle,
     deliveries: Vec<Delivery>,
     has_input: bool,
+    /// The apps that have a verifier.
+    verified: Vec<App>,
+    /// The topics whose records a verifier gets.
+    inputs: SortedSet<String>,
+    environment: Environment,
 }
 
 impl LiveRun {
@@ -55,7 +69,20 @@ impl LiveRun {
             context.apps.replace(Apps::new(&live.apps, &environment, one_stream));
             context.apps.borrow_mut().supervise()?;
             let (deliveries, has_input) = (live.deliveries.clone(), !run.plan().workloads.is_empty());
-            Ok(context.scenario.serving.feeds.then_some(Service { cluster, deliveries, has_input }))
+            let verified = live.apps.iter().filter(|app| app.verify.is_some()).cloned().collect();
+            let fed = run.plan().workloads.iter().filter_map(|workload| match workload {
+                Workload::Producer(producer) => Some(&producer.topic),
+                _ => None,
+            });
+            let inputs = fed.cloned().collect();
+            Ok(context.scenario.serving.feeds.then_some(Service {
+                cluster,
+                deliveries,
+                has_input,
+                verified,
+                inputs,
+                environment,
+            }))
         });
         started.unwrap_or(Ok(None))
     }
@@ -136,19 +163,31 @@ impl Service {
         }
     }
 
-    /// Whether there is a delivery to check.
+    /// Whether there is a delivery to check, or a verifier.
     pub fn has_checks(&self) -> bool {
-        !self.deliveries.is_empty()
+        !self.deliveries.is_empty() || !self.verified.is_empty()
     }
 
     /// Waits until the service has done what it will do, and adds what it violated to the verdict.
     ///
     /// # Errors
-    /// If the topics are too large to compare.
+    /// Those of [`Service::settle`] and [`Service::verify`].
     pub async fn check(&self) -> Result<(), String> {
-        let Some(within) = self.deliveries.iter().map(|delivery| duration(delivery.within)).max() else {
-            return Ok(());
+        let Some(settled) = self.settle().await? else { return Ok(()) };
+        self.verify(settled).await
+    }
+
+    /// Waits until the service has done what it will do. `None` if there is nothing to check.
+    ///
+    /// # Errors
+    /// If the topics are too large to compare.
+    pub async fn settle(&self) -> Result<Option<Settled>, String> {
+        let of_apps = self.verified.iter().map(|app| app.within.unwrap_or(Delivery::default().within));
+        let Some(within) = self.deliveries.iter().map(|delivery| delivery.within).chain(of_apps).max().map(duration)
+        else {
+            return Ok(None);
         };
+        let mut outputs = Outputs::new(&self.deliveries, &self.environment);
         let may_drop = self.deliveries.iter().all(|delivery| delivery.guarantee == Guarantee::AtMostOnce);
         let (mut reader, mut compared, mut quiet) = (Reader::default(), Vec::new(), Instant::now());
         let mut offsets = Vec::new();
@@ -166,20 +205,21 @@ impl Service {
             let groups: Vec<&GroupView> = views.iter().flat_map(|view| &view.groups).collect();
             let declared =
                 self.deliveries.iter().flat_map(|one| [&one.from, &one.to].into_iter().chain(&one.dead_letters));
-            let topics = declared.map(String::as_str).chain(groups.iter().flat_map(|group| topics_of(group))).collect();
+            let topics = declared
+                .chain(&self.inputs)
+                .map(String::as_str)
+                .chain(groups.iter().flat_map(|group| topics_of(group)))
+                .collect();
             let before = reader.records;
             let is_read = reader.read(&topics, &views, &brokers).await;
             if reader.records > LIMIT.0 || reader.bytes > LIMIT.1 {
                 return Err("a [[delivery]] compares at most 1,000,000 records and 1 GiB; send fewer".to_owned());
             }
             let committed: Vec<_> = groups.iter().map(|group| group.offsets.clone()).collect();
-            if reader.records > before || committed != offsets || compared.is_empty() {
+            let has_news = outputs.have_changed().await || reader.records > before || committed != offsets;
+            if has_news || compared.len() < self.deliveries.len() {
                 let missing: usize = compared.iter().map(|one: &delivery::Compared| one.missing).sum();
-                let compare = |one: &Delivery| {
-                    let dead = reader.topic(one.dead_letters.as_deref().unwrap_or_default());
-                    delivery::compare(one, reader.topic(&one.from), reader.topic(&one.to), dead)
-                };
-                compared = self.deliveries.iter().map(compare).collect();
+                compared = outputs.compare(&reader);
                 // Duplicates are no progress: a service that repeats itself for ever must end too.
                 if committed != offsets || missing != compared.iter().map(|one| one.missing).sum::<usize>() {
                     progressed = Instant::now();
@@ -187,7 +227,8 @@ impl Service {
                 }
                 (offsets, quiet) = (committed, Instant::now());
             }
-            let has_all = compared.iter().all(|one| one.missing == 0);
+            // Without a delivery, only commits tell that the input is processed.
+            let has_all = !compared.is_empty() && compared.iter().all(|one| one.missing == 0);
             let is_done = is_read && groups.iter().all(|group| has_committed_all(group, &reader));
             let is_processed = has_all || (may_drop && is_done);
             let health = match () {
@@ -197,7 +238,7 @@ impl Service {
             };
             let next = self.advance(health).await;
             if next == Next::Abandon {
-                return Ok(());
+                return Ok(None);
             }
             // The requests do not show that a dead process's transaction has been aborted for it.
             let is_waiting = is_waiting
@@ -208,23 +249,16 @@ impl Service {
                 quiet = Instant::now();
             }
             let enough = match is_done && next == Next::Conclude {
+                true if compared.is_empty() && groups.is_empty() => within,
                 true if has_all && groups.iter().any(|group| !group.offsets.is_empty()) => QUIET,
                 true if has_all || may_drop => QUIET_UNSURE,
                 _ => within,
             };
             if quiet.elapsed() >= enough.min(within) || (!is_busy && is_overdue(progressed + within)) {
-                break;
+                return Ok(Some(Settled { reader, groups: groups.into_iter().cloned().collect(), is_read }));
             }
             sleep(if next == Next::Continue { POLL / 3 } else { POLL }).await;
         }
-        let conclude = self.cluster.with(|context, run| {
-            for one in compared {
-                context.say(run, &one.summary);
-                context.undelivered.borrow_mut().extend(one.violations);
-            }
-        });
-        conclude.await;
-        Ok(())
     }
 }
 

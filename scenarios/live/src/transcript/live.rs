@@ -14,6 +14,7 @@ use tribunal_server::faults::{Payload, RequestLog};
 use tribunal_world::real::{Control, RealCluster, WireClients};
 
 use super::Transcript;
+use crate::service::wire::Wire;
 
 /// The nodes of the program's clients follow this one, beyond those of the run and of its applications.
 const BEFORE_CLIENTS: i32 = 1 << 25;
@@ -38,6 +39,8 @@ pub(crate) struct LiveHistory {
     /// A service may give its output the timestamps of its input.
     trusts_timestamps: bool,
     has_ended: bool,
+    /// `None` without a service to check, and once the history has ended.
+    pub(crate) wire: Option<Wire>,
 }
 
 impl LiveHistory {
@@ -57,6 +60,7 @@ impl LiveHistory {
             limit,
             trusts_timestamps: plan.live.apps.is_empty(),
             has_ended: false,
+            wire: plan.live.has_checks().then(Wire::default),
         }
     }
 
@@ -110,6 +114,7 @@ impl LiveHistory {
             if !matches!(&message, Message::Request { body, .. } if body.has_response()) {
                 self.open.remove(&request);
             }
+            self.wire.iter_mut().for_each(|wire| wire.read(request, &message, &topics));
             self.transcript.read_of(conn.initiator, conn, &message, &topics);
             self.pass_on(run, at);
             if self.size.0 > self.limit.0 || self.size.1 > self.limit.1 << 20 {
@@ -144,6 +149,7 @@ impl LiveHistory {
             .unwrap_or_default();
         for (_, client, op) in std::mem::take(&mut self.transcript.batches.all) {
             self.transcript.batches.each_record(&op, &mut self.ids, |operation, timestamp| {
+                self.wire.iter_mut().for_each(|wire| wire.observe(&operation));
                 if let ClientObs::Send { key, value, .. } | ClientObs::Polled { key, value, .. } = &operation {
                     self.size = (
                         self.size.0 + 1,
@@ -165,7 +171,7 @@ impl LiveHistory {
 
     fn end(&mut self, run: &mut Control<'_, '_>) {
         self.log.take_payloads(false);
-        (self.unread, self.open, self.transcript.batches) = Default::default();
+        (self.unread, self.open, self.transcript.batches, self.wire) = Default::default();
         self.nodes.drain(..).for_each(|client| run.forget(client));
         self.has_ended = true;
     }

@@ -1,0 +1,371 @@
+//! Explains missing and repeated records by their requests and their groups' offsets.
+
+use serde::{Deserialize, Serialize};
+use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_language::live::Delivery;
+use tribunal_protocol::{ApiKey, ErrorCode};
+use tribunal_server::GroupView;
+use tribunal_server::faults::Logged;
+
+use super::delivery::{Compared, Input, identify, output_identity, records};
+use super::reader::Reader;
+use super::wire::{Attempt, Transaction, Wire};
+use super::{has_committed_all, topics_of};
+use crate::duration;
+
+/// The most lines about one check, and the most offset ranges and attempts in a line.
+const SHOWN: usize = 6;
+
+/// What has happened to the records of a violation, and what would prevent it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Diagnosis {
+    pub(crate) facts: Vec<String>,
+    pub(crate) remedies: Vec<String>,
+    /// What a verifier has printed about its failure.
+    pub(crate) output: Option<String>,
+}
+
+/// What is known once the service has stopped making progress.
+pub(super) struct Evidence<'e> {
+    /// `None` if the run has too many records to follow each.
+    pub(super) wire: Option<&'e Wire>,
+    pub(super) requests: &'e [Logged],
+    pub(super) groups: &'e [GroupView],
+    pub(super) reader: &'e Reader,
+    /// Whether every partition was read to its log end.
+    pub(super) is_read: bool,
+}
+
+/// The facts about one input record.
+#[derive(Clone, Debug, Default)]
+struct Trail {
+    /// `None` if unknown.
+    fetches: Option<usize>,
+    /// Whether a consumer has started behind it.
+    is_skipped: bool,
+    /// `None` if unknown, or if the output does not go to Kafka.
+    attempts: Option<Vec<Attempt>>,
+    /// `None` if no group reads the topic, or its groups differ.
+    is_committed: Option<bool>,
+    /// Whether the topic's offsets are committed with TxnOffsetCommit, and whether with OffsetCommit.
+    commits: (bool, bool),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Fate {
+    Lost,
+    Stalled,
+    /// The offset is committed, but the output may be on its way.
+    Pending,
+    Unknown,
+}
+
+/// The partitions and offsets of the records that share a label and a description.
+type Lines = SortedMap<(&'static str, String), SortedSet<(i32, i64)>>;
+
+impl Evidence<'_> {
+    /// Adds to `diagnosis`, and says in the violation whether the missing records are lost.
+    pub(super) fn explain(&self, delivery: &Delivery, compared: &mut Compared, diagnosis: &mut Diagnosis) {
+        if compared.absent.is_empty() && compared.repeated.is_empty() {
+            return;
+        }
+        let (from, attempts, commits) = (&delivery.from, self.attempts(delivery), self.commits(&delivery.from));
+        let trail = |input: &Input| {
+            let trail = Trail { commits, ..self.trail(from, input.place) };
+            match input.is_unique {
+                true => Trail {
+                    attempts: attempts.as_ref().map(|all| all.get(&input.id).cloned().unwrap_or_default()),
+                    ..trail
+                },
+                false => Trail { fetches: None, ..trail },
+            }
+        };
+        let is_drained = self.groups.iter().all(|group| {
+            let is_between = |topic: &String| topic != from && *topic != delivery.to;
+            let mut rest = group.clone();
+            rest.topics.retain(is_between);
+            rest.offsets.retain(|(topic, ..)| is_between(topic));
+            has_committed_all(&rest, self.reader)
+        });
+        let (mut lines, mut fates, mut remedies) = (Lines::new(), SortedMap::new(), SortedSet::new());
+        for input in &compared.absent {
+            let trail = trail(input);
+            let fate = trail.fate(self.is_read, is_drained);
+            *fates.entry(fate).or_insert(0) += input.excess;
+            // An output under another identity is no missing output.
+            let may_be_unmatched = compared.unmatched > 0 && trail.attempts.as_ref().is_none_or(Vec::is_empty);
+            remedies.extend(trail.remedy_for_loss().filter(|_| fate == Fate::Lost && !may_be_unmatched));
+            let label = if input.is_unique { "missing" } else { "missing, or an earlier one with its identity" };
+            lines.entry((label, trail.describe())).or_default().insert(input.place);
+        }
+        for input in &compared.repeated {
+            let trail = trail(input);
+            remedies.extend(trail.remedy_for_repeat());
+            let label = if input.is_unique { "repeated" } else { "repeated, or an earlier one with its identity" };
+            lines.entry((label, trail.describe())).or_default().insert(input.place);
+        }
+        let within = duration(delivery.within);
+        for (_, sentence) in compared.violations.iter_mut().filter(|(name, _)| name == "at-least-once") {
+            sentence.extend(fates.iter().map(|(fate, count)| match fate {
+                Fate::Lost => format!("; {count} lost: the consumer has moved past them"),
+                Fate::Stalled => {
+                    format!("; {count} stalled, not lost: uncommitted after {within:?} without progress (`within`)")
+                }
+                Fate::Pending => {
+                    format!("; {count} may still arrive: a transaction is open, or a topic is not read to its end")
+                }
+                Fate::Unknown => format!("; {count} lost or stalled: committed offsets do not tell"),
+            }));
+        }
+        diagnosis.add(from, lines);
+        diagnosis.facts.extend(
+            self.wire.is_none().then(|| "fetches and sends are unknown: the run has no complete history".to_owned()),
+        );
+        diagnosis.remedies.extend(remedies.into_iter().map(str::to_owned));
+    }
+
+    /// The facts about every input record, because a verifier does not say which ones it means.
+    pub(super) fn explain_input(&self, topic: &str, diagnosis: &mut Diagnosis) {
+        let mut lines = Lines::new();
+        for place in records(self.reader.topic(topic)).map(|(partition, record)| (partition, record.offset)) {
+            lines.entry(("input", self.trail(topic, place).describe())).or_default().insert(place);
+        }
+        diagnosis.add(topic, lines);
+    }
+
+    fn trail(&self, topic: &str, (partition, offset): (i32, i64)) -> Trail {
+        let readers = self.groups.iter().filter(|group| topics_of(group).contains(topic));
+        let passed = SortedSet::from_iter(readers.map(|group| {
+            group.offsets.iter().any(|(name, index, next)| name == topic && *index == partition && *next > offset)
+        }));
+        let (fetches, is_skipped) = self.wire.map(|wire| wire.fetches(topic, partition, offset)).unzip();
+        let is_committed = (passed.len() == 1).then(|| passed.contains(&true));
+        Trail { fetches, is_skipped: is_skipped == Some(true), is_committed, ..Trail::default() }
+    }
+
+    fn commits(&self, topic: &String) -> (bool, bool) {
+        let has = |api| self.requests.iter().any(|request| request.api == api && request.topics.contains(topic));
+        (has(ApiKey::TxnOffsetCommit), has(ApiKey::OffsetCommit))
+    }
+
+    /// The attempts to send each identity.
+    fn attempts(&self, delivery: &Delivery) -> Option<SortedMap<Vec<u8>, Vec<Attempt>>> {
+        let (wire, mut all) = (self.wire.filter(|_| delivery.to_command.is_none())?, SortedMap::<_, Vec<_>>::new());
+        let dead = delivery.dead_letters.iter().map(|topic| (topic, &delivery.matched_by));
+        for (topic, identity) in [(&delivery.to, output_identity(delivery))].into_iter().chain(dead) {
+            for (batch, attempt) in wire.sent_to(topic) {
+                for record in batch.decompressed_records().into_iter().flatten().map_while(Result::ok) {
+                    all.entry(identify(&record, identity)).or_default().push(attempt);
+                }
+            }
+        }
+        Some(all)
+    }
+}
+
+impl Diagnosis {
+    fn add(&mut self, topic: &str, lines: Lines) {
+        for ((label, description), places) in lines.iter().take(SHOWN) {
+            let places = Vec::from_iter(places);
+            let ranges =
+                places.chunk_by(|a, b| (a.0, a.1 + 1) == **b).map(|range| match (range[0], range[range.len() - 1].1) {
+                    ((partition, first), last) if *first == last => format!("{topic}/{partition} offset {first}"),
+                    ((partition, first), last) => format!("{topic}/{partition} offsets {first} to {last}"),
+                });
+            self.facts.push(format!("{} {label} ({}): {description}", places.len(), listed(ranges, ", ")));
+        }
+        let rest: usize = lines.values().skip(SHOWN).map(SortedSet::len).sum();
+        self.facts.extend((rest > 0).then(|| format!("and {rest} more records of {topic}")));
+    }
+}
+
+/// Joins the items, without the middle of a long list.
+fn listed(items: impl Iterator<Item = String>, separator: &str) -> String {
+    let mut items = Vec::from_iter(items);
+    if items.len() > SHOWN {
+        items.splice(SHOWN - 2..items.len() - 1, ["…".to_owned()]);
+    }
+    items.join(separator)
+}
+
+const OFFSETS_IN_TRANSACTION: &str =
+    "the output is in a transaction and the offsets are not: send them to that transaction, and turn auto-commit off";
+
+impl Trail {
+    /// `is_drained` says that no record waits in a topic between input and output, such as a retry topic.
+    fn fate(&self, is_read: bool, is_drained: bool) -> Fate {
+        let last = self.attempts.as_ref().and_then(|attempts| attempts.last());
+        let may_be_unread = last.is_some_and(|last| last.is_acknowledged() && last.transaction != Transaction::Aborted);
+        match self.is_committed {
+            _ if self.fetches == Some(0) && self.is_skipped => Fate::Lost,
+            Some(true) if (may_be_unread && !is_read) || (last.is_none() && !is_drained) => Fate::Pending,
+            Some(true) => Fate::Lost,
+            Some(false) => Fate::Stalled,
+            None if self.fetches == Some(0) => Fate::Stalled,
+            None => Fate::Unknown,
+        }
+    }
+
+    fn describe(&self) -> String {
+        let fetched = self.fetches.map(|count| match count {
+            0 => "never fetched".to_owned(),
+            1 => "fetched once".to_owned(),
+            _ => format!("fetched {count} times"),
+        });
+        let sent = self.attempts.as_ref().map(|attempts| {
+            let all = Vec::from_iter(attempts.iter().map(Attempt::describe));
+            let steps = all.chunk_by(PartialEq::eq).map(|same| match same.len() {
+                1 => same[0].clone(),
+                count => format!("{count} times {}", same[0]),
+            });
+            if all.is_empty() {
+                "no output sent".to_owned()
+            } else {
+                format!("output sent {}", listed(steps, ", then "))
+            }
+        });
+        let committed = match self.is_committed {
+            Some(true) => "offset committed",
+            Some(false) => "offset not committed",
+            None => "no single group's offset applies",
+        };
+        listed(fetched.into_iter().chain(sent).chain([committed.to_owned()]), "; ")
+    }
+
+    fn remedy_for_loss(&self) -> Option<&'static str> {
+        if self.fetches? == 0 {
+            return Some(
+                "the consumer skipped records that it never fetched: check its seeks and commits, and set auto.offset.reset=earliest",
+            );
+        }
+        let Some(attempts) = &self.attempts else {
+            return Some(
+                "an offset was committed and its record has no result: commit only after the result is stored",
+            );
+        };
+        let Some(last) = attempts.last() else {
+            return Some(
+                "an offset was committed and no output was sent: commit only after the output is acknowledged",
+            );
+        };
+        Some(match (last.transaction, last.is_acknowledged()) {
+            (Transaction::Committed, false) => {
+                "a transaction was committed although one of its sends had failed: check every send before the commit, and abort"
+            }
+            (Transaction::Aborted | Transaction::Unconfirmed, _) if self.commits.1 => OFFSETS_IN_TRANSACTION,
+            (Transaction::Aborted, _) => {
+                "the input of an aborted transaction was skipped: after an abort, seek to the committed offsets"
+            }
+            (Transaction::Outside, _) if last.acks == 0 => {
+                "the producer has acks=0, so it cannot notice a lost record: set acks=all"
+            }
+            (Transaction::Outside, true) if last.acks == 1 => {
+                "the producer has acks=1, so a failover loses acknowledged records: set acks=all"
+            }
+            (Transaction::Outside, false) => {
+                "an offset was committed although its output was not acknowledged: wait for each send, and retry or stop if it fails"
+            }
+            _ => return None,
+        })
+    }
+
+    fn remedy_for_repeat(&self) -> Option<&'static str> {
+        let is_refetched = self.fetches? > 1;
+        let Some(attempts) = &self.attempts else {
+            return is_refetched.then_some(
+                "records after the last commit are delivered again: make the write idempotent, such as by a unique key",
+            );
+        };
+        let kept = Vec::from_iter(attempts.iter().filter(|attempt| attempt.transaction != Transaction::Aborted));
+        let [first, .., last] = kept[..] else { return None };
+        let is_outside = kept.iter().any(|attempt| attempt.transaction == Transaction::Outside);
+        Some(match (is_refetched, is_outside, self.commits) {
+            (true, true, (true, _)) => {
+                "the offsets are in a transaction and the output is not: send it with the transactional producer"
+            }
+            (true, true, _) => {
+                "records after the last commit are delivered again: write output and offsets in one transaction, or deduplicate"
+            }
+            (true, false, (_, true)) => OFFSETS_IN_TRANSACTION,
+            (false, ..) if first.is_acknowledged() => return None,
+            (false, ..) if first.sequence.is_none() => {
+                "idempotence is off, so a retry can duplicate records: set enable.idempotence=true"
+            }
+            (false, ..) if first.sequence != last.sequence => {
+                "a send with an unknown outcome was repeated as a new one, which idempotence cannot detect: leave retries to the client"
+            }
+            _ => return None,
+        })
+    }
+}
+
+impl Attempt {
+    fn is_acknowledged(&self) -> bool {
+        self.response == Some(ErrorCode::None)
+    }
+
+    fn describe(&self) -> String {
+        let transaction = match self.transaction {
+            Transaction::Aborted => "in an aborted transaction",
+            Transaction::Committed => "in a committed transaction",
+            Transaction::Outside => "outside a transaction",
+            Transaction::Unconfirmed => "in a transaction without a confirmed end",
+        };
+        let response = match (self.response, self.acks) {
+            (_, 0) => "acks=0",
+            (None, _) => "no response",
+            (Some(ErrorCode::None), 1) => "acknowledged with acks=1",
+            (Some(ErrorCode::None), _) => "acknowledged",
+            (Some(error), _) => error.name(),
+        };
+        format!("{transaction} ({response})")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Transaction::*;
+    use super::*;
+
+    const OK: Option<ErrorCode> = Some(ErrorCode::None);
+
+    fn trail(fetches: usize, acks: i16, sent: &[(Transaction, Option<ErrorCode>)], in_transaction: bool) -> Trail {
+        let attempts =
+            sent.iter().map(|&(transaction, response)| Attempt { acks, sequence: None, transaction, response });
+        let (attempts, commits) = (Some(attempts.collect()), (in_transaction, !in_transaction));
+        Trail { fetches: Some(fetches), attempts, is_committed: Some(true), commits, is_skipped: false }
+    }
+
+    #[test]
+    fn a_remedy_needs_its_facts() {
+        let cases = [
+            (trail(1, -1, &[], false).remedy_for_loss(), "no output was sent"),
+            (trail(1, 1, &[(Outside, OK)], false).remedy_for_loss(), "acks=1"),
+            (trail(1, 1, &[(Outside, None)], false).remedy_for_loss(), "not acknowledged"),
+            (trail(1, -1, &[(Outside, OK)], false).remedy_for_loss(), "(none)"),
+            (
+                trail(1, -1, &[(Committed, Some(ErrorCode::UnknownServerError))], true).remedy_for_loss(),
+                "sends had failed",
+            ),
+            (trail(1, -1, &[(Aborted, OK)], true).remedy_for_loss(), "seek"),
+            (trail(1, -1, &[(Outside, None), (Outside, OK)], false).remedy_for_repeat(), "idempotence is off"),
+            (trail(1, -1, &[(Outside, OK); 2], false).remedy_for_repeat(), "(none)"),
+            (trail(2, -1, &[(Outside, OK); 2], true).remedy_for_repeat(), "the output is not"),
+            (trail(2, -1, &[(Committed, OK); 2], false).remedy_for_repeat(), "the offsets are not"),
+            (trail(2, -1, &[(Committed, OK); 2], true).remedy_for_repeat(), "(none)"),
+        ];
+        for (remedy, says) in cases {
+            assert!(remedy.unwrap_or("(none)").contains(says), "{says}: {remedy:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_passed_record_is_lost() {
+        let unsent = trail(1, -1, &[], false);
+        assert_eq!([unsent.fate(false, true), unsent.fate(true, false)], [Fate::Lost, Fate::Pending]);
+        assert_eq!(trail(1, -1, &[(Committed, OK)], true).fate(false, true), Fate::Pending);
+        let uncommitted = Trail { is_committed: Some(false), ..unsent };
+        assert_eq!(uncommitted.fate(true, true), Fate::Stalled);
+        assert_eq!(Trail { fetches: Some(0), is_skipped: true, ..uncommitted }.fate(true, true), Fate::Lost);
+    }
+}

@@ -1,0 +1,81 @@
+//! The outputs of deliveries: a topic's records, or the lines that `to_command` prints.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use tribunal_language::live::Delivery;
+use tribunal_records::Record;
+
+use super::apps::Environment;
+use super::commands::{Prints, command, run};
+use super::delivery::{Compared, compare};
+use super::reader::{Reader, Topic};
+use crate::duration;
+
+/// The shortest pause between two runs of the commands.
+const PAUSE: Duration = Duration::from_millis(200);
+/// The least time that a command gets, however short `within` is.
+const ENDS_WITHIN: Duration = Duration::from_secs(10);
+const MAX_LINES: usize = 1_000_000;
+
+pub(super) struct Outputs {
+    /// Each with the lines of its command's last success, as the values of one partition.
+    deliveries: Vec<(Delivery, Topic)>,
+    environment: Environment,
+    due: Instant,
+}
+
+impl Outputs {
+    pub(super) fn new(deliveries: &[Delivery], environment: &Environment) -> Outputs {
+        let deliveries = deliveries.iter().map(|delivery| (delivery.clone(), Topic::new())).collect();
+        Outputs { deliveries, environment: environment.clone(), due: Instant::now() }
+    }
+
+    /// Whether a command prints more or fewer lines by now. It may fail while the service works, as on a locked table.
+    pub(super) async fn have_changed(&mut self) -> bool {
+        let (started, before) = (Instant::now(), self.lines());
+        if started >= self.due {
+            let _ = self.query().await;
+            self.due = Instant::now() + PAUSE.max(started.elapsed());
+        }
+        self.lines() != before
+    }
+
+    fn lines(&self) -> usize {
+        self.deliveries.iter().flat_map(|(_, printed)| printed.values()).map(Vec::len).sum()
+    }
+
+    /// Runs the commands.
+    pub(super) async fn query(&mut self) -> Result<(), String> {
+        for (delivery, printed) in &mut self.deliveries {
+            let Some(words) = &delivery.to_command else { continue };
+            let key = format!("`to_command` of the delivery from {}", delivery.from);
+            let (command, limit) =
+                (command(words, &BTreeMap::new(), &self.environment), duration(delivery.within).max(ENDS_WITHIN));
+            let data = run(&key, command, Prints::Data, limit).await?.successful(&key)?.data;
+            let lines = data.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
+            if lines.clone().count() > MAX_LINES {
+                return Err(format!("{key} prints more than 1,000,000 lines; empty the table in `setup`"));
+            }
+            let records = (0..).zip(lines).map(|(offset, line)| Record {
+                offset,
+                timestamp: 0,
+                key: None,
+                value: Some(line.to_vec().into()),
+                headers: Vec::new(),
+            });
+            printed.insert(0, records.collect());
+        }
+        Ok(())
+    }
+
+    /// Compares each delivery's output with its input.
+    pub(super) fn compare(&self, reader: &Reader) -> Vec<Compared> {
+        let one = |(delivery, printed): &(Delivery, Topic)| {
+            let output = if delivery.to_command.is_some() { printed } else { reader.topic(&delivery.to) };
+            let dead = reader.topic(delivery.dead_letters.as_deref().unwrap_or_default());
+            compare(delivery, reader.topic(&delivery.from), output, dead)
+        };
+        self.deliveries.iter().map(one).collect()
+    }
+}

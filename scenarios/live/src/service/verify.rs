@@ -1,0 +1,150 @@
+//! The checks of a service that has stopped making progress: its deliveries, and the `verify` commands of its apps.
+
+use std::io::{self, BufWriter, Write};
+use std::time::Duration;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+use tribunal_contract::SortedSet;
+use tribunal_language::internal::Action;
+use tribunal_language::live::App;
+use tribunal_server::GroupView;
+
+use super::commands::{Prints, command, run};
+use super::delivery::records;
+use super::diagnosis::Evidence;
+use super::outputs::Outputs;
+use super::reader::Reader;
+use super::{Service, has_committed_all, topics_of};
+use crate::excerpt::headline;
+
+/// The name of the violation that a verifier reports.
+pub(crate) const VERIFY: &str = "verify";
+/// The time that a verifier has.
+const ENDS_WITHIN: Duration = Duration::from_secs(60);
+
+/// The topics and groups when a service has done what it will do.
+pub struct Settled {
+    pub(super) reader: Reader,
+    pub(super) groups: Vec<GroupView>,
+    /// Whether every partition was read to its log end.
+    pub(super) is_read: bool,
+}
+
+impl Service {
+    /// Adds what the service has violated to the verdict, with an explanation.
+    ///
+    /// # Errors
+    /// If a `to_command` fails, or a verifier gives no answer. That says nothing about the service.
+    pub async fn verify(&self, settled: Settled) -> Result<(), String> {
+        let has_verifier = !self.verified.is_empty();
+        let wire = self.cluster.with(move |context, run| {
+            // A verifier may read topics. No fault applies to its requests, in this run or in a later trial.
+            if has_verifier {
+                context.verified_from.set(Some(context.cluster.log().read(<[_]>::len)));
+                for index in 0..run.plan().faults.len() {
+                    if matches!(run.plan().faults[index].action, Action::Request(_)) {
+                        run.heal(Some(index));
+                    }
+                }
+            }
+            context.take_wire()
+        });
+        let wire = wire.await;
+        let mut outputs = Outputs::new(&self.deliveries, &self.environment);
+        outputs.query().await?;
+        let mut compared = outputs.compare(&settled.reader);
+        let mut inputs = self.inputs.clone();
+        if inputs.is_empty() {
+            inputs.extend(settled.groups.iter().flat_map(topics_of).map(str::to_owned));
+        }
+        let mut objections = Vec::new();
+        for app in &self.verified {
+            objections.extend(self.objection(app, &inputs, &settled).await?);
+        }
+        let conclude = self.cluster.with(move |context, run| {
+            let Settled { reader, groups, is_read } = &settled;
+            let mut diagnosis = context.diagnosis.take();
+            context.cluster.log().read(|requests| {
+                let evidence = Evidence { wire: wire.as_ref(), requests, groups, reader, is_read: *is_read };
+                for (delivery, one) in context.scenario.live().deliveries.iter().zip(&mut compared) {
+                    evidence.explain(delivery, one, &mut diagnosis);
+                }
+                if !objections.is_empty() && diagnosis.facts.is_empty() {
+                    inputs.iter().for_each(|topic| evidence.explain_input(topic, &mut diagnosis));
+                }
+            });
+            for one in compared {
+                context.say(run, &one.summary);
+                context.undelivered.borrow_mut().extend(one.violations);
+            }
+            context.undelivered.borrow_mut().extend(objections.into_iter().map(|why| (VERIFY.to_owned(), why)));
+            diagnosis.facts.iter().for_each(|fact| context.say(run, fact));
+            diagnosis.remedies.iter().for_each(|remedy| context.say(run, &format!("remedy: {remedy}")));
+            context.diagnosis.replace(diagnosis);
+        });
+        conclude.await;
+        Ok(())
+    }
+
+    /// Runs an app's verifier. Returns a sentence if it rejects the result.
+    async fn objection(
+        &self,
+        app: &App,
+        inputs: &SortedSet<String>,
+        settled: &Settled,
+    ) -> Result<Option<String>, String> {
+        let Some(words) = &app.verify else { return Ok(None) };
+        let key = format!("`verify` of app {}", app.name);
+        let count: usize = inputs.iter().map(|topic| records(settled.reader.topic(topic)).count()).sum();
+        if count == 0 {
+            return Err(format!(
+                "{key} has no input records; add a producer [[workload]] for the topic that the app reads"
+            ));
+        }
+        let file = write_input(inputs, &settled.reader)
+            .map_err(|error| format!("cannot write the input for {key}: {error}"))?;
+        let mut environment = self.environment.clone();
+        environment.push(("TRIBUNAL_INPUT", file.path().display().to_string()));
+        let finished = run(&key, command(words, &app.env, &environment), Prints::Messages, ENDS_WITHIN).await?;
+        // As for `git bisect run`, 125 says that it cannot tell. Higher codes come from a shell or a signal.
+        if !matches!(finished.status.code(), Some(1..125)) {
+            finished.successful(&key)?;
+            self.cluster.say(format!("{key} accepts the result of {count} input records"));
+            return Ok(None);
+        }
+        finished.excerpt.lines().for_each(|line| self.cluster.say(format!("| {line}")));
+        let why = headline(&finished.excerpt).map_or_else(|| finished.status.to_string(), str::to_owned);
+        self.cluster.send(move |context, _| _ = context.diagnosis.borrow_mut().output.get_or_insert(finished.excerpt));
+        let stall = match settled.groups.iter().find(|group| !has_committed_all(group, &settled.reader)) {
+            Some(stalled) => format!("; group {} had stalled before it committed all input (`within`)", stalled.group),
+            None => String::new(),
+        };
+        Ok(Some(format!("the verifier of {} rejects the result: {why}{stall}", app.name)))
+    }
+}
+
+/// One JSON object per record and line.
+fn write_input(topics: &SortedSet<String>, reader: &Reader) -> io::Result<NamedTempFile> {
+    let text =
+        |bytes: &[u8]| str::from_utf8(bytes).map_or_else(|_| json!({ "base64": STANDARD.encode(bytes) }), Value::from);
+    let mut file = BufWriter::new(NamedTempFile::with_suffix(".jsonl")?);
+    for topic in topics {
+        for (partition, record) in records(reader.topic(topic)) {
+            let headers = record.headers.iter().map(|header| (text(&header.key), header.value.as_deref().map(text)));
+            let line = json!({
+                "topic": topic,
+                "partition": partition,
+                "offset": record.offset,
+                "timestamp": record.timestamp,
+                "key": record.key.as_deref().map(text),
+                "value": record.value.as_deref().map(text),
+                "headers": Vec::from_iter(headers),
+            });
+            writeln!(file, "{line}")?;
+        }
+    }
+    Ok(file.into_inner()?)
+}
