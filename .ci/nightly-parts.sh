@@ -92,7 +92,7 @@ damaged_files() {
 
 # The mistake of each program in scenarios/examples is found, and no corrected twin is blamed.
 example_hunts() {
-    tests/interop/run.sh examples --long
+    tests/interop/install.sh postgresql && tests/interop/run.sh examples --long
 }
 
 # Our clients against four releases of Apache Kafka.

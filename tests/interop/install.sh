@@ -140,6 +140,16 @@ example_programs() {
     done_with examples "${sources[@]}"
 }
 
+# For the example `archive`, which only the long run hunts.
+postgresql() {
+    if ! command -v initdb >/dev/null && ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null; then
+        need apt-get "install PostgreSQL by hand"
+        apt-get -qq -o DPkg::Lock::Timeout=120 update
+        DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=120 install -y --no-install-recommends postgresql >/dev/null
+    fi
+    python3 -m pip --quiet --disable-pip-version-check install --upgrade --no-deps --target "$to/psycopg" psycopg==3.3.11
+}
+
 # A Java runtime of version 25 or later: the usual one, one beside it, or one from conda-forge.
 java_25() {
     local java

@@ -40,13 +40,15 @@ EXAMPLES = {
     "ledger": Example("go", "--scenario ledger.toml"),
     "tracking": Example("javascript", "--create parcels:1:3", "node tracking.js"),
     "mailer": Example("javascript", "--create purchases:1:3", "node mailer.js"),
+    "stock": Example("databases", "--scenario stock.toml"),
+    "archive": Example("databases", "--scenario archive.toml"),
 }
 QUICK = ["payments", "ledger"]
 
 ENVIRONMENT = {
     **os.environ,
     "PATH": f"{INSTALLED}/python/bin:{INSTALLED}/examples:{os.environ['PATH']}",
-    "PYTHONPATH": str(REPO / "packaging/python"),
+    "PYTHONPATH": f"{REPO}/packaging/python:{INSTALLED}/psycopg",
     "CLASSPATH": f"{INSTALLED}/examples:{INSTALLED}/spring/libs/*",
     "JDK_JAVA_OPTIONS": " ".join([*SHORT, "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]),
     "NODE_PATH": str(INSTALLED / "kafkajs/node_modules"),

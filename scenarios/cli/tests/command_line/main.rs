@@ -29,6 +29,7 @@ mod serve;
 mod serve_scenario;
 mod serve_worlds;
 mod settings;
+mod side_effects;
 mod support;
 mod usage;
 mod verdicts;
