@@ -45,7 +45,10 @@ fn commands_check_a_service_or_fail_by_themselves() {
         fs::write(folder.join("in.csv"), "key,value,timestamp\na,9,0\nb,10,1\nc,100,2\n").unwrap();
         let mut serve = Command::new(TRIBUNAL);
         serve.args(["serve", "--listen=127.0.0.1:0", "--scenario=s.toml", "--no-report"]).current_dir(&folder);
-        let served = serve.envs([("ROWS", "b c"), ("VERIFY", "0"), ("QUERY", "cat"), ("SETUP", "true"), variable]).output().unwrap();
+        let served = serve
+            .envs([("ROWS", "b c"), ("VERIFY", "0"), ("QUERY", "cat"), ("SETUP", "true"), variable])
+            .output()
+            .unwrap();
         let said = err(&served);
         assert_eq!(served.status.code(), Some(code), "{variable:?}: {said}");
         assert!(says.iter().all(|part| said.contains(part)) && !said.contains("remedy"), "{variable:?}: {said}");

@@ -111,7 +111,7 @@ impl Hunter<'_> {
         let words = options.serve_flags.iter().fold(CommandLine::new("serve"), |line, flag| line.word(flag));
         let words = words.word("--scenario").path(&path).flag("--", !options.command.is_empty());
         let replay = options.command.iter().fold(words, |line, word| line.word(&word.to_string_lossy())).finish();
-        let (detail, replay) = (secrets.hide(&detail), secrets.assignments() + &secrets.hide(&replay));
+        let replay = secrets.assignments() + &secrets.hide(&replay);
         let comment = |text: &str| format!("# {}\n", text.replace(char::is_control, " "));
         let head =
             comment(&format!("Found by tribunal {}: {detail}", tribunal_language::build::id())) + &comment(&replay);

@@ -19,8 +19,9 @@ const DISTINCTIVE: usize = 6;
 static IS_NAME: LazyLock<Regex> = LazyLock::new(|| Regex::new(&format!("(?i){NAME}$")).expect("the pattern is valid"));
 /// The one group that matches is a password: of a URL, an assignment, a flag, SQL, an HTTP header, curl or MySQL.
 static IN_TEXT: LazyLock<Regex> = LazyLock::new(|| {
-    let assigned =
-        format!(r#"(?:{NAME}(?: ?= ?|": ?|: )|--[\w-]*{NAME} +)(?:"([^"]+)"|'([^']+)'|([^\s"';&=-][^\s"';&]*))"#);
+    let assigned = format!(
+        r#"(?:{NAME}(?: ?= ?|": ?)|password: |--[\w-]*{NAME} +)(?:"([^"]+)"|'([^']+)'|([^\s"';&=-][^\s"';&]*))"#
+    );
     let others = r#"://[^\s:/@]*:([^\s/]+)@|:([^\s:]+)@tcp\(|password '([^']+)'|authorization: \w+ ([^\s"']+)|\bcurl\b.*? -u [^\s:]+:([^\s"']+)|\bmysql\b.*? (?-i:-p)([^\s"']+)"#;
     // A reference is matched first, so that it stays whole.
     Regex::new(&format!(r"(?i)(\$\{{secret:\w+\}})|{assigned}|{others}")).expect("the pattern is valid")

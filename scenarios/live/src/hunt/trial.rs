@@ -59,8 +59,9 @@ impl Trial {
         if serve.is_stopping() {
             return Ok(None);
         }
-        let observed: Observed =
+        let mut observed: Observed =
             fs::read(result).ok().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default();
+        observed.violations.iter_mut().for_each(|(_, why)| *why = options.template.hide(why));
         match observed.ending {
             Ending::NotStarted(why) => Err(Problem::Usage(why)),
             Ending::Aborted => {

@@ -45,6 +45,7 @@ impl Options {
 
     /// Whether the check between two turns of a sequence sees all that the final check sees of the service.
     pub(super) fn checks_each_turn(&self) -> bool {
-        !self.template.scenario.live().deliveries.is_empty()
+        let live = self.template.scenario.live();
+        !live.deliveries.is_empty() && live.apps.iter().all(|app| app.verify.is_none())
     }
 }
