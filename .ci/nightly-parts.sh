@@ -95,6 +95,12 @@ example_hunts() {
     tests/interop/install.sh postgresql && tests/interop/run.sh examples --long
 }
 
+# The share of the single faults that three minutes inject into each of ten correct services.
+hunt_coverage() {
+    tests/interop/install.sh python_clients kafkajs_client apache_kafka example_programs &&
+        TRIBUNAL=$release scenarios/bench/hunts/fault_coverage.py
+}
+
 # Our clients against four releases of Apache Kafka.
 client_releases() {
     tests/interop/run.sh releases --long

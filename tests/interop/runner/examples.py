@@ -117,11 +117,12 @@ def check(folder, names, twin_budget, jobs=2, only=None):
                 failures.append(f"{name}: {why}")
                 print(f"{name:10} {label:8} FAILED: {str(why).splitlines()[0]}", flush=True)
                 continue
-            overheads.extend(trial["overhead_s"] for trial in trials)
+            # The faults of one trial all have its overhead.
+            overheads.extend({trial["overhead_s"] for trial in trials} - {0})
             print(f"{name:10} {label:8} {record['healthy_s']:5.1f} s {record['wall_s']:4.0f} s {len(trials):6}  {result}",
                   flush=True)
 
-    print("example    program  healthy   hunt trials  result", flush=True)
+    print("example    program  healthy   hunt faults  result", flush=True)
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         list(pool.map(example, names))
     if overheads:

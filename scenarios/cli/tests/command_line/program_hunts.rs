@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use tribunal_protocol::ResponseBody;
+use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use tribunal_protocol::messages::produce_request::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use tribunal_records::{BatchBuilder, BatchOptions};
 use tribunal_reports::program_hunt::{Outcome, ProgramHunt};
@@ -18,12 +19,31 @@ use crate::support::{TRIBUNAL, err, out, scratch};
 const PRODUCER: &str = "\"$PROGRAM\" a_lost_response_is_found --nocapture";
 const CLUSTER: [&str; 6] = ["--brokers", "1", "--create", "orders:1:1", "--budget", "5m"];
 
-async fn produce(broker: &str) {
+fn write_order(value: &str) -> ProduceRequest {
     let mut batch = BatchBuilder::new(BatchOptions::default());
-    batch.append(0, None, Some(b"order"), &[]);
+    batch.append(0, None, Some(value.as_bytes()), &[]);
     let partition_data = vec![PartitionProduceData { index: 0, records: Some(batch.build()) }];
     let topic_data = vec![TopicProduceData { name: "orders".into(), partition_data, ..Default::default() }];
-    let request = ProduceRequest { acks: -1, timeout_ms: 1_000, topic_data, ..Default::default() };
+    ProduceRequest { acks: -1, timeout_ms: 1_000, topic_data, ..Default::default() }
+}
+
+/// A service that writes the offset of each input. It retries after a disconnect, and ignores an error in the response.
+async fn relay(broker: &str) {
+    let (broker, mut next) = (broker.parse().unwrap(), 0);
+    loop {
+        let partitions = vec![FetchPartition { fetch_offset: next, partition_max_bytes: 1, ..Default::default() }];
+        let topics = vec![FetchTopic { topic: "in".into(), partitions, ..Default::default() }];
+        let fetch = FetchRequest { max_wait_ms: 500, min_bytes: 1, topics, ..Default::default() };
+        if let Ok(ResponseBody::Fetch(fetched)) = call_as("relay", broker, 12, fetch.into()).await
+            && next < fetched.responses[0].partitions[0].high_watermark
+        {
+            next += i64::from(call_as("relay", broker, 9, write_order(&next.to_string()).into()).await.is_ok());
+        }
+    }
+}
+
+async fn produce(broker: &str) {
+    let request = write_order("order");
     // A generated client id.
     let client = format!("shop-{}", std::process::id()).leak();
     loop {
@@ -94,6 +114,40 @@ fn a_lost_response_is_found_explained_and_saved() {
     assert_eq!(merge("target/tribunal/hunt").status.code(), Some(110));
     let partial = merge("lost-shard.json");
     assert_eq!((partial.status.code(), out(&partial).contains("lost response")), (Some(96), true));
+}
+
+#[test]
+fn a_sequence_of_faults_is_split_to_the_one_that_loses() {
+    if let (Ok(broker), Ok(_)) = (std::env::var("TRIBUNAL_BOOTSTRAP"), std::env::var("PROGRAM")) {
+        return tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(relay(&broker));
+    }
+    let folder = scratch("program-sequence");
+    let scenario = r#"name = "relay"
+        cluster = { brokers = 1 }
+        topic = [{ name = "in" }, { name = "orders" }]
+        app = [{ name = "relay", command = ["sh", "-c", 'exec "$PROGRAM" a_sequence_of_faults_is_split'] }]
+        workload = [{ kind = "producer", topic = "in", at = ["0s"], headers = 1 }]
+        delivery = [{ from = "in", to = "orders", match = "header:header-0", match_output = "value", within = "1s" }]"#;
+    fs::write(folder.join("s.toml"), scenario).unwrap();
+    let output = command(&folder, &["hunt", "--fail-fast", "--budget=5m", "--scenario=s.toml"]).output().unwrap();
+    assert_eq!(output.status.code(), Some(100), "{output:?}");
+    let record = record(&folder);
+    assert_eq!(record.findings[0].faults, [("Produce 1 (topic orders)".into(), "NOT_LEADER_OR_FOLLOWER".into())]);
+    // The loss was first seen with more input than the scenario's one record.
+    assert!(!record.seen[0].contains("of 1 ") && record.findings[0].detail.contains("of 1 "), "{record:?}");
+    let faults = record.attempts.len();
+    for says in [format!("trying {faults} single"), format!(" of {faults} single faults"), "would need about".into()] {
+        assert!(out(&output).contains(&says), "{says}: {}", out(&output));
+    }
+}
+
+#[test]
+fn a_suite_too_long_for_the_budget_runs_once() {
+    let (folder, script) = (scratch("program-long"), format!("{PRODUCER}; echo >> runs; sleep 0.4"));
+    let mut hunt = command(&folder, &["hunt", "--budget=1s"]);
+    let output = hunt.args(&CLUSTER[..4]).args(["--", "sh", "-c", &script]).output().unwrap();
+    assert_eq!((output.status.code(), err(&output).contains("too long for the budget")), (Some(120), true));
+    assert_eq!(fs::read_to_string(folder.join("runs")).unwrap(), "\n");
 }
 
 #[test]

@@ -15,11 +15,13 @@ use super::{Hunter, Problem};
 use crate::service::sequence::{Fate, Step, Steps, Turns};
 
 /// The seconds after which a sequence ends, unless the service is slow to start. Some requests come only in a fresh cluster.
-const SEQUENCE_LASTS: f64 = 30.0;
+const SEQUENCE_LASTS: f64 = 40.0;
 /// The seconds of the budget that are kept for the last turn and the final check.
 const LAST_TURN: f64 = 3.0;
 /// The time past the budget in which a failed trial is still split.
 const SPLITS_WITHIN: Duration = Duration::from_secs(30);
+/// The time past the budget that a sequence has to reach its verifier.
+const VERIFIES_WITHIN: Duration = Duration::from_secs(10);
 /// The most faults that a program is blamed for together.
 const BLAMED: usize = 4;
 
@@ -44,6 +46,10 @@ impl Hunter<'_> {
             if let Some(turns) = trial.observed.turns.as_ref().filter(|turns| turns.is_cut) {
                 let checked = if self.options.checks_each_turn() { turns.ends.len() } else { 0 };
                 self.put_back(hits.extract_if(.., |(_, turn)| *turn >= checked).map(|(one, _)| one).collect());
+            }
+            if trial.observed.turns.as_ref().is_some_and(|turns| turns.ends.is_empty() && !turns.is_cut) {
+                // Neither output nor commits have shown that the service was idle, so there can be no second turn.
+                lock(self.state).queue.singles.can_feed = false;
             }
             self.pass(&hits, &trial);
             return Ok(false);
@@ -73,9 +79,12 @@ impl Hunter<'_> {
     fn sequence(&self, singles: &[Single], is_split: bool) -> Result<Option<Trial>, Problem> {
         let end = self.options.budget.map(|budget| budget + if is_split { SPLITS_WITHIN } else { Duration::ZERO });
         let deadline = end.map(|end| end.saturating_sub(self.started.elapsed()).as_secs_f64());
-        let usual = SEQUENCE_LASTS.max(8.0 * self.baseline.seconds);
+        let usual = SEQUENCE_LASTS.max(6.0 * self.baseline.seconds);
         // A short rest would not pay for another start.
         let last_turn = deadline.filter(|left| *left < 1.5 * usual).map_or(usual, |left| left - LAST_TURN);
+        // Without its verifier a whole sequence would count for nothing.
+        let grace = if self.options.checks_each_turn() { Duration::ZERO } else { VERIFIES_WITHIN };
+        let (end, deadline) = (end.map(|end| end + grace), deadline.map(|left| left + grace.as_secs_f64()));
         let timeout = self.baseline.timeout + Duration::from_secs_f64(last_turn.max(0.0));
         let faults = Vec::from_iter(singles.iter().map(|one| one.injection.clone()));
         let steps = singles.iter().filter_map(|one| one.step).collect();
@@ -156,8 +165,8 @@ impl Hunter<'_> {
     fn split_sequence(&self, mut hits: Vec<Hit>, turns: &Turns, trial: &Trial) -> Result<(), Problem> {
         let kind = trial.failure().unwrap_or_default().0;
         let last = hits.last().map_or(0, |(_, turn)| *turn);
-        if last == turns.ends.len() {
-            // The service did not get through this turn. The harm of the one before may also show only now.
+        if !turns.is_complete {
+            // The service has failed at the last fault. The harm of the one before may also show only now.
             let earlier = Vec::from_iter(hits.extract_if(.., |(_, turn)| *turn + 1 < last));
             match self.options.checks_each_turn()
                 && trial.observed.violations.iter().all(|(name, _)| is_of_delivery(name))
@@ -180,7 +189,7 @@ impl Hunter<'_> {
         let together = hits.iter().filter(|(_, turn)| *turn == last).map(|(one, _)| self.at_start(one, last)).collect();
         let suspects = Vec::from_iter(hits.into_iter().map(|(one, _)| one));
         // A failure in the final check may be that of a verifier which expects just the scenario's input.
-        if (suspects.is_empty() || last < turns.ends.len()) && !self.takes_more_input(&suspects)? {
+        if (suspects.is_empty() || turns.is_complete) && !self.takes_more_input(&suspects)? {
             self.put_back(suspects);
         } else if !self.split(suspects, true)? && self.takes_more_input(&[])? {
             self.try_together(together, trial)?;

@@ -17,6 +17,7 @@ pub(super) enum Kind {
     ErrorAfter,
     Failover,
     Kill,
+    KillAfter,
     Late,
     LostResponse,
     Pause,
@@ -31,7 +32,8 @@ impl Kind {
             Fault::Burst(_) | Fault::Error(_) => Kind::Error,
             Fault::ErrorAfter(_) => Kind::ErrorAfter,
             Fault::Failover { .. } => Kind::Failover,
-            Fault::Kill { .. } => Kind::Kill,
+            Fault::Kill { applied: false } => Kind::Kill,
+            Fault::Kill { applied: true } => Kind::KillAfter,
             Fault::Late => Kind::Late,
             Fault::LostRequest => Kind::ClosedConnection,
             Fault::LostResponse => Kind::LostResponse,
@@ -50,20 +52,21 @@ impl Kind {
             Kind::Error => "error",
             Kind::ErrorAfter => "error after effect",
             Kind::Failover => "broker failover",
-            Kind::Kill => "process kill",
+            Kind::Kill => "kill",
+            Kind::KillAfter => "kill after effect",
             Kind::Late => "late delivery",
             Kind::LostResponse => "lost response",
-            Kind::Pause => "process pause",
+            Kind::Pause => "pause",
             Kind::Rebalance => "rebalance",
             Kind::RegistryOutage => "registry outage",
-            Kind::Restart => "process restart",
+            Kind::Restart => "restart",
         }
     }
 
     /// The assumed time of a turn, until one has been measured.
     pub(super) fn usual_seconds(self) -> f64 {
         match self {
-            Kind::Delay | Kind::Failover | Kind::Kill | Kind::Pause | Kind::Restart => 2.5,
+            Kind::Delay | Kind::Failover | Kind::Kill | Kind::KillAfter | Kind::Pause | Kind::Restart => 2.5,
             _ => 0.5,
         }
     }

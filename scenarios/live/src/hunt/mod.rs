@@ -197,7 +197,10 @@ impl Hunter<'_> {
             state.record.traffic =
                 classes.iter().map(|class| (class.selector.to_string(), class.occurrences.len())).collect();
             state.record.warnings.clone_from(&self.baseline.warnings);
-            state.queue.singles.can_feed = self.options.can_feed();
+            // Only a delivery or a commit shows that a service has recovered.
+            let shows_progress = !self.options.template.scenario.live().deliveries.is_empty()
+                || classes.iter().any(|class| class.selector.api.ends_with("OffsetCommit"));
+            state.queue.singles.can_feed = self.options.can_feed() && shows_progress;
             state.queue.learn(classes, &[]);
             state.possible = state.queue.singles.waiting.len() + state.queue.too_slow.len();
         }

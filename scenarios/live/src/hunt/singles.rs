@@ -1,6 +1,6 @@
 //! The single faults of a hunt: their order, and which of them share a trial.
 
-use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_contract::SortedSet;
 
 use super::coverage::Kind;
 use super::faults::Fault;
@@ -15,7 +15,9 @@ const PER_SEQUENCE: usize = 300;
 /// What a fault adds to its rank once its kind has met its API.
 const MET: u32 = 100;
 /// What each second that such a fault takes in a sequence adds.
-const PER_SECOND: f64 = 80.0;
+const PER_SECOND: f64 = 150.0;
+/// What a fault adds in a sequence that repeats another one at a later request.
+const REPEATS: f64 = 60.0;
 
 /// A fault that has no result yet.
 #[derive(Clone, Debug)]
@@ -48,7 +50,7 @@ pub(super) struct Singles {
     pub(super) postponed: SortedSet<(Selector, &'static str)>,
     met: SortedSet<(Kind, String)>,
     /// The seconds that each turn has taken.
-    turns: SortedMap<(Kind, String), Vec<f64>>,
+    turns: Vec<(Injection, f64)>,
 }
 
 /// Where a sequence finds the first, the middle or the last request of a class: `round` is 0, 1 or 2.
@@ -106,7 +108,8 @@ impl Singles {
         waiting.sort_by_key(|one| one.rank);
         let mut ranked = Vec::from_iter(waiting.into_iter().map(|mut one| {
             one.is_postponed = self.postponed.contains(&(one.injection.selector.clone(), one.injection.fault.family()));
-            let time = if self.can_feed { self.turn_seconds(&one).unwrap_or(2.0) * PER_SECOND } else { 0.0 };
+            let repeats = if matches!(one.step, Some(Step::Middle | Step::Last)) { REPEATS } else { 0.0 };
+            let time = if self.can_feed { self.turn_seconds(&one).unwrap_or(2.0) * PER_SECOND + repeats } else { 0.0 };
             let later = if !one.has_missed && met.insert(meeting(&one.injection)) { 0 } else { MET + time as u32 };
             ((one.is_postponed, one.rank + later + u32::from(one.has_missed) * RESEMBLES), one)
         }));
@@ -117,11 +120,15 @@ impl Singles {
     /// The expected time of a fault in a sequence. `None` if it needs another kind of trial.
     pub(super) fn turn_seconds(&self, one: &Single) -> Option<f64> {
         one.step.filter(|_| self.can_feed && !one.is_postponed)?;
-        let (kind, api) = meeting(&one.injection);
-        let mean = |times: &[f64]| (!times.is_empty()).then(|| times.iter().sum::<f64>() / times.len() as f64);
-        let of_kind = self.turns.iter().filter(|((other, _), _)| *other == kind).flat_map(|(_, times)| times);
-        let measured = self.turns.get(&(kind, api)).and_then(|times| mean(times));
-        Some(measured.or_else(|| mean(&Vec::from_iter(of_kind.copied()))).unwrap_or(kind.usual_seconds()))
+        let (Injection { selector, fault, .. }, kind) = (&one.injection, Kind::of(one.injection.fault));
+        // The turns that are most like this one. The median leaves out one that start-up faults have made long.
+        let likeness = |other: &Injection| (other.selector.api == selector.api, other.fault == *fault);
+        let of_kind = self.turns.iter().filter(|(other, _)| Kind::of(other.fault) == kind);
+        let best = of_kind.clone().map(|(other, _)| likeness(other)).max();
+        let mut times =
+            Vec::from_iter(of_kind.filter(|(other, _)| Some(likeness(other)) == best).map(|(_, time)| *time));
+        times.sort_by(f64::total_cmp);
+        Some(times.get(times.len().saturating_sub(1) / 2).copied().unwrap_or(kind.usual_seconds()))
     }
 
     pub(super) fn note_injected(&mut self, injection: &Injection) {
@@ -129,14 +136,15 @@ impl Singles {
     }
 
     pub(super) fn note_turn(&mut self, injection: &Injection, seconds: f64) {
-        self.turns.entry(meeting(injection)).or_default().push(seconds);
+        self.turns.push((injection.clone(), seconds));
     }
 }
 
 /// Whether a fault can join a trial with fixed input. Records that are delivered again would hide an earlier loss.
 fn fits(taken: &[Injection], new: &Injection) -> bool {
-    let redelivers =
-        |one: &Injection| matches!(Kind::of(one.fault), Kind::Kill | Kind::Pause | Kind::Rebalance | Kind::Restart);
+    let redelivers = |one: &Injection| {
+        matches!(Kind::of(one.fault), Kind::Kill | Kind::KillAfter | Kind::Pause | Kind::Rebalance | Kind::Restart)
+    };
     let hides = |a: &Injection, b: &Injection| redelivers(a) && (redelivers(b) || b.selector.api == "Produce");
     let clashes = |old: &Injection| {
         (&old.selector.api, old.nth) == (&new.selector.api, new.nth) || hides(old, new) || hides(new, old)

@@ -17,7 +17,7 @@ impl Options {
     pub(super) fn scenario(&self, schedule: &[Injection], timeout: Duration) -> String {
         let (text, given) = (self.template.with(schedule, timeout), &self.template.scenario);
         let mut settings = given.live().serve.config.iter().flatten();
-        let mut keys = QUICK_FAILOVER.iter().map(|(key, _)| *key).chain(["election_timeout", "config", "settings"]);
+        let mut keys = QUICK_FAILOVER.iter().map(|(key, _)| *key).chain(["election_timeout", "settings"]);
         if !given.plan.faults.is_empty()
             || self.serve_flags.iter().any(|flag| flag.starts_with("--world"))
             || settings.any(|setting| setting.starts_with("broker.") || setting.starts_with("controller."))

@@ -4,11 +4,11 @@ pub(crate) mod apps;
 mod commands;
 mod delivery;
 pub(crate) mod diagnosis;
+mod expiry;
 pub(crate) mod fixture;
 mod outputs;
 mod reader;
 pub(crate) mod sequence;
-mod transactions;
 pub(crate) mod verify;
 pub(crate) mod wire;
 
@@ -28,7 +28,6 @@ use self::sequence::{Health, Next};
 use self::verify::Settled;
 use crate::serve::context::Context;
 use crate::serve::handle::Handle;
-use crate::serve::request_events::expire_sessions;
 use crate::serve::waiting::{is_overdue, waiting};
 use crate::{LiveRun, duration};
 
@@ -108,6 +107,7 @@ impl Context {
 impl Service {
     /// Keeps the processes running. Returns only if one fails before any fault, or keeps failing.
     pub async fn supervise(&self) -> String {
+        let mut expired = SortedSet::new();
         loop {
             sleep(POLL).await;
             let step = self.cluster.with(|context, run| {
@@ -126,12 +126,11 @@ impl Service {
             });
             match step.await {
                 Err(why) => return why,
-                Ok(false) => {}
+                Ok(false) => expiry::closed_clients(&self.cluster, &mut expired).await,
                 Ok(true) => {
                     // The brokers must first see the connections close.
                     sleep(POLL).await;
-                    expire_sessions(&self.cluster, |request| request.port.strong_count() == 0).await;
-                    transactions::abort_abandoned(&self.cluster).await;
+                    expiry::after_exit(&self.cluster).await;
                 }
             }
         }
@@ -242,7 +241,7 @@ impl Service {
             }
             // The requests do not show that a dead process's transaction has been aborted for it.
             let is_waiting = is_waiting
-                && (views.iter().any(|view| transactions::open(view).next().is_some())
+                && (views.iter().any(|view| expiry::open_transactions(view).next().is_some())
                     || groups.iter().any(|group| group.state != "Stable"));
             let awaits_input = next == Next::Continue && (health == Health::Idle || !is_fed);
             if is_busy || awaits_input || (is_waiting && !(has_all && is_done)) {

@@ -8,7 +8,7 @@ use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 use tribunal_contract::{SortedSet, Span};
-use tribunal_language::internal::{Action, Fault, RequestFault, Source, Trigger};
+use tribunal_language::internal::{Action, Fault, Plan, RecordKeys, RequestFault, Source, Trigger, Workload};
 use tribunal_language::live::RequestEvent;
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::faults::Logged;
@@ -17,8 +17,10 @@ use tribunal_world::real::Control;
 use crate::serve::context::Context;
 use crate::{LiveRun, LiveScenario};
 
-/// The number of records that each producer sends at a time.
-const BURST: u64 = 6;
+/// The number of records that each producer sends to bring about a request.
+const BURST: u64 = 3;
+/// The most records that it sends to reach every key and partition.
+const WIDEST_BURST: u64 = 24;
 /// The seconds between bursts, once a few have not brought the awaited request.
 const BURST_INTERVAL: f64 = 0.3;
 /// The seconds for which a fault waits for its request. Auto-commit and an idle Fetch take up to 5 s by default.
@@ -72,6 +74,8 @@ pub(crate) struct Turns {
     pub(crate) fates: Vec<Fate>,
     /// The end of each turn that the service has recovered from, in seconds.
     pub(crate) ends: Vec<f64>,
+    /// Whether the service has recovered from the last turn.
+    pub(crate) is_complete: bool,
     /// Whether the deadline has ended the run.
     pub(crate) is_cut: bool,
 }
@@ -183,6 +187,10 @@ impl Sequence {
         }
     }
 
+    fn is_failover(&self, step: usize) -> bool {
+        self.faults[step].1.event == Some(RequestEvent::Failover)
+    }
+
     fn is_hit(&self, step: usize) -> bool {
         matches!(self.turns.fates[step], Fate::Hit(_))
     }
@@ -210,6 +218,7 @@ impl Sequence {
             _ if health == Health::Idle && self.has_recovered(&mut turn, context, run) => {
                 self.end(&turn, run);
                 let Some(next) = self.choose(context).filter(|_| self.now() < self.asked.last_turn) else {
+                    self.turns.is_complete = true;
                     return Next::Continue;
                 };
                 turn = self.begin(Some(next), context, run);
@@ -248,13 +257,23 @@ impl Sequence {
         if needs_input && (turn.bursts < 3 || self.now() - turn.fed_at > BURST_INTERVAL) {
             self.feed(turn, run);
         }
-        !needs_input && run.is_well()
+        // A broker that has returned may catch up during the next turn, unless another one fails then.
+        !needs_input && (run.is_well() || self.choose(context).is_some_and(|next| !self.is_failover(next)))
     }
 
     fn feed(&self, turn: &mut Turn, run: &mut Control<'_, '_>) {
         turn.is_fed_after_hit = turn.main.is_some_and(|main| self.is_hit(main));
         let is_last = turn.main.is_some_and(|main| self.asked.steps[main] == Step::Last);
-        run.feed_more(if is_last && !turn.is_fed_after_hit { 1 } else { BURST });
+        let is_ordered = run.plan().live.deliveries.iter().any(|delivery| delivery.order_per_key);
+        // Any partition may have stalled, and only a record of the same key can overtake one.
+        let is_wide = |of: &RequestFault| {
+            of.event.is_some() || of.api == ApiKey::Fetch || (of.api == ApiKey::Produce && is_ordered)
+        };
+        run.feed_more(match turn.main {
+            Some(main) if turn.is_fed_after_hit && is_wide(&self.faults[main].1) => wide_burst(run.plan()),
+            _ if turn.is_fed_after_hit || is_last => 1,
+            _ => BURST,
+        });
         (turn.bursts, turn.fed_at) = (turn.bursts + 1, self.now());
     }
 
@@ -289,12 +308,13 @@ impl Sequence {
     /// Arms at most one fault for each request of a start-up. A client sends those one after the other.
     fn arm_start_up(&self, turn: &mut Turn, run: &mut Control<'_, '_>) {
         let mut steps = Vec::from_iter(self.unreached().filter(|step| self.asked.steps[*step] == Step::StartUp));
-        let has_failover = turn.main.is_some_and(|main| self.faults[main].1.event == Some(RequestEvent::Failover));
-        let (mut requests, mut has_event) = (SortedSet::new(), has_failover);
-        steps.retain(|step| {
-            let request = &self.faults[*step].1;
-            let is_second_event = request.event.is_some() && std::mem::replace(&mut has_event, true);
-            !is_second_event && requests.insert((request.api, request.nth))
+        let mut may_fail_over =
+            (self.turns.ends.is_empty() || run.is_well()) && !turn.main.is_some_and(|main| self.is_failover(main));
+        let mut requests = SortedSet::new();
+        steps.retain(|&step| {
+            let request = &self.faults[step].1;
+            (!self.is_failover(step) || std::mem::take(&mut may_fail_over))
+                && requests.insert((request.api, request.nth))
         });
         // A fault does not count the requests that an earlier one has hit.
         steps.sort_by_key(|step| self.faults[*step].1.nth);
@@ -332,6 +352,16 @@ impl Sequence {
         }
         self.turns.ends.push(self.now());
     }
+}
+
+/// The number of records that reaches every key and partition.
+fn wide_burst(plan: &Plan) -> u64 {
+    let keys = plan.workloads.iter().filter_map(|workload| match workload {
+        Workload::Producer(producer) if let RecordKeys::Distinct(keys) = producer.record_keys => Some(keys),
+        _ => None,
+    });
+    let most = keys.chain(plan.topics.iter().map(|topic| topic.partitions)).max();
+    most.map_or(BURST, u64::from).clamp(BURST, WIDEST_BURST)
 }
 
 /// Whether a request of this API has succeeded since the last fault. A Fetch may be for other partitions, and shows nothing.
