@@ -24,6 +24,24 @@ pub struct Answer {
     /// Why the verdict may promise less than it seems to, a sentence each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub cautions: Vec<String>,
+    /// The brokers and dedicated controllers at the end of the run. Only a run's folder has them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodePlacement>,
+}
+
+/// Where a broker or a dedicated controller is, and what it holds.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct NodePlacement {
+    /// The target by which faults name it.
+    pub name: String,
+    /// Its rack.
+    pub rack: Option<String>,
+    /// Whether it votes in the controller quorum.
+    pub votes: bool,
+    /// The partitions of each topic of which it has a replica.
+    pub replicas: std::collections::BTreeMap<String, Vec<i32>>,
 }
 
 /// A harm, with the steps that led to it.

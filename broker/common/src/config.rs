@@ -262,7 +262,7 @@ pub struct TransactionDefaults {
     pub version: i16,
 }
 
-/// The configuration of one broker. It runs in combined mode: every broker that is a voter is also a controller.
+/// The configuration of one broker. A broker that is a voter is also a controller.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct BrokerConfig {
     /// `node.id`. Broker ids are node ids of the world.
@@ -477,6 +477,19 @@ impl BrokerConfig {
         let given =
             self.given("replica.socket.timeout.ms").and_then(|millis| millis.parse().ok()).map(Span::from_millis);
         given.filter(|given| *given > self.replica_fetch_wait).unwrap_or(self.request_timeout + self.replica_fetch_wait)
+    }
+
+    /// Whether this node is only a controller (`process.roles=controller`). It then never registers as a broker.
+    pub fn is_dedicated_controller(&self) -> bool {
+        self.given("process.roles") == Some("controller")
+    }
+
+    /// Sets the role of this node, whatever a configuration file says that all nodes share.
+    pub fn set_dedicated_controller(&mut self, is_dedicated: bool) {
+        if is_dedicated != self.is_dedicated_controller() {
+            self.given.retain(|(name, _)| *name != *"process.roles");
+            self.given.extend(is_dedicated.then(|| ("process.roles".into(), "controller".into())));
+        }
     }
 
     /// Whether this node votes in the controller quorum.

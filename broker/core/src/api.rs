@@ -221,7 +221,7 @@ pub fn metadata(
     let response = MetadataResponse {
         brokers: brokers.collect(),
         cluster_id: Some(cfg.cluster_id.clone()),
-        controller_id: controller.unwrap_or(-1),
+        controller_id: controller_for_clients(image, controller, cfg),
         topics,
         cluster_authorized_operations: match request.include_cluster_authorized_operations {
             true => CLUSTER_OPERATIONS,
@@ -252,6 +252,14 @@ fn ids_refused(topics: &[MetadataRequestTopic]) -> MetadataResponse {
         ..Default::default()
     });
     MetadataResponse { topics: refused.collect(), cluster_id: None, controller_id: -1, ..Default::default() }
+}
+
+/// The broker to which admin clients send their requests. They cannot reach a dedicated controller, so this broker forwards them.
+pub(crate) fn controller_for_clients(image: &MetadataImage, controller: Option<i32>, cfg: &BrokerConfig) -> i32 {
+    match controller {
+        Some(id) if image.broker(id).is_none() && image.broker(cfg.node_id).is_some() => cfg.node_id,
+        known => known.unwrap_or(-1),
+    }
 }
 
 /// The error of a partition without a leader.

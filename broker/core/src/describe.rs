@@ -89,7 +89,7 @@ pub(crate) fn cluster(
     DescribeClusterResponse {
         error_message: None,
         cluster_id: cfg.cluster_id.clone(),
-        controller_id: controller.unwrap_or(-1),
+        controller_id: crate::api::controller_for_clients(image, controller, cfg),
         brokers: brokers.collect(),
         cluster_authorized_operations: match request.include_cluster_authorized_operations {
             true => CLUSTER_OPERATIONS,

@@ -1,7 +1,5 @@
 //! The broker's lifecycle from the controller's view (KIP-631): registration, heartbeats, controlled shutdown.
 
-use std::mem;
-
 use tribunal_common::{DynIo, lanes, timers};
 use tribunal_contract::{Effects, NodeId, Span, TimerId};
 use tribunal_controller::SUPPORTED_FEATURES;
@@ -83,7 +81,8 @@ impl Lifecycle {
     /// Notes that the log directory is ready to be written to. A broker registers only then: while its disk does not
     /// respond, it should not lead any partition.
     pub(crate) fn may_register(&mut self, controller: Option<i32>, io: &mut DynIo<'_>) {
-        if !mem::replace(&mut self.ready, true) {
+        if !self.ready && !io.cfg.is_dedicated_controller() {
+            self.ready = true;
             self.tick(controller, io);
         }
     }

@@ -133,6 +133,16 @@ impl Cluster {
 
     /// Like [`Cluster::start`], with TLS or SASL. [`crate::admin`] reaches it after `security.connector().install()`.
     pub fn start_secured(config: ClusterConfig, security: &Acceptor) -> Result<Cluster, StartError> {
+        Cluster::start_with_controllers(config, security, 0)
+    }
+
+    /// The same, where the `dedicated` nodes with the largest ids are controllers and no brokers.
+    #[doc(hidden)]
+    pub fn start_with_controllers(
+        config: ClusterConfig,
+        security: &Acceptor,
+        dedicated: usize,
+    ) -> Result<Cluster, StartError> {
         let mut cluster_id = config.cluster_id.clone();
         let fresh = Str::from(random_uuid().to_string());
         let mut listeners = Vec::new();
@@ -147,7 +157,10 @@ impl Cluster {
         for (member, (listener, _)) in config.members.iter().zip(&listeners) {
             addresses.insert(member.id, listener.local_addr().map_err(StartError::System)?.to_string());
         }
-        let voters: Vec<i32> = addresses.keys().copied().take(config.controllers.unwrap_or(usize::MAX)).collect();
+        let ids = Vec::from_iter(addresses.keys().copied());
+        let (brokers, dedicated) = ids.split_at(ids.len().saturating_sub(dedicated));
+        let voters =
+            Vec::from_iter(brokers.iter().take(config.controllers.unwrap_or(usize::MAX)).chain(dedicated).copied());
         let with_data = members_with_data(&config, voters.len())?;
         // The first folder that names a cluster decides the cluster id. The other folders must belong to the same
         // cluster.
@@ -177,7 +190,7 @@ impl Cluster {
                     .map_err(|error| StartError::Folder { folder: member.folder.clone(), error })?;
             }
             let address = listener.local_addr().map_err(StartError::System)?;
-            let cfg = BrokerConfig {
+            let mut cfg = BrokerConfig {
                 node_id: member.id,
                 cluster_id: identity.cluster_id,
                 voters: voters.clone(),
@@ -189,6 +202,7 @@ impl Cluster {
                 incarnation: random_uuid(),
                 ..config.settings.clone()
             };
+            cfg.set_dedicated_controller(dedicated.contains(&member.id));
             let mut peers = addresses.clone();
             peers.remove(&member.id);
             cluster.seats.push(Seat {
@@ -240,7 +254,8 @@ impl Cluster {
             Some((host, port)) => format!("{host}:{port}"),
             None => seat.address.to_string(),
         };
-        let addresses: Vec<String> = self.seats.iter().map(address).collect();
+        let addresses: Vec<String> =
+            self.seats.iter().filter(|seat| !seat.cfg.is_dedicated_controller()).map(address).collect();
         addresses.join(",")
     }
 
@@ -302,7 +317,8 @@ impl Cluster {
     /// Waits until every broker of this process serves. If there are no others elsewhere, it waits until all of them
     /// know each other. `within` does not count the time for which a broker is busy, as with the recovery of a large log.
     pub async fn ready(&self, within: Duration) -> Result<(), StartError> {
-        let enough = if self.seats.len() > 1 { Stage::Together } else { Stage::Serving };
+        let dedicated = self.seats.iter().filter(|seat| seat.cfg.is_dedicated_controller()).count();
+        let enough = if self.seats.len() > 1 && dedicated == 0 { Stage::Together } else { Stage::Serving };
         let waited = async {
             for broker in self.seats.iter().filter_map(|seat| seat.running.as_ref()) {
                 let (mut stage, mut ended) = (broker.stage.clone(), broker.ended.clone());
@@ -314,6 +330,11 @@ impl Cluster {
                 if let Some(reason) = broker.ended.borrow().clone() {
                     return Err(StartError::Ended { broker: broker.id, reason });
                 }
+            }
+            // A stage says only whether the voters are known as brokers.
+            let lacks_broker = |view: &View| view.unfenced.len() + dedicated < self.seats.len();
+            while dedicated > 0 && self.look(within).await.iter().any(lacks_broker) {
+                tokio::time::sleep(Duration::from_millis(2)).await;
             }
             self.network.has_others.store(self.brokers > 1, Ordering::Relaxed);
             Ok(())

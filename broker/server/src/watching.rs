@@ -14,6 +14,9 @@ pub(crate) fn update(broker: &Broker, stage: &watch::Sender<Stage>) {
     // The registration of an older incarnation says nothing about this one.
     let registered = image.broker(cfg.node_id).is_some_and(|broker| broker.incarnation == cfg.incarnation);
     let now = match registered && serves(cfg.node_id) {
+        false if cfg.is_dedicated_controller() && broker.quorum().is_some_and(|quorum| quorum.leader().is_some()) => {
+            Stage::Serving
+        }
         false => Stage::Starting,
         // The broker's logs are opened as the metadata names them. A refused log takes the directory offline.
         true if broker.replicas().is_none_or(|replicas| replicas.is_offline() || !replicas.has_opened_all()) => {

@@ -54,6 +54,9 @@ pub(crate) fn answered_page(
         Section { id: "disks", title: "Disks and links", body: charts(&["syncs", "sync-queue", "links"]) },
         Section { id: "plan", title: "Plan", body: plan(data) },
     ];
+    if !answer.nodes.is_empty() {
+        sections.insert(2, Section { id: "topology", title: "Topology", body: topology(&answer.nodes) });
+    }
     if !data.conditions.objectives.is_empty() {
         sections.insert(0, Section { id: "objectives", title: "Objectives", body: objectives(data) });
     }
@@ -97,8 +100,7 @@ fn head(data: &Data, answer: &Answer) -> String {
     }
     match verdict.verdict.as_str() {
         "inconclusive" => {
-            let _ =
-                write!(out, "<p>A limit was reached: {}</p>", escaped(verdict.limit.as_deref().unwrap_or("unknown")));
+            let _ = write!(out, "<p>Inconclusive: {}</p>", escaped(verdict.limit.as_deref().unwrap_or("unknown")));
         }
         "held" | "violated" => {}
         other => {
@@ -145,6 +147,20 @@ fn head(data: &Data, answer: &Answer) -> String {
         }
     }
     out + &properties(&data.properties) + &timeouts(data) + &readers(data)
+}
+
+fn topology(nodes: &[crate::NodePlacement]) -> String {
+    const LISTED: usize = 12;
+    let mut rows = Vec::from_iter(nodes.iter().map(|node| {
+        let topics = node.replicas.iter().map(|(topic, partitions)| match partitions.len() {
+            ..=LISTED => format!("{topic}: {}", Vec::from_iter(partitions.iter().map(i32::to_string)).join(", ")),
+            many => format!("{topic}: {}", count(many as u64, "partition")),
+        });
+        let (rack, votes) = (node.rack.as_deref().unwrap_or("none"), if node.votes { "yes" } else { "no" });
+        vec![rack.to_owned(), node.name.clone(), votes.to_owned(), Vec::from_iter(topics).join(" · ")]
+    }));
+    rows.sort_by(|a, b| a[0].cmp(&b[0]));
+    table(&["rack", "node", "voter", "replicas at the end"], &rows)
 }
 
 fn readers(data: &Data) -> String {
@@ -406,7 +422,7 @@ fn plan(data: &Data) -> String {
         "{}<p class=\"hint\">{}, {}. Made by tribunal {} from {}.</p><details><summary>The plan: every \
          setting and fault</summary><pre>{}</pre></details>",
         table(&["topic", "#partitions", "#replication", "#min.insync.replicas"], &rows),
-        count(data.brokers().count() as u64, "broker"),
+        count(data.brokers().count() as u64, "node"),
         count(
             data.run.nodes.iter().filter(|n| matches!(n.role, crate::Role::Producer | crate::Role::Consumer)).count()
                 as u64,

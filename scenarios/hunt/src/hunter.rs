@@ -45,7 +45,20 @@ pub fn hunt(
     stop: &AtomicBool,
     reporter: &mut dyn HuntReporter,
 ) -> Result<Hunted, RunError> {
+    hunt_with(space::whole::add_newer_keys, files, options, world, stop, reporter)
+}
+
+/// The same, where `complete` has the last word on the scenario that a seed draws.
+pub(crate) fn hunt_with(
+    complete: fn(u64, &mut Scenario),
+    files: &[Arc<Scenario>],
+    options: &HuntOptions,
+    world: &dyn World,
+    stop: &AtomicBool,
+    reporter: &mut dyn HuntReporter,
+) -> Result<Hunted, RunError> {
     let mut hunter = Hunter::new(files, options, world)?;
+    hunter.pool.complete = Some(complete);
     let started = Instant::now();
     let (part, parts) = options.part;
     let mut go_on_at = None;

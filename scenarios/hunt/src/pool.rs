@@ -14,6 +14,8 @@ pub(super) struct Pool {
     marks: BTreeSet<Mark>,
     /// The scenarios that brought new marks, in the order of their seeds.
     parents: Vec<Arc<Scenario>>,
+    /// Changes a scenario that is drawn from the whole space.
+    pub(super) complete: Option<fn(u64, &mut Scenario)>,
 }
 
 /// The percentage of seeds that run a neighbour of a scenario in the pool.
@@ -30,7 +32,9 @@ impl Pool {
         let mut stream = Stream::new(seed, "hunt", 0);
         let parents = self.parents.len() as u64;
         if parents == 0 || !stream.percent(NEIGHBOURS) {
-            return space::whole::draw(seed, name);
+            let mut scenario = space::whole::draw(seed, name);
+            self.complete.iter().for_each(|complete| complete(seed, &mut scenario));
+            return scenario;
         }
         let reach = if stream.percent(50) { parents.min(NEWEST) } else { parents };
         let parent = &self.parents[(parents - 1 - stream.below(reach)) as usize];

@@ -27,6 +27,7 @@ mod registries;
 mod settings;
 mod shape;
 mod static_members;
+mod topologies;
 mod transactions;
 mod tuning;
 mod unrest;

@@ -147,11 +147,12 @@ fn cluster(cx: &mut Context, cluster: &Cluster) {
             format!("there are {} in all", cluster.brokers),
         );
     } else if controllers > first {
-        let label = format!("there {}", brokers_text(first));
+        let label = format!("there {}; `dedicated_controllers` adds voters that are no brokers", brokers_text(first));
         cx.error_at("cluster.controllers", format!("{controllers} controllers are more than there are brokers"), label);
-    } else if controllers.is_multiple_of(2) {
-        let label = "an even quorum survives no more losses than the odd one below it";
-        cx.error_at("cluster.controllers", format!("the controller quorum must be odd, not {controllers}"), label);
+    } else if !(1..=crate::topology::MAX_VOTERS).contains(&cluster.voters()) {
+        let key = if cluster.dedicated() > 0 { "cluster.dedicated_controllers" } else { "cluster.controllers" };
+        let label = format!("it needs 1 to {}", crate::topology::MAX_VOTERS);
+        cx.error_at(key, format!("the controller quorum has {} voters", cluster.voters()), label);
     }
     bounds(cx, "cluster.offsets_partitions", cluster.offsets_partitions, 1..=MAX_INTERNAL_PARTITIONS);
     // The topic has a replica on three brokers, or on each of fewer.
@@ -231,17 +232,24 @@ fn check_topic(cx: &mut Context, setup: &Setup<'_>, index: usize, topic: &Topic)
     }
 }
 
-/// Requires a rack for every broker or for none.
+/// Requires a valid name and a node for every rack.
 fn racks(cx: &mut Context, cluster: &Cluster) {
-    for (index, rack) in cluster.racks.iter().enumerate() {
-        if !rack_name(rack) {
-            let label = "letters, digits, dashes, dots and underscores";
-            cx.error_at(&format!("cluster.racks[{index}]"), format!("`{rack}` is no name of a rack"), label);
+    let of_controllers = cluster.controller_racks.as_deref().unwrap_or_default();
+    for (key, racks, nodes, count) in [
+        ("racks", &cluster.racks[..], "brokers", cluster.brokers),
+        ("controller_racks", of_controllers, "dedicated_controllers", cluster.dedicated()),
+    ] {
+        for (index, rack) in racks.iter().enumerate().filter(|(_, rack)| !rack_name(rack)) {
+            let (path, label) = (format!("cluster.{key}[{index}]"), "letters, digits, dashes, dots and underscores");
+            // A repeated list has more names than the file.
+            if !racks[..index].contains(rack) {
+                cx.error_at(&path, format!("`{rack}` is no name of a rack"), label);
+            }
         }
-    }
-    let (racks, brokers) = (cluster.racks.len(), cluster.brokers as usize);
-    if racks > 0 && racks != brokers {
-        cx.error_at("cluster.racks", format!("{racks} racks for {brokers} brokers"), "name one for each broker");
+        if racks.len() > count as usize {
+            let message = format!("{} racks for {count} {}", racks.len(), nodes.replace('_', " "));
+            cx.error_at(&format!("cluster.{key}"), message, format!("name fewer, or raise `{nodes}`"));
+        }
     }
 }
 

@@ -19,8 +19,12 @@ pub const MAX_BROKERS: u32 = 200;
 pub struct Cluster {
     /// The number of brokers. Their ids are `1..=brokers`.
     pub brokers: u32,
-    /// The number of voters in the controller quorum: brokers `1..=controllers`.
+    /// The number of brokers that vote in the controller quorum: `1..=controllers`.
     pub controllers: u32,
+    /// The number of voters that are no brokers; none is 0. Their ids follow those of the brokers.
+    pub dedicated_controllers: Option<u32>,
+    /// The racks of the dedicated controllers, in turn; none is those of the brokers.
+    pub controller_racks: Option<Vec<String>>,
     /// The number of brokers, the last ones, that start only when they join.
     pub join_later: u32,
     /// `broker.rack` of each broker, in the order of their ids; empty if they have no racks.
@@ -83,7 +87,7 @@ pub struct Cluster {
     pub disk_throughput: Option<u64>,
     /// How far a broker's clock may be off, in either direction.
     pub clock_skew: Span,
-    /// Whether to leave out faults after which no replica would have all acknowledged records.
+    /// Whether to leave out damage after which no replica would have all acknowledged records.
     pub fault_atlas: bool,
     /// The rare paths that brokers and clients sometimes take.
     pub rare_paths: Vec<RarePath>,
@@ -112,6 +116,8 @@ impl Default for Cluster {
         Cluster {
             brokers: 3,
             controllers: 3,
+            dedicated_controllers: None,
+            controller_racks: None,
             join_later: 0,
             racks: Vec::new(),
             truncation: TruncationMode::Fetch,
@@ -159,36 +165,6 @@ impl Default for Cluster {
 }
 
 impl Cluster {
-    /// The ids of the brokers on a rack, ascending.
-    pub fn on_rack<'a>(&'a self, rack: &'a str) -> impl Iterator<Item = u32> + 'a {
-        self.broker_ids().zip(&self.racks).filter(move |(_, name)| *name == rack).map(|(id, _)| id)
-    }
-
-    /// The default number of controllers: three, or the largest odd number of brokers below that.
-    pub(crate) fn default_controllers(&self) -> u32 {
-        if self.first_brokers() >= 3 { 3 } else { 1 }
-    }
-
-    /// The number of brokers at the start.
-    pub fn first_brokers(&self) -> u32 {
-        self.brokers.saturating_sub(self.join_later)
-    }
-
-    /// The ids of the brokers, ascending.
-    pub fn broker_ids(&self) -> impl Iterator<Item = u32> + use<> {
-        1..=self.brokers
-    }
-
-    /// The ids of the brokers that join later, ascending.
-    pub fn later_ids(&self) -> impl Iterator<Item = u32> + use<> {
-        self.first_brokers() + 1..=self.brokers
-    }
-
-    /// The ids of the voters of the controller quorum, ascending.
-    pub fn controller_ids(&self) -> impl Iterator<Item = u32> + use<> {
-        1..=self.controllers
-    }
-
     /// The broker settings that are passed on by Kafka's names: `settings` and `internal_replication`.
     pub fn broker_settings(&self) -> Settings {
         let mut settings = self.settings.clone();
@@ -216,8 +192,18 @@ impl Keys for Cluster {
         v.key("brokers", "Number of brokers. Their ids are 1, 2, 3 and so on.", &mut self.brokers);
         v.key(
             "controllers",
-            "Number of brokers that vote in the controller quorum, the first ones; odd. 3, or 1 with fewer brokers.",
+            "Number of brokers that vote in the controller quorum, the first ones. 3, or 1 with fewer brokers, or 0 with dedicated controllers.",
             &mut self.controllers,
+        );
+        v.key(
+            "dedicated_controllers",
+            "Number of voters that are no brokers (process.roles=controller). Faults can target \"controller 1\".",
+            &mut self.dedicated_controllers,
+        );
+        v.key(
+            "controller_racks",
+            "Rack of each dedicated controller; a shorter list is repeated. They are spread over the brokers' racks if left out.",
+            &mut self.controller_racks,
         );
         v.key(
             "join_later",
@@ -226,7 +212,7 @@ impl Keys for Cluster {
         );
         v.key(
             "racks",
-            "broker.rack of each broker, such as [\"a\", \"a\", \"b\"]: replicas of a topic are spread over racks, and faults can target \"rack:a\".",
+            "broker.rack of each broker, such as [\"a\", \"a\", \"b\"]; a shorter list is repeated. Replicas of a topic are spread over racks, and faults can target \"rack:a\".",
             &mut self.racks,
         );
         v.key(
@@ -340,7 +326,7 @@ impl Keys for Cluster {
         );
         v.key(
             "fault_atlas",
-            "Whether faults are left out that no replication survives, such as the loss of a record's last copy.",
+            "Whether the last copy of a record is protected: its broker goes down as written, but keeps its data.",
             &mut self.fault_atlas,
         );
         v.key(

@@ -23,6 +23,7 @@ pub use crate::scenario::{Places, Scenario};
 pub use crate::settings::Defaults;
 pub use crate::target::{Target, parse_target};
 pub use crate::topic_action::AlterTopic;
+pub use crate::topology::MAX_VOTERS;
 pub use crate::trigger::{Condition, Trigger};
 pub use crate::workload::{Consumer, Producer, Workload};
 pub use crate::*;

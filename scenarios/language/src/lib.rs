@@ -67,6 +67,7 @@ mod template;
 #[doc(hidden)]
 pub mod text;
 mod topic_action;
+mod topology;
 mod trigger;
 pub(crate) mod units;
 mod workload;

@@ -83,11 +83,14 @@ targets
   follower:orders/0    one of its followers, chosen by the seed
   followers:orders/0   all of its followers
   isr:orders/0         all of its in-sync replicas, with the leader
-  rack:a               every broker on that rack; see `racks` of [cluster]
+  rack:a               every broker and controller on that rack; see `racks` of [cluster]
   controller           the active controller
+  controller 2         the second voter of the quorum, dedicated or not
+  standby controller   a running voter that is not the active controller, chosen by the seed
+  controllers          every voter
   subject              the node that made the observation of `when`: the voter that granted a vote, the follower that fetched
   any                  a running broker, chosen by the seed
-  all                  every broker
+  all                  every broker, but no dedicated controller
   client producer 0    a client, numbered over all workloads of its kind
   clients              every client
   coordinator:billing  the coordinator of that group or transactional id

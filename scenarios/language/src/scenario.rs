@@ -239,9 +239,7 @@ impl ScenarioKeys {
     fn resolve(mut self, cx: &mut Context) -> Scenario {
         settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect);
         check::live::check(cx, &self.live);
-        if !cx.has("cluster.controllers") {
-            self.cluster.controllers = self.cluster.default_controllers();
-        }
+        self.cluster.complete_topology(cx);
         if !cx.has("expect.never") {
             self.expect.yield_defaults();
         }

@@ -49,10 +49,16 @@ pub enum Target {
     Member(String, u32),
     /// Every member of the group of that name.
     Members(String),
-    /// Every broker on the rack.
+    /// Every broker and dedicated controller on the rack.
     Rack(String),
+    /// A running voter, other than the active controller, that the seed chooses.
+    Standby,
     /// The node at which the fault's trigger came true. Only with [`Trigger::When`](super::Trigger::When).
     Subject,
+    /// A voter of the controller quorum, counted from 1.
+    Voter(u32),
+    /// Every voter.
+    Voters,
 }
 
 /// The kind of a client.
@@ -130,6 +136,9 @@ impl fmt::Display for Target {
             Target::Member(group, index) => write!(f, "member {index} of {group}"),
             Target::Members(group) => write!(f, "members:{group}"),
             Target::Rack(rack) => write!(f, "rack:{rack}"),
+            Target::Standby => f.write_str("standby controller"),
+            Target::Voter(number) => write!(f, "controller {number}"),
+            Target::Voters => f.write_str("controllers"),
             Target::Subject => f.write_str("subject"),
         }
     }
@@ -190,6 +199,9 @@ pub fn parse_target(text: &str) -> Result<Target, String> {
         ["any"] => Ok(Target::Any),
         ["clients"] => Ok(Target::Clients),
         ["controller"] => Ok(Target::Controller),
+        ["controller", number] => number.parse().map(Target::Voter).map_err(|_| format!("`{number}` is not a number")),
+        ["controllers"] => Ok(Target::Voters),
+        ["standby", "controller"] => Ok(Target::Standby),
         ["subject"] => Ok(Target::Subject),
         ["broker", id] => id.parse().map(Target::Broker).map_err(|_| format!("`{id}` is not a broker id")),
         ["client", kind, index] => {
@@ -220,6 +232,8 @@ pub fn parse_target(text: &str) -> Result<Target, String> {
                 "leader:…",
                 "follower:…",
                 "controller",
+                "controller 1",
+                "standby controller",
                 "coordinator:…",
                 "client producer 0",
                 "member 0 of …",

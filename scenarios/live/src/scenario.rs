@@ -257,6 +257,11 @@ impl LiveScenario {
         tribunal_world::internal::apply_settings(&self.plan, &mut settings);
         config.settings = settings;
         config.controllers = Some(cluster.controllers as usize);
+        for id in cluster.dedicated_ids() {
+            let first = &config.members[0];
+            let folder = first.folder.with_file_name(cluster.target_of(id).to_string().replace(' ', "-"));
+            config.members.push(Member::new(id as i32, ([127, 0, 0, 1], 0).into(), folder));
+        }
         let racks = config.members.iter_mut().zip(&cluster.racks);
         racks.for_each(|(member, rack): (&mut Member, &String)| member.rack = Some(Str::from(rack.as_str())));
     }

@@ -129,6 +129,11 @@ pub fn broker_config(cluster: &Cluster, seed: u64, bugs: &[Bug], id: u32, incarn
     cfg.groups.offsets_retention_check = cfg.groups.offsets_retention_check.min(check);
     // Sessions are shorter than Kafka allows, so that a run of 30 simulated seconds sees several end.
     cfg.groups.min_session_timeout_ms = 1;
+    if cluster.dedicated() > 0 {
+        // The default follows from the voters, which here say nothing about the brokers.
+        cfg.transactions.topic_replication_factor = cfg.groups.topic_replication_factor;
+        cfg.transactions.topic_min_isr = cfg.groups.topic_replication_factor.min(2).into();
+    }
     cfg.transactions.topic_partitions = cluster.offsets_partitions as i32;
     cfg.transactions.topic_segment_bytes = cfg.log.segment_bytes.max(1 << 20);
     cfg.transactions.verify = cluster.verify_transactions;

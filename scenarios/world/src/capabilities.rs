@@ -32,6 +32,7 @@ features! {
     Zombie = "`crash` with `zombie`",
     MachineFaults = "A broker's `clock`, `disk`, `full_disk`, `slow_cpu`, `slow_disk` and `stall_disk`",
     Corruption = "A broker's `corrupt`",
+    DedicatedControllers = "`dedicated_controllers`",
     Join = "`join` and `join_later`",
     Decommission = "`decommission`",
     Truncation = "`rolling_restart` with `truncation`",
@@ -136,6 +137,7 @@ impl Capabilities {
             (LinkSettings, "rack_latency", cluster.rack_latency.is_some()),
             (Calibration, "calibration", cluster.calibration.is_some()),
             (FuzzClients, "fuzz_clients", cluster.is_fuzzed()),
+            (DedicatedControllers, "dedicated_controllers", cluster.dedicated() > 0),
             (Join, "join_later", cluster.first_brokers() < cluster.brokers),
         ];
         for (_, key, _) in keys.into_iter().filter(|(feature, _, is_set)| *is_set && !self.has(*feature)) {
@@ -143,6 +145,12 @@ impl Capabilities {
         }
         if cluster.brokers > self.max_brokers {
             refuse(format!("`brokers` above {}", self.max_brokers), "cluster.brokers".to_owned());
+        }
+        if cluster.dedicated() > self.max_brokers {
+            refuse(
+                format!("`dedicated_controllers` above {}", self.max_brokers),
+                "cluster.dedicated_controllers".to_owned(),
+            );
         }
         for (index, workload) in plan.workloads.iter().enumerate() {
             let what = match workload {

@@ -3,6 +3,7 @@
 pub(crate) mod actions;
 pub(crate) mod atlas;
 pub(crate) mod cuts;
+pub(crate) mod deviations;
 pub(crate) mod disk_faults;
 pub(crate) mod effects;
 pub(crate) mod eligible;
@@ -14,6 +15,7 @@ pub(crate) mod served;
 pub(crate) mod targets;
 pub(crate) mod topic_actions;
 pub(crate) mod triggers;
+pub(crate) mod weakening;
 pub(crate) mod zombie;
 
 use std::cell::RefCell;
@@ -23,7 +25,7 @@ use std::rc::Rc;
 use tribunal_common::{TopicIdPartition, TruncationMode};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_language::internal::Plan;
-use tribunal_language::{Partition, Stop};
+use tribunal_language::{After, Partition, Stop};
 use tribunal_protocol::Str;
 use tribunal_sim::{Fault as KernelFault, Kernel, Mode};
 
@@ -56,7 +58,7 @@ pub(super) enum Task {
     AppReturns,
     /// Resets the connections between a broker and the others.
     Disconnect(NodeId),
-    /// Leaves a broker down for good once it has stopped, if the atlas allows that then. If not, the broker restarts.
+    /// Leaves a broker down for good once it has stopped, if the atlas allows that then. If not, until the healing.
     Bury(NodeId),
     /// Checks the progress of a broker's decommission, and continues it.
     Drain { node: NodeId, look: Span },
@@ -97,7 +99,10 @@ pub(super) struct Faults {
     pub(super) log: FaultLog,
     /// Decides which damage is allowed.
     pub(super) atlas: Atlas,
+    /// The brokers, and after them the dedicated controllers.
     pub(super) brokers: Vec<NodeId>,
+    pub(super) voters: Vec<NodeId>,
+    pub(super) dedicated: Vec<NodeId>,
     /// The rack of each broker that has one.
     pub(super) racks: Vec<(NodeId, String)>,
     pub(super) producers: Vec<NodeId>,
@@ -123,6 +128,8 @@ pub(super) struct Faults {
     pub(super) clocks: SortedMap<NodeId, i64>,
     /// Brokers that stay down by the plan, also in the liveness phase.
     pub(super) buried: Vec<NodeId>,
+    /// Brokers that were to stay down, and that the liveness phase needs.
+    pub(super) returned: SortedSet<NodeId>,
     /// Brokers that have not joined yet.
     pub(super) absent: SortedSet<NodeId>,
     /// The broker that each zombie was.
@@ -147,7 +154,9 @@ impl Faults {
             tasks: Vec::new(),
             log: FaultLog::default(),
             atlas: Atlas::new(plan),
-            racks: brokers.iter().copied().zip(plan.cluster.racks.iter().cloned()).collect(),
+            racks: brokers.iter().filter_map(|node| Some((*node, plan.cluster.rack_of(node.0)?.to_owned()))).collect(),
+            voters: plan.cluster.controller_ids().map(NodeId).collect(),
+            dedicated: plan.cluster.dedicated_ids().map(NodeId).collect(),
             brokers,
             producers,
             consumers,
@@ -163,6 +172,7 @@ impl Faults {
             stops: SortedMap::new(),
             clocks: SortedMap::new(),
             buried: Vec::new(),
+            returned: SortedSet::new(),
             absent: plan.cluster.later_ids().map(NodeId).collect(),
             zombies: SortedMap::new(),
             program: None,
@@ -254,7 +264,10 @@ impl Faults {
                     Some(damage) => self.may_damage(kernel, node, damage),
                 };
                 if !may {
-                    return;
+                    return match stop {
+                        Stop::PowerLoss => self.stop_unharmed(plan, kernel, node, true, After::Span(down)),
+                        Stop::Clean | Stop::Kill => self.pause_instead(kernel, node, down),
+                    };
                 }
                 match fault {
                     None => shut_down(kernel, node),

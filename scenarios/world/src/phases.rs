@@ -114,11 +114,14 @@ pub(super) struct Run<'p> {
 impl<'p> Run<'p> {
     /// The cluster and its clients, with no process started.
     pub(super) fn new(plan: &'p Plan, how: &How<'_>, extras: &Extras, hub: Option<Rc<Hub>>) -> Run<'p> {
-        let brokers = build::broker_nodes(&plan.cluster);
+        let brokers = Vec::from_iter((1..=plan.cluster.nodes()).map(NodeId));
         let clients = build::clients(plan);
         let first_client = brokers.len() as u32 + 1;
         let mut names = Names::new(Time(0));
         names.node(ADMIN, "admin");
+        for id in plan.cluster.dedicated_ids() {
+            names.node(NodeId(id), &plan.cluster.target_of(id).to_string());
+        }
         let (mut producers, mut consumers, mut acks_all) = (Vec::new(), Vec::new(), Vec::new());
         let mut groups: Vec<(String, Vec<NodeId>)> = plan
             .workloads
@@ -313,7 +316,7 @@ impl<'p> Run<'p> {
 
     /// Returns whether the cluster came up with every replica in sync.
     async fn warm_up(&mut self) -> bool {
-        for id in 1..=self.plan.cluster.first_brokers() {
+        for id in self.plan.cluster.dedicated_ids().chain(1..=self.plan.cluster.first_brokers()) {
             self.kernel.start(NodeId(id));
         }
         self.add_guests();
@@ -377,7 +380,9 @@ impl<'p> Run<'p> {
         let (plan, brokers) = (self.plan, self.plan.cluster.first_brokers());
         self.can().has(Feature::BrokerState)
             && plan.topics.iter().any(|topic| topic.replication < brokers)
-            && (!plan.cluster.racks.is_empty() || plan.cluster.defaults == Some(Defaults::Kafka))
+            && (!plan.cluster.racks.is_empty()
+                || plan.cluster.dedicated() > 0
+                || plan.cluster.defaults == Some(Defaults::Kafka))
             && !self.newest_image().is_some_and(|image| (1..=brokers).all(|id| image.is_active(id as i32)))
     }
 

@@ -95,6 +95,11 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     /// Performs `fault` at the current time. False if it changed nothing: a crash of a process that is down, a heal of
     /// an intact link, a fault of a node that does not exist.
     pub fn apply(&mut self, fault: Fault) -> bool {
+        self.note(fault) && self.perform(fault)
+    }
+
+    /// Records a fault. False if it cannot happen.
+    fn note(&mut self, fault: Fault) -> bool {
         let nodes = fault.nodes();
         if self.stop.is_some() || nodes.into_iter().flatten().any(|node| node.index() >= self.machines.len()) {
             return false;
@@ -105,7 +110,13 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         self.world.tracer.emit(self.world.now, node, TraceKind::Fault { label, digest });
         self.troubles.note(&fault, self.world.now);
         self.world.external.iter_mut().for_each(|external| external.note(&fault));
-        self.perform(fault)
+        true
+    }
+
+    /// Turns a host off as [`Fault::PowerLoss`] does, except that its disk keeps what was not synced.
+    #[doc(hidden)]
+    pub fn power_off_keeping_data(&mut self, node: NodeId) -> bool {
+        self.note(Fault::PowerLoss { node }) && self.lose_power(node, true)
     }
 
     fn perform(&mut self, fault: Fault) -> bool {
@@ -113,7 +124,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         let (queue, net, now) = (&mut world.queue, &mut world.net, world.now);
         match fault {
             Fault::Crash { node } => self.crash(node),
-            Fault::PowerLoss { node } => self.lose_power(node),
+            Fault::PowerLoss { node } => self.lose_power(node, false),
             Fault::Restart { node } => world.start(node),
             Fault::Pause { node } => {
                 let node = &mut world.nodes[node.index()];
@@ -227,7 +238,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     #[cold]
     pub(super) fn life_ends(&mut self, node: NodeId, power: bool) {
         if power {
-            self.lose_power(node);
+            self.lose_power(node, false);
         } else {
             self.crash(node);
         }
@@ -296,7 +307,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         true
     }
 
-    fn lose_power(&mut self, id: NodeId) -> bool {
+    fn lose_power(&mut self, id: NodeId, keeps_data: bool) -> bool {
         let world = &mut self.world;
         let node = &mut world.nodes[id.index()];
         if node.mode == Mode::Off {
@@ -308,10 +319,19 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         world.announce(id, Command::PowerLoss);
         world.net.host_vanished(id);
         world.timers.cancel_all(id);
-        self.disks[id.index()].power_lost();
+        let disk = &mut self.disks[id.index()];
+        if keeps_data {
+            disk.process_ended()
+        } else {
+            disk.power_lost()
+        }
         self.forget(id);
         self.cancel_start(id);
-        self.judge.lifecycle(Time(self.world.now), id, Lifecycle::PowerLost);
+        self.judge.lifecycle(
+            Time(self.world.now),
+            id,
+            if keeps_data { Lifecycle::Crashed } else { Lifecycle::PowerLost },
+        );
         true
     }
 

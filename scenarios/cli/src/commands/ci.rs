@@ -131,6 +131,8 @@ pub(super) struct ScenarioCase {
     failed: usize,
     figures: SeedFigures,
     cautions: BTreeSet<String>,
+    notes: super::seed_notes::SeedNotes,
+    warnings: String,
 }
 
 impl ScenarioCase {
@@ -144,7 +146,12 @@ impl ScenarioCase {
     }
 
     fn output(&self) -> String {
-        self.figures.lines().iter().map(|line| format!("  {line}\n")).chain([notes(&self.cautions)]).collect()
+        self.figures
+            .lines()
+            .iter()
+            .map(|line| format!("  {line}\n"))
+            .chain([notes(self.cautions.iter().chain(&self.notes.lines())), self.warnings.clone()])
+            .collect()
     }
 }
 
@@ -183,10 +190,11 @@ impl Reporter for Collector<'_> {
         let own = self.of(&run.path, &run.scenario);
         *own.case.time.get_or_insert_default() += run.wall;
         answer.figures.iter().for_each(|figures| own.figures.add(run.seed, figures));
+        own.notes.add(run);
         own.cautions.extend(answer.cautions.iter().cloned());
         if run.verdict != Verdict::Held {
             let (finding, first, verdict) = (answer.findings.first(), run.violations.first(), run.verdict.name());
-            let harm = finding.map(|finding| &finding.harm).or(first.map(|first| &first.detail));
+            let harm = finding.map(|finding| &finding.harm).or(first.map(|first| &first.detail)).or(run.limit.as_ref());
             own.fail(Failure {
                 kind: first.map_or(verdict, |first| first.property.name()).to_owned(),
                 message: format!("seed {:#x}: {}", run.seed, harm.map_or(verdict, String::as_str)),
@@ -199,6 +207,7 @@ impl Reporter for Collector<'_> {
 
     fn scenario(&mut self, scenario: &ScenarioOutcome) {
         self.inner.scenario(scenario);
+        self.of(&scenario.path, &scenario.scenario).warnings = super::terminal::warnings(scenario).collect();
         if !scenario.is_whole() {
             self.of(&scenario.path, &scenario.scenario).fail(Failure {
                 kind: "not-reached".into(),

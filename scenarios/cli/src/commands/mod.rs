@@ -37,6 +37,7 @@ mod regressions;
 mod replay;
 mod report;
 mod security;
+mod seed_notes;
 mod select;
 mod serve;
 mod serve_args;

@@ -309,7 +309,7 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
         true => LiveScenario::load(&scenario, None).map_err(|wrong| Unseen::Wrong(Wrong::File(wrong)))?,
         false => LiveScenario::blank(brokers.len() as u32, true),
     };
-    script.plan.cluster.controllers = seen.voters() as u32;
+    script.plan.cluster.controllers = (seen.voters() as u32).saturating_sub(script.plan.cluster.dedicated());
     script.plan.faults.clear();
     script.serving.is_checked = seen.is_of_new_cluster();
     let (reports, witness) =

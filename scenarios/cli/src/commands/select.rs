@@ -81,7 +81,7 @@ impl Selection {
                 let Seeds { start, end } = scenario.seeds;
                 let seed = seeds.seed.unwrap_or(seeds.seeds.map_or(start, |chosen| chosen.start) + nth);
                 // The requirements of a scenario over its seeds apply if all of these are run.
-                let required = seeds.seed.is_none() && seeds.seeds.is_none_or(|s| s.start <= start && s.end >= end);
+                let required = seeds.seed.is_none() && seeds.seeds.is_none_or(|s| s.count() >= end - start);
                 RunRequest { subject: Subject::Seed(scenario.clone(), seed), recorded: None, required }
             }
         }

@@ -288,12 +288,12 @@ fn advertise(args: &ServeArgs, config: &mut ClusterConfig) -> Result<(), String>
         return Ok(());
     }
     let racks = args.racks.len();
-    if racks != brokers || args.racks.iter().any(String::is_empty) {
+    if racks > brokers || args.racks.iter().any(String::is_empty) {
         return Err(format!(
-            "--rack names {racks} racks for {brokers} brokers: name one for each, such as --rack a,b,c"
+            "--rack names {racks} racks for {brokers} brokers: name at most one for each, such as --rack a,b,c"
         ));
     }
-    for (member, rack) in config.members.iter_mut().zip(&args.racks) {
+    for (member, rack) in config.members.iter_mut().zip(args.racks.iter().cycle()) {
         member.rack = Some(Str::from(rack.as_str()));
     }
     Ok(())

@@ -118,7 +118,10 @@ async fn serve(
 ) -> Exit {
     let (script, bugs) = (start.scenario().cloned(), distinct(&args.bugs));
     let launched = match start {
-        Start::InProcess(config, script) => launch(*config, script.is_some(), security),
+        Start::InProcess(config, script) => {
+            let of_child = args.child.as_ref().map(|child| child.dedicated());
+            launch(*config, of_child.unwrap_or(dedicated(script.as_ref())), script.is_some(), security)
+        }
         Start::Children(brokers, settings, script) => {
             let access = Access::new(settings, args.listen.port(), security.acceptor.clone());
             LiveRun::in_children(brokers, access, &script, &bugs, output(args)).map(|run| (Served::Run(run), None))
@@ -203,12 +206,22 @@ async fn serve(
     stop(served, args, signals, (exit, ending.unwrap_or_else(Ending::Failed)), results).await
 }
 
+fn dedicated(script: Option<&LiveScenario>) -> usize {
+    script.map_or(0, |script| script.plan.cluster.dedicated() as usize)
+}
+
 /// Starts our brokers in this process. Those that are `checked` report what they do.
-fn launch(mut config: ClusterConfig, checked: bool, security: &Security) -> Result<(Served, Option<Reports>), String> {
+fn launch(
+    mut config: ClusterConfig,
+    dedicated: usize,
+    checked: bool,
+    security: &Security,
+) -> Result<(Served, Option<Reports>), String> {
     let (reports, witness) =
         checked.then(Reports::new).transpose().map_err(|error| format!("cannot start a thread: {error}"))?.unzip();
     config.witness = witness;
-    Ok((Served::Plain(Cluster::start_secured(config, &security.acceptor).map_err(|error| error.to_string())?), reports))
+    let cluster = Cluster::start_with_controllers(config, &security.acceptor, dedicated);
+    Ok((Served::Plain(cluster.map_err(|error| error.to_string())?), reports))
 }
 
 /// A scenario gets a run folder, unless it is a hunt's trial.
@@ -246,10 +259,11 @@ async fn prepare(
     served: &Served,
     script: Option<&LiveScenario>,
 ) -> Result<Ready, String> {
-    let (addresses, bootstrap) = match served {
+    let (mut addresses, bootstrap): (Vec<_>, _) = match served {
         Served::Run(run) => run.up().await,
         Served::Plain(cluster) => (cluster.addresses().map(|(_, address)| address).collect(), cluster.bootstrap()),
     };
+    addresses.truncate(script.map_or(usize::MAX, |script| script.plan.cluster.brokers as usize));
     let (first, mut all) = (*addresses.first().ok_or("there is no broker")?, addresses.len());
     let mut ready = Ready { brokers: all, bootstrap, registry: None, console: None };
     // Its run decides how long it may take, and may have cut it off.
@@ -258,7 +272,7 @@ async fn prepare(
     }
     if let Served::Plain(cluster) = served {
         cluster.ready(READY_WITHIN).await.map_err(|error| error.to_string())?;
-        all = cluster.voters();
+        all = cluster.voters() - dedicated(script);
         if let Some(script) = script {
             create(first, &script.topics(), all, READY_WITHIN).await.map_err(|error| error.to_string())?;
         }

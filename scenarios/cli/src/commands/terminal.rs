@@ -28,9 +28,10 @@ pub struct TerminalReporter {
 struct Gathered {
     figures: SeedFigures,
     cautions: BTreeSet<String>,
-    /// Of the runs that have no line of their own: the first one's properties, and the notes of the one with the most.
+    /// Of the runs that have no line of their own: the first one's properties, and the notes of all.
     properties: String,
-    notes: Vec<String>,
+    notes: super::seed_notes::SeedNotes,
+    is_inconclusive: bool,
 }
 
 /// The number of runs above which runs that hold are shown by scenario.
@@ -81,12 +82,11 @@ impl Reporter for TerminalReporter {
         let (own, mut answer) = (self.scenarios.entry(run.path.clone()).or_default(), answer.clone());
         answer.figures.iter().for_each(|figures| own.figures.add(run.seed, figures));
         answer.cautions.retain(|caution| own.cautions.insert(caution.clone()) || run.verdict != Verdict::Held);
+        own.is_inconclusive |= run.verdict == Verdict::Inconclusive;
         if self.many && run.verdict == Verdict::Held {
             self.bar.set_message(one_line(&run.scenario));
             own.properties += &properties(run);
-            if run.notes.len() > own.notes.len() {
-                own.notes = run.notes.iter().map(|note| format!("seed {:#x}: {note}", run.seed)).collect();
-            }
+            own.notes.add(run);
             return;
         }
         self.say(&run_text(run, &answer, word(run.verdict)));
@@ -96,9 +96,14 @@ impl Reporter for TerminalReporter {
         let own = self.scenarios.remove(&scenario.path).unwrap_or_default();
         let figures: String = own.figures.lines().iter().map(|line| format!("  {line}\n")).collect();
         if self.many && scenario.violated == 0 && scenario.is_whole() {
-            let head = head("PASS", scenario.wall, scenario.simulated, &scenario.scenario);
+            let head = head(
+                word(if own.is_inconclusive { Verdict::Inconclusive } else { Verdict::Held }),
+                scenario.wall,
+                scenario.simulated,
+                &scenario.scenario,
+            );
             let what = counted(scenario.operations, scenario.faults, scenario.trace_hash);
-            let (seeds, notes) = (count(scenario.runs, "seed"), notes(own.cautions.iter().chain(&own.notes)));
+            let (seeds, notes) = (count(scenario.runs, "seed"), notes(own.cautions.iter().chain(&own.notes.lines())));
             self.say(&format!("{head} {seeds}   {what}{}\n{figures}{notes}{}", shown(scenario), own.properties));
         } else if scenario.runs > 1 && !figures.is_empty() {
             self.say(&format!("{} {}", one_line(&scenario.scenario), figures.trim_start()));
@@ -106,9 +111,7 @@ impl Reporter for TerminalReporter {
         if !scenario.is_whole() {
             self.say(&lacking(scenario, "FAIL"));
         }
-        for &(line, fate) in &scenario.idle {
-            self.say(&idle(&scenario.path, line, fate));
-        }
+        warnings(scenario).for_each(|warning| self.say(&warning));
     }
 
     fn finished(&mut self, summary: &Summary) {
@@ -214,6 +217,15 @@ pub(super) fn lacking(scenario: &ScenarioOutcome, word: &str) -> String {
         text += &format!("  never reached: {}\n", kind.name());
     }
     text + &line_of(format!("  at {}", scenario.path))
+}
+
+/// What no run of a scenario showed, where that does not fail it.
+pub(super) fn warnings(scenario: &ScenarioOutcome) -> impl Iterator<Item = String> {
+    // A single run has said so in its notes.
+    let faults =
+        scenario.idle.iter().filter(|_| scenario.runs > 1).map(|&(line, fate)| idle(&scenario.path, line, fate));
+    let hints = scenario.hints.iter().filter(|_| scenario.is_whole());
+    faults.chain(hints.map(|hint| line_of(format!("warning: {}: {hint}", scenario.scenario))))
 }
 
 /// The warning about a fault that struck in no run.

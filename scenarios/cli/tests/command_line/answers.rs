@@ -15,17 +15,17 @@ workload = [{ kind = "producer", topic = "orders", acks = 1, rate = "10/s", for 
 fault = [{ at = "2s", partition = { isolate = "leader:orders/0" }, heal_after = "7s" }]
 "#;
 
-fn with_scenario(test: &str, text: &str) -> PathBuf {
+pub(crate) fn with_scenario(test: &str, text: &str) -> PathBuf {
     let folder = scratch(test);
     fs::write(folder.join("s.toml"), text).unwrap();
     folder
 }
 
-fn words(folder: &Path, line: &str) -> std::process::Output {
+pub(crate) fn words(folder: &Path, line: &str) -> std::process::Output {
     tribunal(folder, &Vec::from_iter(line.split(' ')))
 }
 
-fn first_run(test: &str, text: &str) -> Value {
+pub(crate) fn first_run(test: &str, text: &str) -> Value {
     let ran = words(&with_scenario(test, text), "run s.toml --seed 0 --no-report --message-format json");
     lines(&ran, "run").pop().unwrap_or_else(|| panic!("{}", out(&ran)))
 }
@@ -81,15 +81,6 @@ fn a_pass_says_what_it_does_not_promise() {
     assert_eq!(said.matches("note: with acks=1 Kafka does not promise").count(), 1, "{said}");
     let safe = healthy.replace("acks = 1", "acks = \"all\"");
     assert_eq!(first_run("answer-safe", &safe)["cautions"], Value::Null);
-    let spared = format!(
-        "{safe}fault = [{{ at = \"2s\", crash = {{ broker = \"all\", power = \"lost\" }}, restart_after = \"2s\" }}]"
-    );
-    assert!(
-        first_run("answer-spared", &spared)["cautions"][0]
-            .as_str()
-            .unwrap()
-            .starts_with("the fault at line 5 spared a broker")
-    );
     let expired = first_run(
         "answer-excused",
         r#"name = "s"

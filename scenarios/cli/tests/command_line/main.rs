@@ -31,6 +31,7 @@ mod serve_worlds;
 mod settings;
 mod side_effects;
 mod support;
+mod topologies;
 mod usage;
 mod verdicts;
 mod worlds;

@@ -49,15 +49,15 @@ fn name(search: &mut Search<'_>, which: impl Fn(&Target) -> bool) -> Result<(), 
         return Ok(());
     }
     let struck = search.again()?.struck;
-    let brokers = search.best.cluster.brokers;
+    let cluster = search.best.cluster.clone();
     let named = |fault: &mut Fault, place: usize| {
         let Some(happened) = struck.iter().find(|struck| struck.fault == place) else { return };
         for (target, meant) in fault.action.targets_mut().into_iter().zip(&happened.meant) {
             if let [NodeId(id)] = meant[..]
                 && which(target)
-                && (1..=brokers).contains(&id)
+                && (1..=cluster.nodes()).contains(&id)
             {
-                *target = Target::Broker(id);
+                *target = cluster.target_of(id);
             }
         }
     };

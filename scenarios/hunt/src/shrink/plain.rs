@@ -33,7 +33,10 @@ fn cluster(search: &mut Search<'_>) -> Result<(), RunError> {
             break;
         }
     }
-    search.change(|plan| plan.cluster.controllers = 1)?;
+    search.change(|plan| {
+        let cluster = &mut plan.cluster;
+        (cluster.controllers, cluster.dedicated_controllers, cluster.controller_racks) = (1, None, None);
+    })?;
     for topic in 0..search.best.topics.len() {
         search.change(|plan| plan.topics[topic].partitions = 1)?;
         search.change(|plan| {

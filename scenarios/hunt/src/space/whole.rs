@@ -60,6 +60,11 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     scenario
 }
 
+/// Draws the keys that the released forms lack. A hunt that returns those forms must go without, or its plans would not replay.
+pub(crate) fn add_newer_keys(seed: u64, scenario: &mut Scenario) {
+    super::topologies::draw(seed, scenario);
+}
+
 /// Sends brokers down paths that a small cluster would not take.
 pub(super) fn vary_paths(seed: u64, cluster: &mut Cluster) {
     cluster.rare_paths = rare_paths(seed);

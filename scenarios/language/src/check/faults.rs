@@ -167,7 +167,7 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
         }
         Action::Disk(disk) => check_broker(cx, setup, &at("broker"), &disk.broker),
         Action::Decommission(leaving) => {
-            check_broker(cx, setup, &at("broker"), &leaving.broker);
+            check_registered(cx, setup, &at("broker"), &leaving.broker);
             positive(cx, &at("look"), leaving.look);
         }
         Action::Join(join) => check_join(cx, setup, &at("broker"), &join.broker),
@@ -175,7 +175,7 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
             known_partition(cx, setup, &at("partition"), &reassign.partition);
             check_replicas(cx, setup, &at("replicas"), &reassign.replicas);
         }
-        Action::Unregister(gone) => check_broker(cx, setup, &at("broker"), &gone.broker),
+        Action::Unregister(gone) => check_registered(cx, setup, &at("broker"), &gone.broker),
         Action::Elect(elect) => known_partition(cx, setup, &at("partition"), &elect.partition),
         Action::FullDisk { what, lasts } => {
             check_broker(cx, setup, &at("broker"), &what.broker);
@@ -307,6 +307,8 @@ fn check_pair(cx: &mut Context, setup: &Setup<'_>, path: &str, [a, b]: &[Target;
                 | Target::Coordinator(_)
                 | Target::Leader(_)
                 | Target::Member(..)
+                | Target::Standby
+                | Target::Voter(_)
         )
     {
         cx.error_at(&format!("{path}[1]"), format!("`{a}` has no connection with itself"), "the same as the first");
@@ -353,6 +355,14 @@ fn check_broker(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target
     }
 }
 
+/// The same for an action that needs a broker's registration, which a dedicated controller does not have.
+fn check_registered(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target) {
+    check_broker(cx, setup, path, target);
+    if matches!(target, Target::Voter(number) if *number > setup.cluster.controllers) {
+        cx.error_at(path, format!("`{target}` is not a broker"), "the voters of the quorum are fixed");
+    }
+}
+
 fn check_target(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target) {
     if let Some(partition) = target.partition() {
         known_partition(cx, setup, path, partition);
@@ -364,10 +374,16 @@ fn check_target(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target
                 if brokers == 1 { "there is broker 1 only".into() } else { format!("brokers are 1 to {brokers}") };
             cx.error_at(path, format!("there is no broker {id}"), label);
         }
-        Target::Rack(rack) if setup.cluster.on_rack(rack).next().is_none() => {
-            let mut racks: Vec<&str> = setup.cluster.racks.iter().map(String::as_str).collect();
+        Target::Voter(number) if !(1..=setup.cluster.voters()).contains(number) => {
+            let label = format!("controllers count from 1, and the quorum has {}", setup.cluster.voters());
+            cx.error_at(path, format!("there is no controller {number}"), label);
+        }
+        Target::Standby if setup.cluster.voters() == 1 => {
+            cx.error_at(path, "there is no standby controller", "the quorum has one voter");
+        }
+        Target::Rack(rack) if !setup.cluster.rack_names().contains(&rack.as_str()) => {
+            let mut racks = setup.cluster.rack_names();
             racks.sort_unstable();
-            racks.dedup();
             let label = match racks[..] {
                 [] => "no broker has a rack: set `racks` of the cluster".to_owned(),
                 _ => suggestion(rack, &racks),

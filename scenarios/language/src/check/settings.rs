@@ -39,12 +39,12 @@ pub(super) fn check(cx: &mut Context, setup: &Setup<'_>) {
 }
 
 fn cluster(cx: &mut Context, setup: &Setup<'_>) {
-    let (racks, brokers) = (&setup.cluster.racks, setup.cluster.first_brokers().max(1));
+    let (racks, brokers) = (setup.cluster.rack_names(), setup.cluster.first_brokers().max(1));
     bounds(cx, "cluster.fuzz_clients", setup.cluster.fuzz_clients.unwrap_or(0), 0..=64);
     if setup.cluster.machine_bandwidth == Some(0) {
         cx.error_at("cluster.machine_bandwidth", "a bandwidth of zero", "leave it out for no limit");
     }
-    if setup.cluster.rack_latency.is_some() && racks.iter().all(|rack| *rack == racks[0]) {
+    if setup.cluster.rack_latency.is_some() && racks.len() < 2 {
         cx.error_at(
             "cluster.rack_latency",
             "no two brokers are on different racks",

@@ -170,9 +170,7 @@ impl PlanKeys {
         }
         check::live::check(cx, &self.live);
         settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect);
-        if !cx.has("cluster.controllers") {
-            self.cluster.controllers = self.cluster.default_controllers();
-        }
+        self.cluster.complete_topology(cx);
         for (index, workload) in self.workloads.iter_mut().enumerate() {
             if let Workload::Producer(producer) = workload {
                 resolve_producer(cx, &format!("workload[{index}]"), producer, Some(self.duration));

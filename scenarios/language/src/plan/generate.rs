@@ -249,7 +249,7 @@ impl<'s> Draw<'s> {
     /// Draws a broker, by id or by role. Leaders are drawn more often than followers, because faults of leaders matter
     /// more.
     fn broker(&self, stream: &mut Stream) -> Target {
-        let named = Target::Broker(1 + stream.below(u64::from(self.scenario.cluster.brokers)) as u32);
+        let named = self.node(1 + stream.below(u64::from(self.scenario.cluster.nodes())) as u32);
         let dice = stream.below(10);
         match self.partition(stream) {
             _ if dice == 0 => Target::Controller,
@@ -259,16 +259,20 @@ impl<'s> Draw<'s> {
         }
     }
 
+    fn node(&self, id: u32) -> Target {
+        self.scenario.cluster.target_of(id)
+    }
+
     fn partition(&self, stream: &mut Stream) -> Option<Partition> {
         (!self.partitions.is_empty()).then(|| stream.pick(&self.partitions).clone())
     }
 
     /// Draws two nodes that exchange messages.
     fn pair(&self, stream: &mut Stream) -> [Target; 2] {
-        let brokers = u64::from(self.scenario.cluster.brokers);
+        let brokers = u64::from(self.scenario.cluster.nodes());
         let first = stream.below(brokers);
         let second = (first + 1 + stream.below(brokers - 1)) % brokers;
-        let named = |index| Target::Broker(index as u32 + 1);
+        let named = |index| self.node(index as u32 + 1);
         let dice = stream.below(10);
         match self.partition(stream) {
             Some(partition) if dice <= 2 => [Target::Leader(partition.clone()), Target::Follower(partition)],
@@ -292,7 +296,7 @@ impl<'s> Draw<'s> {
             let shape = Some(*stream.pick(&[Shape::Bridge, Shape::Halves, Shape::MajoritiesRing]));
             return Cut { shape, ..Cut::default() };
         }
-        let mut brokers: Vec<u32> = self.scenario.cluster.broker_ids().collect();
+        let mut brokers: Vec<u32> = (1..=self.scenario.cluster.nodes()).collect();
         for last in (1..brokers.len()).rev() {
             brokers.swap(last, stream.below(last as u64 + 1) as usize);
         }
@@ -300,7 +304,7 @@ impl<'s> Draw<'s> {
         let group = |ids: &[u32]| {
             let mut ids = ids.to_vec();
             ids.sort_unstable();
-            ids.into_iter().map(Target::Broker).collect()
+            ids.into_iter().map(|id| self.node(id)).collect()
         };
         let groups = Some(vec![group(&brokers[..size]), group(&brokers[size..])]);
         Cut { groups, direction, ..Cut::default() }

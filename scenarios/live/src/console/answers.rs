@@ -16,7 +16,9 @@ const LOOK_WITHIN: Duration = Duration::from_millis(200);
 impl Context {
     /// Everything that there is to see. The console numbers faults from 1.
     pub(super) fn state(&self, run: &mut Control<'_, '_>) -> impl Future<Output = State> + use<> {
+        let cluster = &self.scenario.plan.cluster;
         let mut facts = Facts {
+            dedicated: cluster.dedicated_ids().map(|id| (id as i32, cluster.target_of(id).to_string())).collect(),
             bootstrap: self.cluster.bootstrap(),
             brokers: self
                 .cluster
@@ -49,11 +51,15 @@ impl Context {
             format!("[[app]]\nname = {:?}\ninstances = {}\ncommand = [\"true\"]\n", app.name, app.instances)
         });
         let (cluster, tables) = (&run.plan().cluster, String::from_iter(topics.chain(apps)));
-        let racks = if cluster.racks.is_empty() { String::new() } else { format!("racks = {:?}\n", cluster.racks) };
-        let text = format!(
-            "name = \"console\"\n[[fault]]\nat = \"0s\"\n{keys}\n[cluster]\nbrokers = {}\n{racks}{tables}",
-            cluster.brokers
+        let mut shape = format!(
+            "brokers = {}\ncontrollers = {}\ndedicated_controllers = {}\nracks = {:?}\n",
+            cluster.brokers,
+            cluster.controllers,
+            cluster.dedicated(),
+            cluster.racks
         );
+        shape.extend(cluster.controller_racks.iter().map(|racks| format!("controller_racks = {racks:?}\n")));
+        let text = format!("name = \"console\"\n[[fault]]\nat = \"0s\"\n{keys}\n[cluster]\n{shape}{tables}");
         let scenario = LiveScenario::read_for(Source::new("fault", text), self.cluster.capabilities()).map_err(
             |wrong| match wrong.0.first() {
                 Some(wrong) if wrong.label.is_empty() => wrong.message.clone(),

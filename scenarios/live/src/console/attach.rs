@@ -24,7 +24,7 @@ impl Context {
         words: &[String],
     ) -> Result<impl Future<Output = Result<(), String>> + use<>, String> {
         let (mut words, mut topics) = (words.iter().map(String::as_str).peekable(), Vec::new());
-        let brokers = self.cluster.brokers().len();
+        let brokers = run.plan().cluster.brokers as usize;
         while let Some(word) = words.next() {
             let next = || (word, words.next_if(|next| !next.starts_with("--")).unwrap_or_default());
             let (flag, value) = word.split_once('=').unwrap_or_else(next);

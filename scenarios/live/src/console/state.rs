@@ -36,6 +36,9 @@ pub(crate) struct Broker {
     /// Whether the controller lets it serve.
     pub(crate) serves: bool,
     pub(crate) controller: bool,
+    /// For a dedicated controller, the target that names it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) dedicated: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -131,6 +134,8 @@ pub(crate) struct Facts {
     pub(crate) bootstrap: String,
     /// Id, address, and whether the process runs.
     pub(crate) brokers: Vec<(i32, String, bool)>,
+    /// The names of those that are dedicated controllers.
+    pub(crate) dedicated: SortedMap<i32, String>,
     pub(crate) requests: Vec<Requests>,
     pub(crate) recording: Option<Recorded>,
     pub(crate) faults: Vec<Fault>,
@@ -152,6 +157,7 @@ impl State {
             up,
             serves: up && newest.is_some_and(|view| view.unfenced.contains(&id)),
             controller: controller == Some(id),
+            dedicated: facts.dedicated.get(&id).cloned(),
         });
         let led: SortedMap<(i32, &str, i32), _> = views
             .iter()

@@ -33,12 +33,18 @@ pub(super) enum Kind {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ChildConfig {
     controllers: usize,
+    dedicated: usize,
     transaction_version: i16,
     flushes: bool,
     bugs: Vec<String>,
 }
 
 impl ChildConfig {
+    /// The number of dedicated controllers in the cluster.
+    pub fn dedicated(&self) -> usize {
+        self.dedicated
+    }
+
     /// Adds it to the child's configuration.
     pub fn apply(&self, config: &mut ClusterConfig) {
         config.controllers = Some(self.controllers);
@@ -105,9 +111,9 @@ impl Brokers {
         match &self.kind {
             Kind::Kafka(release, _) if release.number < (4, 0) => all.without(&[Feature::ConsumerProtocol]),
             Kind::Adapter(adapter) if !adapter.kafka_log_format => {
-                all.without(&[Feature::DataLoss]).at_most(adapter.max_brokers)
+                all.without(&[Feature::DataLoss, Feature::DedicatedControllers]).at_most(adapter.max_brokers)
             }
-            Kind::Adapter(adapter) => all.at_most(adapter.max_brokers),
+            Kind::Adapter(adapter) => all.without(&[Feature::DedicatedControllers]).at_most(adapter.max_brokers),
             Kind::Kafka(..) | Kind::Processes => all,
         }
     }
@@ -131,6 +137,7 @@ impl Cluster {
         let cluster = &self.plan.cluster;
         let child = ChildConfig {
             controllers: cluster.controllers as usize,
+            dedicated: cluster.dedicated() as usize,
             transaction_version: cluster.transaction_version as i16,
             flushes: cluster.flush == FlushPolicy::EveryWrite,
             bugs: self.bugs.iter().map(|bug| bug.id().to_owned()).collect(),

@@ -74,8 +74,9 @@ impl Cluster {
     ) -> Result<Rc<Cluster>, String> {
         let (folder, watchdog) = scratch()?;
         let first = program.as_ref().map_or(0, |program| program.port);
-        let port = |id: u32| if first == 0 { 0 } else { first.saturating_add(id as u16 - 1) };
-        let nodes = plan.cluster.broker_ids().map(|id| Node::new(id, folder.path(), port(id), brokers.are_ours()));
+        let port =
+            |id: u32| if first == 0 || id > plan.cluster.brokers { 0 } else { first.saturating_add(id as u16 - 1) };
+        let nodes = (1..=plan.cluster.nodes()).map(|id| Node::new(id, folder.path(), port(id), brokers.are_ours()));
         let notes = vec![format!("{REAL_BROKERS}{}", brokers.name())];
         let places = !matches!(brokers.kind, Kind::Adapter(_)) && !plan.topics.is_empty();
         let checks = real::ExternalChecks::new(plan, program.as_ref().map_or(&[], |program| &program.settings));
@@ -181,9 +182,13 @@ impl Cluster {
         self.nodes.get(id.index().checked_sub(1)?)
     }
 
+    pub(super) fn is_dedicated(&self, id: NodeId) -> bool {
+        self.plan.cluster.dedicated_ids().contains(&id.0)
+    }
+
     /// `controller.quorum.voters`, through the proxy.
     pub(super) fn voters(&self) -> String {
-        let voters = self.nodes.iter().take(self.plan.cluster.controllers as usize);
+        let voters = self.plan.cluster.controller_ids().filter_map(|id| self.node(NodeId(id)));
         voters.map(|node| format!("{}@{}", node.id.0, node.proxy(Listener::Controller))).collect::<Vec<_>>().join(",")
     }
 

@@ -148,22 +148,28 @@ impl Release {
     }
 
     pub(super) fn command(&self, cluster: &Cluster, node: &Node) -> Result<Command, String> {
-        let votes = node.id.0 <= cluster.plan.cluster.controllers;
+        let votes = cluster.plan.cluster.voter_number(node.id.0).is_some();
+        let (roles, first) = match votes {
+            _ if cluster.is_dedicated(node.id) => ("controller", 2),
+            true => ("broker,controller", 0),
+            false => ("broker", 0),
+        };
         let names = [("CLIENT", Listener::Client), ("PEER", Listener::Peer), ("CONTROLLER", Listener::Controller)];
         let own = names.map(|(name, listener)| format!("{name}://{}", node.own(listener)));
         let advertised = names.map(|(name, listener)| format!("{name}://{}", node.proxy(listener)));
         let mut settings = vec![
             ("node.id", node.id.0.to_string()),
-            ("process.roles", if votes { "broker,controller" } else { "broker" }.into()),
-            ("listeners", own[..2 + usize::from(votes)].join(",")),
+            ("process.roles", roles.into()),
+            ("listeners", own[first..2 + usize::from(votes)].join(",")),
             // From 3.9 on, followers call the quorum's leader at its advertised address.
-            ("advertised.listeners", advertised[..2 + usize::from(votes && self.number >= (3, 9))].join(",")),
+            ("advertised.listeners", advertised[first..2 + usize::from(votes && self.number >= (3, 9))].join(",")),
             ("listener.security.protocol.map", names.map(|(name, _)| format!("{name}:PLAINTEXT")).join(",")),
             ("inter.broker.listener.name", "PEER".into()),
             ("controller.listener.names", "CONTROLLER".into()),
             ("controller.quorum.voters", cluster.voters()),
             ("log.dirs", node.data().display().to_string()),
         ];
+        settings.retain(|(_, value)| !value.is_empty());
         let tuning = [
             ("initial.broker.registration.timeout.ms", "3600000".into()),
             ("log.cleaner.dedupe.buffer.size", "4194304".into()),

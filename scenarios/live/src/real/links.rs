@@ -20,7 +20,7 @@ pub(super) struct Link {
 
 pub(super) struct Links {
     usual: Link,
-    racks: Vec<String>,
+    racks: Vec<Option<String>>,
     rack_latency: Option<SpanRange>,
     faulty: SortedMap<(NodeId, NodeId), Link>,
 }
@@ -33,7 +33,7 @@ impl Links {
         Links {
             usual: Link { latency, bandwidth: cluster.bandwidth, ..Link::default() },
             faulty: SortedMap::new(),
-            racks: cluster.racks.clone(),
+            racks: (1..=cluster.nodes()).map(|id| cluster.rack_of(id).map(str::to_owned)).collect(),
             rack_latency,
         }
     }
@@ -43,7 +43,7 @@ impl Links {
             return Link::default();
         }
         let link = self.faulty.get(&(from, to)).copied().unwrap_or_default();
-        let rack = |node: NodeId| self.racks.get(node.index().wrapping_sub(1));
+        let rack = |node: NodeId| self.racks.get(node.index().wrapping_sub(1))?.as_ref();
         let far = self.rack_latency.filter(|_| rack(from).zip(rack(to)).is_some_and(|(from, to)| from != to));
         let parts = link.latency.or(self.usual.latency).into_iter().chain(far.map(|far| (far.min, far.max)));
         Link {

@@ -44,6 +44,8 @@ pub(super) struct View {
     /// Why the last attempt to create the plan's topics has failed.
     pub(super) refusal: Option<String>,
     removed: SortedSet<Uuid>,
+    /// When each broker last responded.
+    polled: SortedMap<NodeId, Instant>,
     pub(super) unfenced: SortedSet<i32>,
 }
 
@@ -91,8 +93,8 @@ impl Caller {
 impl Cluster {
     pub(super) fn monitor(self: &Rc<Self>, id: NodeId) {
         spawn_local(self.clone().poll_process(id));
-        let votes = id.0 <= self.plan.cluster.controllers;
-        for of_quorum in [false].into_iter().chain(votes.then_some(true)) {
+        let votes = self.plan.cluster.voter_number(id.0).is_some();
+        for of_quorum in (!self.is_dedicated(id)).then_some(false).into_iter().chain(votes.then_some(true)) {
             let cluster = self.clone();
             spawn_local(async move {
                 while let Some(node) = cluster.node(id) {
@@ -128,6 +130,7 @@ impl Cluster {
             let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
             let ResponseBody::Metadata(metadata) = caller.call(version, request.into()).await? else { return None };
             node.started().filter(|now| *now == started)?;
+            self.view.borrow_mut().polled.insert(node.id, Instant::now());
             self.see_brokers(node, &metadata);
             self.checks.borrow_mut().see_metadata(node.id, &metadata);
             let before = std::mem::replace(&mut listed, metadata.topics.iter().map(|topic| topic.topic_id).collect());
@@ -181,12 +184,24 @@ impl Cluster {
             let epoch = *self.facts.borrow_mut().epochs.entry(node.id).and_modify(|epoch| *epoch += 1).or_default();
             self.observe(node.id, Obs::BrokerRegistered { offset: -1, broker, epoch });
         }
-        if self.facts.borrow().controller.is_some_and(|(_, controller)| controller == node.id) {
+        if self.best_informed() == Some(node.id) {
             let before = std::mem::replace(&mut self.view.borrow_mut().unfenced, unfenced.clone());
             before
                 .difference(&unfenced)
                 .for_each(|&broker| self.observe(node.id, Obs::BrokerFenced { offset: -1, broker }));
         }
+    }
+
+    /// The broker whose list of unfenced brokers counts: the active controller, or the first that reaches a dedicated one.
+    fn best_informed(&self) -> Option<NodeId> {
+        let (facts, links) = (self.facts.borrow(), self.links.borrow());
+        let (_, controller) = facts.controller?;
+        if !self.is_dedicated(controller) {
+            return Some(controller);
+        }
+        let is_linked = |node: &NodeId| !links.get(*node, controller).is_cut && !links.get(controller, *node).is_cut;
+        let responds = |node: &NodeId| self.view.borrow().polled.get(node).is_some_and(|at| at.elapsed() < POLL * 10);
+        facts.serving.iter().copied().filter(is_linked).find(responds)
     }
 
     fn remove_topic(&self, node: NodeId, topic: Uuid) {
@@ -301,6 +316,10 @@ impl Cluster {
             else {
                 return None;
             };
+            let runs = node.running.borrow().as_ref().is_some_and(|running| !running.process.is_stopping());
+            if runs && self.is_dedicated(node.id) {
+                self.facts.borrow_mut().serving.insert(node.id);
+            }
             let claim = response
                 .topics
                 .iter()

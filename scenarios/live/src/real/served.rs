@@ -65,7 +65,13 @@ impl ServedCluster for Cluster {
     }
 
     fn bootstrap(&self) -> String {
-        Vec::from_iter(self.nodes.iter().map(|node| node.proxy(Listener::Client).to_string())).join(",")
+        Vec::from_iter(
+            self.nodes
+                .iter()
+                .filter(|node| !self.is_dedicated(node.id))
+                .map(|node| node.proxy(Listener::Client).to_string()),
+        )
+        .join(",")
     }
 
     fn views(&self, within: Duration) -> Views {

@@ -31,9 +31,13 @@ impl Cluster {
     pub(super) fn ask_views(&self, within: Duration) -> impl Future<Output = Vec<View>> + use<> {
         let ids = Vec::from_iter(self.facts.borrow().transactional.iter().cloned());
         let running = self.nodes.iter().filter(|node| node.started().is_some());
-        let asked = Vec::from_iter(
-            running.map(|node| complete(self.polled_view(node), node.own(Listener::Client), ids.clone())),
-        );
+        let asked = Vec::from_iter(running.map(|node| {
+            complete(
+                self.polled_view(node),
+                (!self.is_dedicated(node.id)).then(|| node.own(Listener::Client)),
+                ids.clone(),
+            )
+        }));
         async move {
             let all = tokio::task::JoinSet::from_iter(asked.into_iter().map(|view| tokio::time::timeout(within, view)));
             let mut views: Vec<View> = all.join_all().await.into_iter().flatten().flatten().collect();
@@ -79,8 +83,9 @@ impl Cluster {
     }
 }
 
-/// Adds the groups that the broker coordinates, and those of these transactional ids.
-async fn complete(mut view: View, address: SocketAddr, transactional_ids: Vec<Str>) -> Option<View> {
+/// Adds the groups that the broker coordinates, and those of these transactional ids. A dedicated controller has no `address`.
+async fn complete(mut view: View, address: Option<SocketAddr>, transactional_ids: Vec<Str>) -> Option<View> {
+    let Some(address) = address else { return Some(view) };
     let mut caller = Caller::connect(address).await?;
     let ResponseBody::ListGroups(listed) = caller.call(2, ListGroupsRequest::default().into()).await? else {
         return None;

@@ -146,7 +146,13 @@ impl Context {
 
     /// The addresses of the brokers that run.
     pub(crate) fn running(&self) -> Vec<SocketAddr> {
-        self.cluster.brokers().into_iter().filter(|(.., is_up)| *is_up).map(|(_, address, _)| address).collect()
+        self.cluster
+            .brokers()
+            .into_iter()
+            .take(self.scenario.plan.cluster.brokers as usize)
+            .filter(|(.., is_up)| *is_up)
+            .map(|(_, address, _)| address)
+            .collect()
     }
 
     /// What the requests so far show about single records, if the history has them all.

@@ -41,7 +41,8 @@ pub(super) fn apply_to_kernel(plan: &Plan, config: &mut Config) {
     net.machines.bandwidth = cluster.machine_bandwidth;
     // Node 0 is the admin client, and the brokers follow it.
     if let Some(between) = cluster.rack_latency {
-        let zones = cluster.racks.iter().map(|rack| cluster.racks.iter().position(|first| first == rack));
+        let racks = cluster.rack_names();
+        let zones = (1..=cluster.nodes()).map(|id| racks.iter().position(|rack| cluster.rack_of(id) == Some(rack)));
         (net.machines.zones, net.machines.between_zones) =
             ([None].into_iter().chain(zones).collect(), Some(latency(between)));
     }
@@ -49,7 +50,7 @@ pub(super) fn apply_to_kernel(plan: &Plan, config: &mut Config) {
         net.machines.slow_lane = Some((tribunal_common::lanes::QUORUM_FETCH, latency(measured.metadata)));
         net.machines.overhead = Some(latency(measured.link));
         net.machines.service =
-            (0..=cluster.brokers).map(|node| (node > 0).then(|| latency(measured.service))).collect();
+            (0..=cluster.nodes()).map(|node| (node > 0).then(|| latency(measured.service))).collect();
         if cluster.latency == Cluster::default().latency {
             net.latency = Latency::fixed(Span::ZERO);
         }

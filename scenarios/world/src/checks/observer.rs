@@ -144,7 +144,7 @@ impl Observer {
             groups: Groups::new(promises(plan)).with_retention(least_retention(plan)),
             listeners: Listeners::new(listeners(plan)),
             objectives: Some(plan.expect.objectives.all()).filter(|all| !all.is_empty()).map(Objectives::new),
-            oracles: Some(Oracles::new(plan.cluster.brokers)),
+            oracles: Some(Oracles::new(plan.cluster.nodes())),
             schemas: plan
                 .workloads
                 .iter()
@@ -380,7 +380,14 @@ fn least_retention(plan: &Plan) -> Span {
 /// The promises of the plan's listeners. Where records may be lost or replaced, their offsets mean nothing at the end.
 pub(crate) fn listeners(plan: &Plan) -> Vec<ListenerPromise> {
     let is_weak = |topic: &Topic| topic.unclean_election || topic.cleanup.compacts();
-    if !plan.cluster.fault_atlas || plan.topics.iter().any(is_weak) {
+    let loses_data = |fault: &Fault| match &fault.action {
+        Action::Crash { what, .. } => {
+            what.power == tribunal_language::Power::Lost || what.disk != tribunal_language::DiskLoss::Kept
+        }
+        Action::Corrupt(_) | Action::Disk(_) | Action::RestartLoop(_) | Action::RollingRestart(_) => true,
+        _ => false,
+    };
+    if !plan.cluster.fault_atlas && plan.faults.iter().any(loses_data) || plan.topics.iter().any(is_weak) {
         return Vec::new();
     }
     // A key may move to a partition that is added.

@@ -91,7 +91,7 @@ impl Observer {
         serving.producer_expiration.into_iter().for_each(|limit| self.checks.invariants.set_producer_expiration(limit));
         self.series.iter_mut().for_each(|series| series.step = SERIES_STEP);
         let (acknowledgements, clients, written, deleted_from) = Default::default();
-        let brokers = 1..=plan.cluster.brokers;
+        let brokers = 1..=plan.cluster.nodes();
         self.reported = Some(Box::new(Reported { serving, brokers, acknowledgements, clients, written, deleted_from }));
     }
 

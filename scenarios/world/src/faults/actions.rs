@@ -26,7 +26,11 @@ impl Faults {
         }
         self.count += 1;
         let targets = plan.faults[index].action.targets().into_iter();
-        let struck = targets.map(|target| self.resolve(kernel, target, subject, chance)).collect::<Vec<_>>();
+        let mut struck = targets.map(|target| self.resolve(kernel, target, subject, chance)).collect::<Vec<_>>();
+        // A dedicated controller has no registration and no partitions.
+        let needs_broker = matches!(plan.faults[index].action, Action::Decommission(_) | Action::Unregister(_));
+        let fits = |node: &NodeId| !(needs_broker && plan.cluster.dedicated_ids().contains(&node.0));
+        struck.iter_mut().for_each(|nodes| nodes.retain(fits));
         self.cover(kernel, &plan.faults[index].action, &struck);
         self.log.begin(now, index, struck);
         if self.signal_app(plan, kernel, &plan.faults[index].action) {
@@ -34,7 +38,7 @@ impl Faults {
         }
         let meant = |faults: &Faults, target: &Target| {
             let mut nodes = faults.resolve(kernel, target, subject, chance);
-            nodes.retain(|node| !faults.absent.contains(node));
+            nodes.retain(|node| fits(node) && !faults.absent.contains(node));
             nodes
         };
         // For actions that the atlas never leaves out.
@@ -85,8 +89,8 @@ impl Faults {
                         self.log.done_to(&[node]);
                         kernel.apply(KernelFault::Crash { node });
                         self.restart_after(kernel, node, *restart, now);
-                    } else if self.crash(plan, kernel, node, what, *restart, chance) {
-                        self.restart_after(kernel, node, *restart, now);
+                    } else {
+                        self.crash(plan, kernel, node, what, *restart, chance);
                     }
                 }
             }
@@ -128,6 +132,7 @@ impl Faults {
             Action::FullDisk { what, lasts } => {
                 for node in meant(self, &what.broker) {
                     if !self.may_damage(kernel, node, Damage::Unclean) {
+                        self.pause_instead(kernel, node, *lasts);
                         continue;
                     }
                     self.atlas.doom(kernel, node, true);
@@ -207,6 +212,7 @@ impl Faults {
                     } else if self.may_shut_down(kernel, node) {
                         shut_down(kernel, node);
                     } else {
+                        self.pause_until_restart(plan, kernel, node, *restart);
                         continue;
                     }
                     self.restart_after(kernel, node, *restart, now);
@@ -264,35 +270,33 @@ impl Faults {
         }
     }
 
-    /// Kills the process of a broker. Returns false if the atlas does not allow the damage.
-    fn crash(
-        &mut self,
-        plan: &Plan,
-        kernel: &mut SimKernel,
-        node: NodeId,
-        crash: &Crash,
-        restart: After,
-        chance: u64,
-    ) -> bool {
+    /// Kills the process of a broker, with as much damage as the atlas allows, and schedules its restart.
+    fn crash(&mut self, plan: &Plan, kernel: &mut SimKernel, node: NodeId, crash: &Crash, restart: After, chance: u64) {
         let power = crash.power == Power::Lost;
         let dies = restart == After::Never && !crash.mid_step;
         let loses_later = power && crash.mid_step && self.brokers.contains(&node);
-        let may = (!loses_later || self.atlas.may_lose_power_later(plan, node))
-            && self.may_lose(kernel, node, crash)
-            && (!dies || self.atlas.allows(kernel, node, Damage::Death));
+        let may = (!loses_later || self.atlas.may_lose_power_later(plan, node)) && self.may_lose(kernel, node, crash);
         if !self.noted(node, may) {
-            return false;
+            return self.stop_unharmed(plan, kernel, node, power, restart);
         }
+        let is_needed = dies && !self.atlas.allows(kernel, node, Damage::Death);
         if crash.mid_step {
             let effects = (chance >> 32) as u32 % MID_STEP_EFFECTS;
             self.atlas.strike(node, power || crash.disk != DiskLoss::Kept);
-            return kernel.apply(KernelFault::CrashAfter { node, effects, power });
+            if !kernel.apply(KernelFault::CrashAfter { node, effects, power }) {
+                return;
+            }
+        } else {
+            if crash.zombie {
+                self.freeze(plan, kernel, node);
+            }
+            kernel.apply(if power { KernelFault::PowerLoss { node } } else { KernelFault::Crash { node } });
+            self.lose_disk(kernel, node, crash.disk, crash.metadata);
         }
-        if crash.zombie {
-            self.freeze(plan, kernel, node);
+        if is_needed {
+            self.keep_down_until_healed(node);
+        } else {
+            self.restart_after(kernel, node, restart, kernel.now());
         }
-        kernel.apply(if power { KernelFault::PowerLoss { node } } else { KernelFault::Crash { node } });
-        self.lose_disk(kernel, node, crash.disk, crash.metadata);
-        true
     }
 }

@@ -1,5 +1,5 @@
 //! The fault atlas leaves out damage after which no replica would have all acknowledged records. So every run has a
-//! right answer. A scenario that wants to see such losses says `fault_atlas = false`.
+//! right answer. The broker still goes down (`weakening.rs`). A scenario that wants to see such losses says `fault_atlas = false`.
 //!
 //! | damage | is done only if |
 //! |---|---|

@@ -43,6 +43,11 @@ impl Faults {
         if self.may_damage(kernel, node, damage) {
             self.atlas.doom(kernel, node, true);
             kernel.apply(KernelFault::DiskFail { node, op, error, repeat });
+        } else if op == DiskOp::Sync && self.atlas.allows(kernel, node, Damage::Unclean) {
+            // A failed append stops the broker too, and loses nothing that it has acknowledged.
+            self.log.weaken(node, super::weakening::Weakening::FailedAppend);
+            self.atlas.doom(kernel, node, true);
+            kernel.apply(KernelFault::DiskFail { node, op: DiskOp::Append, error, repeat });
         }
     }
 

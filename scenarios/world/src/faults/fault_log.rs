@@ -4,6 +4,7 @@
 use tribunal_contract::{NodeId, Time};
 use tribunal_language::internal::{Action, After, Plan};
 
+use crate::faults::weakening::Weakening;
 use crate::run::Struck;
 
 /// A fault that happened.
@@ -23,6 +24,8 @@ pub(crate) struct Happened {
     pub(crate) nodes: Vec<NodeId>,
     /// The targeted nodes that the atlas spared.
     pub(crate) spared: Vec<NodeId>,
+    /// Those of `nodes` to which it did less than it says.
+    pub(crate) weakened: Vec<(NodeId, Weakening)>,
     /// Whether it is a reassignment, or the new creation of a topic, that was left out.
     pub(crate) moves_nothing: bool,
     /// For a fault of an app: the processes that it has signalled, if any ran.
@@ -59,6 +62,7 @@ impl FaultLog {
             links: Vec::new(),
             nodes: Vec::new(),
             spared: Vec::new(),
+            weakened: Vec::new(),
             moves_nothing: false,
             processes: None,
             due: 0,
@@ -116,6 +120,15 @@ impl FaultLog {
             && !fault.spared.contains(&node)
         {
             fault.spared.push(node);
+        }
+    }
+
+    /// Notes that the current fault took this node down in another way than it says.
+    pub(crate) fn weaken(&mut self, node: NodeId, how: Weakening) {
+        self.done_to(&[node]);
+        if let Some(fault) = self.current() {
+            fault.spared.retain(|spared| *spared != node);
+            fault.weakened.push((node, how));
         }
     }
 

@@ -20,6 +20,7 @@ impl Faults {
         self.cuts.clear();
         self.effects.clear();
         self.stops.clear();
+        self.buried.extract_if(.., |node| self.returned.contains(node)).for_each(|node| self.atlas.rise(node));
         kernel.apply(KernelFault::HealAll);
         let apps: Vec<NodeId> = self.apps.iter().map(|(_, node)| *node).collect();
         let clients: Vec<NodeId> =
@@ -59,7 +60,10 @@ impl Faults {
             _ => false,
         };
         if plan.faults.iter().any(|fault| lacks(&fault.action)) {
-            self.buried.extract_if(.., |node| self.brokers.contains(node)).for_each(|node| self.atlas.rise(node));
+            for node in self.buried.extract_if(.., |node| self.brokers.contains(node)) {
+                self.atlas.rise(node);
+                self.returned.insert(node);
+            }
         }
     }
 
@@ -70,6 +74,7 @@ impl Faults {
         let missed: Vec<NodeId> = self.buried.iter().copied().filter(needed).collect();
         for node in missed {
             self.buried.retain(|buried| *buried != node);
+            self.returned.insert(node);
             self.atlas.rise(node);
         }
         let members: Vec<NodeId> = self.members().collect();

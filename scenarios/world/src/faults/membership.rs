@@ -83,7 +83,7 @@ impl Faults {
                 if self.atlas.allows(kernel, node, Damage::Death) {
                     self.buried.push(node);
                 } else {
-                    kernel.apply(KernelFault::Restart { node });
+                    self.keep_down_until_healed(node);
                 }
             }
             Mode::Running | Mode::Paused => self.schedule(kernel, kernel.now() + STOP_POLL, Task::Bury(node)),
@@ -124,7 +124,12 @@ impl Faults {
         let leaving = node.0 as i32;
         let states = &kernel.judge().partitions;
         let mut load: SortedMap<i32, usize> = SortedMap::new();
-        let stays = |broker: &NodeId| *broker != node && !self.absent.contains(broker) && !self.buried.contains(broker);
+        let stays = |broker: &NodeId| {
+            *broker != node
+                && !self.dedicated.contains(broker)
+                && !self.absent.contains(broker)
+                && !self.buried.contains(broker)
+        };
         for broker in &self.brokers {
             if stays(broker) && kernel.mode(*broker) == Mode::Running {
                 let id = broker.0 as i32;

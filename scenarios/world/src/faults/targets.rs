@@ -29,12 +29,11 @@ impl Faults {
         let members =
             |group: &String| self.groups.iter().find(|(name, _)| name == group).map_or(&[][..], |(_, members)| members);
         let there = |node: &NodeId| !self.absent.contains(node);
+        let runs = |node: &NodeId| kernel.mode(*node) == Mode::Running;
+        let brokers = self.brokers.iter().copied().filter(|node| !self.dedicated.contains(node));
         match target {
-            Target::All => self.brokers.iter().copied().filter(there).collect(),
-            Target::Any => {
-                let up = self.brokers.iter().copied().filter(|node| kernel.mode(*node) == Mode::Running);
-                pick(up.collect())
-            }
+            Target::All => brokers.filter(there).collect(),
+            Target::Any => pick(brokers.filter(runs).collect()),
             Target::App(name) => self.apps.iter().filter(|(app, _)| app == name).map(|(_, node)| *node).collect(),
             Target::Broker(id) => vec![NodeId(*id)],
             Target::Client(ClientKind::Consumer, n) => self.consumers.get(*n as usize).copied().into_iter().collect(),
@@ -54,6 +53,12 @@ impl Faults {
                 let on_rack = self.racks.iter().filter(|(_, name)| name == rack).map(|(node, _)| *node);
                 on_rack.filter(there).collect()
             }
+            Target::Standby => {
+                let active = kernel.judge().cluster.controller(kernel, &self.brokers);
+                pick(self.voters.iter().copied().filter(|node| runs(node) && Some(*node) != active).collect())
+            }
+            Target::Voter(number) => self.voters.get(*number as usize - 1).copied().into_iter().collect(),
+            Target::Voters => self.voters.clone(),
             Target::Subject => subject.into_iter().collect(),
         }
     }

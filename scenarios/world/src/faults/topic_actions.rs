@@ -31,7 +31,7 @@ impl Faults {
 
     /// Whether as many brokers as a topic has replicas are there to stay. Otherwise it could be deleted, and not created again.
     pub(crate) fn has_brokers_for(&self, plan: &Plan, topic: &str) -> bool {
-        let gone = self.buried.len() + self.absent.len();
+        let gone = self.buried.iter().filter(|node| !self.dedicated.contains(node)).count() + self.absent.len();
         let wanted = plan.topics.iter().find(|one| one.name == topic).map_or(0, |one| one.replication);
         plan.cluster.brokers as usize >= gone + wanted as usize
     }

@@ -6,7 +6,6 @@ use tribunal_model::{Excused, History, OpKind, PropertyKind};
 use tribunal_reports::words::{duration, list};
 
 use super::Facts;
-use crate::faults::fault_log::Happened;
 
 /// For a run that lost nothing: the settings with which another run may.
 pub(crate) fn of_settings(plan: &Plan) -> Option<String> {
@@ -35,17 +34,15 @@ pub(crate) fn of_excuses(excused: &[Excused]) -> Vec<String> {
     rules.collect()
 }
 
-/// The faults that did less than they say, which makes the figures look better.
-pub(crate) fn of_faults(plan: &Plan, faults: &[Happened]) -> Option<String> {
-    let lines: SortedSet<u32> =
-        faults.iter().filter(|fault| !fault.spared.is_empty()).map(|fault| plan.faults[fault.fault].line).collect();
-    let which = match lines.len() {
-        0 => return None,
-        _ if lines.contains(&0) => "a fault".to_owned(),
-        1 => format!("the fault at line {}", list(lines)),
-        _ => format!("the faults at lines {}", list(lines)),
+/// The racks whose loss would stop the controller quorum.
+pub(crate) fn of_topology(plan: &Plan) -> Option<String> {
+    let (cluster, racks) = (&plan.cluster, plan.cluster.racks_that_hold_the_quorum());
+    let (rack, held) = racks.first().filter(|_| cluster.rack_names().len() > 1)?;
+    let share = match cluster.voters() {
+        1 => "the only voter".to_owned(),
+        voters => format!("{held} of the {voters} voters"),
     };
-    Some(format!("{which} spared a broker to protect its data; `fault_atlas = false` in [cluster] turns that off"))
+    Some(format!("rack {rack} holds {share}: without it the controllers have no majority, and no leader is elected"))
 }
 
 /// The longest time in which a producer could not even begin its sends, if the outage does not cover it.

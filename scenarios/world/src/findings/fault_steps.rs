@@ -60,6 +60,7 @@ impl Facts<'_> {
                     does("crashes", "crash")
                 };
                 let disk = match what.disk {
+                    _ if fault.weakened.len() == fault.nodes.len() => "",
                     DiskLoss::Kept if what.power == Power::Lost && !one.class.is_wait() => {
                         ", and with it the writes that were not flushed"
                     }
@@ -176,7 +177,7 @@ impl Facts<'_> {
     /// The targets of a fault as the subject of a sentence: `b3, the leader of orders/0,`.
     fn with_role(&self, nodes: &[NodeId], fault: &Happened, one: &Scoped<'_>) -> String {
         let who = self.nodes(nodes);
-        let rack = |node: &NodeId| self.plan.cluster.racks.get((node.0 as usize).wrapping_sub(1));
+        let rack = |node: &NodeId| self.plan.cluster.rack_of(node.0);
         let node = match nodes {
             [node] => *node,
             [first, rest @ ..]

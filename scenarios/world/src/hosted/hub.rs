@@ -79,7 +79,7 @@ impl Hub {
     fn on(simulator: Box<dyn Deref<Target = dyn Simulator>>, plan: &Plan) -> Hub {
         // In the order in which `Machines` numbers the nodes.
         let mut hosts = vec![CONTROL_HOST.to_owned()];
-        hosts.extend(plan.cluster.broker_ids().map(|id| format!("b{id}")));
+        hosts.extend((1..=plan.cluster.nodes()).map(|id| format!("b{id}")));
         hosts.extend((0..build::clients(plan).len()).map(|n| format!("tribunal-client-{n}")));
         hosts.extend([CONTROL_HOST; 2].map(str::to_owned));
         let outboxes = plan.workloads.iter().filter_map(Workload::outbox);

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use tribunal_contract::NodeId;
 use tribunal_language::internal::{Producer, Workload};
 use tribunal_model::{Account, Promises, Property, SendCounts, Wait};
-use tribunal_reports::{Answer, KeyFigures, Outage};
+use tribunal_reports::{Answer, KeyFigures, NodePlacement, Outage};
 
 use super::Run;
 use crate::findings::{Facts, Measures, cautions};
@@ -93,10 +93,29 @@ impl<'p> Run<'p> {
             answer.cautions.extend(cautions::of_settings(plan));
         }
         answer.cautions.extend(cautions::of_excuses(&observer.checks.found.excused));
-        answer.cautions.extend(cautions::of_faults(plan, facts.faults));
+        answer.cautions.extend(cautions::of_topology(plan));
         answer.cautions.extend(cautions::of_blocked_producers(&facts, &observer.checks.history));
         answer.figures = figures;
         Some(answer)
+    }
+
+    /// Where the voters and the replicas are now.
+    pub(super) fn nodes(&self) -> Vec<NodePlacement> {
+        let cluster = &self.plan.cluster;
+        let mut nodes = Vec::from_iter((1..=cluster.nodes()).map(|id| {
+            let mut node = NodePlacement::default();
+            (node.name, node.rack) = (cluster.target_of(id).to_string(), cluster.rack_of(id).map(str::to_owned));
+            node.votes = cluster.voter_number(id).is_some();
+            node
+        }));
+        for (id, state) in &self.kernel.judge().partitions {
+            let Some(topic) = self.names.of_topic(*id) else { continue };
+            for replica in &state.replicas {
+                let Some(node) = nodes.get_mut((*replica as usize).wrapping_sub(1)) else { continue };
+                node.replicas.entry(topic.to_owned()).or_default().push(id.partition);
+            }
+        }
+        nodes
     }
 
     fn outage(&self, wait: Wait) -> Outage {

@@ -18,8 +18,8 @@ use crate::real::{RealCluster, Representative};
 use crate::stand_in::TopicIds;
 use crate::{App, Duty, Extras, Node, Part};
 
-/// What the machines of a run are made of. Their nodes are numbered in this order: the admin, brokers, clients, the prober, the
-/// auditor, the applications of a test, and those with an outbox.
+/// What the machines of a run are made of. Their nodes are numbered in this order: the admin, brokers, dedicated controllers,
+/// clients, the prober, the auditor, the applications of a test, and those with an outbox.
 pub(super) struct Machines {
     pub(super) plan: Plan,
     pub(super) bugs: Vec<Bug>,
@@ -39,7 +39,7 @@ impl Machines {
     /// The machine of a node that has started so often before.
     pub(super) fn make(&self, node: NodeId, incarnation: u32) -> Node {
         let plan = &self.plan;
-        let Some(client) = node.0.checked_sub(plan.cluster.brokers + 1) else {
+        let Some(client) = node.0.checked_sub(plan.cluster.nodes() + 1) else {
             return match node {
                 ADMIN
                     if let Some(facts) = self.real.as_ref().map(|real| real.facts().borrow())
@@ -83,6 +83,7 @@ impl Machines {
         let upgrade = self.upgrades.borrow().get(&node).copied().unwrap_or_default();
         cfg.truncation = upgrade.truncation.unwrap_or(cfg.truncation);
         cfg.directory.0 += u128::from(upgrade.new_disks);
+        cfg.set_dedicated_controller(node.0 > plan.cluster.brokers);
         Node::Broker(Broker::new(cfg))
     }
 

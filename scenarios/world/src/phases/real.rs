@@ -14,7 +14,6 @@ use super::{Run, STEP};
 use crate::capabilities::Feature;
 use crate::checks::reported::ACKS_ALL;
 use crate::real::{self, Order, RealCluster};
-use crate::run::{Fate, fates};
 
 /// The time for a healed cluster's processes to start. The bounds of progress count from then.
 const STARTS_WITHIN: Span = Span::from_secs(90);
@@ -161,33 +160,10 @@ impl Run<'_> {
         self.take_findings();
     }
 
-    /// The notes of a real run. It is often the only run, so they say what it did not show.
-    pub(super) fn real_notes(&self, found: &[Violation]) -> Vec<String> {
+    /// The notes of a real run.
+    pub(super) fn real_notes(&self) -> Vec<String> {
         let Some(real) = self.real() else { return Vec::new() };
-        if self.serving().is_some() {
-            let notes = real.facts().borrow().notes.clone().into_iter();
-            return notes.chain(real::notes(self.plan, self.can())).chain(self.served.notes.clone()).collect();
-        }
-        let (expect, struck) = (&self.plan.expect, self.faults.log.struck(self.zero));
-        let unshown = expect.must.iter().filter(|property| found.iter().all(|one| one.property != **property));
-        let unreached = expect
-            .sometimes
-            .iter()
-            .filter(|kind| real::is_observed(**kind) && self.kernel.judge().reached.count(**kind) == 0);
-        let missing = unshown.map(|property| property.name()).chain(unreached.map(|kind| kind.name()));
-        let mut notes = real.facts().borrow().notes.clone();
-        notes.extend(
-            real::notes(self.plan, self.can())
-                .chain(missing.map(|name| format!("the scenario expects `{name}`, which this run did not show"))),
-        );
-        notes.extend(fates(self.plan, &struck).into_iter().filter_map(|(line, fate)| {
-            let why = match fate {
-                Fate::Struck => return None,
-                Fate::NotDue => "its trigger or its request never came",
-                Fate::LeftOut => "it could have destroyed the last copy of a record; see `fault_atlas`",
-            };
-            Some(format!("the fault of line {line} was not injected: {why}"))
-        }));
-        notes
+        let notes = real.facts().borrow().notes.clone().into_iter();
+        notes.chain(real::notes(self.plan, self.can())).chain(self.served.notes.clone()).collect()
     }
 }

@@ -141,7 +141,7 @@ impl Run<'_> {
             violations.retain(|violation| on_the_way.contains(&violation.property.kind()));
         }
         violations.extend(self.kernel.judge().counts.exceeded(now));
-        notes.extend(self.real_notes(&violations));
+        notes.extend(self.real_notes());
         let mut measures = Measures::default();
         for one in &violations {
             *measures.cases.entry((one.property, one.partition)).or_default() += one.subjects.len().max(1) as u64;
@@ -157,6 +157,13 @@ impl Run<'_> {
         notes.extend(
             idle.map(|one| format!("the objective for {} had nothing to measure", one.objective.measure.name())),
         );
+        let deviations = self.faults.deviations(self.plan, &self.kernel.judge().requests.borrow().triggered);
+        notes.extend(deviations.protected);
+        // A violation may end a run before its faults are due. A served run has named them with their origins.
+        notes.extend(deviations.missed.into_iter().filter(|_| self.healed.is_some() && self.serving().is_none()));
+        let unmeasured = deviations.unmeasured.filter(|_| measured.len() > measures.missed.len());
+        let unmeasured =
+            unmeasured.map(|fault| format!("the objectives were measured without {fault} as it is written"));
         let ignored = &self.plan.cluster.ignored_settings;
         notes.extend((!ignored.is_empty()).then(|| format!("settings without effect: {}", ignored.join(", "))));
         let mut told: Vec<Violation> =
@@ -196,7 +203,11 @@ impl Run<'_> {
             notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));
         }
         if let Some((answer, cell)) = self.answer(figures, &measures, &violations, &told).zip(self.answer.as_ref()) {
-            folder.iter().try_for_each(|folder| folder.write_answer(&answer))?;
+            if let Some(folder) = &folder {
+                let mut stored = answer.clone();
+                stored.nodes = self.nodes();
+                folder.write_answer(&stored)?;
+            }
             cell.set(answer);
         }
         // A specification fails first, but the harm that follows says more to a user.
@@ -220,7 +231,7 @@ impl Run<'_> {
             struck: self.faults.log.struck(self.zero),
             trace_hash,
             reached: observer.reached.iter().filter(|(_, count)| *count > 0).map(|(kind, _)| kind).collect(),
-            limit: self.limit.or(self.served.limit),
+            limit: self.limit.or(self.served.limit).or(unmeasured),
             notes,
             outcomes,
         })

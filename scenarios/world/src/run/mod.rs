@@ -31,7 +31,6 @@ pub use monitor::{guard_memory, show_progress};
 pub use outcome::{AckLatency, Fate, RunOutcome, ScenarioOutcome, Signature, Struck, Summary, Verdict, Violation};
 pub use seeds::seeds;
 pub use tally::Tally;
-pub(crate) use tally::fates;
 
 /// How a world runs a plan. Only the bugs and the end of the run change what happens.
 #[derive(Clone, Copy, Debug, Default)]

@@ -321,7 +321,7 @@ pub struct ScenarioOutcome {
     pub violated: u64,
     /// Properties of `must` that no run violated.
     pub never_shown: Vec<Property>,
-    /// The settings that may keep them from being violated, a sentence each.
+    /// The settings that may keep them from being violated, a sentence each. For too few runs to decide, what they did not show.
     pub hints: Vec<String>,
     /// Observations of `sometimes` that no run reached.
     pub never_reached: Vec<ObsKind>,

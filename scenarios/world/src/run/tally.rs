@@ -64,7 +64,7 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// A tally without runs. `required` says whether the runs will include all the scenario's own seeds.
+    /// A tally without runs. `required` says whether the runs will be at least as many as the scenario's own seeds.
     #[doc(hidden)]
     pub fn of(scenario: &str, path: &str, expect: &Expect, required: bool) -> Tally {
         Tally {
@@ -106,17 +106,24 @@ impl Tally {
     /// Judges all runs together.
     pub fn finish(self) -> ScenarioOutcome {
         let required = self.required;
-        let never_shown = self.expect.must.iter().filter(|name| required && !self.shown.contains_key(name));
-        let never_reached = self.expect.sometimes.iter().filter(|name| required && !self.reached.contains(name));
+        let never_shown = self.expect.must.iter().filter(|name| !self.shown.contains_key(name));
+        let never_reached = self.expect.sometimes.iter().filter(|name| !self.reached.contains(name));
         // A violation may end a run before its faults are due.
-        let is_idle = |(_, fate): &(u32, Fate)| required && self.violated == 0 && *fate != Fate::Struck;
+        let is_idle = |(_, fate): &(u32, Fate)| self.violated == 0 && *fate != Fate::Struck;
+        let runs = if self.hashes.len() == 1 { "this run" } else { "these runs" };
+        let missing = never_shown.clone().map(|name| name.name()).chain(never_reached.clone().map(|name| name.name()));
+        let hints = missing.filter(|_| !required && self.violated == 0).map(|name| {
+            format!(
+                "the scenario expects `{name}`, which {runs} did not show; that fails it with as many seeds as it has"
+            )
+        });
         ScenarioOutcome {
             idle: self.fates.iter().map(|(line, fate)| (*line, *fate)).filter(is_idle).collect(),
             runs: self.hashes.len() as u64,
             violated: self.violated,
-            hints: Vec::new(),
-            never_shown: never_shown.copied().collect(),
-            never_reached: never_reached.copied().collect(),
+            hints: hints.collect(),
+            never_shown: never_shown.copied().filter(|_| required).collect(),
+            never_reached: never_reached.copied().filter(|_| required).collect(),
             expected: self.shown.into_iter().collect(),
             simulated: Span(self.simulated),
             wall: self.wall,

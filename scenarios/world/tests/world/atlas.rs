@@ -72,7 +72,7 @@ fn is_left_out(scenario: &Scenario) {
 }
 
 #[test]
-fn a_spared_broker_is_not_reported_as_struck() {
+fn a_broker_that_must_return_is_down_until_the_healing() {
     let scenario = scenario(
         1,
         2,
@@ -87,10 +87,8 @@ fn a_spared_broker_is_not_reported_as_struck() {
     KernelWorld.run(&Plan::generate(&scenario, 0), &How { folder: Some(&folder), ..How::default() }).unwrap();
     let told = std::fs::read_to_string(out.join("faults.jsonl")).unwrap();
     let faults: Vec<FaultRecord> = told.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-    // The only voter does not die. The survivable faults happen.
-    assert_eq!((faults[0].happened(), faults[0].ended_s), (false, None), "{faults:?}");
-    assert_eq!((faults[0].whom(), faults[0].title()), ("(spared b1)".to_owned(), "crash (spared b1)".to_owned()));
-    for fault in &faults[1..] {
+    assert!(faults[0].ended_s >= Some(12.0), "{faults:?}");
+    for fault in &faults {
         assert_eq!((fault.happened(), fault.nodes.len(), fault.spared.len()), (true, 1, 0), "{faults:?}");
     }
     assert_eq!(faults.len(), 3);
@@ -185,12 +183,9 @@ fn a_leader_that_has_committed_without_its_copies_is_not_spared() {
     let mut scenario = scenario(1, 2, &faults);
     scenario.topics[0].min_insync = 2;
     let is_wiped = |bugs: &[tribunal_common::Bug]| {
-        let out = tempfile::tempdir().unwrap();
-        let folder = RunFolder::create(&out.path().join("run")).unwrap();
-        let how = How { bugs, folder: Some(&folder), ends_at: EndsAt::None, ..How::default() };
-        KernelWorld.run(&Plan::generate(&scenario, 0), &how).unwrap();
-        let told = std::fs::read_to_string(out.path().join("run/faults.jsonl")).unwrap();
-        serde_json::from_str::<FaultRecord>(told.lines().last().unwrap()).unwrap().spared.is_empty()
+        let how = How { bugs, ends_at: EndsAt::None, ..How::default() };
+        let trial = KernelWorld.run(&Plan::generate(&scenario, 0), &how).unwrap();
+        !trial.notes.iter().any(|note| note.contains("went down without losing data"))
     };
     assert_eq!((is_wiped(&[]), is_wiped(&[tribunal_common::Bug::Kafka15583])), (false, true));
 }

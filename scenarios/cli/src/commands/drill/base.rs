@@ -99,9 +99,8 @@ impl Base {
         Ok(())
     }
 
-    /// The racks, in the order of their first brokers.
+    /// The racks, in the order of their first nodes.
     pub(super) fn zones(&self) -> Vec<&str> {
-        let racks = &self.scenario.cluster.racks;
-        racks.iter().enumerate().filter(|(at, rack)| !racks[..*at].contains(rack)).map(|(_, rack)| &**rack).collect()
+        self.scenario.cluster.rack_names()
     }
 }

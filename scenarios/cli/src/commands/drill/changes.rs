@@ -95,18 +95,33 @@ fn durability(scenario: &Scenario) -> [Option<Change>; 3] {
 
 fn redundancy(base: &Base, kind: Kind) -> Vec<Option<Change>> {
     let (scenario, cluster, mut zones) = (&base.scenario, &base.scenario.cluster, base.zones());
-    let is_spread = zones.len() >= 3 && cluster.racks[..3] == zones[..3];
+    let is_dedicated = cluster.dedicated() > 0;
+    let is_spread = zones.len() >= 3 && cluster.racks.starts_with(&[0, 1, 2].map(|at| zones[at].to_owned()));
     let brokers = cluster.brokers.max(3) as usize;
     let racks = |zones: &[&str]| Array::from_iter(zones.iter().copied().cycle().take(brokers));
-    let more = table! { "brokers" => 3, "controllers" => 3, "internal_replication" => 3, "racks" => racks(&zones) };
+    let voters = if is_dedicated { "dedicated_controllers" } else { "controllers" };
+    let more = table! { "brokers" => 3, voters => i64::from(cluster.voters().max(3)), "internal_replication" => 3, "racks" => racks(&zones) };
     zones.extend(["added-1", "added-2"].into_iter().take(3usize.saturating_sub(zones.len())));
     let internal = offsets_replication(scenario);
     let two = |key| table! { key => 2 };
     vec![
-        Change::of_cluster(cluster.brokers < 3, "3 brokers that share the quorum and the internal topics", more),
+        Change::of_cluster(
+            cluster.brokers < 3,
+            if is_dedicated {
+                "3 brokers that share the internal topics, and 3 controllers"
+            } else {
+                "3 brokers that share the quorum and the internal topics"
+            },
+            more,
+        ),
+        Change::of_cluster(
+            kind == Kind::ZoneLoss && is_dedicated && !cluster.racks_that_hold_the_quorum().is_empty(),
+            "controllers spread over 3 zones",
+            table! { voters => i64::from(cluster.dedicated().max(3) | 1), "controller_racks" => Array::from_iter(zones[..3].iter().copied()) },
+        ),
         Change::of_cluster(
             kind == Kind::ZoneLoss && !is_spread,
-            &format!("brokers and controllers spread over {} zones", zones.len()),
+            &format!("brokers{} spread over {} zones", if is_dedicated { "" } else { " and controllers" }, zones.len()),
             table! { "racks" => racks(&zones) },
         ),
         Change::of_topics(
@@ -116,7 +131,7 @@ fn redundancy(base: &Base, kind: Kind) -> Vec<Option<Change>> {
             table! { "replication" => 3 },
         ),
         Change::of_topics(scenario, |topic| topic.min_insync > 2, "min.insync.replicas=2", two("min_insync")),
-        Change::of_cluster(cluster.controllers < 3, "3 controllers", table! { "controllers" => 3 }),
+        Change::of_cluster(cluster.voters() < 3, "3 controllers", table! { voters => 3 }),
         Change::of_cluster(
             internal < 3,
             "replication factor 3 for the internal topics",

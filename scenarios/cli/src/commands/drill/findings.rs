@@ -63,13 +63,13 @@ fn loss_cause(Measured { run, .. }: &Measured, scenario: &Scenario) -> String {
 pub(super) fn stop_cause(failure: &Failure, runs: &Runs<'_>, scenario: &Scenario, down: &[u32]) -> Option<String> {
     let outage = runs.stop(&runs.worst().figures)?;
     let topic = scenario.topics.iter().find(|topic| topic.name == outage.topic)?;
-    let (name, replicas, voters) = (&topic.name, topic.replication, scenario.cluster.controllers);
+    let (name, replicas, voters) = (&topic.name, topic.replication, scenario.cluster.voters());
     let at_once = if failure.zone.is_some() { usize::MAX } else { 1 };
     let voters_down = scenario.cluster.controller_ids().filter(|id| down.contains(id)).take(at_once).count() as u32;
     let left = replicas - outage.replicas.iter().filter(|id| down.contains(id)).take(at_once).count() as u32;
     Some(match &failure.zone {
         _ if replicas == 1 && left == 0 => format!("{name} has one replica"),
-        Some(zone) if voters_down * 2 > voters && voters > 1 => {
+        Some(zone) if voters_down * 2 >= voters && voters > 1 => {
             format!("{voters_down} of {voters} controllers are in zone {zone}")
         }
         _ if left < topic.min_insync => {
@@ -78,7 +78,8 @@ pub(super) fn stop_cause(failure: &Failure, runs: &Runs<'_>, scenario: &Scenario
                 topic.min_insync
             )
         }
-        _ if voters_down == voters => "broker 1 is the only controller".to_owned(),
+        _ if voters_down == voters && scenario.cluster.dedicated() == 0 => "broker 1 is the only controller".to_owned(),
+        _ if voters_down * 2 >= voters => format!("a quorum of {voters} cannot lose a controller"),
         _ if failure.kind == Kind::BrokerIsolated => {
             "clients still reach the isolated broker, which goes on acting as leader".to_owned()
         }

@@ -130,11 +130,17 @@ impl Drill<'_> {
             format!("records are lost in {lost} of {all}")
         };
         let (cluster, topics) = (&self.base.scenario.cluster, &self.base.scenario.topics);
+        let combined = match cluster.controllers {
+            0 => String::new(),
+            1 => " (1 also a controller)".to_owned(),
+            voters => format!(" ({voters} also controllers)"),
+        };
+        let dedicated = cluster
+            .dedicated_controllers
+            .map_or(String::new(), |voters| format!(", {}", count(voters.into(), "dedicated controller")));
         let about = format!(
-            "{} ({} also {}), {}, {}; {}; {}",
+            "{}{combined}{dedicated}, {}, {}; {}; {}",
             count(cluster.brokers.into(), "broker"),
-            cluster.controllers,
-            if cluster.controllers == 1 { "a controller" } else { "controllers" },
             count(topics.len() as u64, "topic"),
             count(topics.iter().map(|topic| u64::from(topic.partitions)).sum(), "partition"),
             if self.world == "sim" { "simulated".to_owned() } else { format!("on {}", self.world) },

@@ -1,18 +1,21 @@
-//! Counts a cluster's brokers and controllers, and maps them to simulated brokers, of which the first ones vote.
+//! Counts a cluster's brokers and controllers, and finds their racks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::settings::items;
 use tribunal_language::MAX_BROKERS;
+use tribunal_language::internal::MAX_VOTERS;
 
 use super::model::{Cluster, Deployment, Node, Racks, Role, is_unresolved};
 use super::remarks::{Remarks, counted, joined};
 
 pub(super) struct Topology {
-    /// The simulated brokers, voters and racks.
     pub(super) brokers: u32,
-    pub(super) voters: u32,
+    /// The voters that are brokers, and those that are not.
+    pub(super) combined: u32,
+    pub(super) dedicated: u32,
     pub(super) racks: Vec<String>,
+    pub(super) controller_racks: Vec<String>,
     /// The lines that describe the real cluster.
     pub(super) summary: [String; 3],
 }
@@ -33,13 +36,11 @@ impl Topology {
         if brokers < real {
             remarks.say(format!("the scenario has {MAX_BROKERS} of the {real} brokers, which is the limit"));
         }
-        let (voters, controllers) = voters(quorum, brokers, remarks);
+        let (combined, dedicated, controllers) = voters(quorum, brokers, remarks);
         let racks = racks(cluster, brokers, remarks);
-        let voting = &racks[..racks.len().min(voters as usize)];
-        let majority =
-            voting.iter().find(|rack| voting.iter().filter(|other| other == rack).count() * 2 > voting.len());
-        if let Some(rack) = majority.filter(|_| !matches!(quorum, Quorum::KRaft { dedicated: 0, .. })) {
-            remarks.say(format!("rack {rack} holds most simulated voters, so its loss stops elections, which it may not do on your cluster"));
+        let controller_racks = controller_racks(cluster, dedicated, remarks);
+        if dedicated > 0 && controller_racks.is_empty() && !racks.is_empty() {
+            remarks.say("the controllers' racks are unknown, so they are spread over the brokers' racks; `controller_racks` sets them");
         }
         let mut sizes = BTreeMap::new();
         racks.iter().for_each(|rack| *sizes.entry(rack).or_insert(0) += 1);
@@ -49,7 +50,7 @@ impl Topology {
             format!("controllers: {controllers}"),
             format!("racks: {}", if racks.is_empty() { "none" } else { &sizes }),
         ];
-        Topology { brokers, voters, racks, summary }
+        Topology { brokers, combined, dedicated, racks, controller_racks, summary }
     }
 }
 
@@ -121,42 +122,42 @@ fn count_brokers(cluster: &Cluster, quorum: Quorum, replication: u32, deployment
     }
 }
 
-/// The number of simulated voters, and the description of the real ones.
-fn voters(quorum: Quorum, brokers: u32, remarks: &mut Remarks) -> (u32, String) {
-    // A broker's crash never stops a separate quorum. Three voters are the fewest with which that holds here.
-    let (wanted, real) = match quorum {
-        Quorum::Unknown => (3, "not in the files".to_owned()),
-        Quorum::ZooKeeper => (3, "ZooKeeper".to_owned()),
-        Quorum::KRaft { combined, dedicated: 0 } => (combined, format!("{combined}, on brokers")),
-        Quorum::KRaft { combined: 0, dedicated } => (dedicated.max(3), format!("{dedicated} dedicated")),
+/// The numbers of simulated voters on brokers and of dedicated ones, and the description of the real ones.
+fn voters(quorum: Quorum, brokers: u32, remarks: &mut Remarks) -> (u32, u32, String) {
+    let (combined, dedicated, real) = match quorum {
+        Quorum::Unknown => {
+            remarks.say("the controllers are unknown, so three dedicated ones are assumed; if your brokers vote, write `controllers` for `dedicated_controllers`");
+            (0, 3, "not in the files".to_owned())
+        }
+        Quorum::ZooKeeper => {
+            remarks.say(
+                "ZooKeeper is not simulated: the scenario has three dedicated KRaft controllers. A crash is detected after \
+                 broker.session.timeout.ms (9 s by default), not zookeeper.session.timeout.ms (18 s)",
+            );
+            (0, 3, "ZooKeeper".to_owned())
+        }
+        Quorum::KRaft { combined, dedicated: 0 } => (combined, 0, format!("{combined}, on brokers")),
+        Quorum::KRaft { combined: 0, dedicated } => (0, dedicated, format!("{dedicated} dedicated")),
         Quorum::KRaft { combined, dedicated } => {
-            (combined.saturating_add(dedicated), format!("{combined} on brokers and {dedicated} dedicated"))
+            (combined, dedicated, format!("{combined} on brokers and {dedicated} dedicated"))
         }
     };
-    let voters = (wanted.min(brokers) - 1) | 1;
-    let instead = match voters {
-        1 => "broker 1 is the only voter. While it is down, no leader is elected".to_owned(),
-        _ => format!(
-            "brokers 1 to {voters} vote. A fault on one of them can add a controller election, and while {} of them are down no leader is elected",
-            voters / 2 + 1
-        ),
-    };
-    let longer = "which makes these outages longer than on your cluster";
-    match quorum {
-        Quorum::Unknown => remarks.say(format!("the controllers are unknown, so {instead}")),
-        Quorum::ZooKeeper => remarks.say(format!(
-            "ZooKeeper is not simulated: the scenario uses KRaft, and {instead}, {longer}. A crash is detected after \
-             broker.session.timeout.ms (9 s by default), not zookeeper.session.timeout.ms (18 s)"
-        )),
-        Quorum::KRaft { dedicated: 1.., .. } => remarks.say(format!(
-            "dedicated controllers are not simulated: {instead}, {longer}. The loss of a dedicated controller is not tested"
-        )),
-        Quorum::KRaft { .. } if voters < wanted => remarks.say(format!(
-            "the scenario has {voters} of the {wanted} voters, because a simulated quorum is odd; it survives some losses of brokers that yours does not"
-        )),
-        Quorum::KRaft { .. } => {}
+    if combined.saturating_add(dedicated) > MAX_VOTERS {
+        remarks.say(format!("the scenario has {MAX_VOTERS} of the voters, which is the limit"));
     }
-    (voters, real)
+    let combined = combined.min(brokers).min(MAX_VOTERS);
+    (combined, dedicated.min(MAX_VOTERS - combined), real)
+}
+
+/// The rack of each dedicated controller, or none at all.
+fn controller_racks(cluster: &Cluster, dedicated: u32, remarks: &mut Remarks) -> Vec<String> {
+    let mut nodes = Vec::from_iter(
+        cluster.nodes.iter().filter(|node| node.role == Role::Controller && matches!(node.racks, Racks::Named(_))),
+    );
+    nodes.sort_by_key(|node| node.id());
+    let each = nodes.iter().flat_map(|node| std::iter::repeat_n(*node, node.count as usize)).take(dedicated as usize);
+    let known = Vec::from_iter(each.enumerate().filter_map(|(at, node)| rack(node, at, remarks)));
+    if known.len() == dedicated as usize { known } else { Vec::new() }
 }
 
 /// The rack of each simulated broker, or none at all.
@@ -164,19 +165,10 @@ fn racks(cluster: &Cluster, brokers: u32, remarks: &mut Remarks) -> Vec<String> 
     let mut nodes = Vec::from_iter(cluster.nodes.iter().filter(|node| node.is_broker()));
     nodes.sort_by_key(|node| (node.role, node.id()));
     let each = nodes.iter().flat_map(|node| std::iter::repeat_n(*node, node.count as usize)).take(brokers as usize);
-    let mut placed = Vec::from_iter(each.enumerate().map(|(at, node)| (node, rack(node, at, remarks))));
+    let placed = Vec::from_iter(each.enumerate().map(|(at, node)| (node, rack(node, at, remarks))));
     let is_known = placed.len() == brokers as usize && placed.iter().all(|(_, rack)| rack.is_some());
     if !is_known && nodes.iter().any(|node| !matches!(node.racks, Racks::None)) {
         remarks.say("broker.rack is left out, because it is not known for every broker; set `racks` in the scenario");
-    }
-    // The voters that stand in for a separate quorum must not all fail with one rack.
-    if is_known && cluster.count(&[Role::Combined]) == 0 {
-        let mut seen = BTreeMap::new();
-        let mut ranked = Vec::from_iter(
-            placed.into_iter().map(|one| (*seen.entry(one.1.clone()).and_modify(|rank| *rank += 1).or_insert(0), one)),
-        );
-        ranked.sort_by_key(|(rank, _)| *rank);
-        placed = ranked.into_iter().map(|(_, one)| one).collect();
     }
     let ids = Vec::from_iter(placed.iter().filter_map(|(node, _)| node.id()));
     if brokers > 1 && ids.len() == brokers as usize && !ids.iter().copied().eq(1..=brokers) {

@@ -116,12 +116,12 @@ impl Writer {
                 self.of_brokers.set(name, &factor.to_string(), name);
             }
         }
-        let Topology { brokers, voters, ref racks, .. } = self.topology;
-        let mut text = format!(
-            "\n[cluster]\ndefaults = \"kafka\"\nbrokers = {brokers}\ncontrollers = {voters} # They run on the first brokers.\n"
-        );
-        if !racks.is_empty() {
-            text += &format!("racks = {racks:?}\n");
+        let Topology { brokers, combined, dedicated, ref racks, ref controller_racks, .. } = self.topology;
+        let mut text = format!("\n[cluster]\ndefaults = \"kafka\"\nbrokers = {brokers}\n");
+        text.extend((combined > 0).then(|| format!("controllers = {combined} # They run on the first brokers.\n")));
+        text.extend((dedicated > 0).then(|| format!("dedicated_controllers = {dedicated}\n")));
+        for (key, racks) in [("racks", racks), ("controller_racks", controller_racks)] {
+            text.extend((!racks.is_empty()).then(|| format!("{key} = {racks:?}\n")));
         }
         text += "fault_atlas = false # Faults happen as written, even if they lose data.\n";
         let replicas = self.of_brokers.number(FACTORS[1]).filter(|factor| *factor > 0);

@@ -127,7 +127,7 @@ impl ExternalChecks {
         let (voters, is_recent) = (self.voters(), |at: Time| now.since(at) <= RESPONDS_WITHIN);
         for (node, broker) in &mut self.bounds.brokers {
             let is_responsive = broker.state == ProcessState::Serving
-                && is_recent(broker.responded)
+                && (is_recent(broker.responded) || node.0 > self.plan.cluster.brokers)
                 && (is_recent(broker.described_quorum) || !voters.contains(&(node.0 as i32)));
             broker.responsive_since = is_responsive.then(|| broker.responsive_since.unwrap_or(now));
         }

@@ -39,6 +39,11 @@ impl Run<'_> {
             lines.push(match self.why_idle(one) {
                 Some(why) => format!("{} is left out: {why}{}", self.action(one.fault).name(), self.origin(one.fault)),
                 None if armed.triggered.contains(&one.fault) => format!("{} is injected", self.describe(one.fault)),
+                None if !one.weakened.is_empty() => format!(
+                    "{}{}, without losing data (fault_atlas = false allows it)",
+                    self.describe(one.fault),
+                    self.origin(one.fault)
+                ),
                 None => self.describe(one.fault) + &self.origin(one.fault),
             });
         }
@@ -83,7 +88,7 @@ impl Run<'_> {
             (Action::Elect(what), _) => what.partition.to_string(),
             (Action::Reassign(what), _) => what.partition.to_string(),
             (Action::Request(request), _) => format!("{} ({})", request.api.name(), effect(request)),
-            (Action::RollingRestart(_), _) | (_, None) => self.listed(&self.faults.brokers),
+            (Action::RollingRestart(_), _) | (_, None) => self.listed(&crate::build::broker_nodes(&self.plan.cluster)),
             (_, Some(Happened { processes: Some(Some(names)), .. })) => names.clone(),
             (Action::Partition { what, .. }, Some(one)) if what.isolate.is_none() => {
                 format!("{} links", one.links.len())
@@ -99,6 +104,9 @@ impl Run<'_> {
         match nodes {
             // The last consumer stands for all clients of the program.
             _ if self.faults.consumers.last().is_some_and(|all| nodes.contains(all)) => "the clients".to_owned(),
+            _ if nodes.iter().any(|node| self.faults.dedicated.contains(node)) => {
+                Vec::from_iter(nodes.iter().map(|node| self.plan.cluster.target_of(node.0).to_string())).join(", ")
+            }
             [one] if self.faults.brokers.contains(one) => format!("broker {}", one.0),
             [one, ..] if self.faults.brokers.contains(one) => {
                 format!("brokers {}", Vec::from_iter(nodes.iter().map(|node| node.0.to_string())).join(", "))
@@ -109,22 +117,9 @@ impl Run<'_> {
 
     /// Why a fault whose time has come did nothing.
     pub(super) fn why_idle(&self, one: &Happened) -> Option<String> {
-        let action = self.action(one.fault);
-        let targets = action.targets();
-        let unresolved = targets.iter().zip(&one.meant).find(|(_, nodes)| nodes.is_empty());
-        match (action, &one.meant[..], unresolved) {
-            _ if one.is_left_out() => {
-                Some("the cluster might not keep every record (fault_atlas = false allows it)".to_owned())
-            }
-            _ if one.processes == Some(None) => Some(format!("`{}` is down", targets[0])),
-            (Action::Partition { .. }, ..) => {
-                one.links.is_empty().then(|| "its targets match no node at the moment".to_owned())
-            }
-            (.., Some((target, _))) => Some(format!("`{target}` means no broker at the moment")),
-            (_, [a, b], _) if a == b && a.len() == 1 => {
-                Some(format!("{} and {} are not two different nodes now", targets[0], targets[1]))
-            }
-            _ => None,
+        match one.is_left_out() {
+            true => Some("the cluster might not keep every record (fault_atlas = false allows it)".to_owned()),
+            false => crate::faults::deviations::without_target(self.action(one.fault), one),
         }
     }
 
@@ -145,17 +140,23 @@ impl Run<'_> {
         let sentences = self.whole_plan().faults.iter().enumerate().filter_map(|(index, fault)| {
             let (name, line, origin) = (fault.action.name(), fault.line, self.origin(index));
             Some(match self.happened(index) {
-                None if armed.triggered.contains(&index) => format!("{}{origin}, matched no request; check its keys", self.describe(index)),
-                None => format!("the fault `{name}` of line {line} was never injected: the run ended before its trigger came true"),
+                None if armed.triggered.contains(&index) => {
+                    format!("{}{origin}, matched no request; check its keys", self.describe(index))
+                }
+                None => format!(
+                    "the fault `{name}` of line {line} was never injected: the run ended before its trigger came true"
+                ),
                 Some(one) if let Some(id) = self.unknown_client(one) => {
                     format!("{}{origin}, matched no client; give a client the client.id `{id}`", self.describe(index))
                 }
                 // Whoever has added it was told at once.
                 Some(_) if self.served.origins.contains_key(&index) => return None,
-                Some(one) if !one.spared.is_empty() => {
-                    format!("the fault `{name}`{origin}, spared {} to protect its data; `fault_atlas = false` turns that off", self.listed(&one.spared))
-                }
-                Some(one) => format!("the fault `{name}`{origin}, had no target: {}; give it another target or trigger", self.why_idle(one)?),
+                // Every verdict says what the atlas has left out.
+                Some(one) if one.is_left_out() => return None,
+                Some(one) => format!(
+                    "the fault `{name}`{origin}, had no target: {}; give it another target or trigger",
+                    self.why_idle(one)?
+                ),
             })
         });
         sentences.chain(self.refusals()).collect()

@@ -1,0 +1,108 @@
+//! The faults that did not happen as they were written. Every verdict names them.
+
+use tribunal_contract::{NodeId, SortedMap, SortedSet};
+use tribunal_language::internal::{Action, Fault, Plan};
+use tribunal_reports::words::list;
+
+use crate::faults::Faults;
+use crate::faults::fault_log::{Happened, outlasts_healing};
+use crate::faults::weakening::Weakening;
+
+const SWITCH: &str = "`fault_atlas = false` in [cluster] turns that protection off";
+
+/// What a run did otherwise than its plan says.
+#[derive(Debug, Default)]
+pub(crate) struct Deviations {
+    /// A sentence for each fault that the atlas has weakened or left out.
+    pub(crate) protected: Vec<String>,
+    /// A sentence for each fault that found no occasion.
+    pub(crate) missed: Vec<String>,
+    /// The first fault whose effect on availability the run does not show.
+    pub(crate) unmeasured: Option<String>,
+}
+
+impl Faults {
+    /// `armed` are the faults of requests whose triggers came true.
+    pub(crate) fn deviations(&self, plan: &Plan, armed: &[usize]) -> Deviations {
+        let mut happened = vec![None; plan.faults.len()];
+        self.log.happened.iter().for_each(|one| happened[one.fault] = Some(one));
+        let mut lines: SortedMap<u32, Vec<usize>> = SortedMap::new();
+        for (index, fault) in plan.faults.iter().enumerate().filter(|(_, fault)| !is_release(fault)) {
+            lines.entry(fault.line).or_default().push(index);
+        }
+        let mut all = Deviations::default();
+        for (line, faults) in lines {
+            let article = if faults.len() > 1 { "a" } else { "the" };
+            let which = if line == 0 { "a fault".to_owned() } else { format!("{article} fault at line {line}") };
+            let own = Vec::from_iter(faults.iter().filter_map(|index| happened[*index]));
+            let (changes, is_shorter) = self.changes(plan, &own);
+            if !changes.is_empty() {
+                all.protected.push(format!("{which} was weakened to protect data: {}; {SWITCH}", changes.join("; ")));
+            }
+            let missed = faults.iter().filter_map(|index| match happened[*index] {
+                None if armed.contains(index) => Some("no request matched it".to_owned()),
+                None => Some("its trigger did not come true before the faults ended".to_owned()),
+                Some(one) => without_target(&plan.faults[*index].action, one),
+            });
+            let missed = SortedSet::from_iter(missed);
+            // Among many faults that were drawn from one line, some always find their target down.
+            let is_missed = !missed.is_empty()
+                && (own.len() < faults.len() || own.iter().all(|one| one.nodes.is_empty()) || faults.len() == 1);
+            all.missed.extend(is_missed.then(|| format!("{which} was not injected: {}", list(missed))));
+            all.unmeasured = all.unmeasured.or((is_missed || is_shorter).then_some(which));
+        }
+        all
+    }
+
+    /// What the atlas has changed about these faults, and whether the cluster was more available for it.
+    fn changes(&self, plan: &Plan, faults: &[&Happened]) -> (Vec<String>, bool) {
+        let mut nodes: SortedMap<&str, SortedSet<NodeId>> = SortedMap::new();
+        let mut is_shorter = false;
+        for one in faults {
+            let is_final = outlasts_healing(&plan.faults[one.fault].action);
+            let returned = one.nodes.iter().filter(|node| is_final && self.returned.contains(node));
+            let returned = returned.map(|node| (*node, "returned for the final reads"));
+            let shorter = Vec::from_iter(returned.chain(one.spared.iter().map(|node| (*node, "stayed unharmed"))));
+            is_shorter |= one.moves_nothing || !shorter.is_empty();
+            let weakened = one.weakened.iter().map(|(node, how)| match how {
+                Weakening::KeptData => (*node, "went down without losing data"),
+                Weakening::FailedAppend => (*node, "failed to append instead of to sync"),
+                Weakening::Paused => (*node, "only paused"),
+            });
+            weakened.chain(shorter).for_each(|(node, what)| _ = nodes.entry(what).or_default().insert(node));
+        }
+        let named = |nodes: &SortedSet<NodeId>| list(nodes.iter().map(|node| plan.cluster.target_of(node.0)));
+        let mut changes = Vec::from_iter(nodes.iter().rev().map(|(what, nodes)| format!("{} {what}", named(nodes))));
+        changes.extend(faults.iter().any(|one| one.moves_nothing).then(|| "the topic was left as it was".to_owned()));
+        (changes, is_shorter)
+    }
+}
+
+/// Whether it only ends other faults of requests.
+fn is_release(fault: &Fault) -> bool {
+    matches!(&fault.action, Action::Request(request) if request.release == Some(true))
+}
+
+/// Why a fault whose time has come found nothing to act on.
+pub(crate) fn without_target(action: &Action, one: &Happened) -> Option<String> {
+    let targets = action.targets();
+    let unresolved = targets.iter().zip(&one.meant).find(|(_, nodes)| nodes.is_empty());
+    match (action, &one.meant[..], unresolved) {
+        _ if one.processes == Some(None) => Some(format!("`{}` is down", targets[0])),
+        (Action::Partition { .. }, ..) => {
+            one.links.is_empty().then(|| "its targets match no node at the moment".to_owned())
+        }
+        (.., Some((target, _))) => Some(format!("`{target}` means no broker at the moment")),
+        (_, [a, b], _) if a == b && a.len() == 1 => {
+            Some(format!("{} and {} are not two different nodes now", targets[0], targets[1]))
+        }
+        (Action::Corrupt(what), ..)
+            if what.how != tribunal_language::Corruption::RecoveryPoint
+                && one.nodes.is_empty()
+                && one.spared.is_empty() =>
+        {
+            Some(format!("`{}` has no records yet", targets[0]))
+        }
+        _ => None,
+    }
+}

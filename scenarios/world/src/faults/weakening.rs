@@ -1,0 +1,73 @@
+//! What happens instead of damage that the atlas does not allow: the broker is just as unavailable, and keeps its data.
+
+use tribunal_contract::{NodeId, Span};
+use tribunal_language::internal::{After, Plan};
+use tribunal_sim::{Fault as KernelFault, Mode};
+
+use crate::capabilities::Feature;
+use crate::faults::atlas::Damage;
+use crate::faults::{Faults, SimKernel};
+
+/// How a fault did less to a broker than it says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Weakening {
+    /// It stopped, and its disk lost nothing.
+    KeptData,
+    /// It was paused, because after a restart it might not have been elected over a damaged replica.
+    Paused,
+    /// Its disk failed to append instead of to sync.
+    FailedAppend,
+}
+
+impl Faults {
+    /// Takes a broker down with all its data. A host that `loses_power` goes silent, whereas another one refuses connections.
+    pub(crate) fn stop_unharmed(
+        &mut self,
+        plan: &Plan,
+        kernel: &mut SimKernel,
+        node: NodeId,
+        loses_power: bool,
+        restart: After,
+    ) {
+        if matches!(kernel.mode(node), Mode::Running | Mode::Paused)
+            && !self.atlas.allows(kernel, node, Damage::Unclean)
+        {
+            return self.pause_until_restart(plan, kernel, node, restart);
+        }
+        self.log.weaken(node, Weakening::KeptData);
+        // After a failed sync the atlas counts on the next power loss to empty the page cache.
+        if loses_power && !kernel.is_harmed(node) && kernel.judge().cluster.capabilities().has(Feature::BrokerState) {
+            kernel.power_off_keeping_data(node);
+        } else {
+            kernel.apply(KernelFault::Crash { node });
+        }
+        match restart {
+            After::Span(down) => self.keep_down(kernel, node, kernel.now() + down),
+            After::Never => self.keep_down_until_healed(node),
+        }
+    }
+
+    /// Pauses a broker for as long as it was to be down.
+    pub(crate) fn pause_until_restart(&mut self, plan: &Plan, kernel: &mut SimKernel, node: NodeId, restart: After) {
+        match restart {
+            After::Span(down) => self.pause_instead(kernel, node, down),
+            After::Never => {
+                self.returned.insert(node);
+                self.pause_instead(kernel, node, plan.duration);
+            }
+        }
+    }
+
+    pub(crate) fn pause_instead(&mut self, kernel: &mut SimKernel, node: NodeId, lasts: Span) {
+        self.log.weaken(node, Weakening::Paused);
+        self.impose(kernel, [KernelFault::Pause { node }], kernel.now() + lasts);
+    }
+
+    /// For a stopped broker that was never to return, and without which records could not be read.
+    pub(crate) fn keep_down_until_healed(&mut self, node: NodeId) {
+        if !self.buried.contains(&node) {
+            self.buried.push(node);
+            self.returned.insert(node);
+        }
+    }
+}
