@@ -116,12 +116,6 @@ impl Lifecycle {
         io.fx.cancel_timer(GIVE_UP);
     }
 
-    /// Handles the failure of the log directory, after which this broker can serve nothing. The controller moves its
-    /// leaders, at once if it can be reached, and otherwise when the session ends.
-    pub(crate) fn log_dir_failed(&mut self, io: &mut DynIo<'_>) {
-        self.shut_down(io);
-    }
-
     /// Notes another controller, or none.
     pub(crate) fn set_controller(&mut self, controller: Option<i32>, io: &mut DynIo<'_>) {
         if self.calling.is_some() && self.calling != controller {

@@ -316,17 +316,14 @@ impl Member for Parts {
             }
         }
         if self.replicas.is_offline() {
-            self.lifecycle.log_dir_failed(io);
+            // Kafka halts when its last log directory fails. It hands nothing over, so leaders move when its session ends.
+            return io.fx.halt("the log directory has failed");
         }
         match self.lifecycle.next() {
             Next::Run => {}
             Next::Close if self.replicas.is_closed() => {
                 self.quorum.resign(io);
                 io.fx.halt("controlled shutdown");
-            }
-            Next::Close if self.replicas.is_offline() => {
-                self.quorum.resign(io);
-                io.fx.halt("the log directory has failed");
             }
             Next::Close if self.replicas.is_closing() => {}
             Next::Close => {

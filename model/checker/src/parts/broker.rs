@@ -235,8 +235,7 @@ impl Member for Replica {
         }
     }
 
-    /// A broker whose log directory has failed stops. It would either shut down in an orderly way, which asks the
-    /// controller first, or die as here, which the controller detects.
+    /// A broker whose log directory has failed halts, as in Kafka.
     fn settle<D: Disk, F: Fx>(&mut self, io: &mut Io<'_, D, F>) {
         loop {
             self.serve_ready(io);

@@ -6,7 +6,7 @@ use tribunal_contract::{DiskError, NodeId};
 use tribunal_language::internal::{Corruption, Crash, DiskErrorKind, DiskFault, DiskLoss, DiskOperation, Power};
 use tribunal_log::{RECOVERY_POINT, parse_partition_folder};
 use tribunal_records::BatchHeaders;
-use tribunal_sim::{DiskOp, Fault as KernelFault, NodeDisk, Repeat, Seed, stable_hash};
+use tribunal_sim::{DiskOp, Fault as KernelFault, Mode, NodeDisk, Repeat, Seed, stable_hash};
 
 use crate::faults::atlas::Damage;
 use crate::faults::{Faults, SimKernel};
@@ -48,6 +48,16 @@ impl Faults {
             self.log.weaken(node, super::weakening::Weakening::FailedAppend);
             self.atlas.doom(kernel, node, true);
             kernel.apply(KernelFault::DiskFail { node, op: DiskOp::Append, error, repeat });
+        }
+    }
+
+    /// Starts a broker that its full disk has halted, as the operator would who has freed the space.
+    pub(crate) fn on_space_freed(&mut self, kernel: &mut SimKernel, node: NodeId) {
+        self.atlas.spare(kernel, node);
+        if self.brokers.contains(&node) && !self.absent.contains(&node) && kernel.mode(node) == Mode::Down {
+            // Counted as a stop, so that another fault may keep it down.
+            *self.stops.entry(node).or_default() += 1;
+            self.restart(kernel, node);
         }
     }
 

@@ -55,10 +55,10 @@ impl Faults {
                 Some(other) if opposite(other).1 < severity => _ = kernel.apply(other),
                 Some(_) => {}
                 None => {
-                    if let Fault::DiskCapacity { node, .. } = ended {
-                        self.atlas.spare(kernel, node);
-                    }
                     kernel.apply(restored);
+                    if let Fault::DiskCapacity { node, .. } = ended {
+                        self.on_space_freed(kernel, node);
+                    }
                 }
             }
         }

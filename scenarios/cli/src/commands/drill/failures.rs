@@ -161,16 +161,7 @@ fn schedule(
             Schedule { faults, down, end: start + every * u64::from(cluster.brokers - 1) + down }
         }
         Kind::ConsumerRollingRestart => restart_members(scenario, start).ok_or("no consumer is in a group")?,
-        Kind::DiskFull => {
-            let mut schedule = once("full_disk", table! { "broker" => broker, "free" => 0 }, "for", failover);
-            // Kafka halts when its only log directory fails, whereas the simulated broker would hand over its partitions.
-            schedule.faults.push(table! {
-                "when" => table! { "event" => "log-dir-offline" },
-                "crash" => table! { "broker" => "subject" },
-                "restart_after" => seconds(failover),
-            });
-            schedule
-        }
+        Kind::DiskFull => once("full_disk", table! { "broker" => broker, "free" => 0 }, "for", failover),
         Kind::DiskStall => once("stall_disk", table! { "broker" => broker }, "for", silence),
         Kind::SlowLink => {
             let keys = table! { "between" => Array::from_iter([&broker, "all"]), "latency" => "200ms" };
