@@ -467,6 +467,12 @@ impl BrokerConfig {
         self.given.iter().find(|(given, _)| *given == name).map(|(_, value)| value.as_str())
     }
 
+    /// Notes the value that a setting is given at the start.
+    pub fn give(&mut self, name: &str, value: &str) {
+        self.given.retain(|(given, _)| *given != name);
+        self.given.push((Str::from(name), Str::from(value)));
+    }
+
     /// This broker as a node of the world.
     pub fn node(&self) -> NodeId {
         NodeId(self.node_id as u32)

@@ -20,6 +20,7 @@
 
 mod bugs;
 mod config;
+mod flush;
 mod guards;
 mod io;
 pub mod lanes;
@@ -42,6 +43,7 @@ pub use config::{
     BrokerConfig, CleanerDefaults, CleanupPolicy, ConsumerGroupDefaults, FlushPolicy, GroupDefaults, LogDefaults,
     MigrationPolicy, ServerAssignor, TopicDefaults, TransactionDefaults, TruncationMode,
 };
+pub use flush::FlushIntervals;
 pub use guards::Guard;
 #[doc(hidden)]
 pub use io::{DynFx, DynIo};

@@ -40,7 +40,7 @@ pub const ALTER_PARTITION: u8 = 21;
 pub const CHECKPOINT: u8 = 22;
 /// Broker: the next step of the cleaner is due.
 pub const CLEANER: u8 = 13;
-/// Broker: the search for old segments (index 0) or for silent producers (1) is due.
+/// Broker: the search for old segments (index 0), silent producers (1) or logs to flush (2) is due.
 pub const RETENTION: u8 = 23;
 /// Broker: a forwarded request was not answered in time.
 pub const FORWARD_CALL: u8 = 24;

@@ -2,12 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use tribunal_common::BrokerConfig;
 use tribunal_common::settings::{self, Setting, Support};
+use tribunal_common::{BrokerConfig, FlushIntervals};
 use tribunal_protocol::Str;
 use tribunal_protocol::messages::describe_configs_response::DescribeConfigsSynonym;
 
 use crate::{ConfigResource, MetadataImage, TopicConfig};
+
+/// The default of `log.flush.interval.ms`.
+const FLUSH_SCHEDULER: &str = "log.flush.scheduler.interval.ms";
 
 /// The sources of a value, by Kafka's numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +62,17 @@ impl MetadataImage {
         config
     }
 
+    /// `flush.messages` and `flush.ms` in effect for a topic.
+    pub fn flush_intervals(&self, topic: &Str, cfg: &BrokerConfig) -> FlushIntervals {
+        let own = self.config(&ConfigResource::topic(topic.clone()));
+        let value = |name: &str, of_brokers: &str| {
+            let dynamic = self.dynamic_settings(cfg).filter_map(|(_, values)| values.get(of_brokers)).last();
+            own.and_then(|own| own.get(name)).or(dynamic).map(Str::as_str).or(cfg.given(of_brokers))
+        };
+        let millis = value("flush.ms", "log.flush.interval.ms").or(cfg.given(FLUSH_SCHEDULER));
+        FlushIntervals::parse(value("flush.messages", "log.flush.interval.messages"), millis)
+    }
+
     /// The values of a broker setting. The first is in effect.
     pub fn broker_sources(&self, setting: &Setting, cfg: &BrokerConfig) -> Vec<DescribeConfigsSynonym> {
         let name = setting.name;
@@ -92,10 +106,14 @@ impl MetadataImage {
             if cfg.short_listings && own.is_none() && parsed.is_none() {
                 return None;
             }
+            // Its field says only whether it is 1.
+            let parsed = parsed.filter(|_| setting.name != "flush.messages");
             let own = own.map(|own| Source::Topic.gives(setting.name, parsed.as_deref().unwrap_or(own.trim())));
             let inherited = setting.synonym.and_then(settings::broker).map(|of| self.broker_sources(of, cfg));
             let sources: Vec<_> = own.into_iter().chain(inherited.unwrap_or_default()).collect();
             let value = parsed.map(Str::from).or_else(|| sources.first()?.value.clone());
+            let value =
+                value.or_else(|| cfg.given(FLUSH_SCHEDULER).filter(|_| setting.name == "flush.ms").map(Str::from));
             Some((setting, value.or(setting.default.map(Str::from_static)), sources))
         });
         described.collect()

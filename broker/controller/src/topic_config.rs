@@ -32,7 +32,7 @@ pub struct TopicConfig {
     pub segment_bytes: u32,
     /// `segment.ms`.
     pub segment_ms: i64,
-    /// `flush.messages`.
+    /// Whether `flush.messages` is 1. [`MetadataImage::flush_intervals`] has other values.
     pub flush: FlushPolicy,
     /// `max.message.bytes`.
     pub max_message_bytes: u32,
@@ -134,8 +134,7 @@ impl TopicConfig {
             "flush.messages" => {
                 self.flush = match number(1, i64::MAX)? {
                     1 => FlushPolicy::EveryWrite,
-                    i64::MAX => FlushPolicy::OperatingSystem,
-                    _ => return Err(invalid(name, value, "Value must be one of: 1, 9223372036854775807")),
+                    _ => FlushPolicy::OperatingSystem,
                 }
             }
             "message.timestamp.after.max.ms" => self.timestamp_after_max_ms = number(0, i64::MAX)?,
@@ -175,13 +174,13 @@ impl TopicConfig {
         )))
     }
 
-    /// Every implemented setting, with its value as text.
+    /// Every setting that has a field, with its value as text.
     pub fn entries(&self) -> impl Iterator<Item = (&'static str, String)> {
         let config = *self;
         settings::TOPIC.iter().filter_map(move |setting| Some((setting.name, config.text(setting.name)?)))
     }
 
-    /// `None` if the setting is not implemented.
+    /// `None` if no field has the setting.
     pub(crate) fn text(&self, name: &str) -> Option<String> {
         Some(match name {
             "cleanup.policy" => self.cleanup_policy.text().to_owned(),
@@ -317,7 +316,9 @@ mod tests {
     fn the_table_names_what_is_implemented_and_its_defaults() {
         let mut config = TopicConfig::defaults(&BrokerConfig::new(0, vec![0]));
         for setting in settings::TOPIC.iter().filter(|setting| !setting.is_internal) {
-            let implemented = setting.default.filter(|_| matches!(setting.support, settings::Support::Read));
+            let implemented = setting
+                .default
+                .filter(|_| matches!(setting.support, settings::Support::Read) && setting.name != "flush.ms");
             assert_eq!(config.text(setting.name).as_deref(), implemented, "{}", setting.name);
             assert_eq!(config.set(setting.name, setting.default.unwrap()), Ok(()));
             assert!(config.set(setting.name, "nonsense").is_err(), "{}", setting.name);

@@ -69,6 +69,7 @@ impl Unpublished {
                 let own = own.is_some_and(|own| own.contains_key("cleanup.policy"))
                     || image.dynamic_settings(io.cfg).any(|(_, values)| values.contains_key("log.cleanup.policy"));
                 replicas.set_topic(topic, settings(topic_image.name.clone(), &config, own), io);
+                replicas.set_flush_intervals(topic, image.flush_intervals(&topic_image.name, io.cfg), io);
             }
         }
         for id in mem::take(&mut self.partitions) {

@@ -1,8 +1,6 @@
 //! The follower's side: one fetch at a time to each leader, for all partitions that this broker follows there.
 
-use tribunal_common::{
-    BrokerConfig, Bugs, DynIo, FlushPolicy, Fx, Io, Obs, TopicIdPartition, erase, guard, lanes, rare, timers,
-};
+use tribunal_common::{BrokerConfig, Bugs, DynIo, Fx, Io, Obs, TopicIdPartition, erase, guard, lanes, rare, timers};
 use tribunal_contract::{Disk, Effects, NodeId, TimerId};
 use tribunal_log::{Derived, LogError};
 use tribunal_protocol::messages::fetch_request::{FetchRequest, FetchTopic, ReplicaState};
@@ -300,7 +298,7 @@ impl Replicas {
             if rolled {
                 io.fx.observe(Obs::SegmentRolled { log: id });
             }
-            let flushes = partition.flush == FlushPolicy::EveryWrite;
+            let flushes = partition.must_flush();
             if flushes {
                 // The next fetch tells the leader that these records are durable, so they must be synced first.
                 set_phase(partition, Phase::Flush);

@@ -17,6 +17,7 @@
 //! | a coordinator's access to its partition | `internal.rs` |
 //! | DeleteRecords, and the condition for its answer | `deletion.rs` |
 //! | DescribeProducers | `producers.rs` |
+//! | `flush.messages` and `flush.ms` | `flush.rs` |
 //! | compaction | `cleaning.rs` |
 //! | folders, checkpoints, clean shutdown | `folders.rs`, `checkpoints.rs`, `log_starts.rs` |
 //!
@@ -31,6 +32,7 @@ mod events;
 mod expiry;
 mod fetch;
 mod fetcher;
+mod flush;
 mod folders;
 mod follower;
 mod follower_sessions;

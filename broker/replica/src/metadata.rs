@@ -1,9 +1,7 @@
 //! Applies the committed metadata: topics and partitions are created, led, followed and deleted.
 
-use tribunal_common::{
-    DynIo, FlushPolicy, Fx, Io, Obs, PartitionState, TopicIdPartition, TruncationMode, erase, guard, planted,
-};
-use tribunal_contract::{ConnId, Disk, Effects, SortedMap, SortedSet};
+use tribunal_common::{DynIo, Fx, Io, Obs, PartitionState, TopicIdPartition, TruncationMode, erase, guard, planted};
+use tribunal_contract::{ConnId, Disk, Effects, SortedMap, SortedSet, Span};
 use tribunal_log::LogConfig;
 use tribunal_protocol::Uuid;
 use tribunal_records::TimestampType;
@@ -110,6 +108,7 @@ impl Replicas {
             self.delete(id, io);
         }
         self.partition_counts.remove(&topic);
+        self.flush_intervals.remove(&topic);
         self.topics_version += 1;
         if let Some(settings) = self.topics.remove(&topic)
             && self.names.get(&settings.name) == Some(&topic)
@@ -128,7 +127,7 @@ impl Replicas {
         partition.role = Role::Leader(Leading::new(self.me, &partition.replicas, partition.log.start_offset(), start));
         partition.log.assign_epoch(partition.leader_epoch, start);
         io.fx.observe(Obs::LeaderStarted { partition: partition.id, epoch: partition.leader_epoch, end: start });
-        if (partition.flush == FlushPolicy::EveryWrite || partition.log.unsynced_cut().is_some())
+        if (partition.must_flush() || partition.log.unsynced_cut().is_some())
             && let Err(error) = start_sync(partition, at, io)
         {
             return self.fail(&error, io);
@@ -193,6 +192,8 @@ impl Replicas {
             role: Role::Follower(Following { phase: Phase::Fetch, agreed: false }),
             min_insync_replicas: settings.min_insync_replicas,
             flush: settings.flush,
+            flush_intervals: self.flush_intervals.get(&id.topic).copied().unwrap_or_default(),
+            since_sync: Span::ZERO,
             append_watchers: Vec::new(),
             sessions: Vec::new(),
             commit_watchers: Vec::new(),

@@ -1,7 +1,7 @@
 //! One replica of one partition.
 
-use tribunal_common::{CleanupPolicy, DynIo, FlushPolicy, TopicIdPartition};
-use tribunal_contract::{ConnId, SortedMap};
+use tribunal_common::{CleanupPolicy, DynIo, FlushIntervals, FlushPolicy, TopicIdPartition};
+use tribunal_contract::{ConnId, SortedMap, Span};
 use tribunal_log::Log;
 use tribunal_protocol::Str;
 use tribunal_records::Compression;
@@ -22,7 +22,7 @@ pub struct TopicSettings {
     pub timestamp_before_max_ms: i64,
     /// `message.timestamp.after.max.ms`.
     pub timestamp_after_max_ms: i64,
-    /// `flush.messages`, of which only the value 1 and "never" are distinguished.
+    /// Whether `flush.messages` is 1. [`crate::Replicas::set_flush_intervals`] takes other values.
     pub flush: FlushPolicy,
     /// `compression.type`. `None` keeps the producer's codec.
     pub compression: Option<Compression>,
@@ -115,6 +115,9 @@ pub struct Partition {
     pub min_insync_replicas: i32,
     /// The policy that decides when writes become durable.
     pub flush: FlushPolicy,
+    pub(crate) flush_intervals: FlushIntervals,
+    /// The time since the last sync began, as the flush scheduler counts it.
+    pub(crate) since_sync: Span,
     /// The connections of follower fetches that are parked until the log grows.
     pub(crate) append_watchers: Vec<ConnId>,
     /// The connections of followers whose sessions have this partition.
@@ -175,12 +178,9 @@ impl Partition {
         self.own_end() == end && self.log.unsynced_cut().is_none() && !is_being_emptied
     }
 
-    /// The offset up to which this replica's own log counts: the log end offset, or the flushed offset with
-    /// `flush.messages=1`.
+    /// The offset up to which this replica's own log counts: the log end offset, or the flushed offset once
+    /// `flush.messages` is reached.
     pub fn own_end(&self) -> i64 {
-        match self.flush {
-            FlushPolicy::OperatingSystem => self.log.end_offset(),
-            FlushPolicy::EveryWrite => self.log.flushed_offset(),
-        }
+        if self.must_flush() { self.log.flushed_offset() } else { self.log.end_offset() }
     }
 }

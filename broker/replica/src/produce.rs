@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use tribunal_common::{
-    Answer, BatchMark, Bugs, DynIo, FlushPolicy, Fx, Io, Obs, TopicIdPartition, erase, guard, lanes, planted, rare,
-    timers,
+    Answer, BatchMark, Bugs, DynIo, Fx, Io, Obs, TopicIdPartition, erase, guard, lanes, planted, rare, timers,
 };
 use tribunal_contract::{ConnId, Disk, Effects, Span, TimerId};
 use tribunal_log::{Duplicate, LogError, SequenceError};
@@ -266,7 +265,7 @@ impl Replicas {
         if rolled {
             io.fx.observe(Obs::SegmentRolled { log: partition.id });
         }
-        if (rolled || partition.flush == FlushPolicy::EveryWrite)
+        if (rolled || partition.must_flush())
             && let Err(error) = start_sync(partition, at, io)
         {
             self.fail(&error, io);

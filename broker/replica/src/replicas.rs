@@ -1,6 +1,8 @@
 //! All partition replicas of one broker.
 
-use tribunal_common::{DynIo, FlushPolicy, Fx, Io, Obs, TopicIdPartition, erase, planted, syncs, timers};
+use tribunal_common::{
+    DynIo, FlushIntervals, FlushPolicy, Fx, Io, Obs, TopicIdPartition, erase, planted, syncs, timers,
+};
 use tribunal_contract::{ConnId, Disk, DiskError, Effects, SortedMap, SortedSet, Span, SyncOp, TimerId};
 use tribunal_log::LogError;
 use tribunal_protocol::{ErrorCode, Str, Uuid};
@@ -10,6 +12,7 @@ use crate::checkpoints::Checkpoints;
 use crate::deletion::ParkedDeletion;
 use crate::expiry::{PRODUCER_EXPIRY, arm_retention};
 use crate::fetcher::Fetcher;
+use crate::flush::{FLUSH_SCHEDULER, arm_flush_scheduler};
 use crate::folders::Folders;
 use crate::follower_sessions::FollowerSession;
 use crate::internal::Notices;
@@ -37,6 +40,8 @@ pub struct Replicas {
     pub(crate) partitions: Vec<Option<Partition>>,
     pub(crate) index: SortedMap<TopicIdPartition, u32>,
     pub(crate) topics: SortedMap<Uuid, TopicSettings>,
+    /// Those of the topics that have had any.
+    pub(crate) flush_intervals: SortedMap<Uuid, FlushIntervals>,
     pub(crate) names: SortedMap<Str, Uuid>,
     /// The number of partitions of each topic, whether this broker has replicas of it or not.
     pub(crate) partition_counts: SortedMap<Uuid, i32>,
@@ -76,6 +81,7 @@ impl Replicas {
     pub fn open<D: Disk, F: Fx>(io: &mut Io<'_, D, F>) -> Replicas {
         erase!(io);
         let first_expiry = arm_retention(io.cfg.producer_id_expiration_check, io);
+        arm_flush_scheduler(io);
         let checkpoints = Checkpoints::open(io);
         let folders = Folders::open(io);
         let failed = folders.as_ref().err().copied().or(checkpoints.failure());
@@ -84,6 +90,7 @@ impl Replicas {
             partitions: Vec::new(),
             index: SortedMap::new(),
             topics: SortedMap::new(),
+            flush_intervals: SortedMap::new(),
             names: SortedMap::new(),
             partition_counts: SortedMap::new(),
             topics_version: 1,
@@ -215,7 +222,7 @@ impl Replicas {
             Err(error) => self.fail(&error, io),
             Ok(None) => {}
             Ok(Some(_)) => {
-                if (partition.flush == FlushPolicy::EveryWrite
+                if (partition.must_flush()
                     || partition.log.unsynced_cut().is_some()
                     || partition.log.synced_start() != partition.log.start()
                     || partition.log.cleaning_awaits_sync())
@@ -237,7 +244,11 @@ impl Replicas {
         let Some(partition) = self.partitions[at as usize].as_mut() else { return };
         let durable = partition.may_fetch();
         match &mut partition.role {
-            Role::Leader(_) if partition.flush == FlushPolicy::EveryWrite => self.after_isr_change(at, io),
+            Role::Leader(_)
+                if partition.flush == FlushPolicy::EveryWrite || partition.flush_intervals.messages.is_some() =>
+            {
+                self.after_isr_change(at, io)
+            }
             Role::Leader(_) => {}
             Role::Follower(following) if following.phase == Phase::Flush && durable => {
                 following.phase = Phase::Fetch;
@@ -265,6 +276,7 @@ impl Replicas {
             timers::FOLDER_DELETE => self.remove_folder(id.index, io),
             timers::CLEANER => self.clean(io),
             timers::RETENTION if id == PRODUCER_EXPIRY => self.expire_producers(io),
+            timers::RETENTION if id == FLUSH_SCHEDULER => self.flush_old_logs(io),
             timers::RETENTION => self.apply_retention(io),
             _ => {}
         }
@@ -296,6 +308,7 @@ impl Replicas {
 /// written first. If that fails, the log directory has failed.
 pub(crate) fn start_sync(partition: &mut Partition, at: u32, io: &mut DynIo<'_>) -> Result<(), LogError> {
     if !partition.log.is_syncing() && partition.log.unsynced() {
+        partition.since_sync = Span::ZERO;
         partition.log.start_sync(SyncOp { class: syncs::PARTITION_LOG, index: at }, io.disk)?;
     }
     Ok(())

@@ -9,7 +9,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
 pub use tribunal_common::settings::properties;
-use tribunal_common::settings::{self, Kind, Support};
+use tribunal_common::settings::{self, Support};
 use tribunal_contract::Span;
 use tribunal_core::BrokerConfig;
 use tribunal_protocol::{Str, Uuid};
@@ -78,11 +78,9 @@ pub fn is_ignored(name: &str) -> bool {
     settings::broker(name).map_or_else(|| FOREIGN.split(' ').any(is_it), settings::Setting::is_ignored)
 }
 
-/// Whether a value may hold a secret, and so must not be kept. That includes URLs with credentials, and a line that a stray
-/// backslash has joined to the value before it.
+/// Whether a value may hold a secret, and so must not be kept.
 pub fn may_be_secret(name: &str, value: &str) -> bool {
-    let is_plain = |known: &settings::Setting| known.kind != Kind::Password && !value.contains(['=', '@']);
-    is_ignored(name) && !settings::broker(name).is_some_and(is_plain)
+    is_ignored(name) && settings::broker(name).is_none_or(|known| known.may_be_secret(value))
 }
 
 /// Checks one setting by itself.
@@ -107,7 +105,11 @@ fn apply(cfg: &mut BrokerConfig, name: &str, value: &str) -> Result<(), WrongSet
     if !may_be_secret(name, value) {
         cfg.given.push((Str::from_static(known.name), Str::from(value)));
     }
-    Ok(())
+    let family = FAMILIES.iter().flat_map(|family| family.iter().skip_while(|member| **member != name).skip(1));
+    match family.filter_map(|stronger| Some((*stronger, cfg.given(stronger)?.to_owned()))).last() {
+        Some((stronger, value)) => apply(cfg, stronger, &value),
+        None => Ok(()),
+    }
 }
 
 /// Applies settings of the form `NAME=VALUE`. If a name is given twice, the last value counts.
@@ -122,7 +124,6 @@ pub fn set_all<S: AsRef<str>>(config: &mut ClusterConfig, settings: &[S]) -> Res
         })?;
         parsed.push((name.trim(), value.trim()));
     }
-    parsed.sort_by_key(|(name, _)| precedence(name));
     for (name, value) in parsed {
         apply(&mut config.settings, name, value).map_err(|wrong| match wrong {
             WrongSetting::Value(why) => WrongSetting::Value(format!("`{value}` is not a value for {name}: {why}")),
@@ -169,9 +170,4 @@ pub fn set(config: &mut ClusterConfig, setting: &str) -> Result<(), String> {
         WrongSetting::Unknown(name) => format!("there is no setting `{name}`"),
         WrongSetting::Value(why) => why,
     })
-}
-
-/// The position of a setting within its family. Settings without a family have the same position.
-fn precedence(name: &str) -> usize {
-    FAMILIES.iter().find_map(|family| family.iter().position(|member| *member == name)).unwrap_or(0)
 }

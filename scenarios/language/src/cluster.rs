@@ -97,7 +97,7 @@ pub struct Cluster {
     pub settings_file: Option<String>,
     /// The timeouts that apply where the file gives none; none is the short ones.
     pub defaults: Option<Defaults>,
-    /// The given settings of all tables that have no effect.
+    /// The given settings of all tables that have no effect in any world.
     pub ignored_settings: Vec<String>,
     /// The number of replicas of the internal topics; none is 3, or all brokers if there are fewer.
     pub internal_replication: Option<u32>,
@@ -391,6 +391,8 @@ pub struct Topic {
     pub settings: Settings,
     /// A file of such settings. It is none after parsing, which applies the file.
     pub settings_file: Option<String>,
+    /// The settings that the request for its creation leaves to the brokers. Their keys have the brokers' values.
+    pub inherited: Option<Vec<String>>,
 }
 
 /// `delete.retention.ms` of a topic that does not say: Kafka's 24 hours.
@@ -426,6 +428,7 @@ impl Default for Topic {
             delete_retention_ms: None,
             settings: Settings::default(),
             settings_file: None,
+            inherited: None,
         }
     }
 }
@@ -473,6 +476,11 @@ impl Keys for Topic {
             "delete_retention_ms",
             "delete.retention.ms: how long compaction keeps a null value; 86400000 (a day) if left out.",
             &mut self.delete_retention_ms,
+        );
+        v.key(
+            "inherited",
+            "In a plan of `serve`: the settings that the topic leaves to the brokers.",
+            &mut self.inherited,
         );
     }
 }

@@ -74,6 +74,7 @@ pub(crate) struct Context {
     /// Whether the file is a plan, in which everything is explicit, or a scenario.
     pub(crate) plan: bool,
     pub(crate) clients: Clients,
+    pub(crate) overrides: crate::settings::Overrides,
     /// The size of the files of settings that were read.
     pub(crate) settings_bytes: usize,
     pub(crate) spans: BTreeMap<String, Range<usize>>,
@@ -97,6 +98,7 @@ impl Context {
             source,
             plan,
             clients: Clients::Workloads,
+            overrides: Default::default(),
             settings_bytes: 0,
             spans: BTreeMap::new(),
             diagnostics: Diagnostics::default(),

@@ -108,7 +108,12 @@ impl Scenario {
     /// Parses a scenario for a cluster that real clients connect to. It needs no workload, and `duration` ends nothing.
     /// The places are for a world that cannot do all that the file asks for.
     pub fn parse_live(source: Source) -> Result<(Scenario, Places), Diagnostics> {
-        let mut cx = Context { clients: Clients::Real, ..Context::new(source, false) };
+        Scenario::parse_served(source, settings::Overrides::default())
+    }
+
+    /// As [`Scenario::parse_live`], with the broker settings of a command line.
+    pub fn parse_served(source: Source, overrides: settings::Overrides) -> Result<(Scenario, Places), Diagnostics> {
+        let mut cx = Context { overrides, clients: Clients::Real, ..Context::new(source, false) };
         let scenario = Scenario::read(&mut cx, false)?;
         Ok((scenario, Places { source: cx.source, spans: cx.spans }))
     }
@@ -237,7 +242,7 @@ pub(crate) fn parse_file<T: Keys>(cx: &mut Context) -> Option<T> {
 impl ScenarioKeys {
     /// Fills in values that follow from other keys.
     fn resolve(mut self, cx: &mut Context) -> Scenario {
-        settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect);
+        settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect, &self.live);
         check::live::check(cx, &self.live);
         self.cluster.complete_topology(cx);
         if !cx.has("expect.never") {

@@ -1,11 +1,14 @@
 //! Settings by Kafka's names: `settings`, `settings_file` and `defaults = "kafka"`.
 //!
 //! A setting that has a key becomes that key, so checks and plans know only one form. A key wins over `settings`, which wins over
-//! `settings_file`, which wins over `defaults`. Values of settings without an effect are dropped, so no secret reaches a plan.
+//! `settings_file`, which wins over `defaults`. Other settings of brokers and topics stay by name, because real brokers have them
+//! all. Values of addresses, folders, security and plugins are dropped, so no secret reaches a plan.
 
+mod brokers;
 mod defaults;
 mod file;
 mod names;
+mod topics;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -13,17 +16,21 @@ use std::str::FromStr;
 
 use toml::Spanned;
 use toml::de::DeValue;
+use tribunal_common::settings::Setting;
 use tribunal_contract::Span;
 
+pub use self::brokers::Overrides;
 use self::names::Meaning;
 pub use self::names::{Scope, is_name};
-use crate::internal::{Cluster, Commit, Consumer, Expect, Group, Producer, Protocol, Topic, Workload};
+use crate::internal::{Cluster, Commit, Consumer, Expect, Group, Live, Producer, Protocol, Topic, Workload};
 use crate::key_by_name;
 use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
 use crate::units::{quote, read_str, word_value};
 
 /// The bytes of an inline name, and of a value with an effect. Both are copied: to nested names, and to other tables.
 const MAX_LENGTH: usize = 1 << 10;
+
+const MIN_INSYNC: &str = "min.insync.replicas";
 
 /// Values by Kafka's names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -89,8 +96,21 @@ impl Value for Settings {
     }
 }
 
+impl crate::internal::Plan {
+    /// The names of the given settings without an effect. `has` says whether the brokers have one that the simulator lacks.
+    pub fn settings_without_effect(&self, has: impl Fn(&Setting) -> bool) -> Vec<String> {
+        let mut names = BTreeSet::from_iter(&self.cluster.ignored_settings);
+        let topics = self.topics.iter().map(|topic| (Scope::Topic, &topic.settings));
+        for (scope, settings) in topics.chain([(Scope::Broker, &self.cluster.settings)]) {
+            let unsimulated = settings.0.iter().filter(|(name, value)| scope.uses(name, value) == Ok(false));
+            names.extend(unsimulated.map(|(name, _)| name).filter(|name| !scope.known(name).is_some_and(&has)));
+        }
+        names.into_iter().cloned().collect()
+    }
+}
+
 /// A table that takes settings by Kafka's names.
-pub(crate) trait Configurable: Keys {
+pub(crate) trait Configurable: Keys + Clone + PartialEq {
     /// Its fields `settings` and `settings_file`.
     fn settings(&mut self) -> (&mut Settings, &mut Option<String>);
 
@@ -145,37 +165,24 @@ pub(crate) fn resolve(
     topics: &mut [Topic],
     workloads: &mut [Workload],
     expect: &mut Expect,
+    live: &Live,
 ) {
     let is_kafka = cluster.defaults == Some(Defaults::Kafka);
     let ignored = BTreeSet::from_iter(cluster.ignored_settings.drain(..));
     let mut resolver = Resolver { cx, is_kafka, has_settings: false, ignored, files: file::Files::new() };
-    let is_own = resolver.cx.has("cluster.offsets_min_insync");
-    let of_brokers = resolver.table("cluster", Scope::Broker, cluster, Givens::new());
-    // Kafka caps min.insync.replicas at the number of replicas.
-    if !is_own {
-        let replicas = cluster.broker_settings().get("offsets.topic.replication.factor");
-        cluster.offsets_min_insync =
-            cluster.offsets_min_insync.min(replicas.unwrap_or(cluster.first_brokers().min(3)).max(1));
-    }
-    for (index, topic) in topics.iter_mut().enumerate() {
-        let path = format!("topic[{index}]");
-        let is_own = resolver.cx.has(&format!("{path}.min_insync"));
-        resolver.table(&path, Scope::Topic, topic, inherited(&of_brokers, names::of_topics));
-        if !is_own {
-            topic.min_insync = topic.min_insync.min(topic.replication.max(1));
-        }
-    }
+    let of_brokers = resolver.brokers(cluster, workloads, live);
+    resolver.topics(topics, cluster, &of_brokers);
     for (index, workload) in workloads.iter_mut().enumerate() {
         let path = format!("workload[{index}]");
         match workload {
             Workload::Producer(producer) => {
                 let own = producer.transaction_timeout;
-                resolver.table(&path, Scope::Producer, producer, Givens::new());
+                resolver.table(&path, Scope::Producer, producer);
                 if producer.transactional_id.is_none() {
                     producer.transaction_timeout = own;
                 }
             }
-            Workload::Consumer(consumer) => drop(resolver.table(&path, Scope::Consumer, consumer, Givens::new())),
+            Workload::Consumer(consumer) => resolver.table(&path, Scope::Consumer, consumer),
             Workload::Group(group) => {
                 let scope = if group.commit == Commit::Transaction { Scope::Pipeline } else { Scope::Group };
                 let given = resolver.given(&path, scope, group);
@@ -196,10 +203,24 @@ pub(crate) fn resolve(
             Workload::Registry(_) => {}
         }
     }
+    resolver.leave_sessions_to_groups(cluster, workloads);
     if is_kafka || resolver.has_settings {
         defaults::allow_for_timeouts(resolver.cx, cluster, workloads, &mut expect.eventually);
     }
     cluster.ignored_settings = Vec::from_iter(resolver.ignored);
+}
+
+/// Caps a key for `min.insync.replicas` at the number of replicas, as Kafka does. Brokers get the given value.
+fn cap_min_insync(key: &mut u32, is_own: bool, replicas: u32, given: Option<Given>, settings: &mut Settings) {
+    let replicas = replicas.max(1);
+    if !is_own {
+        *key = replicas.min(*key);
+    }
+    if let Some(given) =
+        given.filter(|given| *key == replicas && given.value.parse().is_ok_and(|least: u32| least > replicas))
+    {
+        settings.set(MIN_INSYNC, given.value);
+    }
 }
 
 /// The broker settings that are defaults of another table. Alphabetical order lets `.ms` win over `.minutes` and `.hours`, as in Kafka.
@@ -213,17 +234,16 @@ fn inherited(of_brokers: &Givens, rename: impl Fn(&str, &str) -> Option<(String,
 }
 
 impl Resolver<'_> {
-    fn table(&mut self, path: &str, scope: Scope, table: &mut impl Configurable, mut all: Givens) -> Givens {
-        all.extend(self.given(path, scope, table));
-        self.apply(path, scope, table, all.clone());
-        all
+    fn table(&mut self, path: &str, scope: Scope, table: &mut impl Configurable) {
+        let all = self.given(path, scope, table);
+        self.apply(path, scope, table, all);
     }
 
     fn default(&self, value: &str) -> Given {
         Given { value: value.to_owned(), range: self.cx.span("cluster.defaults"), origin: None }
     }
 
-    /// The valid settings of a table that have an effect.
+    /// The valid settings of a table that have an effect in any world.
     fn given(&mut self, path: &str, scope: Scope, table: &mut impl Configurable) -> Givens {
         let (settings, file) = table.settings();
         let mut all = self.read_file(path, file.take(), scope).unwrap_or_else(|why| {
@@ -267,7 +287,19 @@ impl Resolver<'_> {
                     self.cx.spans.insert(format!("{path}.{key}"), given.range.clone());
                     key_by_name::set(table, key, &text).unwrap_or_else(|why| self.refuse(&name, &given, why));
                 }
-                Ok(Meaning::Passed) => {
+                Ok(Meaning::Inexact(key, text)) => {
+                    let (at, mut changed) = (format!("{path}.{key}"), table.clone());
+                    if let Some(text) = &text {
+                        key_by_name::set(&mut changed, key, text).unwrap_or_else(|why| self.refuse(&name, &given, why));
+                    }
+                    // A plan has both, so the setting stays as long as the key agrees with it.
+                    if !self.cx.has(&at) || text.is_some() && changed == *table {
+                        *table = changed;
+                        self.cx.spans.entry(at).or_insert(given.range);
+                        passed.set(&name, if given.value.starts_with('-') { "-1" } else { &given.value });
+                    }
+                }
+                Ok(Meaning::Passed | Meaning::Unsimulated) => {
                     self.cx.spans.insert(format!("{path}.settings.{name}"), given.range);
                     passed.set(&name, given.value);
                 }

@@ -11,16 +11,17 @@ use tribunal_language::internal::{
     Action, Condition, Diagnostic, Diagnostics, Expect, Places, Plan, Scenario, ScenarioFault, Source, Target, Trigger,
     Workload,
 };
+use tribunal_language::settings::Overrides;
 use tribunal_model::Property;
 use tribunal_protocol::Str;
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
 use tribunal_server::admin::NewTopic;
 use tribunal_server::{ClusterConfig, Member};
-use tribunal_world::capabilities::{Capabilities, Unsupported};
+use tribunal_world::capabilities::{Capabilities, Feature, Unsupported};
 use tribunal_world::internal::{broker_config, creatable_topic};
 use tribunal_world::real::{Serving, aimed_at_app, place, placement};
 
-use crate::real::Brokers;
+use crate::real::{Brokers, use_segment_bytes};
 use crate::service::apps::is_declared;
 
 /// The keys of `[cluster]` that describe a simulated machine, each with what brokers in one process have instead.
@@ -90,12 +91,13 @@ impl LiveScenario {
         blank
     }
 
-    /// Reads a scenario file, as [`LiveScenario::read`] does its text.
+    /// Reads a scenario file, as [`LiveScenario::read`] does its text. Its topics inherit the overrides.
     ///
     /// # Errors
     /// Also if the file cannot be read.
-    pub fn load(path: &Path, brokers: Option<&Brokers>) -> Result<LiveScenario, LoadError> {
-        Ok(LiveScenario::read(files::load(path)?, brokers)?)
+    pub fn load(path: &Path, brokers: Option<&Brokers>, overrides: &Overrides) -> Result<LiveScenario, LoadError> {
+        let (scenario, places) = Scenario::parse_served(files::load(path)?, overrides.clone())?;
+        Ok(LiveScenario::admit(&scenario, places, brokers.map_or(Capabilities::IN_PROCESS, Brokers::capabilities))?)
     }
 
     /// Reads a scenario for these brokers, or else for ours in one process. Random faults are those of its first seed.
@@ -108,7 +110,11 @@ impl LiveScenario {
 
     pub(crate) fn read_for(source: Source, can: Capabilities) -> Result<LiveScenario, Diagnostics> {
         let (scenario, places) = Scenario::parse_live(source)?;
-        let (mut plan, live) = (Plan::generate(&scenario, scenario.seeds.start), &scenario.live);
+        LiveScenario::admit(&scenario, places, can)
+    }
+
+    fn admit(scenario: &Scenario, places: Places, can: Capabilities) -> Result<LiveScenario, Diagnostics> {
+        let (mut plan, live) = (Plan::generate(scenario, scenario.seeds.start), &scenario.live);
         let mut left_out = Vec::new();
         if plan.workloads.extract_if(.., |workload| matches!(workload, Workload::Registry(_))).count() > 0 {
             left_out.push("the registry workload, which needs the simulator; --registry starts a real one".to_owned());
@@ -130,12 +136,20 @@ impl LiveScenario {
                 .any(|property| *property == Property::LostWrite),
         };
         plan.clock_offsets.clear();
-        for (topic, given) in plan.topics.iter_mut().zip(&scenario.topics).filter(|_| !serving.probes) {
+        let segment_bytes = places.has("cluster.segment_bytes").then_some(plan.cluster.segment_bytes);
+        // Kafka takes smaller segments only for a topic.
+        let is_small = |bytes: &u64| *bytes < 1 << 20 && can.has(Feature::AllSettings);
+        if let Some(bytes) = segment_bytes.filter(|bytes| !is_small(bytes)) {
+            plan.cluster.settings.0.entry("log.segment.bytes".to_owned()).or_insert(bytes.to_string());
+        }
+        for (topic, given) in
+            plan.topics.iter_mut().zip(&scenario.topics).filter(|_| !serving.probes || segment_bytes.is_some())
+        {
             // Otherwise the brokers' own size applies, not that of a simulated cluster.
-            topic.segment_bytes = given.segment_bytes;
+            topic.segment_bytes = given.segment_bytes.or(segment_bytes.filter(is_small));
         }
         let mut wrong =
-            Vec::from_iter(can.admit(&plan).err().iter().flatten().map(|one| refusal(&scenario, &plan, &places, one)));
+            Vec::from_iter(can.admit(&plan).err().iter().flatten().map(|one| refusal(scenario, &plan, &places, one)));
         wrong.dedup_by_key(|one| one.range.clone());
         for (key, label) in SIMULATED.into_iter().filter(|_| can == Capabilities::IN_PROCESS) {
             let path = format!("cluster.{key}");
@@ -182,6 +196,7 @@ impl LiveScenario {
     /// The topics of `[[topic]]`. Workloads find each replica on the broker that has it in a simulated run.
     pub fn topics(&self) -> Vec<CreatableTopic> {
         let mut topics: Vec<_> = self.plan.topics.iter().map(creatable_topic).collect();
+        topics.iter_mut().for_each(|topic| use_segment_bytes(topic, None));
         if self.serving.probes {
             let placement = placement(&self.plan);
             topics.iter_mut().for_each(|topic| place(topic, &placement));
@@ -256,6 +271,10 @@ impl LiveScenario {
         settings.transactions.version = cluster.transaction_version as i16;
         tribunal_world::internal::apply_settings(&self.plan, &mut settings);
         config.settings = settings;
+        for (name, value) in cluster.broker_settings().0 {
+            // A server has more settings than the simulator. The run's notes name those that it refuses.
+            _ = tribunal_server::settings::set(config, &format!("{name}={value}"));
+        }
         config.controllers = Some(cluster.controllers as usize);
         for id in cluster.dedicated_ids() {
             let first = &config.members[0];

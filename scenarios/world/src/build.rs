@@ -21,7 +21,9 @@ pub(super) use self::clients::clients;
 pub(super) use self::outboxes::outboxes;
 pub(super) use self::probes::{auditor, probe, prober, transfer_time};
 pub use self::settings::{apply_settings, broker_settings, conditions};
-pub(super) use self::settings::{bandwidth, least_insync, slowest, transaction_timeout};
+pub(super) use self::settings::{
+    bandwidth, least_insync, settings_notes, slowest, tightest_timestamp_limit, transaction_timeout,
+};
 
 /// The node of the admin, which creates the topics.
 pub(super) const ADMIN: NodeId = NodeId(0);
@@ -186,13 +188,27 @@ pub fn creatable_topic(topic: &Topic) -> CreatableTopic {
         configs.push(("min.cleanable.dirty.ratio", format!("{}.{:02}", percent / 100, percent % 100)));
     }
     configs.extend(optional.into_iter().filter_map(|(name, value)| Some((name, value?.to_string()))));
+    for (name, value) in &topic.settings.0 {
+        // A setting beside a key is its exact value, unless a remedy or a program has changed the key since.
+        let is_current = match name.as_str() {
+            "delete.retention.ms" | "min.cleanable.dirty.ratio" => true,
+            "flush.messages" => topic.flush != Some(FlushPolicy::EveryWrite),
+            "min.insync.replicas" => topic.min_insync == topic.replication,
+            _ => configs.iter().all(|(own, _)| own != name),
+        };
+        if is_current {
+            configs.retain(|(own, _)| own.trim_start_matches("internal.") != name);
+            configs.push((name, value.clone()));
+        }
+    }
+    configs.retain(|(name, _)| topic.inherited.iter().flatten().all(|inherited| inherited != name));
     CreatableTopic {
         name: Str::from(topic.name.as_str()),
         num_partitions: topic.partitions as i32,
         replication_factor: topic.replication as i16,
         configs: configs
             .into_iter()
-            .map(|(name, value)| CreatableTopicConfig { name: Str::from_static(name), value: Some(Str::from(value)) })
+            .map(|(name, value)| CreatableTopicConfig { name: Str::from(name), value: Some(Str::from(value)) })
             .collect(),
         ..Default::default()
     }
@@ -235,7 +251,9 @@ pub fn consumer_sessions(plan: &Plan) -> (i32, i32) {
     let millis = |span: Span| i32::try_from(span.as_millis()).unwrap_or(i32::MAX);
     let times = groups.map(|group| (millis(group.session_timeout), millis(group.heartbeat_interval)));
     // The fuzzer's members must time out within a run.
-    times
-        .reduce(|a, b| (a.0.max(b.0), a.1.min(b.1)))
-        .unwrap_or_else(|| if plan.cluster.is_fuzzed() { (700, 100) } else { (45_000, 5_000) })
+    let (session, heartbeat) = if plan.cluster.is_fuzzed() { (700, 100) } else { (45_000, 5_000) };
+    let given = |name, default| plan.cluster.settings.get(name).unwrap_or(default);
+    times.reduce(|a, b| (a.0.max(b.0), a.1.min(b.1))).unwrap_or_else(|| {
+        (given("group.consumer.session.timeout.ms", session), given("group.consumer.heartbeat.interval.ms", heartbeat))
+    })
 }

@@ -42,6 +42,8 @@ features! {
     LinkSettings = "`bandwidth` and `rack_latency`",
     Calibration = "`calibration`",
     MachineBandwidth = "`machine_bandwidth`",
+    ServerSettings = "Implemented broker settings that workloads do not depend on, such as `delete.topic.enable`",
+    AllSettings = "Broker and topic settings that our broker does not implement",
 }
 
 use Feature::*;
@@ -84,13 +86,13 @@ pub struct Unsupported {
 impl Capabilities {
     const EVERYTHING: Capabilities = Capabilities { lacks: 0, max_brokers: u32::MAX };
     /// Our simulator.
-    pub const SIMULATOR: Capabilities = Capabilities::EVERYTHING.without(&[Programs]);
+    pub const SIMULATOR: Capabilities = Capabilities::EVERYTHING.without(&[Programs, ServerSettings, AllSettings]);
     /// turmoil and madsim, which own the network.
     pub const HOSTED: Capabilities =
         Capabilities::SIMULATOR.without(&[SlowLink, HalfOpen, Zombie, LinkSettings, Calibration, MachineBandwidth]);
     /// Our brokers as threads of `tribunal serve`.
     pub const IN_PROCESS: Capabilities =
-        Capabilities::EVERYTHING.without(&OF_KERNEL).without(&[Join, BrokerRequests, LinkSettings]);
+        Capabilities::EVERYTHING.without(&OF_KERNEL).without(&[Join, BrokerRequests, LinkSettings, AllSettings]);
     /// Brokers in child processes, behind a proxy.
     pub const CHILD_PROCESSES: Capabilities =
         Capabilities::EVERYTHING.without(&OF_KERNEL).without(&[Internals, PartialCrash, MachineFaults]).at_most(9);

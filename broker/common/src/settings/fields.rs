@@ -59,20 +59,6 @@ impl Value for Option<u64> {
     }
 }
 
-impl Value for FlushPolicy {
-    fn read(text: &str) -> Parsed<Self> {
-        match i64::read(text)? {
-            1 => Ok(FlushPolicy::EveryWrite),
-            i64::MAX => Ok(FlushPolicy::OperatingSystem),
-            _ => Err("these brokers flush every write (1) or leave it to the system (9223372036854775807)"),
-        }
-    }
-
-    fn show(&self) -> String {
-        (if *self == FlushPolicy::EveryWrite { 1 } else { i64::MAX }).to_string()
-    }
-}
-
 impl Value for CleanupPolicy {
     fn read(text: &str) -> Parsed<Self> {
         CleanupPolicy::from_text(text).ok_or("it is a list of compact and delete")
@@ -114,6 +100,20 @@ impl Value for Vec<ServerAssignor> {
 pub(super) const DIRTY_RATIO: Support = Support::Field(
     |cfg| Some(format!("{:?}", f64::from(cfg.cleaner.min_dirty_ratio_ppm) / 1e6)),
     |cfg, text| f64::read(text).map(|ratio| cfg.cleaner.min_dirty_ratio_ppm = (ratio * 1e6).round() as u32),
+);
+
+/// The field says whether it is 1. Other values are read by name.
+pub(super) const FLUSH_MESSAGES: Support = Support::Field(
+    |cfg| match cfg.log.flush {
+        FlushPolicy::EveryWrite => Some("1".to_owned()),
+        FlushPolicy::OperatingSystem => {
+            Some(cfg.given("log.flush.interval.messages").map_or(i64::MAX.to_string(), str::to_owned))
+        }
+    },
+    |cfg, text| {
+        cfg.log.flush = if i64::read(text)? == 1 { FlushPolicy::EveryWrite } else { FlushPolicy::OperatingSystem };
+        Ok(())
+    },
 );
 
 pub(super) const OFFSETS_MINUTES: Support = Support::Field(

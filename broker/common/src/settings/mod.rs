@@ -9,6 +9,10 @@ pub use table::{BROKER, TOPIC};
 
 use crate::BrokerConfig;
 
+/// The warning for a time limit on unsynced records that nothing checks.
+pub const NO_FLUSH_SCHEDULER: &str =
+    "flush.ms and log.flush.interval.ms have no effect without log.flush.scheduler.interval.ms, as in Kafka";
+
 /// A row of the table.
 #[derive(Clone, Copy, Debug)]
 pub struct Setting {
@@ -85,6 +89,18 @@ pub fn topic(name: &str) -> Option<&'static Setting> {
     find(TOPIC, name)
 }
 
+/// How the names begin that describe a deployment's addresses, folders, security and plugins.
+const OF_DEPLOYMENT: &str = "authorizer. config.providers control.plane. controller.listener.names controller.quorum.auto.join. \
+    controller.quorum.bootstrap.servers delegation.token. early.start.listeners inter.broker.listener.name \
+    kafka.metrics.reporters listener. max.connections.per.ip.overrides metadata.log.dir metric.reporters process.roles \
+    remote.log. sasl. security. ssl. zookeeper.";
+
+/// Whether a broker setting describes a deployment's addresses, folders, security or plugins, which a test cluster lacks.
+pub fn is_of_deployment(name: &str) -> bool {
+    broker(name).is_some_and(|known| matches!(known.support, Support::Flag(..)))
+        || OF_DEPLOYMENT.split(' ').any(|start| name.starts_with(start))
+}
+
 fn find(table: &'static [Setting], name: &str) -> Option<&'static Setting> {
     table.binary_search_by(|setting| setting.name.cmp(name)).ok().map(|at| &table[at])
 }
@@ -120,6 +136,18 @@ impl Setting {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Whether a value may hold a secret. That includes URLs with credentials, and a line that a stray backslash has joined to
+    /// the value before it.
+    pub fn may_be_secret(&self, value: &str) -> bool {
+        self.kind == Kind::Password || value.contains(['=', '@'])
+    }
+
+    /// Whether a value needs a class or a variable that a plain installation of Kafka lacks.
+    pub fn needs_plugin(&self, value: &str) -> bool {
+        (self.kind == Kind::Class || self.name.contains(".class")) && !value.starts_with("org.apache.kafka.")
+            || value.contains("${")
     }
 
     /// Whether it is accepted without an effect.

@@ -5,8 +5,8 @@
 use super::Kind::{Boolean, Class, Double, GzipLevel, Int, List, Long, OneOf, Password, Replicas, Short, Text};
 use super::Support::{DefaultOnly, Flag, Ignored, Read};
 use super::fields::{
-    DIRTY_RATIO, OFFSETS_MINUTES, PROTOCOLS, REBALANCE_SECONDS, REBALANCES, ROLL_HOURS, field, listener, node_id,
-    retention,
+    DIRTY_RATIO, FLUSH_MESSAGES, OFFSETS_MINUTES, PROTOCOLS, REBALANCE_SECONDS, REBALANCES, ROLL_HOURS, field,
+    listener, node_id, retention,
 };
 use super::{Setting, row};
 
@@ -27,7 +27,7 @@ pub static TOPIC: &[Setting] = &[
     row("delete.retention.ms", Long(0, LONG), Read).or("86400000").overrides("log.cleaner.delete.retention.ms"),
     row("file.delete.delay.ms", Long(0, LONG), Ignored).or("60000").overrides("log.segment.delete.delay.ms"),
     row("flush.messages", Long(1, LONG), Read).or("9223372036854775807").overrides("log.flush.interval.messages"),
-    row("flush.ms", Long(0, LONG), Ignored).or("9223372036854775807").overrides("log.flush.interval.ms"),
+    row("flush.ms", Long(0, LONG), Read).or("9223372036854775807").overrides("log.flush.interval.ms"),
     row("follower.replication.throttled.replicas", Replicas, Ignored).or(""),
     row("index.interval.bytes", Int(0, INT), Ignored).or("4096").overrides("log.index.interval.bytes"),
     row("internal.segment.bytes", Int(-INT - 1, INT), Read).internal(),
@@ -177,10 +177,10 @@ pub static BROKER: &[Setting] = &[
     row("log.dir", Text, Flag("--data DIR", |_| None)).or("/tmp/kafka-logs"),
     row("log.dir.failure.timeout.ms", Long(1, LONG), Ignored).or("30000"),
     row("log.dirs", Text, Flag("--data DIR", |c| Some(c.log_dir.to_string()))),
-    row("log.flush.interval.messages", Long(1, LONG), field!(log.flush)).or("9223372036854775807").dynamic(),
-    row("log.flush.interval.ms", Long(-LONG - 1, LONG), Ignored).dynamic(),
+    row("log.flush.interval.messages", Long(1, LONG), FLUSH_MESSAGES).or("9223372036854775807").dynamic(),
+    row("log.flush.interval.ms", Long(-LONG - 1, LONG), Read).dynamic(),
     row("log.flush.offset.checkpoint.interval.ms", Int(0, INT), Ignored).or("60000"),
-    row("log.flush.scheduler.interval.ms", Long(-LONG - 1, LONG), Ignored).or("9223372036854775807"),
+    row("log.flush.scheduler.interval.ms", Long(-LONG - 1, LONG), Read).or("9223372036854775807"),
     row("log.flush.start.offset.checkpoint.interval.ms", Int(0, TIMER), field!(log_start_interval)).or("60000"),
     row("log.index.interval.bytes", Int(0, INT), field!(log.index_interval_bytes)).or("4096").dynamic(),
     row("log.index.size.max.bytes", Int(4, INT), Ignored).or("10485760").dynamic(),

@@ -1,3 +1,5 @@
+use tribunal_common::settings::Kind;
+
 use super::*;
 
 fn set(settings: &[String]) -> Result<ClusterConfig, WrongSetting> {

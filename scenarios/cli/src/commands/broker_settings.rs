@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use tribunal_common::settings::{Support, broker};
+use tribunal_common::settings::{NO_FLUSH_SCHEDULER, Support, broker};
 use tribunal_language::nearest::nearest;
 use tribunal_live::real::Brokers;
 use tribunal_server::settings::properties::{self, Property};
@@ -74,9 +74,17 @@ pub(super) fn portable(path: Option<&Path>, given: &[String], target: Target) ->
     Ok(file.finish(given, |name, value| target.passes(name, value)))
 }
 
-/// The settings that a hunt keeps in its scenarios: those of the file, then `given`, without secrets.
-pub(super) fn for_hunt(path: Option<&Path>, given: &[String], target: Target) -> Result<Vec<String>, String> {
+/// The settings that a hunt keeps in its scenarios: those of the file, then `given`, without secrets. They follow those
+/// `of_serve`, which win over the file's.
+pub(super) fn for_hunt(
+    path: Option<&Path>,
+    of_serve: &[String],
+    given: &[String],
+    target: Target,
+) -> Result<Vec<String>, String> {
     let mut kept = portable(path, given, target)?;
+    let name = |setting: &str| split(setting).map(|(name, _)| name.to_owned());
+    kept.retain(|setting| of_serve.iter().all(|own| name(own) != name(setting)));
     for setting in given {
         match split(setting).filter(|(name, value)| settings::may_be_secret(name, value) && !target.passes(name, value))
         {
@@ -112,6 +120,15 @@ pub(super) fn warn_of_replicas(settings: &[String], brokers: usize) {
         {
             note(format!("warning: {name} needs {needed} brokers, and the cluster has {brokers}; see --brokers"));
         }
+    }
+}
+
+/// Warns of a `log.flush.interval.ms` that nothing checks. The run of a scenario has a note instead.
+pub(super) fn warn_of_flush_interval(settings: &[String]) {
+    let last: BTreeMap<_, _> = settings.iter().filter_map(|setting| split(setting)).collect();
+    let is_set = |name| last.get(name).is_some_and(|millis| millis.parse() != Ok(i64::MAX));
+    if is_set("log.flush.interval.ms") && !is_set("log.flush.scheduler.interval.ms") {
+        note(format!("warning: {NO_FLUSH_SCHEDULER}"));
     }
 }
 
@@ -218,10 +235,11 @@ mod tests {
     #[test]
     fn a_hunt_keeps_no_secrets_addresses_or_folders() {
         let file = tempfile::NamedTempFile::new().unwrap();
-        let text = "num.partitions=3\nssl.key.password=s\nrsm.config.key=s\nlog.dirs=d\nlisteners=PLAINTEXT://:1";
+        let text = "num.partitions=3\nlog.roll.ms=5\nssl.key.password=s\nrsm.config.key=s\nlog.dirs=d\nlisteners=PLAINTEXT://:1";
         std::fs::write(&file, text).unwrap();
         let kept = super::for_hunt(
             Some(file.path()),
+            &["log.roll.ms=6".into()],
             &["sasl.jaas.config=s".into(), "num.partitions=4".into()],
             Default::default(),
         );

@@ -161,15 +161,17 @@ pub(super) fn hunt(args: &HuntArgs, brokers: Option<&Brokers>) -> Exit {
 fn options(args: &HuntArgs, brokers: Option<&Brokers>) -> Result<Options, Wrong> {
     let (program, jobs) = (&args.program, args.jobs.map_or(1, usize::from));
     let target = broker_settings::Target::new(brokers, &program.security, program.allow_remote);
+    let scenario = program.scenario.as_deref().map(files::load).transpose().map_err(LoadError::from)?;
+    let parsed = scenario.clone().and_then(|source| tribunal_language::internal::Scenario::parse_live(source).ok());
+    let of_serve = parsed.and_then(|(scenario, _)| scenario.live.serve.config).unwrap_or_default();
     let flags = ClusterFlags {
         brokers: program.brokers,
         racks: program.racks.clone(),
         create: program.create.clone(),
-        config: broker_settings::for_hunt(program.config_file.as_deref(), &program.config, target)
+        config: broker_settings::for_hunt(program.config_file.as_deref(), &of_serve, &program.config, target)
             .map_err(Wrong::Usage)?,
         registry: program.registry.is_some(),
     };
-    let scenario = program.scenario.as_deref().map(files::load).transpose().map_err(LoadError::from)?;
     // The default timeouts of a trial are too short for a JVM.
     let scenario =
         scenario.or_else(|| super::worlds::is_real().then(|| Source::new("the cluster flags", "name = \"hunt\"\n")));

@@ -305,8 +305,11 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
     let (seen, logs) = open(args.what, args.logs)?;
     let (brokers, began) = (seen.brokers(), seen.began());
     let scenario = args.what.join(SCENARIO);
+    let given = seen.settings().into_iter().flat_map(|settings| &settings.given);
+    let flags = given.map(|(name, value)| format!("{name}={value}")).collect();
+    let overrides = tribunal_language::settings::Overrides { flags, ..Default::default() };
     let mut script = match scenario.exists() {
-        true => LiveScenario::load(&scenario, None).map_err(|wrong| Unseen::Wrong(Wrong::File(wrong)))?,
+        true => LiveScenario::load(&scenario, None, &overrides).map_err(|wrong| Unseen::Wrong(Wrong::File(wrong)))?,
         false => LiveScenario::blank(brokers.len() as u32, true),
     };
     script.plan.cluster.controllers = (seen.voters() as u32).saturating_sub(script.plan.cluster.dedicated());

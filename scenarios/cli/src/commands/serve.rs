@@ -12,6 +12,7 @@ use tracing_subscriber::EnvFilter;
 use tracing_subscriber::field::MakeExt;
 use tracing_subscriber::fmt::format::debug_fn;
 use tribunal_language::Source;
+use tribunal_language::settings::Overrides;
 use tribunal_live::real::Brokers;
 use tribunal_live::{LiveScenario, Reaper};
 use tribunal_protocol::{Str, Uuid};
@@ -68,20 +69,32 @@ pub(super) fn serve(args: &ServeArgs, brokers: Option<&Brokers>) -> Exit {
         Ok(runtime) => runtime,
         Err(error) => return fail(Exit::Failed, format!("cannot start: {error}")),
     };
-    let script = match scenario(args, brokers) {
+    let overrides = Overrides { file: from_file.clone(), flags: args.settings.clone() };
+    let script = match scenario(args, brokers, &overrides) {
         Ok(script) => script,
         Err(wrong) => return args.machines.refuse("serve", &wrong, HUMAN),
     };
     let args = &with_flags_of(script.as_ref(), args);
+<<<<<<< HEAD
     let supervises = script.as_ref().map(LiveScenario::live).is_some_and(|live| live.supervises());
+=======
+    let given = &overrides.with(script.as_ref().map_or(&Default::default(), LiveScenario::live));
+    if args.scenario.is_none() {
+        broker_settings::warn_of_flush_interval(given);
+    }
+    let supervises = script
+        .as_ref()
+        .map(LiveScenario::live)
+        .is_some_and(|live| !live.apps.is_empty() || live.serve.timeout.is_some());
+>>>>>>> 062a93b5 (Give every setting its effect, or name it)
     let _reaper = supervises.then(|| Reaper::install(args.observed.is_some()));
     let security = match super::security::Security::install(args) {
         Ok(security) => security,
         Err(wrong) => return fail(Exit::Usage, wrong),
     };
     let planned = match brokers.zip(script.clone()) {
-        Some((brokers, script)) => in_children(args, from_file, brokers, script).map(|start| (start, None)),
-        None => in_process(args, from_file, script),
+        Some((brokers, script)) => in_children(args, given, brokers, script).map(|start| (start, None)),
+        None => in_process(args, given, script),
     };
     let (start, _temporary) = match planned {
         Ok(planned) => planned,
@@ -98,12 +111,12 @@ pub(super) fn serve(args: &ServeArgs, brokers: Option<&Brokers>) -> Exit {
 }
 
 /// The scenario of `--scenario`. Brokers in child processes always need one, and get that of the flags.
-fn scenario(args: &ServeArgs, brokers: Option<&Brokers>) -> Result<Option<LiveScenario>, Wrong> {
+fn scenario(args: &ServeArgs, brokers: Option<&Brokers>, overrides: &Overrides) -> Result<Option<LiveScenario>, Wrong> {
     let racks = if args.racks.is_empty() { String::new() } else { format!("racks = {}", super::line(&args.racks)) };
     let of_flags =
         Source::new("the cluster flags", format!("name = \"serve\"\n[cluster]\nbrokers = {}\n{racks}", args.brokers));
     match (&args.scenario, brokers) {
-        (Some(path), _) => LiveScenario::load(path, brokers).map(Some).map_err(Wrong::File),
+        (Some(path), _) => LiveScenario::load(path, brokers, overrides).map(Some).map_err(Wrong::File),
         (None, Some(_)) => LiveScenario::read(of_flags, brokers).map(Some).map_err(|wrong| Wrong::File(wrong.into())),
         (None, None) => Ok(None),
     }
@@ -133,12 +146,11 @@ fn for_children(args: &ServeArgs, brokers: &Brokers) -> Result<(ServeArgs, Vec<S
 
 fn in_children<'b>(
     args: &ServeArgs,
-    from_file: &[String],
+    given: &[String],
     brokers: &'b Brokers,
     script: LiveScenario,
 ) -> Result<Start<'b>, Exit> {
-    let (settings, target) =
-        ([from_file, &args.settings].concat(), broker_settings::Target::new(Some(brokers), &args.security, false));
+    let (settings, target) = (given.to_vec(), broker_settings::Target::new(Some(brokers), &args.security, false));
     let checked = settings.iter().try_for_each(|setting| broker_settings::check_for_child(setting, target));
     checked.map_err(|why| args.machines.refuse("serve", &Wrong::Usage(why), HUMAN))?;
     broker_settings::warn_of_replicas(&settings, script.plan.cluster.brokers as usize);
@@ -149,13 +161,13 @@ fn in_children<'b>(
 /// With the guard of a temporary folder.
 fn in_process(
     args: &ServeArgs,
-    from_file: &[String],
+    given: &[String],
     script: Option<LiveScenario>,
 ) -> Result<(Start<'static>, Option<TempDir>), Exit> {
     let (data, temporary) = folder(args.data.as_deref()).map_err(|error| {
         fail(Exit::Failed, format!("cannot make a temporary folder: {error}; give one with --data"))
     })?;
-    let mut config = config(args, from_file, script.as_ref(), &data).map_err(|wrong| fail(Exit::Usage, wrong))?;
+    let mut config = config(args, given, script.as_ref(), &data).map_err(|wrong| fail(Exit::Usage, wrong))?;
     let has_data = config.members.iter().any(|member| member.folder.exists());
     if script.is_some() && has_data {
         return Err(fail(
@@ -208,8 +220,11 @@ fn with_flags_of(script: Option<&LiveScenario>, args: &ServeArgs) -> ServeArgs {
     let more: Vec<_> =
         script.created().into_iter().filter(|topic| args.create.iter().all(|own| own.name != topic.name)).collect();
     args.create.extend(more);
+<<<<<<< HEAD
     args.bootstrap_env.extend(live.serve.bootstrap_env.iter().flatten().cloned());
     args.settings.splice(..0, live.serve.config.iter().flatten().cloned());
+=======
+>>>>>>> 062a93b5 (Give every setting its effect, or name it)
     if live.serve.attach == Some(true) {
         args.console.get_or_insert(any_port);
     }
@@ -242,7 +257,7 @@ fn folder(wanted: Option<&Path>) -> std::io::Result<(PathBuf, Option<TempDir>)> 
 
 fn config(
     args: &ServeArgs,
-    from_file: &[String],
+    given: &[String],
     script: Option<&LiveScenario>,
     data: &Path,
 ) -> Result<ClusterConfig, String> {
@@ -265,9 +280,8 @@ fn config(
     }
     args.child.iter().for_each(|child| child.apply(&mut config));
     config.give_memory_back = crate::allocator::give_memory_back;
-    let given = [from_file, &args.settings].concat();
-    broker_settings::warn_of_replicas(&given, config.members.len() + config.elsewhere.len());
-    settings::set_all(&mut config, &given).map_err(|wrong| match wrong {
+    broker_settings::warn_of_replicas(given, config.members.len() + config.elsewhere.len());
+    settings::set_all(&mut config, given).map_err(|wrong| match wrong {
         WrongSetting::Value(why) => why,
         WrongSetting::Unknown(name) => broker_settings::unknown(&name),
     })?;

@@ -48,6 +48,58 @@ fn an_outage_follows_the_session_timeout() {
 }
 
 #[test]
+fn a_full_disk_halts_its_broker_until_there_is_space() {
+    let full = "[[fault]]\nat='2s'\nfull_disk={broker='leader:t/0',free=0}\nfor='14s'\n[expect]\nlongest_outage='60s'";
+    // With other replicas the session has to end. The only one returns with the space.
+    for (load, range) in [(LOAD, 7.0..14.0), (&LOAD.replace("replication=3\nmin_insync=2", ""), 14.0..17.5)] {
+        let outage = measured("own-full", &format!("[cluster]\ndefaults='kafka'\nfault_atlas=false\n{load}{full}"));
+        assert!(range.contains(&outage), "{outage}");
+    }
+}
+
+#[test]
+fn flush_intervals_limit_what_a_power_loss_takes() {
+    let rest = "[[workload]]\nkind='producer'\ntopic='t'\nacks='1'\nrate='100/s'\nfor='1990ms'\n\
+        [[fault]]\nat='2s'\ncrash={broker='broker 1',power='lost'}\nrestart_after='1s'";
+    for (cluster, topic, range) in [
+        ("", "", 60..200),
+        ("log.flush.interval.messages=20", "", 1..20),
+        ("log.flush.interval.messages=1", "settings={flush.messages=20}", 1..20),
+        ("log.flush.interval.messages=20", "flush='never'", 60..200),
+        ("log.flush.interval.ms=300", "", 60..200),
+        ("log.flush.interval.ms=300,log.flush.scheduler.interval.ms=50", "", 1..36),
+        ("log.flush.scheduler.interval.ms=50", "settings={flush.ms=60000}", 60..200),
+    ] {
+        let start = format!(
+            "duration='4s'\n[cluster]\nbrokers=1\nfault_atlas=false\nsettings={{{cluster}}}\n[[topic]]\nname='t'"
+        );
+        let (text, _) = run("own-flush", &format!("{start}\n{topic}\n{rest}"), 100);
+        let lost = text
+            .lines()
+            .find(|line| line.contains("acknowledged record"))
+            .and_then(|line| line.split_whitespace().next());
+        assert!(range.contains(&lost.unwrap().parse::<u32>().unwrap()), "{cluster} {topic}: {text}");
+        assert_eq!(text.contains("without log.flush.scheduler"), cluster == "log.flush.interval.ms=300", "{text}");
+    }
+}
+
+#[test]
+fn timestamps_beyond_a_limit_are_refused() {
+    for (cluster, topic, jump, is_refused) in [
+        ("defaults='kafka'", "", "-2h", true),
+        ("defaults='kafka'", "message.timestamp.after.max.ms=9000000", "-2h", false),
+        ("settings={log.message.timestamp.before.max.ms=60000}", "", "2m", true),
+        ("settings={log.message.timestamp.before.max.ms=60000}", "", "-2m", false),
+    ] {
+        let scenario = format!(
+            "duration='2s'\n[cluster]\nbrokers=1\n{cluster}\n[[topic]]\nname='t'\nsettings={{{topic}}}\n[[workload]]\nkind='producer'\n\
+             topic='t'\n[[fault]]\nat='1s'\nclock={{broker='broker 1',jump='{jump}'}}\n[expect]\navailability='1%'"
+        );
+        assert_eq!(measured("own-timestamps", &scenario) < 60.0, is_refused, "{scenario}");
+    }
+}
+
+#[test]
 fn racks_machines_and_calibration_add_their_times() {
     // A record lingers for 5 ms and crosses four links, three of them towards a broker.
     for (cluster, range) in [

@@ -1,5 +1,8 @@
 //! Kafka's settings under `serve`: from a file, at run time, and as described.
 
+mod every_setting;
+
+use std::collections::BTreeMap;
 use std::fs;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -15,20 +18,19 @@ use tribunal_protocol::messages::{
 use crate::serve::{at_last, produce, serve, try_call};
 use crate::support::{err, scratch, tribunal};
 
-/// A setting's value and source, as `VALUE/SOURCE`.
-fn described(broker: SocketAddr, resource_type: i8, name: &str, key: &str) -> String {
-    let resources = vec![DescribeConfigsResource {
-        resource_type,
-        resource_name: name.into(),
-        configuration_keys: Some(vec![key.into()]),
-    }];
+/// Each setting's value and source, as `VALUE/SOURCE`.
+fn described(broker: SocketAddr, resource_type: i8, name: &str) -> BTreeMap<String, String> {
+    let resources =
+        vec![DescribeConfigsResource { resource_type, resource_name: name.into(), configuration_keys: None }];
     let Some(ResponseBody::DescribeConfigs(response)) =
         try_call(broker, 4, DescribeConfigsRequest { resources, ..Default::default() })
     else {
         panic!()
     };
-    let config = &response.results[0].configs[0];
-    format!("{}/{}", config.value.as_deref().unwrap_or("null"), config.config_source)
+    let configs = response.results[0].configs.iter();
+    configs
+        .map(|one| (one.name.to_string(), format!("{}/{}", one.value.as_deref().unwrap_or("null"), one.config_source)))
+        .collect()
 }
 
 #[test]
@@ -42,9 +44,9 @@ fn settings_take_effect_in_kafkas_order() {
         &["--config", "message.max.bytes=5000", "--config-file", file.to_str().unwrap(), "--create", "t"],
     );
     let broker = served.bootstrap[0];
-    assert_eq!(described(broker, 4, "1", "num.io.threads"), "4/4");
-    assert_eq!(described(broker, 4, "1", "ssl.key.password"), "null/5");
-    assert_eq!(described(broker, 2, "t", "compression.type"), "uncompressed/4");
+    assert_eq!(described(broker, 4, "1")["num.io.threads"], "4/4");
+    assert_eq!(described(broker, 4, "1")["ssl.key.password"], "null/5");
+    assert_eq!(described(broker, 2, "t")["compression.type"], "uncompressed/4");
     at_last(&[broker], |broker| produce(broker, "a"));
 
     let alter = |name: &str, key: &str, value: Option<&str>| {
@@ -68,7 +70,7 @@ fn settings_take_effect_in_kafkas_order() {
         ("", None, "5000/4", true),
     ] {
         assert_eq!(alter(name, "message.max.bytes", value), 0);
-        at_last(&[broker], |broker| (described(broker, 2, "t", "max.message.bytes") == expected).then_some(()));
+        at_last(&[broker], |broker| (described(broker, 2, "t")["max.message.bytes"] == expected).then_some(()));
         assert_eq!(produce(broker, &"x".repeat(1_000)).is_some(), fits, "{expected}");
     }
     for key in ["num.partitions", "ssl.key.password", "message.max.byte", "compression.type"] {
@@ -121,7 +123,6 @@ fn a_production_file_works_in_every_command() {
     fs::write(folder.join("users"), "app=pw").unwrap();
     let warnings = [
         "every client may do everything",
-        "log.flush.interval.messages is left out",
         "num.partitions is left out",
         "metadata.log.dir",
         "offsets.topic.replication.factor needs 3 brokers",

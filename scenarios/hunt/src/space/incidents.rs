@@ -1,5 +1,6 @@
 //! The API fuzzer, settings by Kafka's names, failing requests and crashing producers in drawn scenarios.
 
+use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
 use tribunal_language::internal::{
     Action, After, ClientKind, Crash, Fault, RequestFault, Scenario, ScenarioFault, Target, Trigger, Workload,
@@ -12,6 +13,7 @@ use super::dice::Dice;
 /// The percentages of scenarios with each.
 const FUZZED: u64 = 25;
 const FAILING_REQUESTS: u64 = 20;
+const FLUSH_INTERVALS: u64 = 15;
 const CRASHING_PRODUCER: u64 = 8;
 
 type Choices = &'static [(&'static str, &'static [&'static str])];
@@ -77,6 +79,20 @@ fn draw(settings: &mut Settings, choices: Choices, dice: &mut Dice) {
     }
 }
 
+fn add_flush_intervals(scenario: &mut Scenario, dice: &mut Dice) {
+    let Scenario { cluster, topics, .. } = scenario;
+    if cluster.flush == FlushPolicy::EveryWrite || !dice.percent(FLUSH_INTERVALS) {
+        return;
+    }
+    cluster.settings.set("log.flush.interval.messages", dice.pick(&[2, 5, 1_000]));
+    cluster.settings.set("log.flush.scheduler.interval.ms", dice.pick(&[200, 1_000, 60_000]));
+    for topic in topics.iter_mut().filter(|topic| topic.flush != Some(FlushPolicy::EveryWrite)) {
+        topic.flush = Some(FlushPolicy::OperatingSystem);
+        topic.settings.set("flush.messages", dice.pick(&[2, 7, 50]));
+        topic.settings.set("flush.ms", dice.pick(&[0, 500, 3_000]));
+    }
+}
+
 pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     let (dice, mut settings) = (&mut Dice::new(seed, "incidents"), Settings::default());
     let has_group = scenario.workloads.iter().any(|one| matches!(one, Workload::Group(_) | Workload::Registry(_)));
@@ -110,6 +126,7 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     scenario.cluster.verify_transactions =
         has_transactions && scenario.cluster.transaction_version == 0 || is_fuzzed || more.percent(85);
     scenario.cluster.settings = settings;
+    add_flush_intervals(scenario, &mut Dice::new(seed, "flush intervals"));
     for workload in &mut scenario.workloads {
         let (settings, own): (_, &[_]) = match workload {
             Workload::Producer(producer) if producer.outbox.is_none() => (&mut producer.settings, &[OF_PRODUCERS]),

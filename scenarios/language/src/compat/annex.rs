@@ -17,6 +17,9 @@ use crate::{Action, Fault, Scenario, ScenarioFault, SpanRange, Workload, interna
 /// Values in TOML, by the path of their table and their key.
 pub(super) type Texts = BTreeMap<String, BTreeMap<String, String>>;
 
+/// How the path of a topic begins. Its name follows, so the path is its identity.
+pub(super) const TOPIC: &str = "topic ";
+
 /// The values of these keys in a plan.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
@@ -74,7 +77,10 @@ pub(super) fn pack<'f>(
     faults: impl Iterator<Item = Option<&'f Fault>>,
 ) -> String {
     let keys = |(path, identity)| Some((identity, texts.get(&path).filter(|keys| !keys.is_empty())?));
-    let packed: BTreeMap<_, _> = tables(workloads, faults).into_iter().filter_map(keys).collect();
+    let mut packed: BTreeMap<_, _> = tables(workloads, faults).into_iter().filter_map(keys).collect();
+    packed.extend(
+        texts.keys().filter(|path| path.starts_with(TOPIC)).map(|path| (path.clone(), path.clone())).filter_map(keys),
+    );
     if packed.is_empty() && !about.contains('\0') {
         about.to_owned()
     } else {
@@ -85,8 +91,11 @@ pub(super) fn pack<'f>(
 fn unpack<'f>(about: &str, workloads: &[Workload], faults: impl Iterator<Item = Option<&'f Fault>>) -> Texts {
     let Some((_, packed)) = about.rsplit_once('\0') else { return Texts::new() };
     let mut packed: Texts = serde_json::from_str(packed).unwrap_or_default();
+    let topics =
+        Vec::from_iter(packed.keys().filter(|path| path.starts_with(TOPIC)).map(|path| (path.clone(), path.clone())));
     tables(workloads, faults)
         .into_iter()
+        .chain(topics)
         .filter_map(|(path, identity)| Some((path, packed.remove(&identity)?)))
         .collect()
 }
@@ -104,7 +113,9 @@ impl Plan {
     /// The keys that have no field.
     #[doc(hidden)]
     pub fn annex(&self) -> Annex {
-        let internal::Plan { cluster, workloads, faults, expect, .. } = self.to_working();
+        let working = self.to_working();
+        let ignored = working.settings_without_effect(|_| false);
+        let internal::Plan { cluster, workloads, faults, expect, .. } = working;
         let min_insync = faults.iter().enumerate().filter_map(|(index, fault)| match &fault.action {
             internal::Action::AlterTopic(alter) => Some((index, alter.min_insync?)),
             _ => None,
@@ -116,7 +127,7 @@ impl Plan {
             calibration: cluster.calibration,
             brokers: cluster.broker_settings(),
             workloads: workloads.iter().map(internal::Workload::client_settings).collect(),
-            ignored: cluster.ignored_settings,
+            ignored,
             min_insync: min_insync.collect(),
             objectives: expect.objectives.all(),
             excuses: expect.excuses.unwrap_or_default(),

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::annex::Texts;
-use crate::internal::{Action, Cluster, Expect, Fault, Plan, Scenario, ScenarioFault, Workload};
+use super::annex::{TOPIC, Texts};
+use crate::internal::{Action, Cluster, Expect, Fault, Plan, Scenario, ScenarioFault, Topic, Workload};
 use crate::key_by_name;
 use crate::keys::{Entry, Keys, Value, Visitor};
 
@@ -33,21 +33,31 @@ impl<'t> Tables<'t> {
             .faults
             .iter_mut()
             .map(|fault| if let ScenarioFault::Once(fault) = fault { Some(fault) } else { None });
-        Tables::new(&mut scenario.cluster, &mut scenario.expect, &mut scenario.workloads, faults)
+        Tables::new(&mut scenario.cluster, &mut scenario.topics, &mut scenario.expect, &mut scenario.workloads, faults)
     }
 
     pub(super) fn of_plan(plan: &'t mut Plan) -> Tables<'t> {
-        Tables::new(&mut plan.cluster, &mut plan.expect, &mut plan.workloads, plan.faults.iter_mut().map(Some))
+        Tables::new(
+            &mut plan.cluster,
+            &mut plan.topics,
+            &mut plan.expect,
+            &mut plan.workloads,
+            plan.faults.iter_mut().map(Some),
+        )
     }
 
     fn new(
         cluster: &'t mut Cluster,
+        topics: &'t mut [Topic],
         expect: &'t mut Expect,
         workloads: &'t mut [Workload],
         faults: impl Iterator<Item = Option<&'t mut Fault>>,
     ) -> Tables<'t> {
         let mut all =
             Tables(vec![("cluster".to_owned(), OF_CLUSTER, cluster), ("expect".to_owned(), OF_EXPECT, expect)]);
+        for topic in topics {
+            all.0.push((format!("{TOPIC}{}", topic.name), &["settings"], topic));
+        }
         for (index, workload) in workloads.iter_mut().enumerate() {
             let path = format!("workload[{index}]");
             match workload {

@@ -169,7 +169,7 @@ impl PlanKeys {
             cx.clients = Clients::Real;
         }
         check::live::check(cx, &self.live);
-        settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect);
+        settings::resolve(cx, &mut self.cluster, &mut self.topics, &mut self.workloads, &mut self.expect, &self.live);
         self.cluster.complete_topology(cx);
         for (index, workload) in self.workloads.iter_mut().enumerate() {
             if let Workload::Producer(producer) = workload {

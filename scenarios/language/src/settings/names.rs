@@ -3,7 +3,7 @@
 use tribunal_common::BrokerConfig;
 use tribunal_common::settings::{self, Support, items};
 
-use self::Form::{Is, Limit, Millis, Other, Word};
+use self::Form::{Is, Limit, Millis, Near, Other, Word};
 use crate::nearest::nearest;
 use crate::units::{LONGEST, quote};
 
@@ -27,10 +27,15 @@ pub enum Scope {
 pub(super) enum Meaning {
     /// This key has this value, in TOML.
     Key(&'static str, String),
+    /// The key has only an approximate value, or none for no limit. So the setting also reaches the broker by its name.
+    Inexact(&'static str, Option<String>),
     /// It has no key, and reaches the broker or client by its name.
     Passed,
-    /// It is a default of other tables, or means what a missing key means.
+    /// It means what a missing key means, or is only a default of other tables.
     Implied,
+    /// Only real brokers may have it.
+    Unsimulated,
+    /// No world has it, or its value must not be kept.
     Ignored,
     Unknown,
 }
@@ -45,6 +50,8 @@ enum Form {
     /// A duration in units of so many milliseconds.
     Millis(u64),
     Word,
+    /// The function returns the nearest value that the key can have, and whether that is exact.
+    Near(fn(&str) -> Option<(String, bool)>),
     /// The function returns none for a value that means the key's default.
     Other(fn(&str) -> Option<String>),
 }
@@ -52,9 +59,16 @@ enum Form {
 type Row = (&'static str, &'static str, Form);
 
 const MS: Form = Millis(1);
-const FLUSH: Form = Other(|messages| Some(quote(if messages == "1" { "every-write" } else { "never" })));
+const FLUSH: Form = Near(|messages| {
+    let messages: i64 = messages.parse().ok()?;
+    Some((quote(if messages == 1 { "every-write" } else { "never" }), messages == 1 || messages == i64::MAX))
+});
 /// A simulated segment has at most 1 GiB, which is more than a run can fill.
-const SEGMENT: Form = Other(|bytes| Some(bytes.parse::<u64>().ok()?.min(1 << 30).to_string()));
+const SEGMENT: Form = Near(|bytes| at_most(bytes, 1 << 30));
+
+fn at_most(number: &str, most: u64) -> Option<(String, bool)> {
+    number.parse::<u64>().ok().map(|number| (number.min(most).to_string(), number <= most))
+}
 
 const BROKER: &[Row] = &[
     (
@@ -97,19 +111,20 @@ const BROKER_PASSED: &str = "controller.quorum.retry.backoff.ms group.consumer.a
 const TOPIC: &[Row] = &[
     ("cleanup.policy", "cleanup", Word),
     ("default.replication.factor", "replication", Is),
-    (
-        "delete.retention.ms",
-        "delete_retention_ms",
-        Other(|millis| Some(millis.parse::<u64>().ok()?.min(LONGEST.as_millis()).to_string())),
-    ),
+    ("delete.retention.ms", "delete_retention_ms", Near(|millis| at_most(millis, LONGEST.as_millis()))),
     ("flush.messages", "flush", FLUSH),
+    ("internal.segment.bytes", "segment_bytes", Is),
     ("max.compaction.lag.ms", "max_compaction_lag_ms", Limit),
     ("max.message.bytes", "max_message_bytes", Is),
     ("message.timestamp.type", "log_append_time", Other(|kind| Some((kind == "LogAppendTime").to_string()))),
     (
         "min.cleanable.dirty.ratio",
         "min_dirty_percent",
-        Other(|ratio| Some((ratio.parse::<f64>().ok()? * 100.0).round().to_string())),
+        Near(|ratio| {
+            let ratio: f64 = ratio.parse().ok()?;
+            let percent = (ratio * 100.0).round();
+            Some((percent.to_string(), percent / 100.0 == ratio))
+        }),
     ),
     ("min.compaction.lag.ms", "min_compaction_lag_ms", Is),
     ("min.insync.replicas", "min_insync", Is),
@@ -191,7 +206,14 @@ pub fn is_name(text: &str) -> bool {
         && known.any(|name| name.split('.').next() == Some(first))
 }
 
-/// The topic setting of which a broker setting is the default.
+/// Whether a broker setting decides how topics behave that do not say.
+pub(super) fn is_topic_default(name: &str) -> bool {
+    name == "log.flush.scheduler.interval.ms"
+        || of_topics(name, "1").is_some()
+        || settings::broker(name).is_some_and(|known| known.default_of().is_some())
+}
+
+/// The topic setting with a key of which a broker setting is the default.
 pub(super) fn of_topics(name: &str, value: &str) -> Option<(String, String)> {
     let scaled = |name: &str, unit: i64| {
         Some((name.to_owned(), value.parse::<i64>().ok()?.saturating_mul(unit).max(-1).to_string()))
@@ -201,8 +223,9 @@ pub(super) fn of_topics(name: &str, value: &str) -> Option<(String, String)> {
         "log.retention.minutes" => scaled("retention.ms", 60_000),
         "log.roll.hours" => scaled("segment.ms", 3_600_000),
         "num.partitions" | "default.replication.factor" => scaled(name, 1),
-        // A topic takes these from the keys of the cluster.
-        "log.flush.interval.messages" | "log.segment.bytes" => None,
+        "log.retention.ms" => scaled("retention.ms", 1),
+        // A topic takes it from the key of the cluster.
+        "log.segment.bytes" => None,
         _ => {
             let (own, ..) =
                 TOPIC.iter().find(|(own, ..)| settings::topic(own).is_some_and(|known| known.synonym == Some(name)))?;
@@ -258,6 +281,10 @@ impl Scope {
         }
     }
 
+    pub(super) fn known(self, name: &str) -> Option<&'static settings::Setting> {
+        self.of_kafka().iter().find(|known| known.name == name)
+    }
+
     fn names(self) -> impl Iterator<Item = &'static str> {
         self.rows().map(|row| row.0).chain(self.passed()).chain(self.of_kafka().iter().map(|known| known.name))
     }
@@ -267,17 +294,38 @@ impl Scope {
             .map_or("this table has no such setting".to_owned(), |near| format!("did you mean `{near}`?"))
     }
 
-    /// Whether a setting has an effect. The error says what is wrong with its value.
+    /// Whether a setting has an effect in the simulator. The error says what is wrong with its value.
     pub fn uses(self, name: &str, value: &str) -> Result<bool, String> {
-        Ok(!matches!(self.meaning(name, value)?, Meaning::Ignored | Meaning::Unknown))
+        Ok(!matches!(self.meaning(name, value)?, Meaning::Ignored | Meaning::Unknown | Meaning::Unsimulated))
+    }
+
+    /// The key that a setting becomes.
+    pub(super) fn key(self, name: &str) -> Option<&'static str> {
+        self.rows().find(|row| row.0 == name).map(|row| row.1)
+    }
+
+    /// Whether a value can go into a plan, and from there to a real broker.
+    fn is_portable(self, known: &settings::Setting, value: &str) -> bool {
+        let is_valid = match known.support {
+            Support::DefaultOnly(_) if self == Scope::Broker => value.to_lowercase().parse::<bool>().is_ok(),
+            _ => known.check(value).is_ok() && fits_field(known, value),
+        };
+        is_valid
+            && value.len() <= super::MAX_LENGTH
+            && !(settings::is_of_deployment(known.name) || known.may_be_secret(value) || known.needs_plugin(value))
     }
 
     pub(super) fn meaning(self, name: &str, value: &str) -> Result<Meaning, String> {
-        let (row, known) =
-            (self.rows().find(|row| row.0 == name), self.of_kafka().iter().find(|known| known.name == name));
+        let (row, known) = (self.rows().find(|row| row.0 == name), self.known(name));
         let is_passed = self.passed().any(|passed| passed == name);
-        let is_default = self == Scope::Broker && of_topics(name, "1").or(of_members(name, "1")).is_some();
-        if row.is_none() && !is_passed && !is_default {
+        let is_of_tables = match self {
+            Scope::Broker => is_topic_default(name) || of_members(name, "1").is_some(),
+            _ => known.is_some_and(|known| matches!(known.support, Support::Read)),
+        };
+        if row.is_none() && !is_passed && !is_of_tables {
+            if known.is_some_and(|known| self.is_portable(known, value)) {
+                return Ok(Meaning::Unsimulated);
+            }
             let is_known = known.is_some()
                 || self.of_kafka().is_empty() && CLIENT_IGNORED.split(' ').any(|start| name.starts_with(start));
             return Ok(if is_known { Meaning::Ignored } else { Meaning::Unknown });
@@ -289,6 +337,7 @@ impl Scope {
         let number = || value.parse::<u64>().map_err(|_| "expected a whole number that is not negative".to_owned());
         let Some(&(_, key, form)) = row else {
             match known.map(|known| known.support) {
+                _ if !is_passed && known.is_some_and(|known| fits_field(known, value)) => return Ok(Meaning::Passed),
                 _ if !is_passed => return Ok(Meaning::Implied),
                 Some(Support::Field(_, set)) => set(&mut BrokerConfig::new(1, vec![1]), value)?,
                 _ if number()? > MOST => return Err(format!("must be at most {MOST}")),
@@ -304,13 +353,22 @@ impl Scope {
         };
         let text = match form {
             Is => Some(value.to_lowercase()),
-            Limit => number().ok().filter(|number| *number <= MOST).map(|number| number.to_string()),
+            Limit if number().is_ok_and(|number| number <= MOST) => Some(number()?.to_string()),
+            Limit => return Ok(Meaning::Inexact(key, None)),
+            Near(convert) => match convert(value) {
+                Some((text, false)) => return Ok(Meaning::Inexact(key, Some(text))),
+                exact => exact.map(|(text, _)| text),
+            },
             Millis(unit) => Some(format!("\"{}ms\"", number()?.saturating_mul(unit).min(LONGEST.as_millis()))),
             Word => Some(quote(&value.to_lowercase().replace('_', "-").replace(' ', ""))),
             Other(convert) => convert(value),
         };
         Ok(text.map_or(Meaning::Implied, |text| Meaning::Key(key, text)))
     }
+}
+
+fn fits_field(known: &settings::Setting, value: &str) -> bool {
+    !matches!(known.support, Support::Field(_, set) if set(&mut BrokerConfig::new(1, vec![1]), value).is_err())
 }
 
 /// More milliseconds or bytes than any run reaches, and few enough to count in nanoseconds.

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::Command;
 
 use serde::{Deserialize, Serialize};
-use tribunal_common::{Bug, FlushPolicy};
+use tribunal_common::Bug;
 use tribunal_server::ClusterConfig;
 use tribunal_world::capabilities::{Capabilities, Feature};
 
@@ -35,7 +35,6 @@ pub struct ChildConfig {
     controllers: usize,
     dedicated: usize,
     transaction_version: i16,
-    flushes: bool,
     bugs: Vec<String>,
 }
 
@@ -50,7 +49,6 @@ impl ChildConfig {
         config.controllers = Some(self.controllers);
         let settings = &mut config.settings;
         settings.transactions.version = self.transaction_version;
-        settings.log.flush = if self.flushes { FlushPolicy::EveryWrite } else { settings.log.flush };
         settings.bugs =
             self.bugs.iter().filter_map(|id| Bug::from_id(id)).fold(settings.bugs, |bugs, bug| bugs.with(bug));
     }
@@ -114,7 +112,8 @@ impl Brokers {
                 all.without(&[Feature::DataLoss, Feature::DedicatedControllers]).at_most(adapter.max_brokers)
             }
             Kind::Adapter(adapter) => all.without(&[Feature::DedicatedControllers]).at_most(adapter.max_brokers),
-            Kind::Kafka(..) | Kind::Processes => all,
+            Kind::Kafka(..) => all,
+            Kind::Processes => all.without(&[Feature::AllSettings]),
         }
     }
 }
@@ -139,7 +138,6 @@ impl Cluster {
             controllers: cluster.controllers as usize,
             dedicated: cluster.dedicated() as usize,
             transaction_version: cluster.transaction_version as i16,
-            flushes: cluster.flush == FlushPolicy::EveryWrite,
             bugs: self.bugs.iter().map(|bug| bug.id().to_owned()).collect(),
         };
         let peers = self.nodes.iter().map(|peer| {

@@ -320,12 +320,7 @@ impl real::RealCluster for Cluster {
         let RequestBody::CreateTopics(request) = body else { return };
         let least = node.running.borrow().as_ref().and_then(|running| running.min_segment);
         for topic in &mut request.topics {
-            for (config, least) in
-                topic.configs.iter_mut().filter(|config| config.name == *"internal.segment.bytes").zip(least)
-            {
-                let bytes = config.value.as_ref().and_then(|value| value.parse().ok()).unwrap_or(least).max(least);
-                (config.name, config.value) = ("segment.bytes".into(), Some(bytes.to_string().into()));
-            }
+            super::use_segment_bytes(topic, least);
             if self.facts.borrow().names.is_none() {
                 real::place(topic, &self.placement);
             }

@@ -6,7 +6,6 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use tribunal_common::FlushPolicy;
 use tribunal_protocol::Uuid;
 
 use super::cluster::Cluster;
@@ -170,16 +169,15 @@ impl Release {
             ("log.dirs", node.data().display().to_string()),
         ];
         settings.retain(|(_, value)| !value.is_empty());
+        let number = |name| settings::written(cluster, name)?.parse::<u64>().ok();
+        let cleaner_bytes = number("log.cleaner.threads").unwrap_or(1).clamp(1, 64) << 22;
         let tuning = [
             ("initial.broker.registration.timeout.ms", "3600000".into()),
-            ("log.cleaner.dedupe.buffer.size", "4194304".into()),
+            ("log.cleaner.dedupe.buffer.size", cleaner_bytes.to_string()),
             ("log.initial.task.delay.ms", "1000".into()),
             ("num.network.threads", "1".into()),
         ];
-        settings.extend(tuning.into_iter().filter(|(own, _)| settings::given(cluster).all(|(name, _)| name != *own)));
-        if cluster.plan.cluster.flush == FlushPolicy::EveryWrite {
-            settings.push(("log.flush.interval.messages", "1".into()));
-        }
+        settings.extend(tuning.into_iter().filter(|(own, _)| settings::written(cluster, own).is_none()));
         let config = node.write_config(&settings::properties(cluster, node, settings))?;
         if !node.data().exists() {
             self.format(cluster, node, &config)?;
@@ -190,7 +188,10 @@ impl Release {
             _ if self.jvm.has_options() => None,
             _ => Some(format!("-XX:DumpLoadedClassList={}", node.folder.join(CLASS_LIST).display())),
         };
-        let mut command = self.main(node, Vec::from_iter(classes))?;
+        // The cleaner allocates its buffer at the start, in the old generation, which is two thirds of the heap.
+        let heap =
+            number("log.cleaner.dedupe.buffer.size").map(|bytes| format!("-Xmx{}m", 384 + (bytes >> 20) * 3 / 2));
+        let mut command = self.main(node, classes.into_iter().chain(heap).collect())?;
         command.arg("kafka.Kafka").arg(config);
         Ok(command)
     }

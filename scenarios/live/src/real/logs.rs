@@ -56,18 +56,24 @@ impl Node {
         self.synced.replace(all.filter_map(|path| Some((path.clone(), path.metadata().ok()?.len()))).collect());
     }
 
-    /// Cuts what was appended to active segments since the process started. A broker syncs a segment when it rolls it.
+    /// Cuts what was appended to active segments since the process started. A broker syncs a segment when it rolls it, and
+    /// whenever `flush.messages` records are unsynced.
     pub(super) fn lose_tails(&self, plan: &Plan) -> io::Result<()> {
         if self.data().join(".kafka_cleanshutdown").exists() {
             return Ok(());
         }
         for partition in self.on_data_disk() {
             let name = partition.file_name().and_then(|name| Some(name.to_str()?.rsplit_once('-')?.0));
-            let flush = plan.topics.iter().find(|topic| Some(&*topic.name) == name).and_then(|topic| topic.flush);
+            let topic = plan.topics.iter().find(|topic| Some(&*topic.name) == name);
+            let flush = topic.and_then(|topic| topic.flush);
+            let messages = topic.map_or(plan.cluster.settings.get("log.flush.interval.messages"), |topic| {
+                topic.settings.get("flush.messages")
+            });
             if flush.unwrap_or(plan.cluster.flush) != FlushPolicy::EveryWrite
                 && let Some(active) = segments(&partition).next_back()
             {
                 let kept = self.synced.borrow().get(&active).copied().unwrap_or(0).min(active.metadata()?.len());
+                let kept = messages.map_or(Ok(kept), |messages| flushed_length(&active, kept, messages))?;
                 File::options().write(true).open(active)?.set_len(kept)?;
             }
         }
@@ -80,16 +86,34 @@ impl Node {
     }
 }
 
+/// The length of a segment at its last sync for `flush.messages`. `synced` is its length at an earlier sync.
+fn flushed_length(segment: &Path, mut synced: u64, messages: i64) -> io::Result<u64> {
+    let (length, file) = (segment.metadata()?.len(), File::open(segment)?);
+    let (mut position, mut unsynced) = (synced, 0);
+    while let Some(header) = header_at(&file, position, length) {
+        position += header.total_size() as u64;
+        unsynced += header.next_offset() - header.base_offset;
+        if unsynced >= messages {
+            (synced, unsynced) = (position, 0);
+        }
+    }
+    Ok(synced)
+}
+
+/// The header of the batch at a position, if a file of this length has all of it.
+fn header_at(file: &File, position: u64, length: u64) -> Option<BatchHeader> {
+    let mut start = [0; 61];
+    file.read_exact_at(&mut start, position).ok()?;
+    BatchHeader::parse(&start).ok().filter(|header| position + header.total_size() as u64 <= length)
+}
+
 /// The complete batches of a log, in the order of its files. Only control batches and those of internal topics have their bytes.
 fn read_batches(partition: &Path) -> io::Result<Vec<Batch>> {
-    let (mut batches, mut start) = (Vec::new(), [0; 61]);
+    let mut batches = Vec::new();
     let is_internal = partition.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"__"));
     for segment in segments(partition) {
         let (length, file, mut position) = (segment.metadata()?.len(), File::open(segment)?, 0);
-        while file.read_exact_at(&mut start, position).is_ok()
-            && let Ok(header) = BatchHeader::parse(&start)
-            && position + header.total_size() as u64 <= length
-        {
+        while let Some(header) = header_at(&file, position, length) {
             let is_needed = header.attributes.is_control() || is_internal;
             let mut bytes = vec![0; if is_needed { header.total_size() } else { 0 }];
             file.read_exact_at(&mut bytes, position)?;

@@ -36,6 +36,7 @@ pub(crate) use self::cluster::block_on;
 pub(crate) use self::logs::copy_tree;
 pub use self::overhead::proxy_overhead;
 pub use self::served::Access;
+pub(crate) use self::settings::use_segment_bytes;
 pub use self::world::RealWorld;
 pub use crate::compat::{Ready, Served, Session};
 

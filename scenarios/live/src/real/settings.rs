@@ -1,7 +1,9 @@
 //! A plan's cluster as Kafka's settings.
 
+use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
 use tribunal_language::After;
+use tribunal_protocol::messages::create_topics_request::CreatableTopic;
 
 use super::cluster::Cluster;
 use super::node::Node;
@@ -36,8 +38,12 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
         ("transaction.state.log.num.partitions", cluster.offsets_partitions.into()),
         ("transaction.state.log.replication.factor", copies),
     ];
+    numbers.extend((cluster.flush == FlushPolicy::EveryWrite).then_some(("log.flush.interval.messages", 1)));
+    let retention = cluster.offsets_retention.as_millis();
+    numbers.extend(retention.is_multiple_of(60_000).then_some(("offsets.retention.minutes", retention / 60_000)));
+    let rebalances = rebalance.is_some() || written(all, "leader.imbalance.check.interval.seconds").is_some();
     let mut texts = vec![
-        ("auto.leader.rebalance.enable", rebalance.is_some().to_string()),
+        ("auto.leader.rebalance.enable", rebalances.to_string()),
         ("transaction.partition.verification.enable", cluster.verify_transactions.to_string()),
     ];
     texts.extend(cluster.racks.get(node.id.index() - 1).map(|rack| ("broker.rack", rack.clone())));
@@ -51,10 +57,12 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
             ("group.consumer.session.timeout.ms", session as u64),
             ("group.min.session.timeout.ms", 1),
             ("log.message.timestamp.after.max.ms", i64::MAX as u64),
+            ("log.segment.bytes", cluster.segment_bytes.max(MIN_SEGMENT)),
         ]);
         texts.extend([
             ("auto.create.topics.enable", all.program.is_some().to_string()),
-            ("log.retention.ms", "-1".into()),
+            // In the coarsest unit, so that any given one wins.
+            ("log.retention.hours", "-1".into()),
         ]);
     }
     let passed = all.plan.cluster.broker_settings();
@@ -63,15 +71,37 @@ pub(super) fn properties(all: &Cluster, node: &Node, own: Vec<(&str, String)>) -
     }
     texts.extend(passed.0.iter().map(|(name, value)| (name.as_str(), value.clone())));
     let given = given(all).map(|(name, value)| (name, value.to_owned()));
-    let settings =
-        numbers.into_iter().map(|(name, number)| (name, number.to_string())).chain(texts).chain(given).chain(own);
-    settings.map(|(name, value)| format!("{}={}\n", escaped(name), escaped(&value))).collect()
+    let settings: std::collections::BTreeMap<_, _> = numbers
+        .into_iter()
+        .map(|(name, number)| (name, number.to_string()))
+        .chain(texts)
+        .chain(given)
+        .chain(own)
+        .collect();
+    settings.into_iter().map(|(name, value)| format!("{}={}\n", escaped(name), escaped(&value))).collect()
 }
 
 /// The names and values of `--config`, `--config-file` and `[serve]`.
 pub(super) fn given(cluster: &Cluster) -> impl Iterator<Item = (&str, &str)> {
     let all = cluster.program.iter().flat_map(|program| &program.settings);
     all.filter_map(|setting| setting.split_once('=')).map(|(name, value)| (name.trim(), value))
+}
+
+/// The value that the user has given a setting by its name.
+pub(super) fn written<'c>(cluster: &'c Cluster, name: &str) -> Option<&'c str> {
+    let last = given(cluster).filter(|(given, _)| *given == name).last();
+    last.map(|(_, value)| value.trim()).or(cluster.plan.cluster.settings.0.get(name).map(String::as_str))
+}
+
+/// Replaces `internal.segment.bytes`, which is not described, wherever `segment.bytes` takes the value. `least` is the smallest
+/// size of a broker that has only the latter.
+pub(crate) fn use_segment_bytes(topic: &mut CreatableTopic, least: Option<u64>) {
+    for config in topic.configs.iter_mut().filter(|config| config.name == *"internal.segment.bytes") {
+        let bytes = config.value.as_ref().and_then(|value| value.parse().ok()).unwrap_or(0).max(least.unwrap_or(0));
+        if least.is_some() || bytes >= MIN_SEGMENT {
+            (config.name, config.value) = ("segment.bytes".into(), Some(bytes.to_string().into()));
+        }
+    }
 }
 
 fn escaped(text: &str) -> String {

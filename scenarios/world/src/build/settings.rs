@@ -4,20 +4,24 @@ use tribunal_client::{ConsumerConfig, NetConfig, ProducerConfig};
 use tribunal_common::BrokerConfig;
 use tribunal_common::settings::{self, Support};
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, Cluster, Defaults, Group, Plan, Topic, Workload};
-use tribunal_language::settings::Settings;
+use tribunal_language::internal::{Action, Cluster, Defaults, Group, Plan, Power, Stop, Topic, Workload};
+use tribunal_language::settings::{Scope, Settings};
 use tribunal_reports::Conditions;
 use tribunal_sim::{Config, Latency, Range};
 
 use super::{broker_config, latency, range};
+use crate::capabilities::{Capabilities, Feature};
 
-/// Sets the broker settings that `[cluster]` has no key for. They were checked when the file was read.
+/// Sets the simulated broker settings that `[cluster]` has no key for. They were checked when the file was read.
 pub fn apply_settings(plan: &Plan, cfg: &mut BrokerConfig) {
     for (name, value) in plan.cluster.broker_settings().0 {
-        match settings::broker(&name).map(|known| known.support) {
-            Some(Support::Field(_, set)) => _ = set(cfg, &value),
-            _ => cfg.given.push((name.into(), value.into())),
+        if Scope::Broker.uses(&name, &value) == Ok(false) {
+            continue;
         }
+        if let Some(Support::Field(_, set)) = settings::broker(&name).map(|known| known.support) {
+            _ = set(cfg, &value);
+        }
+        cfg.give(&name, &value);
     }
     let transactions = &mut cfg.transactions;
     transactions.topic_min_isr = transactions.topic_min_isr.min(transactions.topic_replication_factor.into());
@@ -28,6 +32,32 @@ pub fn broker_settings(plan: &Plan) -> BrokerConfig {
     let mut cfg = broker_config(&plan.cluster, 0, &[], 1, 0);
     apply_settings(plan, &mut cfg);
     cfg
+}
+
+/// The notes on given settings that do not take effect in a world.
+pub(crate) fn settings_notes(plan: &Plan, can: Capabilities) -> impl Iterator<Item = String> {
+    let ignored = plan.settings_without_effect(|known| match known.support {
+        Support::Field(..) | Support::Read => can.has(Feature::ServerSettings),
+        _ => can.has(Feature::AllSettings),
+    });
+    let ignored = (!ignored.is_empty()).then(|| format!("settings without effect: {}", ignored.join(", ")));
+    let limits = plan.topics.iter().map(|topic| topic.settings.get("flush.ms"));
+    let has_limit = limits
+        .chain([plan.cluster.settings.get("log.flush.interval.ms")])
+        .flatten()
+        .any(|millis: i64| millis < i64::MAX);
+    let loses_power = plan.faults.iter().any(|fault| match &fault.action {
+        Action::Crash { what, .. } => what.power == Power::Lost,
+        Action::RollingRestart(what) => what.stop == Stop::PowerLoss,
+        Action::RestartLoop(what) => what.stop == Stop::PowerLoss,
+        _ => false,
+    });
+    let flush = match broker_settings(plan).flush_scheduler_interval() {
+        None => has_limit.then_some(settings::NO_FLUSH_SCHEDULER),
+        Some(_) => (loses_power && !can.has(Feature::Internals))
+            .then_some("a power loss here also takes records that were synced for flush.ms; the simulator keeps them"),
+    };
+    ignored.into_iter().chain(flush.map(str::to_owned))
 }
 
 pub(super) fn apply_to_kernel(plan: &Plan, config: &mut Config) {
@@ -84,6 +114,12 @@ pub(crate) fn least_insync(plan: &Plan, topic: &Topic) -> u32 {
         _ => None,
     });
     altered.fold(topic.min_insync, u32::min)
+}
+
+/// The least of the given limits on timestamps, in milliseconds.
+pub(crate) fn tightest_timestamp_limit(plan: &Plan) -> Option<u64> {
+    let all = plan.topics.iter().flat_map(|topic| &topic.settings.0).chain(&plan.cluster.settings.0);
+    all.filter(|(name, _)| name.contains("message.timestamp.")).filter_map(|(_, millis)| millis.parse().ok()).min()
 }
 
 pub(crate) fn transaction_timeout(group: &Group, given: &Settings) -> Span {

@@ -12,6 +12,18 @@ impl Faults {
         self.log.heal(plan, kernel.now());
         self.tasks.iter_mut().for_each(|task| *task = None);
         self.restore(kernel);
+        self.correct_clocks(plan, kernel);
+    }
+
+    /// Corrects the clocks that a limit on timestamps would keep from writing for ever. Other clocks stay wrong.
+    fn correct_clocks(&mut self, plan: &Plan, kernel: &mut SimKernel) {
+        let Some(limit) = crate::build::tightest_timestamp_limit(plan) else { return };
+        // Two clocks may be wrong in opposite directions.
+        let is_far = |(_, nanos): &(NodeId, i64)| nanos.unsigned_abs() / 1_000_000 > limit / 2;
+        for (node, nanos) in Vec::from_iter(self.clocks.iter().map(|(node, nanos)| (*node, *nanos)).filter(is_far)) {
+            kernel.judge_mut().skew = None;
+            self.move_clock(kernel, node, nanos.saturating_neg());
+        }
     }
 
     /// Puts every link and machine back in order.

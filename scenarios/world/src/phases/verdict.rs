@@ -164,8 +164,7 @@ impl Run<'_> {
         let unmeasured = deviations.unmeasured.filter(|_| measured.len() > measures.missed.len());
         let unmeasured =
             unmeasured.map(|fault| format!("the objectives were measured without {fault} as it is written"));
-        let ignored = &self.plan.cluster.ignored_settings;
-        notes.extend((!ignored.is_empty()).then(|| format!("settings without effect: {}", ignored.join(", "))));
+        notes.extend(build::settings_notes(self.plan, self.can()));
         let mut told: Vec<Violation> =
             violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
         let folder = folder(&told)?;

@@ -79,18 +79,26 @@ pub(crate) fn notes(plan: &Plan, can: crate::capabilities::Capabilities) -> impl
         disk_throughput,
         fetch_sessions_from,
         link_spread,
-        offsets_retention,
         rare_paths,
         snapshot_every,
         sync_latency,
         truncation
     );
+    // Kafka counts it in minutes, and refuses smaller segments.
+    let inexact = [
+        (!plan.cluster.offsets_retention.as_millis().is_multiple_of(60_000)).then_some("offsets_retention"),
+        (plan.cluster.offsets_segment_bytes < 1 << 20).then_some("offsets_segment_bytes"),
+    ];
     let bounds = plan.expect.at_most.iter().filter(|bound| !bound.event.is_some_and(|kind| can.observes(kind)));
     let bounds = bounds.filter_map(|bound| bound.event.map(ObsKind::name).or(bound.request.map(|api| api.name())));
     let lists: [(_, SortedSet<_>); 2] = [
         (
             "keys of [cluster] without effect here",
-            keys.into_iter().flatten().filter(|_| !can.has(crate::capabilities::Feature::Internals)).collect(),
+            keys.into_iter()
+                .chain(inexact)
+                .flatten()
+                .filter(|_| !can.has(crate::capabilities::Feature::Internals))
+                .collect(),
         ),
         ("`at_most` is not checked here for", bounds.collect()),
     ];

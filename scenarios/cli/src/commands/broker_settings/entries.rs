@@ -1,16 +1,11 @@
 //! What becomes of each entry of a `server.properties`. What Kafka accepts and these brokers lack is left out with a warning.
 
-use tribunal_common::settings::{Kind, Support, broker};
+use tribunal_common::settings::{Kind, Support, broker, is_of_deployment};
 use tribunal_language::nearest::nearest;
 use tribunal_server::settings::{self, WrongSetting};
 
 use super::{Target, flag_of, unknown};
 
-/// How the names begin that describe a deployment's addresses, folders, security and plugins.
-const OF_DEPLOYMENT: &str = "config.providers control.plane. controller.listener.names controller.quorum.auto.join. \
-    controller.quorum.bootstrap.servers delegation.token. early.start.listeners inter.broker.listener.name \
-    kafka.metrics.reporters listener. max.connections.per.ip.overrides metadata.log.dir metric.reporters process.roles \
-    remote.log. sasl. security. ssl. zookeeper.";
 const AUTHORIZER: &str = "authorizer.class.name";
 
 impl Target {
@@ -60,7 +55,7 @@ impl Target {
 
     /// Whether an entry can go to a cluster whose addresses, folders and security are ours, and into a saved scenario.
     pub(super) fn passes(self, name: &str, value: &str) -> bool {
-        if flag_of(name).is_some() || OF_DEPLOYMENT.split(' ').any(|start| name.starts_with(start)) {
+        if is_of_deployment(name) {
             return false;
         }
         let Some(known) = broker(name) else {
@@ -68,11 +63,7 @@ impl Target {
             let is_secret = ["key", "pass", "secret", "token"].iter().any(|word| name.contains(word));
             return self.is_foreign && is_plain && !is_secret && looks_like_a_name(name);
         };
-        let is_plugin =
-            (known.kind == Kind::Class || name.contains(".class")) && !value.starts_with("org.apache.kafka.");
-        // The cleaner's buffer must fit the JVM's small heap, and each thread needs a share of it.
-        let needs_heap = ["log.cleaner.dedupe.buffer.size", "log.cleaner.threads"].contains(&name);
-        !(settings::may_be_secret(name, value) || self.is_foreign && (is_plugin || needs_heap || value.contains("${")))
+        !(settings::may_be_secret(name, value) || self.is_foreign && known.needs_plugin(value))
     }
 }
 

@@ -104,10 +104,6 @@ impl Filter {
                     }
                 }
                 (Err(why), None) => self.unusable(name, entry, &why),
-                (Ok(true), _) if name.contains("flush.") && name.ends_with(".messages") && entry.value != "1" => {
-                    self.unused(scope, name, entry);
-                    waiting.push((name, entry));
-                }
                 (Ok(true), _) => waiting.push((name, entry)),
             }
         }

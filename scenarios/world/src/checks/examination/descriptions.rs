@@ -88,9 +88,14 @@ pub(super) fn settings(plan: &Plan, altered: Altered<'_>, node: NodeId, ask: Ask
         }
         for (key, values) in given {
             let value = said.iter().find(|said| said.name == key).and_then(|said| said.value.as_deref());
-            // A ratio has more than one spelling.
-            let is_same =
-                |a: &str, b: &str| a == b || a.contains('.') && a.parse::<f64>().is_ok_and(|a| b.parse() == Ok(a));
+            // A number has more than one spelling, and a ratio is kept in millionths.
+            let is_same = |a: &str, b: &str| match (a.parse::<i64>(), b.parse::<i64>()) {
+                (Ok(a), Ok(b)) => a == b,
+                _ => {
+                    a.trim() == b
+                        || matches!((a.parse::<f64>(), b.parse::<f64>()), (Ok(a), Ok(b)) if (a - b).abs() < 6e-7)
+                }
+            };
             if !values.iter().any(|given| value.is_some_and(|value| is_same(given, value))) {
                 return Err(format!(
                     "describes {key} of {name} as {}, and it was set to {}",
