@@ -93,7 +93,7 @@ fn timestamps_beyond_a_limit_are_refused() {
     ] {
         let scenario = format!(
             "duration='2s'\n[cluster]\nbrokers=1\n{cluster}\n[[topic]]\nname='t'\nsettings={{{topic}}}\n[[workload]]\nkind='producer'\n\
-             topic='t'\n[[fault]]\nat='1s'\nclock={{broker='broker 1',jump='{jump}'}}\n[expect]\navailability='1%'"
+             topic='t'\n[[fault]]\nat='1s'\nclock={{broker='broker 1',offset='{jump}'}}\n[expect]\navailability='1%'"
         );
         assert_eq!(measured("own-timestamps", &scenario) < 60.0, is_refused, "{scenario}");
     }
