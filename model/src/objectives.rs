@@ -124,7 +124,8 @@ struct Partition {
     positions: SortedMap<Reader, i64>,
     readers: SortedMap<Reader, Reading>,
     sent: SortedMap<i64, Time>,
-    polled: Vec<(i64, Time)>,
+    /// The first poll of each offset by each reader, and the time from which that reader is measured.
+    polled: Vec<(i64, Time, Time)>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -150,6 +151,10 @@ pub struct Objectives {
     sends: SortedMap<(NodeId, u64), (Time, TopicIdPartition)>,
     partitions: SortedMap<TopicIdPartition, Partition>,
     members: SortedMap<NodeId, Str>,
+    /// The groups whose first join is still no part of delivery latency.
+    forming: Vec<Str>,
+    /// When each of the others got its first assignment, or met the first fault.
+    formed: SortedMap<Str, Time>,
     behind: SortedMap<Reader, u64>,
     /// By group and partition: the last owner, and since when it has not been one.
     owners: SortedMap<Owned, (NodeId, Option<Time>)>,
@@ -172,6 +177,17 @@ impl Objectives {
     /// Starts to measure.
     pub fn new(objectives: Vec<Objective>) -> Objectives {
         Objectives { objectives, ..Objectives::default() }
+    }
+
+    /// Measures deliveries to this group from its first assignment on, unless a fault comes first. A running group would not
+    /// wait for `group.initial.rebalance.delay.ms`.
+    pub fn await_group(&mut self, group: Str) {
+        self.forming.push(group);
+    }
+
+    /// A fault begins, which may be what a group waits for from now on.
+    pub fn on_fault(&mut self, at: Time) {
+        self.formed.extend(self.forming.drain(..).map(|group| (group, at)));
     }
 
     /// Takes an observation of a broker or of a workload's client.
@@ -202,11 +218,14 @@ impl Objectives {
             ClientObs::Polled { partition, offset, .. } => {
                 self.end_stall(at, self.reader(node), *partition, *offset);
                 if self.advance(node, *partition, offset + 1) {
-                    self.partitions.entry(*partition).or_default().polled.push((*offset, at));
+                    let from =
+                        self.members.get(&node).and_then(|group| self.formed.get(group)).map_or(Time(0), |at| *at);
+                    self.partitions.entry(*partition).or_default().polled.push((*offset, at, from));
                 }
             }
             ClientObs::PartitionsAssigned { group, partitions, .. } => {
                 self.members.insert(node, group.clone());
+                self.formed.extend(self.forming.extract_if(.., |one| one == group).map(|group| (group, at)));
                 for partition in partitions {
                     let since = self
                         .owners
@@ -318,8 +337,10 @@ impl Objectives {
         }
         let mut delivery = Samples::default();
         for (id, partition) in &self.partitions {
-            for (sent, polled) in
-                partition.polled.iter().filter_map(|(offset, at)| Some((*partition.sent.get(offset)?, at)))
+            for (sent, polled) in partition
+                .polled
+                .iter()
+                .filter_map(|(offset, at, from)| Some((*partition.sent.get(offset)?.max(from), at)))
             {
                 delivery.add(sent, polled.since(sent).0, Some(*id), None);
             }

@@ -17,7 +17,7 @@ fault = [{faults}]
 topic = [{{ name = "orders", partitions = {partitions}, replication = 3, min_insync = 2 }}]
 workload = [
     {{ kind = "producer", topic = "orders", rate = "50/s" }},
-    {{ kind = "group", group = "billing", topics = ["orders"], members = 2, commit = "auto" }},
+    {{ kind = "group", group = "billing", topics = ["orders"], {group} }},
 ]
 
 [cluster]
@@ -44,12 +44,24 @@ INCIDENTS = {
     "slow-link": (25, 1, 3, '{ at = "10s", slow_link = { between = ["broker 2", "broker 3"], latency = "300ms" }, for = "8s" }'),
 }
 
+# The keys of the group, in the rows that restart its members. These rows compare the consumer stall.
+PROTOCOLS = {
+    "consumers-eager": 'assignor = "range"',
+    "consumers-cooperative": 'assignor = "cooperative-sticky"',
+    "consumers-kip-848": 'protocol = "consumer", assignor = "uniform"',
+}
+# A stall depends on the time to the next heartbeat. The fault counts from an assignment, so that this is alike in both worlds.
+ROLL_MEMBERS = """{ when = { event = "partitions-assigned" }, after = "11s", \
+rolling_restart = { of = "members:billing", every = "7s", down = "3500ms" } }"""
+INCIDENTS |= dict.fromkeys(PROTOCOLS, (42, 1, 6, ROLL_MEMBERS))
+
 
 def write(out: Path, name: str, calibration: str) -> Path:
     seconds, controllers, partitions, faults = INCIDENTS[name]
     path = out / f"{name}.toml"
     shape = {"seconds": seconds, "controllers": controllers, "partitions": partitions}
-    path.write_text(SCENARIO.format(name=name, faults=faults, calibration=calibration, **shape))
+    group = f"members = 3, {PROTOCOLS[name]}" if name in PROTOCOLS else 'members = 2, commit = "auto"'
+    path.write_text(SCENARIO.format(name=name, group=group, faults=faults, calibration=calibration, **shape))
     return path
 
 
@@ -67,6 +79,8 @@ def main() -> int:
     parser.add_argument("out", type=Path)
     parser.add_argument("--world", default="kafka:4.1.1")
     parser.add_argument("--runs", type=int, default=5)
+    rows = list(INCIDENTS)[1:]
+    parser.add_argument("--only", nargs="+", choices=rows, default=rows, metavar="ROW", help=f"some of: {', '.join(rows)}")
     args = parser.parse_args()
 
     def tribunal(*words: object) -> str:
@@ -79,9 +93,9 @@ def main() -> int:
     fitted = args.out / "calibration.txt"
     if not fitted.exists():
         fitted.write_text(tribunal("calibrate", write(args.out, "healthy", ""), "--world", args.world))
-    print(fitted.read_text(), "\nKafka / simulated (error) of outage (s), p50 (ms) and p99 (ms)", flush=True)
+    print(fitted.read_text(), "\nKafka / simulated (error) of outage or stall (s), p50 (ms) and p99 (ms)", flush=True)
     missed = False
-    for name in list(INCIDENTS)[1:]:
+    for name in args.only:
         scenario, runs = write(args.out, name, fitted.read_text().splitlines()[-1]), []
         for seed in range(args.runs):
             for world, folder in [(args.world, args.out / "real"), ("sim", args.out / "sim")]:
@@ -91,8 +105,9 @@ def main() -> int:
         tribunal("report", "--compare", *runs, "--out", args.out / name, "--png")
         # A member's crash stops no producer: its outage is that of the readers.
         outage = "slowest_delivery_s" if name == "member-crash" else "outage_s"
+        wait = ("consumer_stall_s", 0.2, 0.5) if name in PROTOCOLS else (outage, 0.2, 0.3)
         cells = []
-        for column, share, least in [(outage, 0.2, 0.3), ("p50_ms", 0.25, 0.0), ("p99_ms", float("inf"), 0.0)]:
+        for column, share, least in [wait, ("p50_ms", 0.25, 0.0), ("p99_ms", float("inf"), 0.0)]:
             real, simulated = medians(args.out / name / "compare.csv", column)
             is_off = abs(simulated - real) > max(share * real, least)
             missed |= is_off

@@ -387,6 +387,12 @@ impl GroupConsumer {
         self.stage == Stage::Stable && !self.rejoin && self.given.is_none()
     }
 
+    /// Whether the member is joining the next generation. A commit is then sent only after the rebalance, so an application that
+    /// waits for it stops the partitions that a cooperative member keeps.
+    pub fn is_rejoining(&self) -> bool {
+        self.generation >= 0 && !self.stage.is_free() && !matches!(self.stage, Stage::Leaving | Stage::Ended)
+    }
+
     /// Whether the member uses the consumer protocol.
     fn is_reconciled(&self) -> bool {
         self.config.protocol == GroupProtocol::Consumer

@@ -22,7 +22,7 @@
 //! Two clients may share a machine if their lanes differ and they are one producer and one consumer: the timers of a
 //! producer's batches and of a consumer's fetches are distinguished by class alone.
 //!
-//! It does not know what a broker is beyond its protocol. Not here yet: compression, fetching from followers.
+//! It does not know what a broker is beyond its protocol. Not here yet: fetching from followers.
 
 mod admin;
 mod backoff;

@@ -249,6 +249,7 @@ impl Producer {
         self.give_up_waiting(io);
         let deliveries = std::mem::take(&mut self.deliveries);
         let mut next = Producer { next_id: self.next_id, deliveries, ..Producer::new(self.config.clone()) };
+        next.compression = self.compression;
         if let (Some(next), Some(last)) = (&mut next.transactor, &self.transactor) {
             next.follow(last);
         }

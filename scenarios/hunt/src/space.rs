@@ -6,6 +6,7 @@
 //! 2012), so that the others occur more often.
 
 mod actions;
+mod client_incidents;
 mod clients;
 mod commit_steps;
 mod compaction;

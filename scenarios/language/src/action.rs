@@ -19,7 +19,7 @@ use super::units::{After, Offset, quote, read_str, word_value};
 pub enum Action {
     /// Settings of a topic are altered.
     AlterTopic(AlterTopic),
-    /// A broker's clock jumps or drifts.
+    /// A machine's clock jumps or drifts.
     Clock(Clock),
     /// A broker's process dies.
     Crash {
@@ -71,7 +71,7 @@ pub enum Action {
     Reset(Reset),
     /// A broker stops and starts several times.
     RestartLoop(RestartLoop),
-    /// Every broker in turn stops and starts.
+    /// Brokers or clients stop and start in turn.
     RollingRestart(RollingRestart),
     /// A broker leaves by controlled shutdown: it asks the controller, gives up its leaderships and stops.
     Shutdown {
@@ -199,9 +199,13 @@ pub struct SlowCpu {
     pub event: Span,
 }
 
-/// `rolling_restart = { every, down, stop, truncation }`
+/// `rolling_restart = { of, count, every, down, stop, truncation }`
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RollingRestart {
+    /// The processes; none is every broker.
+    pub of: Option<Target>,
+    /// The number of processes after which it ends; none is all.
+    pub count: Option<u32>,
     /// The time from one broker's stop to the next one's.
     pub every: Span,
     /// The time that each broker is down.
@@ -306,6 +310,8 @@ defaults! {
         stop: Stop::Kill,
     };
     RollingRestart RollingRestart {
+        of: None,
+        count: None,
         every: Span::from_secs(5),
         down: Span::from_secs(1),
         stop: Stop::Clean,
@@ -340,10 +346,10 @@ tables! {
         v.required("broker", "The broker whose process is paused.", &mut this.broker);
     };
     Shutdown, "a table such as { broker = \"broker 2\" }", |this, v| {
-        v.required("broker", "The broker that leaves, with the controller's consent.", &mut this.broker);
+        v.required("broker", "The broker that leaves, with the controller's consent, or the group member, producer or app that closes.", &mut this.broker);
     };
     RestartLoop, "a table such as { broker = \"broker 2\", times = 5 }", |this, v| {
-        v.required("broker", "The broker that stops and starts.", &mut this.broker);
+        v.required("broker", "The broker, group member or producer that stops and starts.", &mut this.broker);
         v.key("times", "Number of stops.", &mut this.times);
         v.key("up", "Time that it is up in between.", &mut this.up);
         v.key("down", "Time that it is down, each time.", &mut this.down);
@@ -354,13 +360,15 @@ tables! {
         v.key("event", "Time that it needs for every event.", &mut this.event);
     };
     RollingRestart, "a table such as { every = \"5s\", stop = \"clean\" }", |this, v| {
-        v.key("every", "Time from one broker's stop to the next one's.", &mut this.every);
-        v.key("down", "Time that each broker is down.", &mut this.down);
-        v.key("stop", "How each broker is stopped: \"clean\", \"kill\" or \"power-loss\".", &mut this.stop);
+        v.key("of", "The processes, such as \"members:billing\", \"producers\", \"app:billing\" or \"rack:a\"; every broker if left out.", &mut this.of);
+        v.key("count", "Number of processes after which it ends; all if left out.", &mut this.count);
+        v.key("every", "Time from one process's stop to the next one's.", &mut this.every);
+        v.key("down", "Time that each process is down.", &mut this.down);
+        v.key("stop", "How each process is stopped: \"clean\", \"kill\" or \"power-loss\".", &mut this.stop);
         v.key("truncation", "An upgrade: value of the cluster's `truncation` that each broker starts with.", &mut this.truncation);
     };
     Clock, "a table such as { broker = \"broker 2\", offset = \"-2s\" }", |this, v| {
-        v.required("broker", "The broker whose clock it is.", &mut this.broker);
+        v.required("broker", "The broker, producer, consumer or group member whose clock it is.", &mut this.broker);
         v.key("offset", "How far it jumps, forward or back.", &mut this.offset);
         v.key("drift_ppm", "How fast it runs from then on, in parts per million; negative is slow.", &mut this.drift_ppm);
     };

@@ -93,7 +93,11 @@ impl Keys for FaultKeys {
         v.key("crash", "A process dies; its machine may lose power too.", &mut self.crash);
         v.key("shutdown", "A broker leaves by controlled shutdown.", &mut self.shutdown);
         v.key("pause", "A process stops running for a while, without dying.", &mut self.pause);
-        v.key("rolling_restart", "Every broker in turn is stopped and started.", &mut self.rolling_restart);
+        v.key(
+            "rolling_restart",
+            "Brokers, group members, producers or the instances of an app restart in turn.",
+            &mut self.rolling_restart,
+        );
         v.key("restart_loop", "A process stops and starts several times.", &mut self.restart_loop);
         v.key("slow_cpu", "A process needs time for every event.", &mut self.slow_cpu);
         v.key("partition", "Nodes cannot reach each other.", &mut self.partition);
@@ -140,7 +144,8 @@ impl Keys for FaultKeys {
         );
         v.key(
             "for",
-            "With full_disk, pause, slow_cpu, slow_disk, slow_link and stall_disk: how long; 2s if left out.",
+            "With full_disk, pause, slow_cpu, slow_disk, slow_link and stall_disk: how long; 2s if left out. With request: how long \
+             requests are affected; `times` then defaults to all.",
             &mut self.lasts,
         );
         v.key("line", "In a plan: the line of the scenario that the fault comes from.", &mut self.line);
@@ -246,7 +251,7 @@ impl FaultKeys {
         match action {
             "crash" | "shutdown" => &["restart_after"],
             "partition" => &["heal_after"],
-            "full_disk" | "pause" | "slow_cpu" | "slow_disk" | "slow_link" | "stall_disk" => &["for"],
+            "full_disk" | "pause" | "request" | "slow_cpu" | "slow_disk" | "slow_link" | "stall_disk" => &["for"],
             _ => &[],
         }
     }
@@ -279,7 +284,9 @@ impl FaultKeys {
             "partition" => Action::Partition { what: cut(cx, table, self.partition.take()?)?, heal },
             "pause" => Action::Pause { what: self.pause.take()?, lasts },
             "reassign" => Action::Reassign(reassign(cx, table, self.reassign.take()?)?),
-            "request" => Action::Request(self.request.take()?.resolve(cx, &table.path_of(name))?),
+            "request" => Action::Request(
+                RequestFault { lasts: self.lasts, ..self.request.take()? }.resolve(cx, &table.path_of(name))?,
+            ),
             "reset" => Action::Reset(self.reset.take()?),
             "restart_loop" => Action::RestartLoop(self.restart_loop.take()?),
             "rolling_restart" => Action::RollingRestart(self.rolling_restart.take()?),
@@ -335,7 +342,7 @@ impl FaultKeys {
             Action::Partition { what, heal } => (keys.partition, keys.heal_after) = (Some(what), Some(heal)),
             Action::Pause { what, lasts } => (keys.pause, keys.lasts) = (Some(what), Some(lasts)),
             Action::Reassign(what) => keys.reassign = Some(what),
-            Action::Request(what) => keys.request = Some(what),
+            Action::Request(what) => (keys.lasts, keys.request) = (what.lasts, Some(what)),
             Action::Reset(what) => keys.reset = Some(what),
             Action::RestartLoop(what) => keys.restart_loop = Some(what),
             Action::RollingRestart(what) => keys.rolling_restart = Some(what),

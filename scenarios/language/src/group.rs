@@ -3,6 +3,7 @@
 use toml::Spanned;
 use toml::de::DeValue;
 use tribunal_contract::Span;
+use tribunal_records::Compression;
 
 use super::keys::{Context, Keys, Value, Visitor};
 use super::listener::Listener;
@@ -65,6 +66,8 @@ pub struct Group {
     pub request_timeout: Span,
     /// `transaction.timeout.ms`; none is `max_poll_interval`.
     pub transaction_timeout: Option<Span>,
+    /// `compression.type` of the records for `to`; none does not compress.
+    pub compression: Option<Compression>,
     /// The settings by Kafka's names that have no key of their own.
     pub settings: Settings,
     /// A file of such settings. It is none after parsing, which applies the file.
@@ -150,6 +153,7 @@ impl Default for Group {
             fetch_max_wait: Span::from_millis(500),
             request_timeout: Span::from_secs(2),
             transaction_timeout: None,
+            compression: None,
             settings: Settings::default(),
             settings_file: None,
         }
@@ -234,6 +238,7 @@ impl Keys for Group {
             "transaction.timeout.ms, with commit \"transaction\"; `max_poll_interval` if left out.",
             &mut self.transaction_timeout,
         );
+        v.key("compression", "compression.type of the records for `to`.", &mut self.compression);
         v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);
     }
 }

@@ -3,6 +3,8 @@
 //! This module is for Tribunal's own crates: its types gain fields and variants in any release. Each name below replaces the
 //! released form that the crate's root has under that name. All other names are the root's.
 
+pub use tribunal_records::Compression;
+
 pub use crate::action::{Action, Clock, Crash, Pause, RestartLoop, RollingRestart, Shutdown, SlowCpu};
 pub use crate::calibration::Calibration;
 pub use crate::cluster::{Cluster, Topic};

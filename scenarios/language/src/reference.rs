@@ -92,6 +92,8 @@ targets
   any                  a running broker, chosen by the seed
   all                  every broker, but no dedicated controller
   client producer 0    a client, numbered over all workloads of its kind
+  producers            every producer without an outbox
+  producers:orders     those that write to that topic
   clients              every client
   coordinator:billing  the coordinator of that group or transactional id
   member 0 of billing  one member of that group

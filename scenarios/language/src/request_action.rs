@@ -56,6 +56,8 @@ pub struct RequestFault {
     pub release: Option<bool>,
     /// The senders, which may be brokers.
     pub from: Option<Target>,
+    /// The time after which the fault ends, from `for` beside the table; none if only `times` ends it.
+    pub lasts: Option<Span>,
 }
 
 defaults! {
@@ -81,6 +83,7 @@ defaults! {
         hold: None,
         release: None,
         from: None,
+        lasts: None,
     };
 }
 
@@ -200,7 +203,7 @@ impl RequestFault {
         if self.percent.is_some_and(|percent| !(1..=100).contains(&percent)) {
             cx.error_at(&at("percent"), "`percent` is out of range", "write a number from 1 to 100");
         }
-        if self.percent.is_some() && !cx.has(&at("times")) {
+        if (self.percent.is_some() || self.lasts.is_some()) && !cx.has(&at("times")) {
             self.times = 0;
         }
         if matches!(effect.as_str(), "kill" | "pause" | "restart") && !cx.has("app[0]") {

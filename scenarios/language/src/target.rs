@@ -49,6 +49,8 @@ pub enum Target {
     Member(String, u32),
     /// Every member of the group of that name.
     Members(String),
+    /// Every `client producer`, or those that write to this topic.
+    Producers(Option<String>),
     /// Every broker and dedicated controller on the rack.
     Rack(String),
     /// A running voter, other than the active controller, that the seed chooses.
@@ -94,7 +96,15 @@ impl Target {
 
     /// Whether it is one client or several.
     pub fn is_client(&self) -> bool {
-        matches!(self, Target::Client(..) | Target::Clients | Target::Member(..) | Target::Members(_))
+        matches!(
+            self,
+            Target::Client(..) | Target::Clients | Target::Member(..) | Target::Members(_) | Target::Producers(_)
+        )
+    }
+
+    /// Whether it is producers of workloads.
+    pub fn is_producer(&self) -> bool {
+        matches!(self, Target::Client(ClientKind::Producer, _) | Target::Producers(_))
     }
 
     /// Whether it is members of a group.
@@ -135,6 +145,8 @@ impl fmt::Display for Target {
             Target::Leader(p) => write!(f, "leader:{p}"),
             Target::Member(group, index) => write!(f, "member {index} of {group}"),
             Target::Members(group) => write!(f, "members:{group}"),
+            Target::Producers(None) => f.write_str("producers"),
+            Target::Producers(Some(topic)) => write!(f, "producers:{topic}"),
             Target::Rack(rack) => write!(f, "rack:{rack}"),
             Target::Standby => f.write_str("standby controller"),
             Target::Voter(number) => write!(f, "controller {number}"),
@@ -167,6 +179,9 @@ pub fn parse_target(text: &str) -> Result<Target, String> {
                 false => Err("a rack has a name, such as \"rack:a\"".to_owned()),
             };
         }
+        if role.trim() == "producers" {
+            return Ok(Target::Producers(Some(partition.trim().to_owned())));
+        }
         if role.trim() == "app" {
             return match partition.trim() {
                 "" => Err("which application? such as \"app:payments\"".to_owned()),
@@ -187,7 +202,8 @@ pub fn parse_target(text: &str) -> Result<Target, String> {
             "followers" => Target::Followers,
             "isr" => Target::Isr,
             role => {
-                let roles = ["leader", "follower", "followers", "isr", "rack", "coordinator", "members", "app"];
+                let roles =
+                    ["leader", "follower", "followers", "isr", "rack", "coordinator", "members", "producers", "app"];
                 return Err(suggestion(role, &roles));
             }
         };
@@ -202,6 +218,7 @@ pub fn parse_target(text: &str) -> Result<Target, String> {
         ["controller", number] => number.parse().map(Target::Voter).map_err(|_| format!("`{number}` is not a number")),
         ["controllers"] => Ok(Target::Voters),
         ["standby", "controller"] => Ok(Target::Standby),
+        ["producers"] => Ok(Target::Producers(None)),
         ["subject"] => Ok(Target::Subject),
         ["broker", id] => id.parse().map(Target::Broker).map_err(|_| format!("`{id}` is not a broker id")),
         ["client", kind, index] => {
@@ -238,6 +255,7 @@ pub fn parse_target(text: &str) -> Result<Target, String> {
                 "client producer 0",
                 "member 0 of …",
                 "members:…",
+                "producers",
                 "app:…",
                 "subject",
                 "any",

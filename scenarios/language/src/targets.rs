@@ -15,8 +15,8 @@ macro_rules! targets {
             | Action::RecreateTopic(_)
             | Action::Elect(_)
             | Action::Reassign(_)
-            | Action::Request(_)
-            | Action::RollingRestart(_) => Vec::new(),
+            | Action::Request(_) => Vec::new(),
+            Action::RollingRestart(rolling) => rolling.of.$iter().collect(),
             Action::Partition { what, .. } => {
                 what.isolate.$iter().chain(what.groups.$iter().flatten().flatten()).collect()
             }

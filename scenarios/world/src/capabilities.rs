@@ -225,10 +225,10 @@ fn needs(action: &Action) -> Vec<(Feature, Option<&'static str>, bool)> {
         Action::Join(_) => vec![(Join, None, true)],
         Action::Request(request) => vec![(BrokerRequests, Some("from"), request.from.is_some())],
         Action::Reset(reset) => vec![(HalfOpen, Some("half_open"), reset.half_open)],
-        Action::RestartLoop(restart) => vec![(DataLoss, Some("stop"), restart.stop == Stop::PowerLoss)],
+        Action::RestartLoop(restart) => vec![(DataLoss, Some("stop"), of_broker && restart.stop == Stop::PowerLoss)],
         Action::RollingRestart(rolling) => vec![
             (Truncation, Some("truncation"), rolling.truncation.is_some()),
-            (DataLoss, Some("stop"), rolling.stop == Stop::PowerLoss),
+            (DataLoss, Some("stop"), (of_broker || rolling.of.is_none()) && rolling.stop == Stop::PowerLoss),
         ],
         Action::SlowLink { .. } => vec![(SlowLink, None, true)],
         Action::AlterTopic(_)

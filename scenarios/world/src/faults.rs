@@ -2,6 +2,7 @@
 
 pub(crate) mod actions;
 pub(crate) mod atlas;
+pub(crate) mod clients;
 pub(crate) mod cuts;
 pub(crate) mod deviations;
 pub(crate) mod disk_faults;
@@ -30,7 +31,7 @@ use tribunal_protocol::Str;
 use tribunal_sim::{Fault as KernelFault, Kernel, Mode};
 
 use super::node::Node;
-use super::real::Program;
+use super::real::{Program, Signal};
 use crate::checks::observer::Observer;
 use crate::faults::atlas::{Atlas, Damage};
 use crate::faults::fault_log::FaultLog;
@@ -56,6 +57,12 @@ pub(super) enum Task {
     SetClock { node: NodeId, nanos: i64, drifts: bool },
     /// Marks the end of a fault of an app, which its supervisor performs.
     AppReturns,
+    /// Stops an instance of an app whose turn in a rolling restart has come.
+    StopApp { instance: String, signal: Signal, down: Span },
+    /// Ends a process of a producer once it knows the outcome of every record.
+    CloseProducer { node: NodeId, incarnation: Option<u32> },
+    /// Ends the request fault with this index in the plan.
+    Disarm(usize),
     /// Resets the connections between a broker and the others.
     Disconnect(NodeId),
     /// Leaves a broker down for good once it has stopped, if the atlas allows that then. If not, until the healing.
@@ -70,9 +77,9 @@ pub(super) enum Task {
     Release(u64),
     /// Restarts a broker once it has stopped.
     Restart(NodeId),
-    /// Stops a broker whose turn in a rolling restart has come, or that stops repeatedly.
+    /// Stops a process whose turn in a rolling restart has come, or that stops repeatedly.
     Stop { node: NodeId, stop: Stop, down: Span, truncation: Option<TruncationMode> },
-    /// A stop in a series. It waits until real brokers are back, which takes seconds.
+    /// A stop in a series. That of a broker waits until real brokers are back, which takes seconds.
     Turn(Box<Task>),
     /// Wakes a zombie once its successor has registered.
     Wake(NodeId),
@@ -106,6 +113,9 @@ pub(super) struct Faults {
     /// The rack of each broker that has one.
     pub(super) racks: Vec<(NodeId, String)>,
     pub(super) producers: Vec<NodeId>,
+    /// The topic of each of them.
+    pub(super) producer_topics: Vec<String>,
+    pub(super) producers_started: Time,
     pub(super) consumers: Vec<NodeId>,
     /// The members of each group.
     pub(super) groups: Vec<(String, Vec<NodeId>)>,
@@ -159,6 +169,8 @@ impl Faults {
             dedicated: plan.cluster.dedicated_ids().map(NodeId).collect(),
             brokers,
             producers,
+            producer_topics: clients::producer_topics(plan),
+            producers_started: Time(0),
             consumers,
             groups,
             apps: Vec::new(),
@@ -226,7 +238,11 @@ impl Faults {
 
     fn perform(&mut self, plan: &Plan, kernel: &mut SimKernel, task: Task) {
         match task {
-            Task::Fault { fault, subject } => self.act(plan, kernel, fault, subject),
+            Task::Fault { fault, subject } => {
+                let now = kernel.now();
+                kernel.judge_mut().checks.objectives.iter_mut().for_each(|objectives| objectives.on_fault(now));
+                self.act(plan, kernel, fault, subject);
+            }
             Task::Uncut(links) => self.uncut(kernel, &links),
             Task::SetClock { node, nanos, drifts } => {
                 self.move_clock(kernel, node, nanos.saturating_neg());
@@ -235,6 +251,19 @@ impl Faults {
                 }
             }
             Task::AppReturns => {}
+            Task::StopApp { instance, signal, down } => self.stop_app(kernel, &instance, signal, down),
+            Task::CloseProducer { node, incarnation } => self.close_producer(kernel, node, incarnation),
+            Task::Disarm(fault) => {
+                self.log.reopen(fault);
+                kernel.judge().requests.borrow_mut().disarm(fault);
+            }
+            Task::Turn(turn)
+                if let Task::Stop { node, stop, down, .. } = *turn
+                    && self.is_producer_or_member(node) =>
+            {
+                self.stop_client(kernel, node, stop);
+                self.keep_down(kernel, node, kernel.now() + down);
+            }
             Task::Lift(token) => self.lift(kernel, token),
             Task::Disconnect(a) => {
                 self.brokers.iter().for_each(|&b| _ = kernel.apply(KernelFault::Reset { a, b, lane: None }))
@@ -304,10 +333,9 @@ impl Faults {
             return;
         }
         match kernel.mode(node) {
+            Mode::Down | Mode::Off if self.is_producer_or_member(node) => self.restart_client(kernel, node),
             Mode::Down | Mode::Off => {
-                if !self.is_member(node) && !self.producers.contains(&node) {
-                    self.atlas.fell(kernel, node);
-                }
+                self.atlas.fell(kernel, node);
                 kernel.apply(KernelFault::Restart { node });
             }
             Mode::Running | Mode::Paused => self.keep_down(kernel, node, kernel.now() + RESTART_POLL),

@@ -157,6 +157,17 @@ impl<F: Effects<Packet, Report>> Effects<Message, Obs> for Inner<'_, F> {
     }
 }
 
+impl Node {
+    /// Whether it is no producer that has records to send or outcomes to learn.
+    pub(crate) fn is_drained(&self) -> bool {
+        match self {
+            Node::Producer(producer) => producer.is_drained(),
+            Node::StandIn(_, duty) => duty.is_drained.get(),
+            _ => true,
+        }
+    }
+}
+
 impl Machine for Node {
     type Msg = Packet;
     type Input = NodeInput;

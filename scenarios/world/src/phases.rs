@@ -10,6 +10,7 @@ mod oracles;
 mod outboxes;
 mod outcomes;
 mod real;
+mod replication;
 mod served;
 mod verdict;
 
@@ -353,6 +354,7 @@ impl<'p> Run<'p> {
                 return false;
             }
         }
+        self.await_replication().await;
         self.await_program().await;
         self.await_polls().await;
         self.zero = self.kernel.now();
@@ -414,6 +416,13 @@ impl<'p> Run<'p> {
         observer.producer_topics = topics.collect();
         observer.checks.invariants.set_names(self.names.clone());
         observer.open = true;
+        for workload in &self.plan.workloads {
+            if let (Workload::Group(group), Some(objectives)) = (workload, &mut observer.checks.objectives)
+                && group.start == Span::ZERO
+            {
+                objectives.await_group(group.group.as_str().into());
+            }
+        }
         observer.counts = Counts::new(&self.plan.expect, self.zero);
         let faults = &self.faults;
         observer.triggers.resolve(|partition| faults.partition(partition));
@@ -431,8 +440,10 @@ impl<'p> Run<'p> {
             }
         }
         let members = self.groups.iter().flat_map(|(_, members)| members);
-        let waits = self.serving().is_some_and(|serving| serving.feeds);
-        for node in self.producers.iter().filter(|_| !waits).chain(&self.consumers).chain(members) {
+        if !self.serving().is_some_and(|serving| serving.feeds) {
+            self.faults.start_producers(&mut self.kernel);
+        }
+        for node in self.consumers.iter().chain(members) {
             self.kernel.start(*node);
         }
         for (node, app) in self.app_nodes().zip(&self.apps) {

@@ -58,7 +58,7 @@ fn measurements_fail_without_their_faults() {
         // If the overlapping faults differ, one of them must not pass for both.
         let kept = if row.faults[1] == row.faults[2] { 1 } else { 2 };
         for (kept, unmet) in [(0, &row.shows[..]), (kept, &row.shows[row.shows.len() - 1..])] {
-            let folder = folder.join(format!("{}-{kept}", row.action));
+            let folder = folder.join(format!("{}-{kept}", row.name()));
             let run = Run::read(&Sim.run(&row.scenario(Sim, kept), &folder), &folder).unwrap();
             let met = unmet.iter().filter(|(_, holds)| holds(&run));
             failures.extend(met.map(|(claim, _)| format!("{}: with {kept} faults, {claim}", folder.display())));
@@ -78,7 +78,7 @@ fn check_all<'r>(cases: impl Iterator<Item = (&'r Row, World)> + Send, jobs: u32
     let queue = Mutex::new(cases);
     let next = || queue.lock().unwrap().next();
     let check = |case @ (row, world): (&'r Row, World)| {
-        let folder = folder.join(format!("{}-{world:?}", row.action));
+        let folder = folder.join(format!("{}-{world:?}", row.name()));
         let (is_measurement, why) = match row.unmet_claims(world, &folder) {
             Ok(unmet) if unmet.is_empty() => return None,
             Ok(unmet) => (true, format!("expected that {}", unmet.join(", and that "))),
@@ -99,7 +99,7 @@ fn check_all<'r>(cases: impl Iterator<Item = (&'r Row, World)> + Send, jobs: u32
 
 /// The table. The longest runs come first, so that they do not end last.
 fn rows() -> Vec<Row> {
-    [process_rows(), network_rows(), disk_rows(), admin_rows()].into_iter().flatten().collect()
+    [process_rows(), network_rows(), client_rows(), disk_rows(), admin_rows()].into_iter().flatten().collect()
 }
 
 fn process_rows() -> Vec<Row> {
@@ -161,6 +161,34 @@ fn network_rows() -> Vec<Row> {
         Row::new("request", [(1.0, &refuse(2)), (4.0, &refuse(3)), (4.0, &refuse(4))])
             .shows("two requests fail", |run| run.count("produce-retried", "NOT_ENOUGH_REPLICAS", 1.0..4.0) == 2)
             .shows("seven more fail", |run| run.count("produce-retried", "NOT_ENOUGH_REPLICAS", 4.0..8.0) == 7),
+    ]
+}
+
+fn client_rows() -> Vec<Row> {
+    let roll = |of| format!("{{ of = '{of}', every = '1s', down = '2s' }}");
+    let jump = |minutes: u32| format!("{{ broker = 'producers', offset = '{minutes}m' }}");
+    vec![
+        Row::lasting("request", "for", ["{ api = 'Produce', error = 'NOT_ENOUGH_REPLICAS' }"; 2]).variant("-for"),
+        Row {
+            tables: "[[workload]]\nkind = 'group'\ngroup = 'g'\ntopics = ['t']\nmembers = 2\n".to_owned(),
+            ..Row::new(
+                "rolling_restart",
+                [(1.0, &roll("producers")), (4.0, &roll("producers:t")), (4.0, &roll("members:g"))],
+            )
+        }
+        .variant("-clients")
+        .shows("the producer stops", |run| run.fastest(1.5..2.9).is_none())
+        .then("it returns", |run| run.fastest(3.0..4.0).is_some())
+        .shows("members close too", |run| {
+            run.count("partitions-revoked", "", 4.0..6.0) > 0 && run.fastest(4.5..5.9).is_none()
+        }),
+        // The restart must not take the jumps for time that has passed.
+        Row::new("clock", [(2.0, &jump(1)), (4.0, &jump(2)), (5.0, &jump(4))])
+            .variant("-producer")
+            .given(3.0, "shutdown = { broker = 'producers' }\nrestart_after = '100ms'")
+            .consumer(0)
+            .shows("timestamps jump", |run| run.minutes_ahead().starts_with(&[0, 1]))
+            .shows("the jumps add up", |run| run.minutes_ahead().starts_with(&[0, 1, 3, 7])),
     ]
 }
 
@@ -276,6 +304,8 @@ type Claim = (&'static str, fn(&Run) -> bool);
 #[derive(Default)]
 struct Row {
     action: &'static str,
+    /// Tells the rows of one action apart.
+    variant: &'static str,
     /// The keys of the lone fault, and of the two that overlap.
     faults: [String; 3],
     /// The effects of the faults. The last one needs all three.
@@ -320,6 +350,14 @@ impl Row {
     fn then(mut self, claim: &'static str, holds: fn(&Run) -> bool) -> Row {
         self.then.push((claim, holds));
         self
+    }
+
+    fn variant(self, variant: &'static str) -> Row {
+        Row { variant, ..self }
+    }
+
+    fn name(&self) -> String {
+        format!("{}{}", self.action, self.variant)
     }
 
     fn refused(self, refused: &'static [World]) -> Row {

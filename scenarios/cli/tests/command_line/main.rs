@@ -34,4 +34,5 @@ mod support;
 mod topologies;
 mod usage;
 mod verdicts;
+mod workloads;
 mod worlds;

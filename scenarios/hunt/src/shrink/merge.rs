@@ -148,7 +148,7 @@ impl Spell {
                 let (down, stop) = (self.lasts, *stop);
                 let up = Span(every.0.saturating_sub(down.0)).max(Span::from_millis(1));
                 let again = RestartLoop { broker: broker.clone(), times: 2, up, down, stop };
-                let each = RollingRestart { every, down, stop, truncation: None };
+                let each = RollingRestart { every, down, stop, ..RollingRestart::default() };
                 vec![Action::RestartLoop(again), Action::RollingRestart(each)]
             }
             _ => Vec::new(),

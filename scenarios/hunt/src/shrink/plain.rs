@@ -124,6 +124,7 @@ pub(super) fn spans(action: &mut Action) -> Vec<&mut Span> {
         | Action::SlowDisk { lasts: span, .. }
         | Action::SlowLink { lasts: span, .. }
         | Action::StallDisk { lasts: span, .. } => vec![span],
+        Action::Request(request) => request.lasts.iter_mut().collect(),
         Action::RestartLoop(restart) => vec![&mut restart.up, &mut restart.down],
         Action::RollingRestart(rolling) => vec![&mut rolling.every, &mut rolling.down],
         _ => Vec::new(),

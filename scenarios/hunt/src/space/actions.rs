@@ -287,7 +287,13 @@ fn process(shape: &Shape, kind: Kind, waits: bool) -> BoxedStrategy<Action> {
             };
             (stop, millis(300..1_500), millis(100..1_000), truncation)
                 .prop_map(|(stop, every, down, truncation)| {
-                    Action::RollingRestart(RollingRestart { every, down, stop, truncation })
+                    Action::RollingRestart(RollingRestart {
+                        every,
+                        down,
+                        stop,
+                        truncation,
+                        ..RollingRestart::default()
+                    })
                 })
                 .boxed()
         }

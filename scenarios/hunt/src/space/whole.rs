@@ -56,6 +56,7 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     deletions::interrupt(seed, &mut scenario);
     incidents::add(seed, &mut scenario);
     tuning::draw(seed, &mut scenario);
+    super::client_incidents::add(seed, &mut scenario);
     keep_topics(&mut scenario);
     scenario
 }

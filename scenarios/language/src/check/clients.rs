@@ -60,6 +60,9 @@ pub(super) fn check_producer(cx: &mut Context, setup: &Setup<'_>, path: &str, pr
     if producer.null_value.is_some() && producer.file.is_none() {
         cx.error_at(&at("null_value"), "`null_value` goes with `file`", "generated values are never null");
     }
+    if producer.timestamp_lag.is_some() && producer.file.is_some() {
+        cx.error_at(&at("timestamp_lag"), "`timestamp_lag` does not go with `file`", "the file has the timestamps");
+    }
     bounds(cx, &at("headers"), producer.headers, 0..=100);
     bounds(cx, &at("max_in_flight"), producer.max_in_flight, 1..=1_000);
     if producer.batch_size > 1 << 20 {

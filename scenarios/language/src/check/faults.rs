@@ -5,7 +5,7 @@ use tribunal_contract::Span;
 use super::{
     Checked, MAX_PARTITIONS, Setup, bounds, known_partition, known_topic, largest_message, positive, positive_range,
 };
-use crate::action::Action;
+use crate::action::{Action, Stop};
 use crate::disk_action::DiskLoss;
 use crate::fault::Fault;
 use crate::keys::{Clients, Context};
@@ -95,7 +95,7 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
     let at = |key: &str| format!("{path}.{}.{key}", action.name());
     let beside = |key: &str| format!("{path}.{key}");
     // A process of `[[app]]` shuts down by SIGTERM.
-    if !(cx.has("app[0]") && matches!(action, Action::Shutdown { .. })) {
+    if !(cx.has("app[0]") && matches!(action, Action::RollingRestart(_) | Action::Shutdown { .. })) {
         check_apps(cx, path, action);
     }
     match action {
@@ -124,7 +124,7 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
         }
         Action::DeleteRecords(delete) => known_partition(cx, setup, &at("partition"), &delete.partition),
         Action::Clock(clock) => {
-            check_broker(cx, setup, &at("broker"), &clock.broker);
+            check_machine(cx, setup, &at("broker"), &clock.broker);
             if clock.offset.0 == 0 && clock.drift_ppm == 0 {
                 cx.error_at(&at("offset"), "a clock fault that changes nothing", "");
             }
@@ -135,13 +135,9 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
         }
         Action::Corrupt(corrupt) => check_broker(cx, setup, &at("broker"), &corrupt.broker),
         Action::Crash { what, restart } => {
-            if let Target::Client(ClientKind::Producer, _) = what.broker {
-                check_target(cx, setup, &at("broker"), &what.broker);
-                if what.mid_step || what.disk != DiskLoss::Kept {
-                    cx.error_at(&at("broker"), "a producer has no disk", "leave out `mid_step` and `disk`");
-                }
-            } else {
-                check_process(cx, setup, &at("broker"), &what.broker);
+            check_process(cx, setup, &at("broker"), &what.broker);
+            if what.broker.is_producer() && (what.mid_step || what.disk != DiskLoss::Kept) {
+                cx.error_at(&at("broker"), "a producer has no disk", "leave out `mid_step` and `disk`");
             }
             if what.broker.is_member() && (what.mid_step || what.disk != DiskLoss::Kept) {
                 cx.error_at(&at("broker"), "a member of a group has no disk", "leave out `mid_step` and `disk`");
@@ -192,24 +188,32 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
             check_after(cx, &beside("heal_after"), *heal);
         }
         Action::Pause { what, lasts } => {
-            match &what.broker {
-                client @ Target::Client(..) => check_target(cx, setup, &at("broker"), client),
-                other => check_process(cx, setup, &at("broker"), other),
-            }
+            check_machine(cx, setup, &at("broker"), &what.broker);
             positive(cx, &beside("for"), *lasts);
         }
         Action::Request(request) => {
             super::requests::check(cx, &format!("{path}.request"), request);
+            request.lasts.into_iter().for_each(|lasts| positive(cx, &beside("for"), lasts));
             request.from.iter().for_each(|from| check_target(cx, setup, &at("from"), from));
         }
         Action::Reset(reset) => check_pair(cx, setup, &at("between"), &reset.between),
         Action::RestartLoop(restart) => {
-            check_broker(cx, setup, &at("broker"), &restart.broker);
+            check_process(cx, setup, &at("broker"), &restart.broker);
             bounds(cx, &at("times"), restart.times, 1..=1_000);
             positive(cx, &at("up"), restart.up);
             positive(cx, &at("down"), restart.down);
         }
         Action::RollingRestart(rolling) => {
+            if let Some(of) = &rolling.of {
+                check_process(cx, setup, &at("of"), of);
+                if rolling.truncation.is_some() && (of.is_client() || of.app().is_some()) {
+                    cx.error_at(&at("truncation"), "`truncation` is for brokers", "leave it out");
+                }
+                if rolling.stop == Stop::PowerLoss && of.app().is_some() {
+                    cx.error_at(&at("stop"), "an app cannot lose power", "use \"kill\"");
+                }
+            }
+            rolling.count.into_iter().for_each(|count| _ = bounds(cx, &at("count"), count, 1..=1_000));
             positive(cx, &at("every"), rolling.every);
             positive(cx, &at("down"), rolling.down);
         }
@@ -250,6 +254,7 @@ fn check_apps(cx: &mut Context, path: &str, action: &Action) {
             | Action::Decommission(_)
             | Action::Join(_)
             | Action::RestartLoop(_)
+            | Action::RollingRestart(_)
             | Action::Shutdown { .. }
             | Action::Unregister(_)
     );
@@ -339,11 +344,23 @@ fn check_cut(cx: &mut Context, setup: &Setup<'_>, path: &str, cut: &Cut) {
     }
 }
 
-/// A mistake if the target is none, or is a client that is no member of a group.
+/// As [`check_process`], for a fault that stops no process, so that a consumer without a group keeps its position.
+fn check_machine(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target) {
+    match target {
+        Target::Client(..) => check_target(cx, setup, path, target),
+        _ => check_process(cx, setup, path, target),
+    }
+}
+
+/// A mistake if the target is none, or is a client that is neither a producer nor a member of a group.
 fn check_process(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target) {
     check_target(cx, setup, path, target);
-    if !target.is_broker() && !target.is_member() {
-        cx.error_at(path, format!("`{target}` is not a broker"), "this fault is for brokers and for members of groups");
+    if !target.is_broker() && !target.is_member() && !target.is_producer() {
+        cx.error_at(
+            path,
+            format!("`{target}` is not a broker"),
+            "this fault is for brokers, producers and members of groups",
+        );
     }
 }
 
@@ -399,6 +416,15 @@ fn check_target(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target
             let names: Vec<&str> = outboxes.map(|(_, outbox)| outbox.name.as_str()).collect();
             if !names.is_empty() && !names.contains(&name.as_str()) {
                 cx.error_at(path, format!("there is no application `{name}`"), suggestion(name, &names));
+            }
+        }
+        Target::Producers(topic) => {
+            let is_meant = |workload: &Workload| matches!(workload, Workload::Producer(one) if one.outbox.is_none() && topic.as_ref().is_none_or(|topic| *topic == one.topic));
+            if !setup.workloads.iter().any(is_meant) {
+                let message = topic
+                    .as_ref()
+                    .map_or("there is no producer".to_owned(), |topic| format!("no producer writes to `{topic}`"));
+                cx.error_at(path, message, "needs a workload with kind = \"producer\" and no outbox");
             }
         }
         Target::Client(kind, index) => {

@@ -18,6 +18,7 @@ pub(super) fn check(cx: &mut Context, setup: &Setup<'_>, index: usize, producer:
         ("clients", producer.clients != 1, "an outbox is one process; it may have several `pollers`"),
         ("file", producer.file.is_some(), told_apart),
         ("null_every", producer.null_every > 0, told_apart),
+        ("timestamp_lag", producer.timestamp_lag.is_some(), "a `clock` fault moves the timestamps of an application"),
         ("transactional_id", producer.transactional_id.is_some(), "the transaction is that of the database"),
     ];
     for (key, _, why) in refused.into_iter().filter(|(_, is_set, _)| *is_set) {

@@ -9,6 +9,13 @@ use crate::keys::Context;
 pub(super) fn check(cx: &mut Context, setup: &Setup<'_>) {
     cluster(cx, setup);
     for (index, workload) in setup.workloads.iter().enumerate() {
+        if matches!(workload, Workload::Group(group) if group.compression.is_some() && group.to.is_none()) {
+            cx.error_at(
+                &format!("workload[{index}].compression"),
+                "`compression` goes with `to`",
+                "consumers read every codec",
+            );
+        }
         let (key, span) = match workload {
             Workload::Consumer(consumer) => ("metadata_max_age", consumer.metadata_max_age),
             Workload::Group(group) => ("transaction_timeout", group.transaction_timeout),

@@ -138,7 +138,8 @@ const TOPIC: &[Row] = &[
 
 const CLIENT: &[Row] =
     &[("metadata.max.age.ms", "metadata_max_age", MS), ("request.timeout.ms", "request_timeout", MS)];
-const TRANSACTIONS: &[Row] = &[("transaction.timeout.ms", "transaction_timeout", MS)];
+const WRITER: &[Row] =
+    &[("compression.type", "compression", Word), ("transaction.timeout.ms", "transaction_timeout", MS)];
 
 const PRODUCER: &[Row] = &[
     ("acks", "acks", Word),
@@ -248,12 +249,10 @@ impl Scope {
         match self {
             Scope::Broker => (&[BROKER], &[BROKER_PASSED]),
             Scope::Topic => (&[TOPIC], &[]),
-            Scope::Producer => (&[CLIENT, PRODUCER, TRANSACTIONS], &[CLIENT_PASSED, PRODUCER_PASSED]),
+            Scope::Producer => (&[CLIENT, PRODUCER, WRITER], &[CLIENT_PASSED, PRODUCER_PASSED]),
             Scope::Consumer => (&[CLIENT, READER, CONSUMER], &[CLIENT_PASSED, READER_PASSED]),
             Scope::Group => (&[CLIENT, READER, GROUP], &[CLIENT_PASSED, READER_PASSED]),
-            Scope::Pipeline => {
-                (&[CLIENT, READER, GROUP, TRANSACTIONS], &[CLIENT_PASSED, READER_PASSED, PRODUCER_PASSED])
-            }
+            Scope::Pipeline => (&[CLIENT, READER, GROUP, WRITER], &[CLIENT_PASSED, READER_PASSED, PRODUCER_PASSED]),
         }
     }
 

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::DeValue;
 use tribunal_contract::Span;
+use tribunal_records::Compression;
 
 use super::Outbox;
 use crate::keys::{Context, Keys, Value, Visitor};
 use crate::nearest::suggestion;
 use crate::records::{Columns, FileRecord};
 use crate::settings::{Configurable, Settings};
-use crate::units::{Rate, SizeRange, quote, read_int, read_str, read_word, word_value};
+use crate::units::{Rate, SizeRange, SpanRange, quote, read_int, read_str, read_word, word_value};
 
 /// Clients that write records to a topic, open loop: they send at their rate, however slow the brokers are.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,6 +45,10 @@ pub struct Producer {
     pub serializer: Serializer,
     /// The size of a generated value, in bytes.
     pub value_size: SizeRange,
+    /// How much older than its send a generated record's timestamp is; none stamps it at the send.
+    pub timestamp_lag: Option<SpanRange>,
+    /// `compression.type`; none does not compress.
+    pub compression: Option<Compression>,
     /// `linger.ms`.
     pub linger: Span,
     /// `batch.size`, in bytes.
@@ -157,6 +162,8 @@ impl Default for Producer {
             partition: None,
             serializer: Serializer::Bytes,
             value_size: SizeRange { min: 100, max: 100 },
+            timestamp_lag: None,
+            compression: None,
             linger: Span::from_millis(5),
             batch_size: 16_384,
             max_in_flight: 5,
@@ -237,6 +244,8 @@ impl Keys for Producer {
         v.key("partition", "The partition, with partitioner \"explicit\".", &mut self.partition);
         v.key("serializer", "\"bytes\", \"string\", \"json\" or \"integer\"", &mut self.serializer);
         v.key("value_size", "Size of a generated value, in bytes.", &mut self.value_size);
+        v.key("timestamp_lag", "How much older than its send a record's timestamp is. A range such as \"0s..30s\" puts timestamps out of order.", &mut self.timestamp_lag);
+        v.key("compression", "compression.type: \"none\", \"gzip\", \"snappy\", \"lz4\" or \"zstd\". Generated values compress far better than real ones.", &mut self.compression);
         v.key("linger", "linger.ms", &mut self.linger);
         v.key("batch_size", "batch.size", &mut self.batch_size);
         v.key(
@@ -297,6 +306,13 @@ impl Keys for Producer {
 }
 
 word_value! {
+    Compression, "a codec", {
+        "none" => Compression::None,
+        "gzip" => Compression::Gzip,
+        "snappy" => Compression::Snappy,
+        "lz4" => Compression::Lz4,
+        "zstd" => Compression::Zstd,
+    };
     Partitioner, "a partitioner", {
         "explicit" => Partitioner::Explicit,
         "key" => Partitioner::Key,

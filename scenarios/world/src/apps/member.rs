@@ -5,6 +5,7 @@ use tribunal_client::{ClientIo, DynClientIo, TopicPattern};
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_protocol::{Bytes, ErrorCode, Message, Str};
+use tribunal_records::Compression;
 
 use super::transactions::{Ended, Output, Writer};
 
@@ -13,7 +14,7 @@ use super::transactions::{Ended, Output, Writer};
 pub enum CommitMode {
     /// It leaves that to its client (`enable.auto.commit`).
     Auto,
-    /// After the records of a poll are processed, and waits for the answer.
+    /// After the records of a poll are processed, and waits for the answer unless the member is rejoining.
     After,
     /// Before; the records are processed only if the commit succeeds.
     Before,
@@ -95,6 +96,12 @@ impl MemberApp {
         let member = GroupConsumer::new(config.client.clone());
         let writer = config.output.clone().map(|output| Writer::new(*output));
         MemberApp { config, member, writer, stage: Stage::Polling, batch: Vec::new(), closing: false, failed: None }
+    }
+
+    /// The same, with this `compression.type` for its output.
+    pub(crate) fn with_compression(mut self, codec: Compression) -> MemberApp {
+        self.writer.iter_mut().for_each(|writer| writer.producer.set_compression(codec));
+        self
     }
 
     /// The library, for what it knows.
@@ -208,6 +215,11 @@ impl MemberApp {
         }
         self.processed(io);
         match self.config.commit {
+            // Java's `commitSync` fails at once during a rebalance, and the application polls on (KAFKA-8421).
+            CommitMode::After if self.member.is_rejoining() => {
+                self.member.commit_polled(io);
+                self.poll_again(io);
+            }
             CommitMode::After => self.commit(true, io),
             CommitMode::Auto | CommitMode::Before | CommitMode::Transaction => self.poll_again(io),
         }

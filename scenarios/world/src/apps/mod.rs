@@ -21,6 +21,7 @@ pub use admin::{AdminApp, AdminAppConfig, AdminInput};
 pub use consumer::{ConsumerApp, ConsumerAppConfig, ConsumerInput};
 pub use listener::Rule;
 pub use member::{CommitMode, MemberApp, MemberAppConfig, MemberInput};
+pub(crate) use producer::RecordOptions;
 pub use producer::{ProducerApp, ProducerAppConfig, ProducerCounters, ProducerInput};
 pub use registry::{RegistryApp, RegistryAppConfig, RegistryInput};
 pub use source::{DueRecord, Generated, Source};

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::task::Poll;
 
 use bytes::Bytes;
-use tribunal_app::{Application, Context, Producer, ProducerRecord};
+use tribunal_app::{Application, Compression, Context, Producer, ProducerRecord};
 use tribunal_app_database::{Database, OpenDatabase};
 use tribunal_common::{ClientObs, Obs, OutboxObs, planted};
 use tribunal_contract::{Span, Time};
@@ -33,6 +33,7 @@ const UNDONE: &str = "SELECT EXISTS (SELECT 1 FROM outbox AS o WHERE status <> '
 pub(crate) struct OutboxApp {
     pub(crate) outbox: Outbox,
     producer: ProducerAppConfig,
+    compression: Compression,
     pub(crate) poller: PollerConfig,
     /// The number of the next request.
     next: Cell<u64>,
@@ -45,8 +46,21 @@ pub(crate) struct OutboxApp {
 type Part<'p> = Pin<Box<dyn Future<Output = Result<(), StoreError>> + 'p>>;
 
 impl OutboxApp {
-    pub(crate) fn new(outbox: Outbox, producer: ProducerAppConfig, poller: PollerConfig) -> OutboxApp {
-        OutboxApp { outbox, producer, poller, next: Cell::new(0), zero: Cell::new(None), is_closed: Cell::new(false) }
+    pub(crate) fn new(
+        outbox: Outbox,
+        producer: ProducerAppConfig,
+        compression: Compression,
+        poller: PollerConfig,
+    ) -> OutboxApp {
+        OutboxApp {
+            outbox,
+            producer,
+            compression,
+            poller,
+            next: Cell::new(0),
+            zero: Cell::new(None),
+            is_closed: Cell::new(false),
+        }
     }
 
     /// A process. It ends once no more requests come and everything is sent or reported.
@@ -71,6 +85,7 @@ impl OutboxApp {
         tell(ctx, OutboxObs::Opened);
         let producers: Vec<Producer> =
             (0..self.outbox.pollers).map(|_| ctx.producer_with(self.producer.client.clone())).collect();
+        producers.iter().for_each(|producer| producer.set_compression(self.compression));
         let mut parts: Vec<Part<'_>> = vec![Box::pin(self.answer_and_end(ctx, &database, &producers))];
         for producer in &producers {
             let poller = PollerConfig {

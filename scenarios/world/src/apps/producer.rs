@@ -3,7 +3,9 @@
 use tribunal_client::{ClientIo, DynClientIo, Producer, ProducerConfig, ProducerRecord};
 use tribunal_common::{DynFx, Obs, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
+use tribunal_language::SpanRange;
 use tribunal_protocol::Message;
+use tribunal_records::Compression;
 
 use super::source::{DueRecord, Source};
 use super::transactions::{self, Stage, TransactionPlan};
@@ -19,6 +21,14 @@ pub struct ProducerAppConfig {
     pub source: Source,
     /// The transactions, if the client has a transactional id.
     pub transactions: Option<TransactionPlan>,
+}
+
+/// How a workload's records are stamped and encoded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(crate) struct RecordOptions {
+    pub(crate) compression: Compression,
+    /// How much older than its send a record's timestamp is.
+    pub(crate) timestamp_lag: Option<SpanRange>,
 }
 
 /// Commands of the runner.
@@ -51,6 +61,7 @@ pub struct ProducerCounters {
 pub struct ProducerApp {
     config: ProducerAppConfig,
     producer: Producer,
+    timestamp_lag: Option<SpanRange>,
     /// The number of the next record.
     next: u64,
     /// With transactions, the number of records that were due so far. They wait while a transaction ends.
@@ -64,6 +75,8 @@ pub struct ProducerApp {
     generator: Option<Box<Source>>,
 }
 
+/// The resolution at which a lag is drawn from its range, whose milliseconds may not fit into a choice.
+const LAG_STEPS: u32 = 1 << 16;
 const DUE: TimerId = TimerId { class: timers::WORKLOAD, index: 0 };
 
 impl ProducerApp {
@@ -73,6 +86,7 @@ impl ProducerApp {
         ProducerApp {
             config,
             producer,
+            timestamp_lag: None,
             next: 0,
             due: 0,
             stage: Stage::Starting,
@@ -81,6 +95,16 @@ impl ProducerApp {
             counters: ProducerCounters::default(),
             generator: None,
         }
+    }
+
+    pub(crate) fn with_options(mut self, options: RecordOptions) -> ProducerApp {
+        self.producer.set_compression(options.compression);
+        ProducerApp { timestamp_lag: options.timestamp_lag, ..self }
+    }
+
+    /// Prepares the next process. `first_start` is the start of the first one by the machine's present clock, which may have jumped.
+    pub(crate) fn prepare_restart(&mut self, first_start: Time) {
+        (self.origin, self.stopped) = (Some(first_start + self.config.start_after), false);
     }
 
     /// The counters.
@@ -131,7 +155,7 @@ impl ProducerApp {
         let due = self.config.source.due(self.next);
         // Several records may be due at once.
         while !self.is_finished() && self.config.source.due(self.next) <= due {
-            let record = self.record(self.next, io.fx);
+            let record = self.record(self.next, io);
             self.next += 1;
             match self.producer.send(record, io) {
                 Ok(_) => self.counters.sent += 1,
@@ -173,7 +197,7 @@ impl ProducerApp {
                         if aborts { self.producer.abort_transaction(io) } else { self.producer.commit_transaction(io) };
                 }
                 Stage::Open { left } if self.next < self.due => {
-                    let record = self.record(self.next, io.fx);
+                    let record = self.record(self.next, io);
                     self.next += 1;
                     self.stage = Stage::Open { left: left - 1 };
                     match self.producer.send(record, io) {
@@ -200,7 +224,8 @@ impl ProducerApp {
     fn send_too(&mut self, more: Vec<DueRecord>, fx: &mut DynFx<'_>) {
         let idle = self.is_finished();
         if let source @ Source::Generated(_) = &self.config.source {
-            let all = (0..source.count()).map(|n| DueRecord { due: source.due(n), record: self.record(n, fx) });
+            let all = (0..source.count())
+                .map(|n| DueRecord { due: source.due(n), record: source.record(n, |below| fx.choose(below)) });
             let given = Source::Given(all.collect());
             self.generator = Some(Box::new(std::mem::replace(&mut self.config.source, given)));
         }
@@ -212,8 +237,13 @@ impl ProducerApp {
         }
     }
 
-    fn record(&self, n: u64, fx: &mut DynFx<'_>) -> ProducerRecord {
-        self.config.source.record(n, |below| fx.choose(below))
+    fn record(&self, n: u64, io: &mut DynClientIo<'_>) -> ProducerRecord {
+        let mut record = self.config.source.record(n, |below| io.fx.choose(below));
+        if let Some(SpanRange { min, max }) = self.timestamp_lag {
+            let more = (max - min).as_millis() * u64::from(io.fx.choose(LAG_STEPS + 1)) / u64::from(LAG_STEPS);
+            record.timestamp = Some((io.now.as_millis() - (min.as_millis() + more) as i64).max(0));
+        }
+        record
     }
 }
 

@@ -84,7 +84,7 @@ pub(super) fn abort(producer: &mut Producer, stage: &mut Stage, io: &mut DynClie
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Writer {
     output: Output,
-    producer: Producer,
+    pub(super) producer: Producer,
     stage: Stage,
 }
 

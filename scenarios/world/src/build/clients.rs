@@ -20,8 +20,8 @@ use super::listeners::listener_app;
 use super::settings::{apply_to_consumer, apply_to_producer};
 use super::{Client, ClientConfig, broker_nodes};
 use crate::apps::{
-    CommitMode, ConsumerAppConfig, DueRecord, Generated, MemberAppConfig, Output, ProducerAppConfig, RegistryAppConfig,
-    Source, TransactionPlan, ValueFormat, Values,
+    CommitMode, ConsumerAppConfig, DueRecord, Generated, MemberAppConfig, Output, ProducerAppConfig, RecordOptions,
+    RegistryAppConfig, Source, TransactionPlan, ValueFormat, Values,
 };
 
 /// Every client of the plan but those with an outbox, in the order of the workloads. Producers and consumers are each counted from 0, and members
@@ -31,7 +31,7 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
     let mut clients = Vec::new();
     let (mut producers, mut consumers) = (0, 0);
     for workload in &plan.workloads {
-        let given = &workload.client_settings();
+        let (given, options) = (&workload.client_settings(), record_options(workload));
         match workload {
             Workload::Producer(Producer { outbox: Some(_), .. }) => {}
             Workload::Producer(producer) => {
@@ -39,7 +39,7 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
                     let name = format!("producer {producers}");
                     let mut config = producer_app(plan, producer, share, producers, &brokers);
                     apply_to_producer(given, &mut config.client);
-                    clients.push(Client { name, config: ClientConfig::Producer(config) });
+                    clients.push(Client { name, config: ClientConfig::Producer(config), options });
                     producers += 1;
                 }
             }
@@ -53,27 +53,39 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
                         Some(listener) => listener_app(plan, group, listener, member),
                         None => ClientConfig::Member(member),
                     };
-                    clients.push(Client { name, config });
+                    clients.push(Client { name, config, options });
                 }
             }
             Workload::Registry(registries) => {
                 for number in 0..registries.registries {
                     let config = ClientConfig::Registry(registry_app(registries, &brokers));
-                    clients.push(Client { name: format!("{} {number}", Registries::NAME), config });
+                    clients.push(Client { name: format!("{} {number}", Registries::NAME), config, options });
                 }
             }
             Workload::Consumer(consumer) => {
                 for _ in 0..consumer.clients {
                     let mut config = consumer_app(plan, consumer, &brokers);
                     apply_to_consumer(given, &mut config.client);
-                    clients
-                        .push(Client { name: format!("consumer {consumers}"), config: ClientConfig::Consumer(config) });
+                    clients.push(Client {
+                        name: format!("consumer {consumers}"),
+                        config: ClientConfig::Consumer(config),
+                        options,
+                    });
                     consumers += 1;
                 }
             }
         }
     }
     clients
+}
+
+fn record_options(workload: &Workload) -> RecordOptions {
+    let (compression, timestamp_lag) = match workload {
+        Workload::Group(group) => (group.compression, None),
+        Workload::Producer(producer) => (producer.compression, producer.timestamp_lag),
+        Workload::Consumer(_) | Workload::Registry(_) => (None, None),
+    };
+    RecordOptions { compression: compression.unwrap_or_default(), timestamp_lag }
 }
 
 fn registry_app(registries: &Registries, brokers: &[NodeId]) -> RegistryAppConfig {

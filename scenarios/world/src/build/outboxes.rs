@@ -30,7 +30,10 @@ pub(crate) fn outboxes(plan: &Plan, bugs: Bugs) -> Vec<(OutboxApp, OutboxPromise
             retries: Retries { back_off: outbox.retries.back_off(), stops_key: outbox.stop_key },
             bugs,
         };
-        (OutboxApp::new(outbox.clone(), config, poller), promise(producer, outbox))
+        (
+            OutboxApp::new(outbox.clone(), config, producer.compression.unwrap_or_default(), poller),
+            promise(producer, outbox),
+        )
     };
     outboxes.map(build).collect()
 }

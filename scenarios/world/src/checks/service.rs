@@ -201,6 +201,9 @@ fn kept(plan: &Plan, topic: &Topic, known: Option<Retentions>) -> Kept {
         sizes.extend(alter.retention_bytes.map(Some));
     }
     let skew = plan.cluster.clock_skew.times(2);
+    let lags =
+        producers(plan).filter(|producer| producer.topic == topic.name).filter_map(|producer| producer.timestamp_lag);
+    let lag = lags.map(|lag| lag.max).max().unwrap_or_default();
     let known = known.unwrap_or_else(|| (ages.clone(), sizes.clone()));
     // Where a setting is missing for a time, nothing has to go then.
     let all = |settings: &[Option<u64>]| settings.iter().copied().collect::<Option<Vec<u64>>>()?.into_iter().max();
@@ -209,7 +212,7 @@ fn kept(plan: &Plan, topic: &Topic, known: Option<Retentions>) -> Kept {
             .iter()
             .flatten()
             .min()
-            .map(|age| if tells_time { Span::from_millis(*age) - skew } else { Span::ZERO }),
+            .map(|age| if tells_time { Span::from_millis(*age) - skew - lag } else { Span::ZERO }),
         bytes: sizes.iter().flatten().min().copied(),
         oldest: all(&known.0).filter(|_| tells_time).map(|age| Span::from_millis(age) + skew),
         largest: all(&known.1),

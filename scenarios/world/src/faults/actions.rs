@@ -1,13 +1,14 @@
 //! The effect of each fault on the kernel.
 
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::internal::{Action, After, Crash, DiskLoss, Election, Plan, Power, Target};
+use tribunal_language::internal::{Action, After, Crash, DiskLoss, Election, Plan, Power, Stop, Target};
 use tribunal_protocol::Str;
 use tribunal_sim::{Fault as KernelFault, stable_hash};
 
-use crate::apps::{AdminInput, MemberInput};
+use crate::apps::AdminInput;
 use crate::build::{ADMIN, latency};
 use crate::faults::atlas::Damage;
+use crate::faults::clients::turns;
 use crate::faults::topic_actions::alter_topic;
 use crate::faults::{Faults, SimKernel, Task, shut_down};
 use crate::node::NodeInput;
@@ -82,12 +83,8 @@ impl Faults {
             }
             Action::Crash { what, restart } => {
                 for node in meant(self, &what.broker) {
-                    if let Some(crate::Node::Producer(producer)) = kernel.machine(node) {
-                        self.crashed.borrow_mut().insert(node, producer.clone());
-                    }
-                    if self.is_member(node) || self.producers.contains(&node) {
-                        self.log.done_to(&[node]);
-                        kernel.apply(KernelFault::Crash { node });
+                    if self.is_producer_or_member(node) {
+                        self.stop_client(kernel, node, Stop::Kill);
                         self.restart_after(kernel, node, *restart, now);
                     } else {
                         self.crash(plan, kernel, node, what, *restart, chance);
@@ -196,19 +193,19 @@ impl Faults {
                 }
             }
             Action::RollingRestart(rolling) => {
-                kernel.judge().real.iter().for_each(|real| real.perform(crate::real::Order::Upgrade));
-                let brokers = meant(self, &Target::All);
-                for (turn, node) in brokers.into_iter().enumerate() {
-                    let at = now + rolling.every.times(turn as u64);
+                let of = rolling.of.as_ref().unwrap_or(&Target::All);
+                if of.is_broker() {
+                    kernel.judge().real.iter().for_each(|real| real.perform(crate::real::Order::Upgrade));
+                }
+                for (node, at) in meant(self, of).into_iter().zip(turns(rolling, now)) {
                     let (stop, down, truncation) = (rolling.stop, rolling.down, rolling.truncation);
                     self.schedule(kernel, at, Task::Turn(Box::new(Task::Stop { node, stop, down, truncation })));
                 }
             }
             Action::Shutdown { what, restart } => {
                 for node in meant(self, &what.broker) {
-                    if self.is_member(node) {
-                        self.log.done_to(&[node]);
-                        kernel.input(node, NodeInput::Member(MemberInput::Close));
+                    if self.is_producer_or_member(node) {
+                        self.stop_client(kernel, node, Stop::Clean);
                     } else if self.may_shut_down(kernel, node) {
                         shut_down(kernel, node);
                     } else {

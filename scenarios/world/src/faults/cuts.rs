@@ -1,7 +1,8 @@
 //! Network cuts: the links that a cut concerns, and cuts that flap.
 
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::internal::{Cut, Direction, Shape};
+use tribunal_language::internal::{Cut, Direction, Shape, Target};
+use tribunal_model::FUZZED;
 use tribunal_sim::{Fault as KernelFault, stable_hash};
 
 use crate::faults::{Faults, SimKernel, Task};
@@ -18,7 +19,9 @@ impl Faults {
         let groups: Vec<Vec<NodeId>> = match (&cut.isolate, &cut.groups) {
             (Some(target), _) => {
                 let isolated = self.resolve(kernel, target, subject, chance);
-                let clients = self.producers.iter().chain(&self.consumers).filter(|_| cut.clients);
+                let workloads = self.resolve(kernel, &Target::Clients, subject, chance);
+                let apps = self.apps.iter().filter(|(name, _)| name != FUZZED).map(|(_, node)| node);
+                let clients = workloads.iter().chain(apps).filter(|_| cut.clients);
                 let others = self.brokers.iter().chain(clients).filter(|node| !isolated.contains(node));
                 let others = others.copied().collect();
                 vec![isolated, others]

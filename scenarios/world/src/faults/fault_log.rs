@@ -198,7 +198,8 @@ fn is_momentary(action: &Action) -> bool {
         | Action::Join(_)
         | Action::Reassign(_)
         | Action::RecreateTopic(_) => true,
-        Action::Request(_) | Action::Reset(_) | Action::Unregister(_) => true,
+        Action::Request(request) => request.lasts.is_none(),
+        Action::Reset(_) | Action::Unregister(_) => true,
         _ => false,
     }
 }

@@ -57,7 +57,7 @@ impl Faults {
         }
         for &node in self.producers.iter().filter(|node| !self.buried.contains(node)) {
             if kernel.mode(node) == Mode::Down {
-                kernel.apply(KernelFault::Restart { node });
+                self.restart_client(kernel, node);
             }
         }
         self.revive_all(kernel);

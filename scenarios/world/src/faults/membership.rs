@@ -73,7 +73,7 @@ impl Faults {
     /// Leaves a broker down for good once it has stopped. The atlas decides then, because what the broker did until
     /// then may matter.
     pub(crate) fn bury(&mut self, kernel: &mut SimKernel, node: NodeId) {
-        if self.is_member(node) {
+        if self.is_producer_or_member(node) {
             self.buried.push(node);
             return;
         }

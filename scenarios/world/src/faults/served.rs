@@ -1,9 +1,11 @@
 //! Faults under `serve`: those of a user's processes, and those that the console ends early.
 
+use tribunal_contract::Span;
 use tribunal_language::internal::{Action, After, Plan, Workload};
 
+use crate::faults::clients::turns;
 use crate::faults::{Faults, SimKernel, Task};
-use crate::real::aimed_at_app;
+use crate::real::{Signal, aimed_at_app};
 
 impl Faults {
     /// Keeps the end of a fault that has no time, so that the console can end it.
@@ -22,7 +24,18 @@ impl Faults {
         if plan.workloads.iter().filter_map(Workload::outbox).any(|(_, outbox)| outbox.name == target) {
             return false;
         }
-        let processes = program.signal(target, signal, down);
+        let (processes, down) = match (action, plan.live.apps.iter().find(|app| app.name == target)) {
+            (Action::RollingRestart(rolling), Some(app)) => {
+                let mut instances = Vec::new();
+                for (number, at) in (0..app.instances).zip(turns(rolling, kernel.now())) {
+                    let instance = format!("{target}/{number}");
+                    instances.push(instance.clone());
+                    self.schedule(kernel, at, Task::StopApp { instance, signal, down: rolling.down });
+                }
+                (Some(instances.join(", ")), After::Never)
+            }
+            _ => (program.signal(target, signal, down), down),
+        };
         if let Some(fault) = self.log.current() {
             (fault.nodes, fault.processes) = (fault.meant.concat(), Some(processes));
         }
@@ -30,6 +43,11 @@ impl Faults {
             self.schedule(kernel, kernel.now() + down, Task::AppReturns);
         }
         true
+    }
+
+    pub(super) fn stop_app(&mut self, kernel: &mut SimKernel, instance: &str, signal: Signal, down: Span) {
+        self.program.iter().for_each(|program| _ = program.signal(instance, signal, After::Span(down)));
+        self.schedule(kernel, kernel.now() + down, Task::AppReturns);
     }
 
     /// The tasks that will be performed at some time.
@@ -42,12 +60,13 @@ impl Faults {
     pub(crate) fn end_early(&mut self, plan: &Plan, kernel: &mut SimKernel, fault: usize) {
         kernel.judge().requests.borrow_mut().disarm(fault);
         for token in 0..self.tasks.len() {
+            self.tasks[token].take_if(|(_, task)| matches!(task, Task::Disarm(of) if *of == fault));
             let own = self.tasks[token].take_if(|(of, _)| of.is_some_and(|of| self.log.happened[of].fault == fault));
             let Some((of, task)) = own else { continue };
             self.log.resume(of);
             match task {
                 Task::Flap { links, cut: true, .. } => self.uncut(kernel, &links),
-                Task::Flap { .. } | Task::Stop { .. } | Task::Turn(_) => {}
+                Task::Flap { .. } | Task::Stop { .. } | Task::StopApp { .. } | Task::Turn(_) => {}
                 Task::Bury(node) => self.keep_down(kernel, node, kernel.now()),
                 task => self.perform(plan, kernel, task),
             }
@@ -64,6 +83,7 @@ impl Faults {
         for fault in Vec::from_iter(self.log.happened.iter().filter(|one| one.due > 0).map(|one| one.fault)) {
             self.end_early(plan, kernel, fault);
         }
+        self.tasks.iter_mut().for_each(|task| _ = task.take_if(|(_, task)| matches!(task, Task::Disarm(_))));
         self.log.end_lasting(plan, kernel.now());
         self.restore(kernel);
     }

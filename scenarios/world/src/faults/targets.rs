@@ -49,6 +49,10 @@ impl Faults {
             Target::Followers(partition) => followers(partition),
             Target::Isr(partition) => known(partition).map_or(Vec::new(), |state| nodes(&state.isr)),
             Target::Leader(partition) => known(partition).map_or(Vec::new(), |state| nodes(&[state.leader])),
+            Target::Producers(topic) => {
+                let all = self.producers.iter().zip(&self.producer_topics);
+                all.filter(|(_, own)| topic.as_ref().is_none_or(|topic| topic == *own)).map(|(node, _)| *node).collect()
+            }
             Target::Rack(rack) => {
                 let on_rack = self.racks.iter().filter(|(_, name)| name == rack).map(|(node, _)| *node);
                 on_rack.filter(there).collect()

@@ -47,10 +47,16 @@ pub(crate) fn of_topology(plan: &Plan) -> Option<String> {
 
 /// The longest time in which a producer could not even begin its sends, if the outage does not cover it.
 pub(crate) fn of_blocked_producers(facts: &Facts<'_>, history: &History) -> Option<String> {
-    let stops = facts
-        .faults
-        .iter()
-        .filter(|fault| matches!(facts.plan.faults[fault.fault].action, Action::Crash { .. } | Action::Pause { .. }));
+    let stops = facts.faults.iter().filter(|fault| {
+        matches!(
+            facts.plan.faults[fault.fault].action,
+            Action::Crash { .. }
+                | Action::Pause { .. }
+                | Action::RestartLoop(_)
+                | Action::RollingRestart(_)
+                | Action::Shutdown { .. }
+        )
+    });
     let steady = facts.producers.iter().filter_map(|(node, own)| {
         let is_steady =
             own.at.is_none() && own.file.is_none() && !stops.clone().any(|fault| fault.nodes.contains(node));

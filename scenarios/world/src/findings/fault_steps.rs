@@ -132,8 +132,9 @@ impl Facts<'_> {
                 )
             }
             Action::RollingRestart(rolling) => format!(
-                "a rolling restart begins{}: a broker every {}, each down for {}",
+                "a rolling restart begins{}: {} every {}, each down for {}",
                 how(rolling.stop),
+                rolling.of.as_ref().map_or("a broker".to_owned(), |of| format!("one of `{of}`")),
                 span(rolling.every),
                 span(rolling.down)
             ),
@@ -273,6 +274,7 @@ fn request_text(request: &RequestFault) -> String {
     };
     let (api, applied) = (request.api.name(), if request.applied { " after taking effect" } else { "" });
     match request.times {
+        0 if let Some(lasts) = request.lasts => format!("for {}, {api} requests are {effect}{applied}", span(lasts)),
         0 => format!("from now on {api} requests are {effect}{applied}"),
         1 => format!("one {api} request is {effect}{applied}"),
         times => format!("the next {times} {api} requests are {effect}{applied}"),

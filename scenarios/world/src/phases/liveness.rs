@@ -311,11 +311,8 @@ impl<'p> Run<'p> {
     }
 
     pub(super) fn is_drained(&self) -> bool {
-        self.producers.iter().chain([&self.prober]).all(|&node| match self.kernel.machine(node) {
-            Some(Node::Producer(producer)) => producer.is_drained(),
-            Some(Node::StandIn(_, duty)) => duty.is_drained.get(),
-            _ => true,
-        }) && self.undrained().next().is_none()
+        self.producers.iter().chain([&self.prober]).all(|&node| self.kernel.machine(node).is_none_or(Node::is_drained))
+            && self.undrained().next().is_none()
     }
 
     /// Writes again to partitions that may have lost the first probe. An unclean election may remove what was written

@@ -11,7 +11,7 @@ use tribunal_patterns::{ListenerNode, NodeConfig};
 use tribunal_protocol::Str;
 
 use crate::apps::outbox::OutboxApp;
-use crate::apps::{AdminApp, ConsumerApp, MemberApp, ProducerApp, RegistryApp, RegistryAppConfig};
+use crate::apps::{AdminApp, ConsumerApp, MemberApp, ProducerApp, RecordOptions, RegistryApp, RegistryAppConfig};
 use crate::build::{self, ADMIN, Client, ClientConfig};
 use crate::faults::Upgrades;
 use crate::real::{RealCluster, Representative};
@@ -53,7 +53,7 @@ impl Machines {
             };
         };
         match (client as usize).checked_sub(self.clients.len()) {
-            None => self.client(&self.clients[client as usize].config, node, incarnation),
+            None => self.client(&self.clients[client as usize], node, incarnation),
             Some(0) => Node::Producer(Box::new(ProducerApp::new(build::prober(plan)))),
             Some(1) => {
                 let mut audit = build::auditor(plan);
@@ -87,15 +87,16 @@ impl Machines {
         Node::Broker(Broker::new(cfg))
     }
 
-    fn client(&self, config: &ClientConfig, node: NodeId, incarnation: u32) -> Node {
+    fn client(&self, client: &Client, node: NodeId, incarnation: u32) -> Node {
         let bugs = build::planted(&self.bugs);
-        match config {
+        let options = client.options;
+        match &client.config {
             ClientConfig::Producer(_) if let Some(crashed) = self.crashed.borrow_mut().remove(&node) => {
                 Node::Producer(crashed)
             }
             ClientConfig::Producer(config) => self
-                .stand_in(|| Part::Producer(Box::new(config.clone())), incarnation)
-                .unwrap_or_else(|| Node::Producer(Box::new(ProducerApp::new(config.clone())))),
+                .stand_in(options, || Part::Producer(Box::new(config.clone())), incarnation)
+                .unwrap_or_else(|| Node::Producer(Box::new(ProducerApp::new(config.clone()).with_options(options)))),
             ClientConfig::Consumer(config) => Node::Consumer(Box::new(ConsumerApp::new(config.clone()))),
             ClientConfig::Registry(config) => {
                 let start_after = if incarnation > 0 { Span::ZERO } else { config.start_after };
@@ -116,14 +117,17 @@ impl Machines {
                     config.start_after = Span::ZERO;
                     config.client.protocol = config.restarts_with;
                 }
-                let stand_in = self.stand_in(|| Part::Member(Box::new(config.clone())), incarnation);
-                stand_in.unwrap_or_else(|| Node::Member(Box::new(MemberApp::new(config))))
+                let stand_in = self.stand_in(options, || Part::Member(Box::new(config.clone())), incarnation);
+                stand_in.unwrap_or_else(|| {
+                    Node::Member(Box::new(MemberApp::new(config).with_compression(options.compression)))
+                })
             }
         }
     }
 
-    fn stand_in(&self, part: impl FnOnce() -> Part, incarnation: u32) -> Option<Node> {
-        let stand_in = self.extras.stand_in.as_ref()?;
+    fn stand_in(&self, options: RecordOptions, part: impl FnOnce() -> Part, incarnation: u32) -> Option<Node> {
+        // A `Part` cannot tell a stand-in of these options.
+        let stand_in = self.extras.stand_in.as_ref().filter(|_| options == RecordOptions::default())?;
         let duty = Rc::new(Duty::new(part(), incarnation, self.topics.clone()));
         Some(Node::StandIn(App::function(stand_in.start(&self.plan, duty.clone())?), duty))
     }

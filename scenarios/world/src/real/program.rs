@@ -1,7 +1,7 @@
 //! A user's program as the client of a run.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, After, RequestFault};
+use tribunal_language::internal::{Action, After, RequestFault, Stop};
 use tribunal_model::{Property, PropertyKind};
 
 use super::Control;
@@ -79,6 +79,10 @@ pub fn aimed_at_app(action: &Action) -> Option<(&str, Signal, After)> {
         Action::Crash { what, restart } => Some((what.broker.app()?, Signal::Kill, *restart)),
         Action::Shutdown { what, restart } => Some((what.broker.app()?, Signal::Terminate, *restart)),
         Action::Pause { what, lasts } => Some((what.broker.app()?, Signal::Pause, After::Span(*lasts))),
+        Action::RollingRestart(rolling) => {
+            let signal = if rolling.stop == Stop::Clean { Signal::Terminate } else { Signal::Kill };
+            Some((rolling.of.as_ref()?.app()?, signal, After::Span(rolling.down)))
+        }
         _ => None,
     }
 }

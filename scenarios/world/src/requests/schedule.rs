@@ -39,11 +39,14 @@ impl Faults {
     /// Arms the plan's fault `index`, or performs its `release`.
     pub(crate) fn arm(
         &mut self,
-        kernel: &SimKernel,
+        kernel: &mut SimKernel,
         index: usize,
         request: &RequestFault,
         resolve: (Option<NodeId>, u64),
     ) {
+        if let Some(lasts) = request.lasts {
+            self.schedule(kernel, kernel.now() + lasts, Task::Disarm(index));
+        }
         let armed = &mut *kernel.judge().requests.borrow_mut();
         if request.release == Some(true) {
             armed.faults.retain(|fault| fault.rule.api != request.api);

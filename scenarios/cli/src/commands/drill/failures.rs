@@ -173,12 +173,11 @@ fn schedule(
 fn restart_members(scenario: &Scenario, start: u64) -> Option<Schedule> {
     let ((down, every), mut faults, mut end) = (RESTART, Vec::new(), None);
     for (_, group) in groups(scenario) {
-        for member in 0..group.members.min(RESTARTED_MEMBERS) {
-            let at = start + every * u64::from(member);
-            let keys = table! { "broker" => format!("member {member} of {}", group.group) };
-            faults.push(table! { "at" => seconds(at), "shutdown" => keys, "restart_after" => seconds(down) });
-            end = end.max(Some(at + down));
-        }
+        let (of, count) = (format!("members:{}", group.group), group.members.min(RESTARTED_MEMBERS));
+        let keys =
+            table! { "of" => of, "count" => i64::from(count), "every" => seconds(every), "down" => seconds(down) };
+        faults.push(table! { "at" => seconds(start), "rolling_restart" => keys });
+        end = end.max(Some(start + every * u64::from(count - 1) + down));
     }
     Some(Schedule { faults, down, end: end? })
 }

@@ -111,11 +111,8 @@ fn client(file: &str, mut all: Entries, deployment: &mut Deployment) -> Option<&
             all.0.insert(name.to_owned(), entry);
         }
     }
-    let of_producers = |name: &str| {
-        has(Scope::Producer, name) && !has(Scope::Group, name)
-            || name.ends_with(".serializer")
-            || name == "compression.type"
-    };
+    let of_producers =
+        |name: &str| has(Scope::Producer, name) && !has(Scope::Group, name) || name.ends_with(".serializer");
     let of_consumers = |name: &str| {
         has(Scope::Group, name) && !has(Scope::Producer, name) || name.ends_with(".deserializer") || name == "group.id"
     };

@@ -9,7 +9,7 @@ fn targets_of_faults_must_exist() {
         ("broker 0", "20:20 there is no broker 0 | brokers are 1 to 3"),
         ("leader:orders/2", "20:20 `orders` has no partition 2 | it has partitions 0 to 1"),
         ("follower:clicks/0", "20:20 unknown topic `clicks` | known: orders"),
-        ("clients", "20:20 `clients` is not a broker | this fault is for brokers and for members of groups"),
+        ("clients", "20:20 `clients` is not a broker | this fault is for brokers, producers and members of groups"),
         ("subject", "20:9 `subject` needs a condition as trigger | a fault `at` a time has no subject; use `when`"),
     ] {
         assert_eq!(one("leader:orders/0", target), expected);

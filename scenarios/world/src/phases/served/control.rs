@@ -55,7 +55,7 @@ impl Control<'_, '_> {
 
     /// Starts the producers that feed a service.
     pub fn feed(&mut self) {
-        self.0.producers.iter().for_each(|node| _ = self.0.kernel.start(*node));
+        self.0.faults.start_producers(&mut self.0.kernel);
     }
 
     /// Has each producer of generated records send so many more, a few milliseconds apart.

@@ -88,7 +88,7 @@ fn client_settings_reach_the_workloads() {
         ("b.properties", "group.id=billing\nsession.timeout.ms=12000"),
         ("c.properties", "bootstrap.servers=k\nrequest.timeout.ms=7000"),
     ]);
-    imported.shape(3, 3, "").writes("\"acks\" = 1").says("may affect results: compression.type");
+    imported.shape(3, 3, "").writes("\"acks\" = 1").writes("\"compression.type\" = \"lz4\"");
     let [Workload::Producer(producer), Workload::Group(group)] = &imported.scenario.workloads[..] else { panic!() };
     let times = [producer.linger, producer.request_timeout, group.session_timeout, group.request_timeout];
     assert_eq!(times.map(|time| time.as_millis()), [40, 7_000, 12_000, 7_000]);

@@ -1,0 +1,70 @@
+//! Rolling restarts of clients, their clocks, timestamps and compression, and request faults that last, in drawn scenarios.
+
+use tribunal_contract::Span;
+use tribunal_language::internal::{
+    Action, ClientKind, Clock, Compression, Fault, Offset, RollingRestart, Scenario, ScenarioFault, SpanRange, Stop,
+    Target, Trigger, Workload,
+};
+
+use super::dice::Dice;
+
+/// The percentages of workloads with each.
+const COMPRESSED: u64 = 8;
+const LAGGING: u64 = 8;
+const RESTARTED: u64 = 6;
+/// The percentage of scenarios in which a producer's clock jumps.
+const SKEWED: u64 = 3;
+/// The percentage of request faults that end after a time.
+const LASTING: u64 = 25;
+
+const CODECS: [Compression; 4] = [Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
+
+pub(super) fn add(seed: u64, scenario: &mut Scenario) {
+    let (dice, millis) = (&mut Dice::new(seed, "client incidents"), Span::from_millis);
+    let mut clients = Vec::new();
+    for workload in &mut scenario.workloads {
+        let codec = dice.percent(COMPRESSED).then(|| dice.pick(&CODECS));
+        match workload {
+            Workload::Producer(producer) => {
+                producer.compression = codec;
+                if producer.outbox.is_none() {
+                    let max = millis(dice.pick(&[50, 3_000]));
+                    producer.timestamp_lag = dice.percent(LAGGING).then_some(SpanRange { min: Span::ZERO, max });
+                    clients.push(Target::Producers(Some(producer.topic.clone())));
+                }
+            }
+            Workload::Group(group) => {
+                group.compression = codec.filter(|_| group.to.is_some());
+                clients.push(Target::Members(group.group.clone()));
+            }
+            Workload::Consumer(_) | Workload::Registry(_) => {}
+        }
+    }
+    for fault in &mut scenario.faults {
+        if let ScenarioFault::Once(Fault { action: Action::Request(request), .. }) = fault
+            && dice.percent(LASTING)
+        {
+            (request.times, request.lasts) = (20, Some(millis(dice.pick(&[300, 1_500]))));
+        }
+    }
+    let mut actions = Vec::new();
+    if dice.percent(SKEWED) && clients.iter().any(Target::is_producer) {
+        let offset = Offset(dice.pick(&[-60, -2, 2, 60]) * 1_000_000_000);
+        actions.push(Action::Clock(Clock { broker: Target::Client(ClientKind::Producer, 0), offset, drift_ppm: 0 }));
+    }
+    clients.retain(|_| dice.percent(RESTARTED));
+    actions.extend(clients.into_iter().map(|of| {
+        Action::RollingRestart(RollingRestart {
+            of: Some(of),
+            count: dice.pick(&[None, None, Some(2)]),
+            every: millis(dice.pick(&[200, 900])),
+            down: millis(dice.pick(&[50, 600])),
+            stop: dice.pick(&[Stop::Clean, Stop::Clean, Stop::Kill, Stop::PowerLoss]),
+            truncation: None,
+        })
+    }));
+    scenario.faults.extend(actions.into_iter().map(|action| {
+        let trigger = Trigger::At(millis(800 + dice.below(2_000)));
+        ScenarioFault::Once(Fault { trigger, after: Span::ZERO, action, line: 0 })
+    }));
+}

@@ -1,0 +1,48 @@
+//! The end of the warm-up: followers fetch from their leaders.
+//!
+//! A new partition has every replica in its ISR from the start. But a follower that learns of it before the leader is refused, and
+//! waits for `replica.fetch.backoff.ms`. Until then the partition acknowledges nothing, which a running cluster would not show.
+
+use tribunal_contract::NodeId;
+use tribunal_language::internal::{Defaults, Objectives};
+use tribunal_sim::Ran;
+
+use super::{Run, STEP, WARM_UP_LIMIT};
+use crate::build;
+use crate::node::Node;
+
+impl Run<'_> {
+    /// Waits until every follower has fetched. Real brokers do not show that, so they get one back-off.
+    pub(super) async fn await_replication(&mut self) {
+        let plan = self.plan;
+        if !self.is_measured() || plan.workloads.is_empty() || plan.topics.iter().all(|topic| topic.replication == 1) {
+            return;
+        }
+        let is_real = self.real().is_some();
+        let longest = if is_real { build::broker_settings(plan).replica_fetch_backoff } else { WARM_UP_LIMIT };
+        let limit = self.kernel.now() + longest.min(WARM_UP_LIMIT);
+        while self.kernel.now() < limit && (is_real || !self.have_followers_fetched()) {
+            if self.run_until(self.kernel.now() + STEP).await == Ran::Stopped {
+                return;
+            }
+            self.consult_program();
+        }
+    }
+
+    /// Whether the run's times are a result. Other plans do not wait, so that stored ones keep the timing that shows their bug.
+    fn is_measured(&self) -> bool {
+        let cluster = &self.plan.cluster;
+        cluster.defaults == Some(Defaults::Kafka)
+            || cluster.calibration.is_some()
+            || self.plan.expect.objectives != Objectives::default()
+    }
+
+    fn have_followers_fetched(&self) -> bool {
+        self.kernel.judge().partitions.iter().all(|(id, state)| {
+            let leader = state.leader.try_into().ok().and_then(|leader| self.kernel.machine(NodeId(leader)));
+            let Some(Node::Broker(leader)) = leader else { return false };
+            let leading = leader.replicas().and_then(|replicas| replicas.get(*id)?.leading());
+            leading.is_some_and(|leading| leading.followers.iter().all(|follower| follower.end >= 0))
+        })
+    }
+}
