@@ -32,6 +32,11 @@ pub trait Judge<M: Machine> {
     /// Receives an observation that a machine made with `Effects::observe`, in the middle of its step.
     fn observe(&mut self, at: Time, node: NodeId, observation: &M::Obs);
 
+    /// Receives a machine's `Effects::mark`.
+    fn mark(&mut self, site: u8) {
+        let _ = site;
+    }
+
     /// Called before a machine gets a message.
     #[inline]
     fn delivered(&mut self, at: Time, message: &M::Msg) {

@@ -13,6 +13,7 @@
 //! | Kafka's historical bugs by name | `bugs.rs` |
 //! | comparisons of epochs that a measurement switches off | `guards.rs` |
 //! | rare paths that a hunt switches on | `rare.rs` |
+//! | paths on which the broker is safer than Kafka | `safer.rs` |
 //! | how often a request may name the same thing | `repeats.rs` |
 //! | a broker's settings under Kafka's names | `config.rs`, `settings/table.rs` |
 //!
@@ -32,6 +33,7 @@ mod obs_kind;
 mod outbox_obs;
 mod rare;
 mod repeats;
+mod safer;
 mod schema_obs;
 pub mod settings;
 pub mod syncs;
@@ -58,5 +60,6 @@ pub use obs_kind::ObsKind;
 pub use outbox_obs::OutboxObs;
 pub use rare::RarePath;
 pub use repeats::Repeats;
+pub use safer::{SaferPath, SaferPaths};
 pub use schema_obs::SchemaObs;
 pub use ticket::Ticket;

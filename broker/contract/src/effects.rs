@@ -59,6 +59,13 @@ pub trait Effects<M, O> {
         false
     }
 
+    /// Says that the machine has taken a noteworthy path. `site` is the number of the path in the machine's own list.
+    /// Unlike an observation, a mark is not part of a trace or a recording.
+    #[inline]
+    fn mark(&mut self, site: u8) {
+        let _ = site;
+    }
+
     /// Ends this process by its own decision, like `exit`: after a controlled shutdown, or because it must not continue
     /// (all log directories have failed). Nothing is delivered to it until the world starts it again. `reason` is a
     /// text for people.

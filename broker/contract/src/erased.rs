@@ -55,6 +55,7 @@ impl<M, O> Effects<M, O> for DynEffects<'_, M, O> {
         observe(observation: O);
         choose(n: u32) -> u32;
         rare(site: u8) -> bool;
+        mark(site: u8);
         halt(reason: &'static str);
     }
 

@@ -176,6 +176,10 @@ impl Tenant for Groups {
         step(io, NO_TIMINGS, |_, out| Groups::topics_deleted(self, topics, out))
     }
 
+    fn report_safer_paths<F: Fx>(&mut self, fx: &mut F) {
+        self.safer_paths().report(fx);
+    }
+
     fn appended(&mut self, then: &Then) {
         Groups::appended(self, then);
     }

@@ -32,6 +32,7 @@ mod partition;
 mod requests;
 mod room;
 mod runtime;
+mod safer;
 mod shard;
 mod tenant;
 mod transaction_requests;

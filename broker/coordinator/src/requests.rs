@@ -109,7 +109,10 @@ impl Coordinator {
                 groups.leave_shared(ticket, version, request, topics, cx, &mut out);
             }
             RequestBody::JoinGroup(request) => groups.join(ticket, version, *request, cx, &mut out),
-            RequestBody::SyncGroup(request) => groups.sync(ticket, *request, &mut out),
+            RequestBody::SyncGroup(request) => {
+                groups.sync(ticket, *request, &mut out);
+                shard.note_assignment(&out, io);
+            }
             RequestBody::Heartbeat(request) => groups.heartbeat(ticket, &request, &mut out),
             RequestBody::LeaveGroup(request) => groups.leave(ticket, version, request, cx, &mut out),
             RequestBody::OffsetDelete(request) => {
@@ -281,6 +284,9 @@ impl Coordinator {
                     let mut out = Out::default();
                     if let Some(shard) = self.shards.get_mut(&partition) {
                         shard.state.fetch(ticket, group, require_stable, &Known(replicas), &mut out);
+                        if !require_stable && !out.writes.is_empty() {
+                            shard.note_fetch(group, io);
+                        }
                     }
                     self.perform(partition, steps(out, io.now.as_millis()), replicas, io);
                 }

@@ -173,6 +173,7 @@ impl<T: Tenant> Runtime<T> {
             replies.extend(T::too_late(&mut parked.then, ErrorCode::NotCoordinator));
         }
         let steps = shard.state.unload(ErrorCode::NotCoordinator, shard.at(), &mut self.shared);
+        shard.state.report_safer_paths(io.fx);
         replies.extend(steps.replies);
         for class in [T::TIMERS.load, T::TIMERS.write] {
             io.fx.cancel_timer(TimerId { class, index: partition as u32 });
@@ -209,6 +210,7 @@ impl<T: Tenant> Runtime<T> {
                 }
             }
             let Some(shard) = self.shards.get_mut(&partition) else { return };
+            shard.state.report_safer_paths(io.fx);
             let committed = high_watermark(shard, replicas);
             if shard.parked.front().is_none_or(|parked| parked.required > committed) {
                 break;
@@ -303,6 +305,9 @@ impl<T: Tenant> Runtime<T> {
         }
         if !shard.parked.is_empty() {
             arm_write::<T>(partition, io);
+        }
+        if let Some(path) = T::SAFER_TIMEOUT.filter(|_| !late.is_empty()) {
+            path.report(io.fx);
         }
         for (ticket, reply) in late {
             T::deliver(&mut self.shared, ticket, reply, replicas, io);

@@ -3,7 +3,7 @@
 use std::fmt::Debug;
 use std::hash::Hash;
 
-use tribunal_common::{BrokerConfig, Fx, Io, Obs, Ticket, TopicIdPartition};
+use tribunal_common::{BrokerConfig, Fx, Io, Obs, SaferPath, Ticket, TopicIdPartition};
 use tribunal_contract::{Disk, Span};
 use tribunal_protocol::{Bytes, ErrorCode, Str, Uuid};
 use tribunal_records::BatchHeader;
@@ -35,6 +35,8 @@ pub trait Tenant: Clone + Debug + PartialEq + Eq + Hash {
     const TOPIC: &'static str;
     /// The timer classes of the runtime. Alarms have classes of their own.
     const TIMERS: Timers;
+    /// The path that a write takes when it times out, if Kafka would wait longer.
+    const SAFER_TIMEOUT: Option<SaferPath> = None;
 
     /// The empty state of a partition in a leader epoch, before anything is read.
     fn begin(id: TopicIdPartition, epoch: i32) -> Self;
@@ -71,6 +73,8 @@ pub trait Tenant: Clone + Debug + PartialEq + Eq + Hash {
     fn topics_deleted<D: Disk, F: Fx>(&mut self, _topics: &[(Str, Uuid)], _io: &Io<'_, D, F>) -> Steps<Self> {
         Steps::default()
     }
+    /// Reports the paths on which the state was safer than Kafka since the last call.
+    fn report_safer_paths<F: Fx>(&mut self, _fx: &mut F) {}
     /// Notes that the records of a write are in the log.
     fn appended(&mut self, then: &Self::Then);
     /// Handles the commit of a write.

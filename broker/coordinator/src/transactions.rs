@@ -1,6 +1,8 @@
 //! Transactions on the runtime.
 
-use tribunal_common::{BrokerConfig, Fx, Io, Obs, Ticket, TopicIdPartition, TransactionState, erase, timers};
+use tribunal_common::{
+    BrokerConfig, Fx, Io, Obs, SaferPath, Ticket, TopicIdPartition, TransactionState, erase, timers,
+};
 use tribunal_contract::{ConnId, Disk, SortedMap, Span};
 use tribunal_protocol::{Bytes, ErrorCode, ResponseBody, Str, TransactionRecord};
 use tribunal_records::{BatchBuilder, BatchHeader, BatchOptions};
@@ -62,6 +64,7 @@ impl Tenant for Transactions {
     const TOPIC: &'static str = TRANSACTIONS_TOPIC;
     const TIMERS: Timers =
         Timers { load: timers::TRANSACTION_LOAD, write: timers::TRANSACTION_WRITE, expiry: timers::TRANSACTION_EXPIRY };
+    const SAFER_TIMEOUT: Option<SaferPath> = Some(SaferPath::StalledTransactionLog);
 
     fn begin(_: TopicIdPartition, _: i32) -> Transactions {
         Transactions::default()
@@ -124,6 +127,10 @@ impl Tenant for Transactions {
         io: &Io<'_, D, F>,
     ) -> Steps<Transactions> {
         step(at, shared, io, |cx, out| Transactions::expire(self, cx, out))
+    }
+
+    fn report_safer_paths<F: Fx>(&mut self, fx: &mut F) {
+        self.safer_paths().report(fx);
     }
 
     fn appended(&mut self, _: &Then) {}

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal_common::{Bugs, GroupDefaults, Obs, planted};
+use tribunal_common::{Bugs, GroupDefaults, Obs, SaferPath, SaferPaths, planted};
 use tribunal_contract::{Caller, SortedMap, SortedSet};
 use tribunal_protocol::{ErrorCode, Str};
 
@@ -70,6 +70,9 @@ pub struct Groups {
     pub(crate) open: Open,
     /// How many offsets were ever pending.
     pub(crate) pending_count: u64,
+    pub(crate) safer: SaferPaths,
+    /// The paths that count only if this coordinator ends without committing another record.
+    pub(crate) safer_if_deposed: SaferPaths,
 }
 
 impl Groups {
@@ -85,7 +88,14 @@ impl Groups {
             downgrading: SortedSet::new(),
             open: Open::new(),
             pending_count: 0,
+            safer: SaferPaths::default(),
+            safer_if_deposed: SaferPaths::default(),
         }
+    }
+
+    /// The paths that were safer than Kafka's, until the caller reports them.
+    pub fn safer_paths(&mut self) -> &mut SaferPaths {
+        &mut self.safer
     }
 
     /// A group of the consumer protocol, if it exists.
@@ -157,10 +167,12 @@ impl Groups {
             }
             Then::Remove { group, offsets, whole, .. } => self.unstore(group, offsets, *whole),
             Then::Consumer { group, next, classic, .. } => self.install(group, next, classic),
+            Then::Reply { reply, .. } => {
+                self.safer_if_deposed.add_if(SaferPath::FencedByDeposed, crate::fencing::fences(reply))
+            }
             Then::Emptied { .. }
             | Then::Assigned { .. }
             | Then::Replaced { .. }
-            | Then::Reply { .. }
             | Then::Ended { .. }
             | Then::Nothing => {}
         }
@@ -169,6 +181,7 @@ impl Groups {
     /// Handles the commit of a write. Writes are committed in the order in which they were appended.
     pub fn committed(&mut self, then: Then, cx: Context<'_>, out: &mut Out) {
         self.uncommitted -= 1;
+        self.safer_if_deposed = SaferPaths::default();
         match then {
             Then::Commit { ticket, group, generation, member, offsets, response } => {
                 self.commit_done(ticket, (group, generation, member), offsets, response, out);
@@ -250,6 +263,7 @@ impl Groups {
 
     /// Ends this coordinator. Every waiting request is answered with `error`.
     pub fn unload(&mut self, error: ErrorCode, out: &mut Out) {
+        self.safer.merge(self.safer_if_deposed);
         for (id, group) in &mut self.groups {
             for member in group.members.values_mut() {
                 crate::rebalance::answer_join(member, error, out);

@@ -1,6 +1,6 @@
 //! JoinGroup.
 
-use tribunal_common::{Obs, Ticket, planted};
+use tribunal_common::{Obs, SaferPath, Ticket, planted};
 use tribunal_protocol::messages::group_metadata_key::GroupMetadataKey;
 use tribunal_protocol::messages::join_group_request::JoinGroupRequest;
 use tribunal_protocol::messages::join_group_response::JoinGroupResponse;
@@ -200,6 +200,10 @@ impl Groups {
                 if let Some(ticket) = group.members.get_mut(&new_id).and_then(|member| member.joining.take()) {
                     out.reply(ticket, Reply::Join(response));
                 }
+            }
+            State::Stable if group.select_protocol() == group.protocol => {
+                self.safer.add(SaferPath::ReplacedBetweenRounds);
+                self.prepare(&id, cx, out);
             }
             // The leader may assign partitions to the old member id.
             State::Stable | State::CompletingRebalance => self.prepare(&id, cx, out),

@@ -1,5 +1,6 @@
 //! The machine that a process runs on, and its faults.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -35,6 +36,8 @@ pub struct Host {
     state: Mutex<State>,
     /// Notified when a fault ends, or the process dies amid a step.
     healed: Condvar,
+    /// The sites of `Effects::mark` that its processes have passed.
+    marks: Mutex<BTreeSet<u8>>,
 }
 
 #[derive(Debug, Default)]
@@ -60,6 +63,16 @@ struct State {
 }
 
 impl Host {
+    /// Keeps a mark of its process. Returns whether it is the first of this site.
+    pub fn mark(&self, site: u8) -> bool {
+        self.marks.lock().unwrap_or_else(PoisonError::into_inner).insert(site)
+    }
+
+    /// The sites that its processes have marked.
+    pub fn marks(&self) -> BTreeSet<u8> {
+        self.marks.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
     /// Stops the process until [`Host::resume`], as SIGSTOP does. Its sockets stay open.
     pub fn pause(&self) {
         self.change(|state| state.pauses += 1);

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use tribunal_common::SaferPaths;
 use tribunal_contract::{Disk, DiskError};
 
 use crate::clean::Cleaner;
@@ -33,6 +34,7 @@ pub struct Log {
     pub(crate) failed: bool,
     pub(crate) cleaner: Cleaner,
     pub(crate) point: PointState,
+    pub(crate) safer: SaferPaths,
     /// The indexes of the active segment.
     pub(crate) indexes: Derived<Indexes>,
     /// The last batches of the active segment, so that reads near the end need no search and no header.
@@ -74,9 +76,15 @@ impl Log {
             failed: false,
             cleaner: Cleaner::default(),
             point: PointState::default(),
+            safer: SaferPaths::default(),
             indexes: Derived::default(),
             tail: Derived::default(),
         })
+    }
+
+    /// The paths that were safer than Kafka's, until the caller reports them.
+    pub fn safer_paths(&mut self) -> &mut SaferPaths {
+        &mut self.safer
     }
 
     /// The folder of the log.

@@ -2,6 +2,7 @@
 
 use std::ops::ControlFlow;
 
+use tribunal_common::{SaferPath, SaferPaths};
 use tribunal_contract::{Disk, DiskError, DynDisk, FileId};
 use tribunal_records::{BatchHeader, HEADER_LEN, validate, walk};
 
@@ -84,12 +85,16 @@ impl Log {
             epochs,
             epochs_lost,
             report: RecoveryReport::default(),
+            safer: SaferPaths::default(),
+            claimed_point: 0,
         };
         let start = recovery.start(checkpoints, &names, &whole, disk);
         let Start { first, point, aborted } = start.map_err(LogError::disk("read a segment"))?;
         let (end_offset, indexes) =
             recovery.scan_from(first, disk, &mut on_batch).map_err(LogError::disk("recover a log"))?;
-        let Recovery { segments, epochs, report, has_holes, .. } = recovery;
+        let Recovery { segments, epochs, report, has_holes, mut safer, claimed_point, .. } = recovery;
+        safer.add_if(SaferPath::DamagedCheckpoint, epochs_lost && names.iter().any(|name| name == names::EPOCHS));
+        safer.add_if(SaferPath::HighRecoveryPoint, report.loss.is_some_and(|loss| loss.from < claimed_point));
         if has_holes {
             holes = holes.inherit(dir, disk).map_err(LogError::disk("recover a log"))?;
         }
@@ -107,6 +112,7 @@ impl Log {
             producers: Producers::default(),
             aborted,
             point: PointState::default(),
+            safer,
             snapshots: Snapshots::of(&names, checkpoints.cleaned),
             indexes: Derived(indexes),
             tail: Derived::default(),

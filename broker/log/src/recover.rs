@@ -1,6 +1,7 @@
 //! Recovery after an unclean shutdown: every batch from the recovery point on is read, a torn tail is truncated, indexes
 //! and epochs are rebuilt.
 
+use tribunal_common::{SaferPath, SaferPaths};
 use tribunal_contract::{Disk, DiskError, DynDisk};
 use tribunal_records::{BatchHeader, validate};
 
@@ -26,6 +27,9 @@ pub(crate) struct Recovery<'a> {
     /// Whether the epoch checkpoint is missing or damaged. Every batch carries its epoch, so all batches are read.
     pub(crate) epochs_lost: bool,
     pub(crate) report: RecoveryReport,
+    pub(crate) safer: SaferPaths,
+    /// The recovery point in the file, confirmed or not. 0 if there is none.
+    pub(crate) claimed_point: i64,
 }
 
 /// Where the scan begins.
@@ -53,6 +57,7 @@ impl Recovery<'_> {
         }
         // The snapshot of the producers at a point below the cleaner checkpoint is stale.
         let point = Point::read(self.dir, names, disk)?.filter(|point| point.offset >= cleaned);
+        self.claimed_point = point.map_or(0, |point| point.offset);
         let at = point.and_then(|point| self.segments.iter().position(|segment| segment.base_offset == point.offset));
         let at = at.unwrap_or(0);
         let first = self.first_unusable(if clean { self.segments.len() } else { at }, whole, disk)?;
@@ -158,6 +163,7 @@ impl Recovery<'_> {
                 continue;
             }
             if i > first && !self.config.meets(expected, base, self.holes_to) {
+                self.safer.add_if(SaferPath::SegmentGap, self.config.gaps);
                 let why = Unsound::Place { expected, found: base };
                 self.report.loss = Some(Loss::new(expected, base, 0, why));
                 self.remove_from(i, disk)?;

@@ -49,7 +49,8 @@ impl MetadataLog {
             ..LogConfig::default()
         };
         let mut found = Vec::new();
-        let (log, report) = Log::open(FOLDER, config, Checkpoints::default(), io.disk, |h| found.push(mark(h)))?;
+        let (mut log, report) = Log::open(FOLDER, config, Checkpoints::default(), io.disk, |h| found.push(mark(h)))?;
+        log.safer_paths().report(io.fx);
         if let Some(loss) = report.loss {
             let (from, records, bytes) = (loss.from, loss.records(), loss.bytes);
             let why = Str::from(loss.describe(FOLDER));

@@ -1,6 +1,6 @@
 //! Vote: requesting votes and granting them (KIP-595, KIP-996).
 
-use tribunal_common::{Answer, DynIo, guard, lanes, planted};
+use tribunal_common::{Answer, DynIo, SaferPath, guard, lanes, planted};
 use tribunal_contract::{ConnId, NodeId};
 use tribunal_protocol::ErrorCode;
 use tribunal_protocol::messages::{VoteRequest, VoteResponse};
@@ -38,12 +38,15 @@ impl Quorum {
         if body.voter_id >= 0 && body.voter_id != io.cfg.node_id {
             return self.answer(conn, wire::answer_vote(ErrorCode::InvalidVoterKey, &self.election, false).into());
         }
-        // All voters may be new. But a candidate that has records shows that the cluster is not.
-        if self.lost_disk && end.offset > 0 {
-            return self.answer(conn, wire::answer_vote(ErrorCode::None, &self.election, false).into());
-        }
         let up_to_date = end >= self.acknowledged_end() || !guard!(io.cfg.bugs, VoterLogs);
         let ballot = Ballot { candidate, up_to_date, pre_vote };
+        // All voters may be new. But a candidate that has records shows that the cluster is not.
+        if self.lost_disk && end.offset > 0 {
+            if grants(&self.role, self.election.leader, self.election.voted, ballot) {
+                SaferPath::EmptyVoter.report(io.fx);
+            }
+            return self.answer(conn, wire::answer_vote(ErrorCode::None, &self.election, false).into());
+        }
         let disturbs = pre_vote && ballot.up_to_date && planted!(io.cfg.bugs, Kip996);
         if !grants(&self.role, self.election.leader, self.election.voted, ballot) && !disturbs {
             return self.answer(conn, wire::answer_vote(ErrorCode::None, &self.election, false).into());

@@ -19,6 +19,7 @@ use crate::folders::{Found, claim, look_into};
 use crate::log_starts::restore_start;
 use crate::partition::Partition;
 use crate::replicas::{Replicas, start_sync};
+use crate::safer::read_checkpoint;
 
 /// Sync index of the high-watermark checkpoint.
 const HIGH_WATERMARKS: u32 = 0;
@@ -81,18 +82,18 @@ impl Checkpoints {
             // A crash from now on is an unclean shutdown.
             failed = io.disk.remove(CLEAN_SHUTDOWN_FILE).err();
         }
-        let high_watermarks = OffsetCheckpoint::read(REPLICATION_CHECKPOINT, io.disk).unwrap_or_default();
+        let high_watermarks = read_checkpoint(REPLICATION_CHECKPOINT, io);
         let ends = match marker {
-            Some(_) => OffsetCheckpoint::read(RECOVERY_POINT_CHECKPOINT, io.disk).unwrap_or_default(),
+            Some(_) => read_checkpoint(RECOVERY_POINT_CHECKPOINT, io),
             None => OffsetCheckpoint::default(),
         };
-        let starts = OffsetCheckpoint::read(LOG_START_CHECKPOINT, io.disk).unwrap_or_default();
+        let starts = read_checkpoint(LOG_START_CHECKPOINT, io);
         arm(io);
         Checkpoints {
             high_watermarks,
             ends,
             starts,
-            cleaned: OffsetCheckpoint::read(CLEANER_CHECKPOINT, io.disk).unwrap_or_default(),
+            cleaned: read_checkpoint(CLEANER_CHECKPOINT, io),
             starts_due: false,
             starts_again: false,
             marker,
@@ -142,6 +143,7 @@ impl Checkpoints {
                 let checkpoints = tribunal_log::Checkpoints { clean, log_start_offset, cleaned };
                 let mut scanned = Vec::new();
                 let (mut log, report) = Log::open(&dir, config, checkpoints, io.disk, |header| scanned.push(*header))?;
+                log.safer_paths().report(io.fx);
                 // A damaged log is read from its first batch, even if the checkpoint of a clean stop has a later log start.
                 let start = log.start_offset().min(report.scanned_from);
                 io.fx.observe(Obs::LogOpened { log: id, start, kept: report.scanned_from });

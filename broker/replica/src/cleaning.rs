@@ -109,6 +109,7 @@ impl Replicas {
         let step = partition.log.clean(u64::from(io.cfg.cleaner.step_bytes), io.disk, |header| {
             fx.observe(Obs::BatchCleaned { log, batch: crate::mark(header), first: core::mem::take(&mut first) });
         });
+        partition.log.safer_paths().report(io.fx);
         match step {
             Ok(Cleaned::AwaitsSync) => {
                 // The timer is set again once the round is complete.

@@ -1,6 +1,6 @@
 //! Fetch: the records that a leader serves to followers and consumers, and what it learns from followers' fetches.
 
-use tribunal_common::{Answer, Bugs, DynIo, Fx, Io, TopicIdPartition, erase, guard, planted, rare};
+use tribunal_common::{Answer, Bugs, DynIo, Fx, Io, SaferPath, TopicIdPartition, erase, guard, planted, rare};
 use tribunal_contract::{ConnId, Disk, Effects};
 use tribunal_log::Log;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
@@ -302,6 +302,9 @@ impl Replicas {
                             "read offset {} of {}-{}",
                             wanted.fetch_offset, partition.topic, partition.id.partition
                         );
+                        if read.is_ok() {
+                            SaferPath::CorruptBatch.report(io.fx);
+                        }
                         match read {
                             Ok(_) => self.fail(&format_args!("{what}: the records are not as they were written"), io),
                             Err(error) => self.fail(&format_args!("{what}: {error}"), io),

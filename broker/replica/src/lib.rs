@@ -51,6 +51,7 @@ mod partition;
 mod produce;
 mod producers;
 mod replicas;
+mod safer;
 mod sessions;
 mod told;
 mod validate;

@@ -4,7 +4,7 @@
 //! is durable once this file has it and a sync round of the log confirms it (`tribunal_log::LogStart`). Both begin at
 //! once. Nobody waits for an offset that retention has raised, so a timer writes it, as Kafka writes all of them.
 
-use tribunal_common::{DynIo, Obs, TopicIdPartition, timers};
+use tribunal_common::{DynIo, Obs, SaferPath, TopicIdPartition, timers};
 use tribunal_contract::{Effects, TimerId};
 use tribunal_log::{EpochEntry, LOG_START_CHECKPOINT, Log, LogError, OffsetCheckpoint};
 
@@ -123,6 +123,7 @@ pub(crate) fn restore_start(
 ) -> Result<(), LogError> {
     let end = log.end_offset();
     if log.restore_start(start, first, io.disk)? {
+        SaferPath::CrashAfterDeletion.report(io.fx);
         let start = log.start_offset();
         io.fx.observe(Obs::LogStart { log: id, start, emptied: start > end });
     }

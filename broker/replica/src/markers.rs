@@ -1,6 +1,6 @@
 //! WriteTxnMarkers: the transaction coordinator ends transactions at the leaders of their partitions (KIP-98).
 
-use tribunal_common::{Answer, DynIo, Fx, Io, Obs, TopicIdPartition, erase, planted};
+use tribunal_common::{Answer, DynIo, Fx, Io, Obs, SaferPath, TopicIdPartition, erase, planted};
 use tribunal_contract::{ConnId, Disk, Effects};
 use tribunal_protocol::messages::write_txn_markers_request::WriteTxnMarkersRequest;
 use tribunal_protocol::messages::write_txn_markers_response::{
@@ -135,6 +135,9 @@ impl Replicas {
             let is_late = marker.ends_epoch
                 && marker.producer_epoch == known.epoch
                 && known.first_offset_of_transaction.is_some();
+            if is_late && marker.coordinator_epoch >= known.coordinator_epoch {
+                SaferPath::LateMarker.report(io.fx);
+            }
             if marker.producer_epoch < known.epoch || is_late {
                 return Err(ErrorCode::InvalidProducerEpoch);
             }

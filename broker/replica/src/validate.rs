@@ -2,6 +2,7 @@
 //! of one partition, and once the partition is known to accept records, of every record (`LogValidator`).
 
 use bytes::Bytes;
+use tribunal_common::SaferPath;
 use tribunal_contract::{SortedSet, Time};
 use tribunal_log::SequenceError;
 use tribunal_protocol::messages::ProduceRequest;
@@ -30,11 +31,13 @@ pub(crate) struct Refusal {
     pub(crate) records: Vec<BatchIndexAndErrorMessage>,
     /// Whether the check of the log refused the records. The answer then carries the log start offset.
     pub(crate) by_log: bool,
+    /// `None` if Kafka refuses the records too.
+    pub(crate) safer: Option<SaferPath>,
 }
 
 impl From<ErrorCode> for Refusal {
     fn from(error: ErrorCode) -> Refusal {
-        Refusal { error, message: None, records: Vec::new(), by_log: false }
+        Refusal { error, message: None, records: Vec::new(), by_log: false, safer: None }
     }
 }
 
@@ -231,5 +234,9 @@ fn check_records(
         return Err(Refusal { message: Some(message), records: refused, ..by_log(ErrorCode::InvalidTimestamp) });
     }
     // Kafka appends uncompressed records that are out of order, and renumbers compressed ones. Here they are refused.
-    if in_order { Ok(greatest) } else { Err(by_log(ErrorCode::InvalidRecord)) }
+    if in_order {
+        Ok(greatest)
+    } else {
+        Err(Refusal { safer: Some(SaferPath::ContradictoryOffsets), ..by_log(ErrorCode::InvalidRecord) })
+    }
 }

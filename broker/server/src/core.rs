@@ -13,6 +13,7 @@ use rand::RngExt;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
+use tribunal_common::SaferPath;
 use tribunal_contract::{Caller, ConnId, Effects, Event, Lane, Machine, NodeId, Span, Time, TimerId};
 use tribunal_core::{Broker, BrokerConfig, BrokerInput, Obs};
 use tribunal_host::{Files, Host, Timers, wall_clock};
@@ -78,6 +79,8 @@ struct World {
     reporter: Option<Reporter>,
     /// What a recording has of the effects. `None` if nobody records.
     answers: Option<Answers>,
+    /// The machine that keeps the marks. `None` in a replay.
+    host: Option<Arc<Host>>,
 }
 
 impl Core {
@@ -95,7 +98,7 @@ impl Core {
             Some(_) => (Storage::recorded(files), Some(Answers::recorded())),
             None => (Storage::new(files), None),
         };
-        let world = World::new(dial, witness, answers);
+        let world = World { host: Some(host.clone()), ..World::new(dial, witness, answers) };
         let process = Process { broker: Broker::new(cfg), disk, world, recorder };
         Core {
             state: RefCell::new(State { process, stage, controls }),
@@ -337,6 +340,7 @@ impl World {
             dial,
             halted: None,
             failure: None,
+            host: None,
             lines: watching::Lines::default(),
             reporter: (witness.is_some() || is_recorded).then(|| Reporter::new(witness, answers.is_some())),
             answers,
@@ -422,6 +426,14 @@ impl Effects<Message, Obs> for World {
 
     fn caller(&self, conn: ConnId) -> Caller<'_> {
         self.links.get(&conn).map(|link| link.caller()).unwrap_or_default()
+    }
+
+    fn mark(&mut self, site: u8) {
+        let is_first = self.host.as_ref().is_some_and(|host| !host.is_dead() && host.mark(site));
+        if let Some(path) = SaferPath::from_site(site).filter(|_| is_first) {
+            // A run on child processes looks for this line.
+            tracing::info!(?path, "safer than Kafka");
+        }
     }
 
     fn halt(&mut self, reason: &'static str) {

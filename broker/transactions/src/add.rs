@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_common::Ticket;
+use tribunal_common::{SaferPath, Ticket};
 use tribunal_protocol::messages::AddOffsetsToTxnRequest;
 use tribunal_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTransaction;
 use tribunal_protocol::{ErrorCode, Str};
@@ -114,6 +114,8 @@ impl Transactions {
             () => ErrorCode::None,
         };
         if refusal != ErrorCode::None {
+            let is_reserved = entry.epoch == epoch && epoch > LAST_EPOCH && !entry.state.is_prepared();
+            self.safer.add_if(SaferPath::ReservedEpoch, refusal == ErrorCode::ProducerFenced && is_reserved);
             return out.answer(asker, Err(refusal));
         }
         if entry.state == State::Ongoing && partitions.is_subset(&entry.partitions) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use tribunal_common::{Bugs, TransactionDefaults, planted};
+use tribunal_common::{Bugs, SaferPaths, TransactionDefaults, planted};
 use tribunal_contract::{SortedMap, Span};
 use tribunal_protocol::{ErrorCode, Str};
 
@@ -40,9 +40,15 @@ pub struct Transaction {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Transactions {
     pub(crate) by_id: SortedMap<Str, Transaction>,
+    pub(crate) safer: SaferPaths,
 }
 
 impl Transactions {
+    /// The paths that were safer than Kafka's, until the caller reports them.
+    pub fn safer_paths(&mut self) -> &mut SaferPaths {
+        &mut self.safer
+    }
+
     /// A transactional id, if it exists.
     pub fn get(&self, id: &Str) -> Option<&Transaction> {
         self.by_id.get(id)

@@ -9,4 +9,5 @@ pub(crate) mod external;
 pub(crate) mod images;
 pub(crate) mod observer;
 pub(crate) mod reported;
+pub(crate) mod safer;
 pub(crate) mod service;

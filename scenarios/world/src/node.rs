@@ -152,6 +152,9 @@ impl<F: Effects<Packet, Report>> Effects<Message, Obs> for Inner<'_, F> {
     fn rare(&mut self, site: u8) -> bool {
         self.0.rare(site)
     }
+    fn mark(&mut self, site: u8) {
+        self.0.mark(site);
+    }
     fn halt(&mut self, reason: &'static str) {
         self.0.halt(reason);
     }

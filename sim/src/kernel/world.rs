@@ -201,6 +201,12 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Effects<M::Msg, M::Obs> fo
         }
     }
 
+    fn mark(&mut self, site: u8) {
+        if self.life.as_ref().is_none_or(|(life, _)| life.get() > 0) {
+            self.judge.mark(site);
+        }
+    }
+
     fn halt(&mut self, reason: &'static str) {
         if self.life.as_ref().is_none_or(|(life, _)| life.get() > 0) {
             self.halted.get_or_insert(reason);

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use tribunal_common::{GroupMember, Obs, Ticket};
+use tribunal_common::{GroupMember, Obs, SaferPaths, Ticket};
 use tribunal_protocol::messages::group_metadata_key::GroupMetadataKey;
 use tribunal_protocol::messages::group_metadata_value::GroupMetadataValue;
 use tribunal_protocol::{ErrorCode, GroupRecord, Str};
@@ -28,6 +28,7 @@ pub(crate) struct Draft<'a> {
     pub(crate) classic: Classic,
     /// Whether a member joins by these records.
     pub(crate) joins: bool,
+    pub(crate) safer: SaferPaths,
     pub(crate) topics: &'a dyn Topics,
     pub(crate) cx: Context<'a>,
 }
@@ -89,6 +90,7 @@ impl Draft<'_> {
 impl Groups {
     /// Writes a draft. The answer, if there is one, waits until it is committed.
     pub(crate) fn finish(&mut self, draft: Draft<'_>, reply: Option<(Ticket, Reply)>, out: &mut Out) {
+        self.safer.merge(draft.safer);
         if draft.classic == Classic::Ends
             && let Some(group) = self.groups.get_mut(&draft.id)
         {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use tribunal_common::{ServerAssignor, Ticket};
+use tribunal_common::{SaferPath, SaferPaths, ServerAssignor, Ticket};
 use tribunal_protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use tribunal_protocol::messages::consumer_group_heartbeat_response::{
     ConsumerGroupHeartbeatResponse, ConsumerGroupHeartbeatResponseAssignment,
@@ -102,6 +102,8 @@ impl Groups {
         // Only that list ends an unknown state.
         if !joins || before.epoch <= JOINS || before.progress == Progress::Unknown {
             draft.reconcile(&id, owned.as_ref(), out)?;
+        } else {
+            draft.note_repeated_join(&id, &before);
         }
         let timing = cx.timing(&draft.id);
         out.set(Alarm::Session { group: draft.id.clone(), member: id.clone() }, timing.session_timeout_ms);
@@ -109,6 +111,7 @@ impl Groups {
         // A member that joins goes on to ask for its offsets. An answer waits only for what was written, so a coordinator
         // that was deposed and does not know it could take the member in and give it old offsets. Kafka writes nothing.
         if joins && draft.records.is_empty() {
+            self.safer_if_deposed.add_if(SaferPath::JoinAtDeposed, self.uncommitted == 0);
             draft.write(member.place(&draft.id, &id));
         }
         let is_full = request.rebalance_timeout_ms != -1
@@ -137,8 +140,16 @@ impl Groups {
     ) -> Result<Draft<'a>, Refusal> {
         let next = self.consumers.get(id).cloned();
         let is_new = next.is_none();
-        let draft =
-            |next| Draft { id: id.clone(), next, records: Vec::new(), classic: Classic::Stays, joins, topics, cx };
+        let draft = |next| Draft {
+            id: id.clone(),
+            next,
+            records: Vec::new(),
+            classic: Classic::Stays,
+            joins,
+            safer: SaferPaths::default(),
+            topics,
+            cx,
+        };
         match self.groups.get(id).filter(|_| is_new) {
             _ if is_new && !joins => Err(Refusal::new(ErrorCode::GroupIdNotFound, "There is no such consumer group")),
             Some(group) if group.exists() => {
@@ -177,7 +188,10 @@ impl Draft<'_> {
             None if creates => self.dynamic_member(id, true),
             None => Err(Refusal::new(ErrorCode::UnknownMemberId, "The instance id is unknown")),
             // It repeats its request, because it has missed the answer. Kafka refuses that.
-            Some((member, old)) if creates && old == *id && member.epoch != AWAY => Ok(member),
+            Some((member, old)) if creates && old == *id && member.epoch != AWAY => {
+                self.safer.add_if(SaferPath::RepeatedStaticJoin, !is_classic);
+                Ok(member)
+            }
             Some((member, _)) if creates && !is_classic && member.classic.is_none() && member.epoch != AWAY => {
                 Err(Refusal::new(ErrorCode::UnreleasedInstanceId, "Another member has the instance id"))
             }

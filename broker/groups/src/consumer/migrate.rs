@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use tribunal_common::SaferPath;
 use tribunal_contract::SortedSet;
 use tribunal_protocol::messages::group_metadata_key::GroupMetadataKey;
 use tribunal_protocol::{ErrorCode, GroupRecord, Str};
@@ -103,7 +104,7 @@ impl Draft<'_> {
     /// The partitions that the members own. In the middle of a rebalance the coordinator has no assignment, but
     /// cooperative members still own partitions, and have said so when they joined. The newest claim counts. A partition that
     /// the last assignment took away counts too, unlike in Kafka: its member may not have revoked it yet.
-    fn owned(&self, members: &[Converted<'_>]) -> Vec<Partitions> {
+    fn owned(&mut self, members: &[Converted<'_>]) -> Vec<Partitions> {
         let mut claims: Vec<(i32, usize, &(Str, i32))> = Vec::new();
         for (at, (_, subscription, assigned)) in members.iter().enumerate() {
             claims.extend(assigned.iter().map(|partition| (i32::MAX, at, partition)));
@@ -112,11 +113,12 @@ impl Draft<'_> {
         claims.sort_by_key(|(generation, at, _)| (std::cmp::Reverse(*generation), *at));
         let mut owned = vec![Partitions::new(); members.len()];
         let mut taken = SortedSet::new();
-        for (_, at, (topic, partition)) in claims {
+        for (generation, at, (topic, partition)) in claims {
             let found = self.topics.find(topic).filter(|(_, count)| (0..*count).contains(partition));
             if let Some((topic, _)) = found
                 && taken.insert((topic, *partition))
             {
+                self.safer.add_if(SaferPath::UpgradeDuringRevocation, generation != i32::MAX);
                 owned[at].entry(topic).or_default().insert(*partition);
             }
         }

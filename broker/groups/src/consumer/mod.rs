@@ -23,6 +23,7 @@ mod leave;
 mod migrate;
 mod reconcile;
 mod records;
+mod safer;
 mod topics;
 
 pub use draft::Classic;

@@ -1,6 +1,7 @@
 //! Which records of a batch stay.
 
 use bytes::Bytes;
+use tribunal_common::{SaferPath, SaferPaths};
 use tribunal_records::{Batch, BatchHeader, HEADER_LEN, RecordView, Records};
 
 use crate::LogError;
@@ -15,6 +16,7 @@ pub(super) struct Filter<'a> {
     pub(super) by: &'a CleanBy,
     /// Records from here on stay: the map does not know what follows them.
     pub(super) below: i64,
+    pub(super) safer: SaferPaths,
 }
 
 /// The place of a batch, as far as it matters for the decision.
@@ -86,7 +88,10 @@ impl Filter<'_> {
         }
         match marker.header.delete_horizon() {
             Some(horizon) if self.by.now.as_millis() >= horizon && !self.by.keeps_markers => Ok((None, false)),
-            Some(_) => Ok((Some(marker.bytes), true)),
+            Some(horizon) => {
+                self.safer.add_if(SaferPath::MarkerKept, self.by.now.as_millis() >= horizon);
+                Ok((Some(marker.bytes), true))
+            }
             None => {
                 let records = read(&marker)?;
                 // Kafka leaves headers of markers.

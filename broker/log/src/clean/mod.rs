@@ -290,7 +290,7 @@ impl Log {
         let i = self.segment_of(writing.base);
         let (size, file, end) = (self.segments[i].size, self.segments[i].files.log, self.segment_end(i));
         let transactions = &mut work.transactions;
-        let mut filter = Filter { keys: &work.keys, transactions, by: &work.by, below: work.to };
+        let mut filter = Filter { keys: &work.keys, transactions, by: &work.by, below: work.to, safer: self.safer };
         let mut scan = Scan::new(file, writing.position, size);
         let mut written = Vec::new();
         while scan.position - writing.position < budget {
@@ -312,6 +312,7 @@ impl Log {
             work.has_kept = true;
             written.extend_from_slice(&kept);
         }
+        self.safer = filter.safer;
         writing.position = scan.position;
         let out = writing.out.files.log;
         if !written.is_empty() {

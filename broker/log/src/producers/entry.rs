@@ -25,6 +25,7 @@ pub struct ProducerEntry {
     pub(super) batches: VecDeque<WrittenBatch>,
     /// The offset of the last marker. `None` if there was none, or if the entry is from a snapshot, which does not have it.
     pub(super) last_marker: Derived<Option<i64>>,
+    pub(super) last_offset_in_snapshot: Derived<i64>,
 }
 
 /// A batch that is in the log.
@@ -76,6 +77,7 @@ impl Default for ProducerEntry {
             first_offset_of_transaction: None,
             batches: VecDeque::new(),
             last_marker: Derived(None),
+            last_offset_in_snapshot: Derived(-1),
         }
     }
 }
@@ -89,6 +91,11 @@ impl ProducerEntry {
     /// The offset of the last record in this epoch. `None` if the epoch has no records.
     pub fn last_offset(&self) -> Option<i64> {
         self.batches.back().map(|batch| batch.last_offset)
+    }
+
+    /// The last offset in the snapshot that this entry was read from, or -1. Kafka would know no batch before that one.
+    pub fn last_offset_in_snapshot(&self) -> i64 {
+        *self.last_offset_in_snapshot
     }
 
     /// The batch among the last five that equals this one, if any.

@@ -91,6 +91,7 @@ pub fn decode_snapshot(bytes: &[u8]) -> Result<Producers, SnapshotError> {
     }
     for bytes in entries.chunks_exact(ENTRY_LEN) {
         let (id, mut entry) = decode_entry(bytes)?;
+        *entry.last_offset_in_snapshot = entry.last_offset().unwrap_or(-1);
         if has_older {
             rest = take_older_batches(&mut entry, rest)?;
         }

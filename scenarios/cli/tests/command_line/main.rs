@@ -24,6 +24,7 @@ mod processes;
 mod program_hunts;
 mod real_brokers;
 mod recordings;
+mod safer_paths;
 mod security;
 mod serve;
 mod serve_scenario;

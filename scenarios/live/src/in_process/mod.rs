@@ -13,7 +13,7 @@ use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
-use tribunal_common::{Obs, TopicIdPartition};
+use tribunal_common::{Obs, SaferPath, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedSet, Time};
 use tribunal_language::internal::{Plan, Trigger};
 use tribunal_protocol::{RequestBody, Str, Uuid};
@@ -41,6 +41,8 @@ pub(crate) struct InProcess {
     /// `None` once the brokers have ended.
     cluster: RefCell<Option<Cluster>>,
     network: Arc<Network>,
+    /// The machines of the brokers, which outlive them.
+    hosts: Vec<Arc<tribunal_server::faults::Host>>,
     /// The id and address of each broker. Its node is its place, from 1.
     members: Vec<(i32, SocketAddr)>,
     /// Whether other processes have brokers of the cluster, so that ids and nodes differ.
@@ -66,6 +68,7 @@ impl InProcess {
         let (removed, armed, machines, requests, keeps_data, killed) = Default::default();
         let brokers = InProcess {
             network: cluster.network().clone(),
+            hosts: members.iter().filter_map(|(id, _)| cluster.host(*id).cloned()).collect(),
             is_part: cluster.voters() > members.len() || members.iter().zip(1..).any(|((id, _), node)| *id != node),
             bounds: scenario.places.as_ref().map(|_| Rc::new(ExternalChecks::new(&scenario.plan, &[]).into())),
             cluster: RefCell::new(Some(cluster)),
@@ -225,6 +228,10 @@ impl RealCluster for InProcess {
 
     fn requests(&self) -> Rc<RefCell<Armed>> {
         self.armed.clone()
+    }
+
+    fn safer_paths(&self) -> Vec<SaferPath> {
+        self.hosts.iter().flat_map(|host| host.marks()).filter_map(SaferPath::from_site).collect()
     }
 
     fn external_checks(&self) -> Option<Rc<RefCell<ExternalChecks>>> {

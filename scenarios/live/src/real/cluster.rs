@@ -11,8 +11,8 @@ use rustix::process::Signal;
 use tempfile::TempDir;
 use tokio::sync::Notify;
 use tokio::task::{LocalSet, spawn_local};
-use tribunal_common::{Bug, Obs};
-use tribunal_contract::NodeId;
+use tribunal_common::{Bug, Obs, SaferPath};
+use tribunal_contract::{NodeId, Time};
 use tribunal_language::internal::Plan;
 use tribunal_model::Property;
 use tribunal_protocol::{RequestBody, Str, Uuid};
@@ -51,6 +51,7 @@ pub(super) struct Cluster {
     /// Wakes the connections that wait for a link or a release.
     pub(super) changed: Notify,
     pub(super) is_upgrading: Cell<bool>,
+    pub(super) last_deletion: Cell<Option<Time>>,
     /// The reason that the run cannot go on. It says nothing about the brokers' guarantees.
     failure: RefCell<Option<String>>,
     placement: BTreeMap<(Str, i32), Vec<i32>>,
@@ -93,6 +94,7 @@ impl Cluster {
             armed: Rc::default(),
             changed: Notify::new(),
             is_upgrading: Cell::new(false),
+            last_deletion: Cell::new(None),
             failure: RefCell::default(),
             placement: if places { real::placement(plan) } else { BTreeMap::new() },
             _folder: (folder, watchdog),
@@ -304,6 +306,14 @@ impl real::RealCluster for Cluster {
 
     fn requests(&self) -> Rc<RefCell<Armed>> {
         self.armed.clone()
+    }
+
+    fn safer_paths(&self) -> Vec<SaferPath> {
+        self.nodes.iter().filter(|_| self.brokers.are_ours()).flat_map(Node::safer_paths).collect()
+    }
+
+    fn last_deletion(&self) -> Option<Time> {
+        self.last_deletion.get()
     }
 
     fn external_checks(&self) -> Option<Rc<RefCell<real::ExternalChecks>>> {

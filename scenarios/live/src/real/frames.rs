@@ -1,7 +1,7 @@
 //! The observations that requests and responses show.
 
 use tribunal_common::{BatchMark, METADATA_LOG, Obs, TopicIdPartition};
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, Time};
 use tribunal_protocol::messages::{ProduceRequest, ProduceResponse};
 use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody, Str, Uuid};
 use tribunal_records::BatchHeader;
@@ -69,6 +69,9 @@ impl Cluster {
         match (request, response) {
             (RequestBody::Produce(request), ResponseBody::Produce(response)) => {
                 self.see_produce(broker, is_foreign, request, response)
+            }
+            (RequestBody::DeleteRecords(_), _) if is_ok => {
+                self.last_deletion.set(Some(Time(super::wall::now().as_nanos() as u64)))
             }
             (RequestBody::OffsetCommit(commit), _) if is_ok => {
                 for (topic, one) in

@@ -7,6 +7,7 @@ use std::time::Instant;
 use std::{fs, io};
 
 use tokio::net::{TcpListener, TcpSocket};
+use tribunal_common::SaferPath;
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_host::Versions;
 
@@ -104,6 +105,17 @@ impl Node {
 
     pub(super) fn log(&self) -> PathBuf {
         self.folder.with_extension("log")
+    }
+
+    /// The paths that our broker has logged as safer than Kafka. Only its log outlasts a kill and a wiped disk.
+    pub(super) fn safer_paths(&self) -> Vec<SaferPath> {
+        let log = fs::read(self.log()).unwrap_or_default();
+        let log = String::from_utf8_lossy(&log);
+        SaferPath::ALL
+            .iter()
+            .copied()
+            .filter(|path| log.contains(&format!("safer than Kafka path={path:?}\n")))
+            .collect()
     }
 
     /// The end of its log, to follow a message.

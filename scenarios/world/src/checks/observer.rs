@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use tribunal_common::{ClientKind, ClientObs, Obs, PartitionState, TopicIdPartition};
+use tribunal_common::{ClientKind, ClientObs, Obs, PartitionState, SaferPath, TopicIdPartition};
 use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_core::partition_of;
 use tribunal_language::internal::{Action, Commit, Expect, Fault, From, Group, Plan, Topic, Workload};
@@ -21,6 +21,7 @@ use crate::checks::app_clients::AppClients;
 use crate::checks::bounds::Counts;
 use crate::checks::coverage::{Coverage, Known};
 use crate::checks::reported::Reported;
+use crate::checks::safer::SaferNotes;
 use crate::cluster::{Cluster, Simulated};
 use crate::faults::eligible::Eligible;
 use crate::faults::triggers::{Scene, Triggers};
@@ -56,6 +57,7 @@ pub(crate) struct Observer {
     pub(crate) reached: Reached,
     pub(crate) warm_up: Reached,
     pub(crate) counts: Counts,
+    pub(crate) safer: SaferNotes,
     pub(crate) triggers: Triggers,
     /// The newest committed state of each partition that any broker has applied.
     pub(crate) partitions: BTreeMap<TopicIdPartition, PartitionState>,
@@ -170,6 +172,7 @@ impl Observer {
             reached: Reached::new(),
             warm_up: Reached::new(),
             counts: Counts::default(),
+            safer: SaferNotes::default(),
 
             triggers: Triggers::of(plan),
             partitions: BTreeMap::new(),
@@ -477,6 +480,10 @@ impl Judge<Node> for Observer {
                 self.eligible.unregistered(*broker, *offset, &self.partitions);
                 None
             }
+            Obs::DeletionAcknowledged { .. } => {
+                self.safer.last_deletion = Some(at);
+                None
+            }
             Obs::TopicRemoved { topic, .. } => {
                 if self.gone.insert(*topic) {
                     self.partitions.retain(|id, _| id.topic != *topic);
@@ -554,6 +561,10 @@ impl Judge<Node> for Observer {
         if self.ended { Err(Ended) } else { Ok(()) }
     }
 
+    fn mark(&mut self, site: u8) {
+        self.safer.taken.extend(SaferPath::from_site(site));
+    }
+
     fn interrupts(&mut self) -> bool {
         self.triggers.has_fired()
     }
@@ -592,6 +603,10 @@ impl Judge<Node> for Observer {
 
     fn lifecycle(&mut self, at: Time, node: NodeId, change: Lifecycle) {
         self.events.iter_mut().for_each(|events| events.lifecycle(at, node, change));
+        let is_replica = || self.partitions.values().any(|state| state.replicas.contains(&(node.0 as i32)));
+        if !matches!(change, Lifecycle::Started(_)) && is_replica() {
+            self.safer.stopped(at, self.real.as_deref());
+        }
         if self.hears_brokers() && self.reported.as_ref().is_some_and(|reported| reported.brokers.contains(&node.0)) {
             // The broker says itself when it starts and ends, in order with its observations.
             return;

@@ -142,6 +142,7 @@ impl Run<'_> {
         }
         violations.extend(self.kernel.judge().counts.exceeded(now));
         notes.extend(self.real_notes());
+        notes.extend(self.kernel.judge().safer.notes(self.real().as_deref()));
         let mut measures = Measures::default();
         for one in &violations {
             *measures.cases.entry((one.property, one.partition)).or_default() += one.subjects.len().max(1) as u64;

@@ -13,7 +13,7 @@ use std::rc::Rc;
 use std::task::Waker;
 use std::time::Duration;
 
-use tribunal_common::{Obs, TopicIdPartition};
+use tribunal_common::{Obs, SaferPath, TopicIdPartition};
 use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Time};
 use tribunal_language::internal::Plan;
 use tribunal_model::{Names, Property};
@@ -166,6 +166,14 @@ pub trait RealCluster {
     fn adapt(&self, broker: NodeId, version: &mut i16, body: &mut RequestBody);
     /// The checks that it feeds from outside the brokers.
     fn external_checks(&self) -> Option<Rc<RefCell<ExternalChecks>>> {
+        None
+    }
+    /// The paths on which its brokers were safer than Kafka.
+    fn safer_paths(&self) -> Vec<SaferPath> {
+        Vec::new()
+    }
+    /// The time at which DeleteRecords was last acknowledged, if the brokers do not report that themselves.
+    fn last_deletion(&self) -> Option<Time> {
         None
     }
     /// The time since the Unix epoch.

@@ -1,0 +1,22 @@
+//! Recognises situations in which a replica is safer than Kafka's.
+
+use tribunal_common::{DynIo, SaferPath};
+use tribunal_log::{Duplicate, Log, LogError, OffsetCheckpoint};
+use tribunal_records::BatchHeader;
+
+/// Reads an offset checkpoint. One that cannot be read counts as empty.
+pub(crate) fn read_checkpoint(path: &str, io: &mut DynIo<'_>) -> OffsetCheckpoint {
+    let read = OffsetCheckpoint::read(path, io.disk);
+    if matches!(read, Err(LogError::Refused { .. })) {
+        SaferPath::DamagedCheckpoint.report(io.fx);
+    }
+    read.unwrap_or_default()
+}
+
+/// Reports a duplicate that Kafka's producer snapshot would not have held.
+pub(crate) fn note_duplicate(log: &Log, batch: &[u8], duplicate: Duplicate, io: &mut DynIo<'_>) {
+    let producer = BatchHeader::parse(batch).ok().and_then(|header| log.producers().get(header.producer_id));
+    if producer.is_some_and(|producer| duplicate.last_offset < producer.last_offset_in_snapshot()) {
+        SaferPath::RetryAfterRestart.report(io.fx);
+    }
+}
