@@ -5,16 +5,18 @@ Run it on an idle machine. Finished real runs in the output folder are reused. I
 
 import argparse
 import csv
+import math
 import subprocess
 import sys
 from pathlib import Path
 from statistics import median
+from typing import NamedTuple
 
 SCENARIO = """\
 name = "{name}"
 duration = "{seconds}s"
 fault = [{faults}]
-topic = [{{ name = "orders", partitions = {partitions}, replication = 3, min_insync = 2 }}]
+topic = [{{ name = "orders", partitions = {partitions}, replication = {replication}, min_insync = 2 }}]
 workload = [
     {{ kind = "producer", topic = "orders", rate = "50/s" }},
     {{ kind = "group", group = "billing", topics = ["orders"], {group} }},
@@ -22,46 +24,79 @@ workload = [
 
 [cluster]
 defaults = "kafka"
-controllers = {controllers}
+fault_atlas = false
+{cluster}
 {calibration}
 """
 
-# Seconds, controllers, partitions and faults. With one controller, on broker 1, a fault of another broker never hits it by chance.
+
+class Incident(NamedTuple):
+    seconds: int
+    faults: str
+    # With one controller, on broker 1, a fault of another broker never hits it by chance.
+    cluster: str = "controllers = 1"
+    partitions: int = 3
+    replication: int = 3
+    group: str = 'members = 2, commit = "auto"'
+    # The column that is compared, and the error in seconds that is always allowed.
+    figure: str = "outage_s"
+    allowed: float = 0.3
+    # The median send is not judged where it may fall on either side of the outage, or the JVMs outnumber those of the calibration.
+    judges_p50: bool = True
+
+
+def zone_loss(controller_racks: list[str]) -> Incident:
+    """Zone a has a broker. Where it lacks a majority, it has a standby controller, so that the active one is not hit by chance."""
+    targets = ["rack:a"] if "a" in controller_racks else ["rack:a", "standby controller"]
+    faults = ", ".join(f'{{ at = "10s", crash = {{ broker = "{target}" }}, restart_after = "30s" }}' for target in targets)
+    cluster = f'racks = ["a", "b", "c"]\ndedicated_controllers = 3\ncontroller_racks = {controller_racks}'
+    return Incident(45, faults, cluster, allowed=0.5, judges_p50=False)
+
+
+def consumer_restart(protocol: str) -> Incident:
+    """A stall depends on the time to the next heartbeat. The fault counts from an assignment, so that this is alike in both worlds."""
+    fault = """{ when = { event = "partitions-assigned" }, after = "11s", \
+rolling_restart = { of = "members:billing", every = "7s", down = "3500ms" } }"""
+    return Incident(42, fault, partitions=6, group=f"members = 3, {protocol}", figure="consumer_stall_s", allowed=0.5)
+
+
 INCIDENTS = {
-    "healthy": (25, 1, 3, ""),
-    "leader-kill": (40, 1, 3, '{ at = "10s", crash = { broker = "broker 2" } }'),
-    "controller-kill": (45, 3, 3, '{ at = "10s", crash = { broker = "controller" } }'),
-    "rolling-restart": (40, 3, 3, '{ at = "10s", rolling_restart = { every = "10s", down = "1s" } }'),
-    "isolated-follower": (
+    "healthy": Incident(25, ""),
+    "leader-kill": Incident(40, '{ at = "10s", crash = { broker = "broker 2" } }'),
+    "controller-kill": Incident(45, '{ at = "10s", crash = { broker = "controller" } }', "controllers = 3"),
+    "rolling-restart": Incident(40, '{ at = "10s", rolling_restart = { every = "10s", down = "1s" } }', "controllers = 3"),
+    "isolated-follower": Incident(
         30,
-        1,
-        1,
         """{ at = "1s", reassign = { partition = "orders/0", replicas = [2, 1, 3] } },
         { at = "3s", elect = { partition = "orders/0" } },
         { at = "10s", partition = { isolate = "broker 3" }, heal_after = "15s" }""",
+        partitions=1,
     ),
-    "member-crash": (25, 1, 3, '{ at = "10s", crash = { broker = "member 0 of billing" } }'),
-    "slow-link": (25, 1, 3, '{ at = "10s", slow_link = { between = ["broker 2", "broker 3"], latency = "300ms" }, for = "8s" }'),
+    # A member's crash stops no producer: its outage is that of the readers.
+    "member-crash": Incident(25, '{ at = "10s", crash = { broker = "member 0 of billing" } }', figure="slowest_delivery_s"),
+    "slow-link": Incident(25, '{ at = "10s", slow_link = { between = ["broker 2", "broker 3"], latency = "300ms" }, for = "8s" }'),
+    "zone-minority": zone_loss(["b", "c", "d"]),
+    "zone-majority": zone_loss(["a", "a", "b"]),
+    "dedicated-controller": Incident(
+        25, '{ at = "10s", crash = { broker = "controller" } }', "dedicated_controllers = 3", allowed=0.5, judges_p50=False
+    ),
+    "no-spare-replica": Incident(
+        65,
+        '{ at = "5s", rolling_restart = { every = "20s", down = "8s" } }',
+        "dedicated_controllers = 1",
+        replication=2,
+        allowed=0.5,
+        judges_p50=False,
+    ),
+    "consumers-eager": consumer_restart('assignor = "range"'),
+    "consumers-cooperative": consumer_restart('assignor = "cooperative-sticky"'),
+    "consumers-kip-848": consumer_restart('protocol = "consumer", assignor = "uniform"'),
 }
-
-# The keys of the group, in the rows that restart its members. These rows compare the consumer stall.
-PROTOCOLS = {
-    "consumers-eager": 'assignor = "range"',
-    "consumers-cooperative": 'assignor = "cooperative-sticky"',
-    "consumers-kip-848": 'protocol = "consumer", assignor = "uniform"',
-}
-# A stall depends on the time to the next heartbeat. The fault counts from an assignment, so that this is alike in both worlds.
-ROLL_MEMBERS = """{ when = { event = "partitions-assigned" }, after = "11s", \
-rolling_restart = { of = "members:billing", every = "7s", down = "3500ms" } }"""
-INCIDENTS |= dict.fromkeys(PROTOCOLS, (42, 1, 6, ROLL_MEMBERS))
 
 
 def write(out: Path, name: str, calibration: str) -> Path:
-    seconds, controllers, partitions, faults = INCIDENTS[name]
     path = out / f"{name}.toml"
-    shape = {"seconds": seconds, "controllers": controllers, "partitions": partitions}
-    group = f"members = 3, {PROTOCOLS[name]}" if name in PROTOCOLS else 'members = 2, commit = "auto"'
-    path.write_text(SCENARIO.format(name=name, group=group, faults=faults, calibration=calibration, **shape))
+    path.write_text(SCENARIO.format(name=name, calibration=calibration, **INCIDENTS[name]._asdict()))
     return path
 
 
@@ -103,11 +138,9 @@ def main() -> int:
                 if world == "sim" or not (runs[-1] / "verdict.json").exists():
                     tribunal("run", scenario, "--seed", seed, "--world", world, "--out", folder, "--no-report")
         tribunal("report", "--compare", *runs, "--out", args.out / name, "--png")
-        # A member's crash stops no producer: its outage is that of the readers.
-        outage = "slowest_delivery_s" if name == "member-crash" else "outage_s"
-        wait = ("consumer_stall_s", 0.2, 0.5) if name in PROTOCOLS else (outage, 0.2, 0.3)
-        cells = []
-        for column, share, least in [wait, ("p50_ms", 0.25, 0.0), ("p99_ms", float("inf"), 0.0)]:
+        incident, cells = INCIDENTS[name], []
+        p50 = ("p50_ms", 0.25 if incident.judges_p50 else math.inf, 0.0)
+        for column, share, least in [(incident.figure, 0.2, incident.allowed), p50, ("p99_ms", math.inf, 0.0)]:
             real, simulated = medians(args.out / name / "compare.csv", column)
             is_off = abs(simulated - real) > max(share * real, least)
             missed |= is_off

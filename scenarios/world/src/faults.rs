@@ -142,6 +142,8 @@ pub(super) struct Faults {
     pub(super) returned: SortedSet<NodeId>,
     /// Brokers that have not joined yet.
     pub(super) absent: SortedSet<NodeId>,
+    /// Brokers whose disks were made to fail, and which have not been started again for that.
+    failed_disks: SortedMap<NodeId, disk_faults::DiskState>,
     /// The broker that each zombie was.
     pub(super) zombies: SortedMap<NodeId, NodeId>,
     pub(super) program: Option<Rc<dyn Program>>,
@@ -186,6 +188,7 @@ impl Faults {
             buried: Vec::new(),
             returned: SortedSet::new(),
             absent: plan.cluster.later_ids().map(NodeId).collect(),
+            failed_disks: SortedMap::new(),
             zombies: SortedMap::new(),
             program: None,
             held: SortedSet::new(),

@@ -75,18 +75,11 @@ pub(super) fn serve(args: &ServeArgs, brokers: Option<&Brokers>) -> Exit {
         Err(wrong) => return args.machines.refuse("serve", &wrong, HUMAN),
     };
     let args = &with_flags_of(script.as_ref(), args);
-<<<<<<< HEAD
-    let supervises = script.as_ref().map(LiveScenario::live).is_some_and(|live| live.supervises());
-=======
     let given = &overrides.with(script.as_ref().map_or(&Default::default(), LiveScenario::live));
     if args.scenario.is_none() {
         broker_settings::warn_of_flush_interval(given);
     }
-    let supervises = script
-        .as_ref()
-        .map(LiveScenario::live)
-        .is_some_and(|live| !live.apps.is_empty() || live.serve.timeout.is_some());
->>>>>>> 062a93b5 (Give every setting its effect, or name it)
+    let supervises = script.as_ref().map(LiveScenario::live).is_some_and(|live| live.supervises());
     let _reaper = supervises.then(|| Reaper::install(args.observed.is_some()));
     let security = match super::security::Security::install(args) {
         Ok(security) => security,
@@ -220,11 +213,7 @@ fn with_flags_of(script: Option<&LiveScenario>, args: &ServeArgs) -> ServeArgs {
     let more: Vec<_> =
         script.created().into_iter().filter(|topic| args.create.iter().all(|own| own.name != topic.name)).collect();
     args.create.extend(more);
-<<<<<<< HEAD
     args.bootstrap_env.extend(live.serve.bootstrap_env.iter().flatten().cloned());
-    args.settings.splice(..0, live.serve.config.iter().flatten().cloned());
-=======
->>>>>>> 062a93b5 (Give every setting its effect, or name it)
     if live.serve.attach == Some(true) {
         args.console.get_or_insert(any_port);
     }

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use super::answers::{first_run, with_scenario, words};
 use super::support::{err, out, scratch, tribunal};
 
 const SCENARIO: &str = r#"name = "idle"
@@ -17,7 +18,7 @@ topic = "orders"
 rate = "20/s"
 [[fault]]
 at = "1s"
-crash = { broker = "leader:orders/0", power = "lost" }
+corrupt = { broker = "leader:orders/0" }
 [[fault]]
 when = { event = "leader-elected", count = 50 }
 pause = { broker = "subject" }

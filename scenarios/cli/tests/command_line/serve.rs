@@ -251,7 +251,7 @@ fn impossible_options_are_refused_with_help() {
         (&["--config", "broker.rak=a"], 2, &["did you mean broker.rack?"]),
         (&["--advertised", "0.0.0.0:9092"], 2, &["no client can connect", "HOST:PORT"]),
         (&["--advertised", "h:65535", "--brokers", "2"], 2, &["no 2 ports"]),
-        (&["--rack", "a,b", "--brokers", "3"], 2, &["2 racks for 3 brokers"]),
+        (&["--rack", "a,b,c", "--brokers", "2"], 2, &["3 racks for 2 brokers"]),
         (&["--create", "t:none"], 2, &["orders:3:3"]),
         (&["--node-id", "1", "--peers", "2@127.0.0.1:9092"], 2, &["--peers must name this broker too"]),
         (&["--listen", "127.0.0.1:65535", "--brokers", "2"], 2, &["no 2 ports"]),

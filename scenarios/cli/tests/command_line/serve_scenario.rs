@@ -345,7 +345,14 @@ fn faults_of_machines_and_links_take_effect_heal_and_replay() {
     assert_eq!(produce(brokers[0], "no room"), None);
     at_last(&brokers, |_| (ask(console, "GET", "/state", "", "").1["brokers"][0]["up"] == false).then_some(()));
     ask(console, "DELETE", "/faults", "", "");
-    send("last");
+    send("after the halt");
+    // The disk is repaired before the run has learnt of the halt, or just after.
+    for _ in 0..5 {
+        strike(r#"{"full_disk": {"broker": "any", "free": 0}, "for": "1h"}"#);
+        assert_eq!(produce(brokers[0], "no room"), None);
+        ask(console, "DELETE", "/faults", "", "");
+        send("after the repair");
+    }
     let stored = at_last(&brokers, values);
     acknowledged.iter().for_each(|(offset, value)| assert_eq!(stored[*offset as usize], *value));
     for output in [served.interrupt(), tribunal(&folder, &["replay", "recording", "--no-report"])] {

@@ -56,13 +56,13 @@ pub fn draw(seed: u64, name: &str) -> Scenario {
     deletions::interrupt(seed, &mut scenario);
     incidents::add(seed, &mut scenario);
     tuning::draw(seed, &mut scenario);
-    super::client_incidents::add(seed, &mut scenario);
     keep_topics(&mut scenario);
     scenario
 }
 
 /// Draws the keys that the released forms lack. A hunt that returns those forms must go without, or its plans would not replay.
 pub(crate) fn add_newer_keys(seed: u64, scenario: &mut Scenario) {
+    super::client_incidents::add(seed, scenario);
     super::topologies::draw(seed, scenario);
 }
 

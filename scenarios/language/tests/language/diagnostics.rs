@@ -133,13 +133,7 @@ fn impossible_clusters_are_refused() {
         (
             "brokers = 3",
             "brokers = 3\ncontrollers = 5",
-            "4:15 5 controllers are more than there are brokers | there are 3 brokers",
-        ),
-        (
-            "brokers = 3",
-            "brokers = 3\ncontrollers = 2",
-            "4:15 the controller quorum must be odd, not 2 \
-             | an even quorum survives no more losses than the odd one below it",
+            "4:15 5 controllers are more than there are brokers | there are 3 brokers; `dedicated_controllers` adds voters that are no brokers",
         ),
         (
             "brokers = 3",

@@ -132,7 +132,7 @@ impl Faults {
                         self.pause_instead(kernel, node, *lasts);
                         continue;
                     }
-                    self.atlas.doom(kernel, node, true);
+                    self.expect_halt(kernel, node);
                     let bytes = Some(kernel.disk(node).used().saturating_add(what.free));
                     self.impose(kernel, [KernelFault::DiskCapacity { node, bytes }], now + *lasts);
                 }

@@ -21,6 +21,12 @@ const PAST_THE_CHECKSUM: u64 = 9;
 /// The folder of the metadata log and of the votes, which is on a disk of its own unless a fault says otherwise.
 const METADATA: &str = "__cluster_metadata-0/";
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum DiskState {
+    Failing,
+    Repaired,
+}
+
 impl Faults {
     /// Makes operations of a disk fail from now on.
     pub(crate) fn fail_disk(&mut self, kernel: &mut SimKernel, node: NodeId, disk: &DiskFault) {
@@ -41,23 +47,40 @@ impl Faults {
         let repeat = if disk.once { Repeat::Once } else { Repeat::UntilHealed };
         let damage = if op == DiskOp::Sync { Damage::SyncFailure } else { Damage::Unclean };
         if self.may_damage(kernel, node, damage) {
-            self.atlas.doom(kernel, node, true);
+            self.expect_halt(kernel, node);
             kernel.apply(KernelFault::DiskFail { node, op, error, repeat });
         } else if op == DiskOp::Sync && self.atlas.allows(kernel, node, Damage::Unclean) {
             // A failed append stops the broker too, and loses nothing that it has acknowledged.
             self.log.weaken(node, super::weakening::Weakening::FailedAppend);
-            self.atlas.doom(kernel, node, true);
+            self.expect_halt(kernel, node);
             kernel.apply(KernelFault::DiskFail { node, op: DiskOp::Append, error, repeat });
         }
     }
 
-    /// Starts a broker that its full disk has halted, as the operator would who has freed the space.
-    pub(crate) fn on_space_freed(&mut self, kernel: &mut SimKernel, node: NodeId) {
+    /// Notes that a node's disk begins to fail.
+    pub(super) fn expect_halt(&mut self, kernel: &SimKernel, node: NodeId) {
+        self.atlas.doom(kernel, node, true);
+        if self.brokers.contains(&node) {
+            self.failed_disks.insert(node, DiskState::Failing);
+        }
+    }
+
+    pub(super) fn on_space_freed(&mut self, kernel: &mut SimKernel, node: NodeId) {
         self.atlas.spare(kernel, node);
-        if self.brokers.contains(&node) && !self.absent.contains(&node) && kernel.mode(node) == Mode::Down {
-            // Counted as a stop, so that another fault may keep it down.
-            *self.stops.entry(node).or_default() += 1;
-            self.restart(kernel, node);
+        self.failed_disks.get_mut(&node).into_iter().for_each(|state| *state = DiskState::Repaired);
+        self.restart_repaired(kernel);
+    }
+
+    /// Starts the brokers that their disks have halted, as the operator would who has repaired these. A served run repeats this,
+    /// because a real broker's exit may become known only after the repair.
+    pub(crate) fn restart_repaired(&mut self, kernel: &mut SimKernel) {
+        for (node, state) in Vec::from_iter(self.failed_disks.iter().map(|(node, state)| (*node, *state))) {
+            if state == DiskState::Repaired && !self.absent.contains(&node) && kernel.mode(node) == Mode::Down {
+                self.failed_disks.remove(&node);
+                // Counted as a stop, so that another fault may keep it down.
+                *self.stops.entry(node).or_default() += 1;
+                self.restart(kernel, node);
+            }
         }
     }
 

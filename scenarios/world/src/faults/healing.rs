@@ -32,6 +32,7 @@ impl Faults {
         self.cuts.clear();
         self.effects.clear();
         self.stops.clear();
+        self.failed_disks.values_mut().for_each(|state| *state = super::disk_faults::DiskState::Repaired);
         self.buried.extract_if(.., |node| self.returned.contains(node)).for_each(|node| self.atlas.rise(node));
         kernel.apply(KernelFault::HealAll);
         let apps: Vec<NodeId> = self.apps.iter().map(|(_, node)| *node).collect();

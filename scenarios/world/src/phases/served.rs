@@ -108,6 +108,7 @@ impl Run<'_> {
         self.served.stage = self.served.stage.max(Stage::Serving);
         while self.served.stage == Stage::Serving && self.kernel.stop().is_none() {
             self.run_to(self.kernel.now() + STEP).await;
+            self.faults.restart_repaired(&mut self.kernel);
             self.learn_topics();
             self.resolve_conditions();
         }

@@ -227,7 +227,7 @@ fn joining_brokers_are_absent_and_replicas_are_on_existing_ones() {
         ("brokers = 3\nretention_check = \"1ns\"", "4:19 a time below Kafka's resolution | must be at least 1ms"),
         ("brokers = 3\nleader_rebalance = \"1us\"", "4:20 a time below Kafka's resolution | must be at least 1ms"),
         ("brokers = 3\ndisk_throughput = 0", "4:19 a disk throughput of zero | leave it out for no limit"),
-        ("brokers = 3\nracks = [\"a\", \"b\"]", "4:9 2 racks for 3 brokers | name one for each broker"),
+        ("brokers = 3\nracks = [\"a\", \"b\", \"c\", \"d\"]", "4:9 4 racks for 3 brokers | name fewer, or raise `brokers`"),
         (
             "brokers = 3\nracks = [\"a\", \"b\", \"c d\"]",
             "4:20 `c d` is no name of a rack | letters, digits, dashes, dots and underscores",
@@ -239,7 +239,7 @@ fn joining_brokers_are_absent_and_replicas_are_on_existing_ones() {
         ("brokers = 3\njoin_later = 1", "8:15 3 replicas need as many brokers | there are 2 brokers"),
         (
             "brokers = 4\njoin_later = 1\ncontrollers = 5",
-            "5:15 5 controllers are more than there are brokers | there are 3 brokers",
+            "5:15 5 controllers are more than there are brokers | there are 3 brokers; `dedicated_controllers` adds voters that are no brokers",
         ),
     ] {
         assert_eq!(one("brokers = 3", cluster), expected);

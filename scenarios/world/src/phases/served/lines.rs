@@ -88,7 +88,9 @@ impl Run<'_> {
             (Action::Elect(what), _) => what.partition.to_string(),
             (Action::Reassign(what), _) => what.partition.to_string(),
             (Action::Request(request), _) => format!("{} ({})", request.api.name(), effect(request)),
-            (Action::RollingRestart(rolling), _) if rolling.of.is_none() => self.listed(&crate::build::broker_nodes(&self.plan.cluster)),
+            (Action::RollingRestart(rolling), _) if rolling.of.is_none() => {
+                self.listed(&crate::build::broker_nodes(&self.plan.cluster))
+            }
             (_, None) => self.listed(&crate::build::broker_nodes(&self.plan.cluster)),
             (_, Some(Happened { processes: Some(Some(names)), .. })) => names.clone(),
             (Action::Partition { what, .. }, Some(one)) if what.isolate.is_none() => {
