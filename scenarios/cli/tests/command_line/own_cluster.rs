@@ -225,7 +225,8 @@ fn a_scenario_is_made_from_the_files_of_a_cluster() {
     assert!(said.contains("ignored: listeners, node.id, ssl.key.password"), "{said}");
     let all = said + &fs::read_to_string(folder.join("mine.toml")).unwrap();
     assert!(!all.contains("hunter2") && !all.contains("secret"), "{all}");
-    let Scenario { cluster, topics, .. } = Scenario::load(&folder.join("mine.toml")).unwrap();
+    let scenario = tribunal_language::internal::Scenario::load(&folder.join("mine.toml")).unwrap();
+    let (cluster, topics) = (scenario.cluster, scenario.topics);
     assert_eq!(
         (cluster.racks.join(""), cluster.replica_lag.as_millis(), cluster.session_timeout.as_millis()),
         ("xy".to_owned(), 12_000, 4_000)

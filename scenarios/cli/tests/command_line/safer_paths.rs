@@ -32,3 +32,41 @@ fn each_row_has_a_note_or_a_reason() {
     assert_eq!(silent, exceptions);
     assert_eq!(noted, Vec::from_iter(SaferPath::ALL.iter().map(|path| path.situation())));
 }
+
+fn with_faults(faults: &str) -> String {
+    format!(
+        "name = 's'\ncluster.fault_atlas = false\ntopic = [{{ name = 't', replication = 3, min_insync = 2 }}]\n\
+         workload = [{{ kind = 'producer', topic = 't', rate = '20/s', for = '4s' }}]\nfault = [{faults}]"
+    )
+}
+
+#[test]
+fn a_run_names_the_paths_that_it_took() {
+    let deletion = "{ at = '1s', delete_records = { partition = 't/0' } }";
+    let crash = "{ at = '2s', crash = { broker = 'leader:t/0' }, restart_after = '1s' }";
+    let voters = "{ at = '1s', crash = { broker = 'standby controller', disk = 'wiped', metadata = true }, restart_after = '1s' }, \
+                  { at = '1500ms', crash = { broker = 'controller' }, restart_after = '5s' }";
+    for (faults, path) in [
+        (deletion, None),
+        (crash, None),
+        (&format!("{deletion}, {crash}"), Some(SaferPath::CrashAfterDeletion)),
+        ("{ at = '1s', corrupt = { broker = 'leader:t/0' } }", Some(SaferPath::CorruptBatch)),
+        (voters, Some(SaferPath::EmptyVoter)),
+    ] {
+        assert_eq!(
+            noted("simulated", &with_faults(faults), "run s.toml --seed 0 --no-report"),
+            path.as_slice(),
+            "{faults}"
+        );
+    }
+}
+
+#[test]
+fn so_does_a_run_on_real_sockets() {
+    let scenario = with_faults(
+        "{ when = { acknowledged = 't/0', at_least = 5 }, delete_records = { partition = 't/0' } }, \
+         { when = { acknowledged = 't/0', at_least = 60 }, crash = { broker = 'leader:t/0' }, restart_after = '100ms' }",
+    );
+    let paths = noted("real", &scenario, "run s.toml --seed 0 --no-report --world processes");
+    assert!(paths.contains(&SaferPath::CrashAfterDeletion), "{paths:?}");
+}

@@ -75,7 +75,7 @@ fn real_brokers_go_on_without_their_dedicated_controller() {
 fn a_topology_that_cannot_exist_is_refused() {
     for (cluster, target, message) in [
         ("controllers = 0", "any", "the controller quorum has 0 voters"),
-        ("dedicated_controllers = 4000000000", "controller 1", "it needs 1 to 64"),
+        ("dedicated_controllers = 2000000000", "controller 1", "it needs 1 to 64"),
         ("controller_racks = ['a']", "any", "1 racks for 0 dedicated controllers"),
         ("dedicated_controllers = 3", "controller 4", "there is no controller 4"),
         ("dedicated_controllers = 3", "broker 4", "there is no broker 4"),

@@ -95,6 +95,7 @@ impl<'p> Run<'p> {
         answer.cautions.extend(cautions::of_excuses(&observer.checks.found.excused));
         answer.cautions.extend(cautions::of_topology(plan));
         answer.cautions.extend(cautions::of_blocked_producers(&facts, &observer.checks.history));
+        answer.cautions.extend(measures.waits.as_ref().and_then(|waits| self.start_caution(waits.outage?)));
         answer.figures = figures;
         Some(answer)
     }

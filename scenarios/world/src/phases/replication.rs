@@ -5,6 +5,7 @@
 
 use tribunal_contract::NodeId;
 use tribunal_language::internal::{Defaults, Objectives};
+use tribunal_model::Wait;
 use tribunal_sim::Ran;
 
 use super::{Run, STEP, WARM_UP_LIMIT};
@@ -34,7 +35,20 @@ impl Run<'_> {
         let cluster = &self.plan.cluster;
         cluster.defaults == Some(Defaults::Kafka)
             || cluster.calibration.is_some()
+            || cluster.dedicated() > 0
+            || self.plan.faults.is_empty()
             || self.plan.expect.objectives != Objectives::default()
+    }
+
+    /// The note of a run that did not wait, if its longest outage lies within the first back-off and before any fault.
+    pub(super) fn start_caution(&self, outage: Wait) -> Option<String> {
+        let (end, backoff) = (outage.since + outage.length, build::broker_settings(self.plan).replica_fetch_backoff);
+        let is_start = end <= self.zero + backoff && outage.length.times(2) > backoff;
+        (is_start && !self.is_measured() && self.faults.log.last_before(end).is_none()).then(|| {
+            "the longest outage came before any fault, while followers began to fetch; \
+             with `defaults = \"kafka\"` or an objective the run waits for them"
+                .to_owned()
+        })
     }
 
     fn have_followers_fetched(&self) -> bool {

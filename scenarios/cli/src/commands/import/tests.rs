@@ -40,7 +40,7 @@ impl Imported {
     fn shape(&self, brokers: u32, voters: u32, racks: &str) -> &Imported {
         let cluster = &self.scenario.cluster;
         assert_eq!(
-            (cluster.brokers, cluster.controllers, &*cluster.racks.join(" ")),
+            (cluster.brokers, cluster.voters(), &*cluster.racks.join(" ")),
             (brokers, voters, racks),
             "{}",
             self.said

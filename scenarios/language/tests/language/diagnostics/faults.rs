@@ -227,7 +227,10 @@ fn joining_brokers_are_absent_and_replicas_are_on_existing_ones() {
         ("brokers = 3\nretention_check = \"1ns\"", "4:19 a time below Kafka's resolution | must be at least 1ms"),
         ("brokers = 3\nleader_rebalance = \"1us\"", "4:20 a time below Kafka's resolution | must be at least 1ms"),
         ("brokers = 3\ndisk_throughput = 0", "4:19 a disk throughput of zero | leave it out for no limit"),
-        ("brokers = 3\nracks = [\"a\", \"b\", \"c\", \"d\"]", "4:9 4 racks for 3 brokers | name fewer, or raise `brokers`"),
+        (
+            "brokers = 3\nracks = [\"a\", \"b\", \"c\", \"d\"]",
+            "4:9 4 racks for 3 brokers | name fewer, or raise `brokers`",
+        ),
         (
             "brokers = 3\nracks = [\"a\", \"b\", \"c d\"]",
             "4:20 `c d` is no name of a rack | letters, digits, dashes, dots and underscores",

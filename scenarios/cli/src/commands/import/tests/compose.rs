@@ -22,7 +22,7 @@ fn helpers_and_clients_are_no_brokers() {
       # kafka-topics --create --topic old
       for t in a b; do kafka-topics --create --topic $$t --partitions 2; done'";
     let imported = services(text, &[]);
-    imported.shape(1, 1, "").topics("a:2:1:1 b:2:1:1 pay:7:1:1").says("as brokers: idle, maker, panel, shop, zk");
+    imported.shape(1, 3, "").topics("a:2:1:1 b:2:1:1 pay:7:1:1").says("as brokers: idle, maker, panel, shop, zk");
     assert_eq!(imported.scenario.topics[2].retention_ms, Some(5_000));
 }
 
@@ -38,8 +38,8 @@ fn one_of_several_clusters_is_chosen() {
   d: *alone";
     refused("c.yml", text, "4 clusters: a1 (2 brokers), b (1 broker), c (1 broker), d (1 broker)");
     let chosen = |name| try_import(&[("c.yml", text)], &[], Some(name));
-    chosen("a2").unwrap().shape(2, 1, "").topics("orders:3:2:1").says("left out: b, c, d");
-    chosen("b").unwrap().shape(1, 1, "").topics("logs:4:1:1");
+    chosen("a2").unwrap().shape(2, 3, "").topics("orders:3:2:1").says("left out: b, c, d");
+    chosen("b").unwrap().shape(1, 3, "").topics("logs:4:1:1");
     assert!(chosen("z1").is_err_and(|why| why.contains("no such cluster")));
 }
 
@@ -53,12 +53,12 @@ fn dedicated_controllers_are_no_brokers() {
   d: {profiles: [extra], environment: *b}";
     let imported = services(text, &[]);
     imported
-        .shape(5, 3, "x eu_y x eu_y x")
+        .shape(5, 1, "x x x eu_y eu_y")
         .says("controllers: 1 dedicated")
         .says("d (extra)")
-        .says("rack x holds most")
+        .says("the controllers' racks are unknown")
         .says("eu/y to eu_y");
-    imported.writes("# note: dedicated controllers are not simulated").writes("\"broker.session.timeout.ms\" = 5000");
+    imported.writes("dedicated_controllers = 1").writes("\"broker.session.timeout.ms\" = 5000");
     services(text, &[(".env", "COMPOSE_PROFILES=extra")]).says("brokers: 6");
 }
 
@@ -136,7 +136,7 @@ fn yaml_is_as_lenient_as_in_compose() {
         services(&format!("  k:\n    command: {command}\n    environment:\n      KAFKA_NODE_ID:\t1\n"), &[])
             .topics("orders:4:1:1");
     }
-    import(&[("c.yml", "kafka:\r\n  image: wurstmeister/kafka\r\n  ports: [9092]\r\n")]).shape(1, 1, "");
+    import(&[("c.yml", "kafka:\r\n  image: wurstmeister/kafka\r\n  ports: [9092]\r\n")]).shape(1, 3, "");
 }
 
 #[test]
@@ -160,5 +160,5 @@ fn a_dockerfile_completes_its_service() {
     ];
     let text = "  a: {build: k}\n  b: {build: {context: k, dockerfile: Other}}\n  c: {build: k, command: sleep 9}";
     services(text, &beside).says("brokers: 2 (a, b)").topics("orders:8:2:2");
-    services("  kafka: {build: gone}\n  web: {build: gone}", &[]).shape(1, 1, "").says("may hold further settings");
+    services("  kafka: {build: gone}\n  web: {build: gone}", &[]).shape(1, 3, "").says("may hold further settings");
 }

@@ -26,9 +26,9 @@ fn strimzi_resources_join_their_cluster() {
     ];
     let chosen = |name| try_import(&[("more.yaml", &more.concat()), ("k.yaml", &shop)], &[], Some(name)).unwrap();
     let shop = chosen("shop");
-    shop.shape(4, 3, "zone-1 zone-2 zone-3 zone-1").topics("Pay:9:3:2").writes("\"retention.ms\" = 60000");
+    shop.shape(4, 5, "zone-1 zone-2 zone-3 zone-1").topics("Pay:9:3:2").writes("\"retention.ms\" = 60000");
     shop.says("5 dedicated").says("stray").says("ephemeral").says("three are assumed");
-    chosen("logs").shape(2, 1, "").says("controllers: ZooKeeper");
+    chosen("logs").shape(2, 3, "").says("controllers: ZooKeeper");
 }
 
 #[test]
@@ -36,7 +36,7 @@ fn helm_values_follow_their_chart_version() {
     let new = "replicaCount: 9\nbroker: {replicaCount: 2}\nextraConfig: min.insync.replicas=2\n\
         provisioning: {enabled: true, replicationFactor: 2, topics: [{name: t, partitions: 5}]}";
     import(&[("v.yaml", new)]).shape(5, 3, "").topics("t:5:2:2").says("since version 24: replicaCount");
-    import(&[("v.yaml", new), ("w.yaml", "controller: {controllerOnly: true}")]).shape(2, 1, "").says("3 dedicated");
+    import(&[("v.yaml", new), ("w.yaml", "controller: {controllerOnly: true}")]).shape(2, 3, "").says("3 dedicated");
     let misplaced = "kraft: {}\nenv: [{name: KAFKA_CFG_NUM_PARTITIONS, value: 9}]";
     import(&[("v.yaml", misplaced)]).topics("orders:3:3:1").says("no settings from there: env");
     let old = "kafka: {replicaCount: 4, numPartitions: 6, logRetentionBytes: _2048, zookeeper: {replicaCount: 5}}";
@@ -78,7 +78,7 @@ fn one_brokers_file_implies_the_other_nodes() {
     };
     import(&[("s.properties", &file("controller, broker"))]).shape(5, 5, "").says("broker.rack is left out");
     import(&[("s.properties", "node.id=1"), ("more.properties", "num.partitions=2")]).topics("orders:2:1:1");
-    import(&[("s.properties", &file("broker"))]).shape(2, 1, "").says("5 dedicated").says("check `brokers`");
+    import(&[("s.properties", &file("broker"))]).shape(2, 5, "").says("5 dedicated").says("check `brokers`");
 }
 
 #[test]
