@@ -155,6 +155,8 @@ pub struct Objectives {
     forming: Vec<Str>,
     /// When each of the others got its first assignment, or met the first fault.
     formed: SortedMap<Str, Time>,
+    /// The groups that met a fault first. Their stalls count from it.
+    interrupted: Vec<Str>,
     behind: SortedMap<Reader, u64>,
     /// By group and partition: the last owner, and since when it has not been one.
     owners: SortedMap<Owned, (NodeId, Option<Time>)>,
@@ -187,6 +189,7 @@ impl Objectives {
 
     /// A fault begins, which may be what a group waits for from now on.
     pub fn on_fault(&mut self, at: Time) {
+        self.interrupted.extend(self.forming.iter().cloned());
         self.formed.extend(self.forming.drain(..).map(|group| (group, at)));
     }
 

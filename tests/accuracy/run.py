@@ -48,9 +48,9 @@ class Incident(NamedTuple):
 def zone_loss(controller_racks: list[str]) -> Incident:
     """Zone a has a broker. Where it lacks a majority, it has a standby controller, so that the active one is not hit by chance."""
     targets = ["rack:a"] if "a" in controller_racks else ["rack:a", "standby controller"]
-    faults = ", ".join(f'{{ at = "10s", crash = {{ broker = "{target}" }}, restart_after = "30s" }}' for target in targets)
+    faults = ", ".join(f'{{ at = "12s", crash = {{ broker = "{target}" }}, restart_after = "20s" }}' for target in targets)
     cluster = f'racks = ["a", "b", "c"]\ndedicated_controllers = 3\ncontroller_racks = {controller_racks}'
-    return Incident(45, faults, cluster, allowed=0.5, judges_p50=False)
+    return Incident(40, faults, cluster, allowed=0.5, judges_p50=False)
 
 
 def consumer_restart(protocol: str) -> Incident:
@@ -81,8 +81,8 @@ INCIDENTS = {
         25, '{ at = "10s", crash = { broker = "controller" } }', "dedicated_controllers = 3", allowed=0.5, judges_p50=False
     ),
     "no-spare-replica": Incident(
-        65,
-        '{ at = "5s", rolling_restart = { every = "20s", down = "8s" } }',
+        55,
+        '{ at = "5s", rolling_restart = { every = "17s", down = "8s" } }',
         "dedicated_controllers = 1",
         replication=2,
         allowed=0.5,
@@ -131,7 +131,7 @@ def main() -> int:
     print(fitted.read_text(), "\nKafka / simulated (error) of outage or stall (s), p50 (ms) and p99 (ms)", flush=True)
     missed = False
     for name in args.only:
-        scenario, runs = write(args.out, name, fitted.read_text().splitlines()[-1]), []
+        scenario, runs = write(args.out, name, fitted.read_text().split("[cluster]")[-1]), []
         for seed in range(args.runs):
             for world, folder in [(args.world, args.out / "real"), ("sim", args.out / "sim")]:
                 runs.append(folder / name / hex(seed))

@@ -73,7 +73,9 @@ impl Objectives {
         let partition = self.partitions.entry(id).or_default();
         let number = *self.numbers.entry(reader.clone()).or_insert(self.new_lag.len());
         self.new_lag.resize(self.numbers.len(), 0);
-        let first = Reading { last: at, next_send: None, counted_from: partition.end, number };
+        let group = self.members.get(&node).filter(|group| self.interrupted.contains(group));
+        let last = group.and_then(|group| self.formed.get(group)).map_or(at, |fault| *fault);
+        let first = Reading { last, next_send: None, counted_from: partition.end, number };
         partition.readers.entry(reader).or_insert(first).lower_lag(offset, partition.end, &mut self.new_lag);
         self.peak_lag.get_or_insert(0);
     }

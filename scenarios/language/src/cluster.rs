@@ -107,6 +107,8 @@ pub struct Cluster {
     pub rack_latency: Option<SpanRange>,
     /// The times that `tribunal calibrate` has measured.
     pub calibration: Option<Calibration>,
+    /// The time that a restarted broker needs before it does anything.
+    pub start_time: Option<Span>,
     /// The number of clients that fuzz every API; none is 0.
     pub fuzz_clients: Option<u32>,
 }
@@ -159,6 +161,7 @@ impl Default for Cluster {
             machine_bandwidth: None,
             rack_latency: None,
             calibration: None,
+            start_time: None,
             fuzz_clients: None,
         }
     }
@@ -312,6 +315,11 @@ impl Keys for Cluster {
             "calibration",
             "Times that `tribunal calibrate` has measured. Only the simulator uses them.",
             &mut self.calibration,
+        );
+        v.key(
+            "start_time",
+            "Time that a restarted broker or controller needs to load its code and logs. Only the simulator uses it.",
+            &mut self.start_time,
         );
         v.key("sync_latency", "Duration of a sync of the disk.", &mut self.sync_latency);
         v.key(

@@ -79,7 +79,7 @@ pub(super) enum Task {
     Restart(NodeId),
     /// Stops a process whose turn in a rolling restart has come, or that stops repeatedly.
     Stop { node: NodeId, stop: Stop, down: Span, truncation: Option<TruncationMode> },
-    /// A stop in a series. That of a broker waits until real brokers are back, which takes seconds.
+    /// A stop in a series. That of a broker waits until real brokers, or those with a `start_time`, are back.
     Turn(Box<Task>),
     /// Wakes a zombie once its successor has registered.
     Wake(NodeId),
@@ -144,6 +144,9 @@ pub(super) struct Faults {
     pub(super) absent: SortedSet<NodeId>,
     /// Brokers whose disks were made to fail, and which have not been started again for that.
     failed_disks: SortedMap<NodeId, disk_faults::DiskState>,
+    /// `start_time`, and the simulated brokers that are within it.
+    start_time: Span,
+    loading: SortedSet<NodeId>,
     /// The broker that each zombie was.
     pub(super) zombies: SortedMap<NodeId, NodeId>,
     pub(super) program: Option<Rc<dyn Program>>,
@@ -189,6 +192,8 @@ impl Faults {
             returned: SortedSet::new(),
             absent: plan.cluster.later_ids().map(NodeId).collect(),
             failed_disks: SortedMap::new(),
+            start_time: plan.cluster.start_time.unwrap_or_default(),
+            loading: SortedSet::new(),
             zombies: SortedMap::new(),
             program: None,
             held: SortedSet::new(),
@@ -313,17 +318,26 @@ impl Faults {
     }
 
     fn is_any_restarting(&self, kernel: &SimKernel) -> bool {
-        let Some(facts) = kernel.judge().real.as_ref().map(|real| real.facts().borrow()) else { return false };
+        let facts = kernel.judge().real.as_ref().map(|real| real.facts().borrow());
+        let serves = |node: &NodeId| match (&facts, kernel.machine(*node)) {
+            (Some(facts), _) => facts.serving.contains(node),
+            _ if self.start_time == Span::ZERO => true,
+            (None, Some(Node::Broker(broker))) => {
+                self.dedicated.contains(node) || broker.image().is_some_and(|image| image.is_active(node.0 as i32))
+            }
+            (None, _) => false,
+        };
         let returns = |node: &NodeId| {
             self.stops.get(node).is_some_and(|stops| *stops > 0)
                 || !matches!(kernel.mode(*node), Mode::Down | Mode::Off)
         };
         let is_due = |node: &&NodeId| !self.buried.contains(node) && returns(node);
-        self.brokers.iter().filter(is_due).any(|node| !facts.serving.contains(node))
+        self.brokers.iter().filter(is_due).any(|node| !serves(node))
     }
 
     /// Schedules the restart of a node that a fault has stopped.
     pub(super) fn keep_down(&mut self, kernel: &mut SimKernel, node: NodeId, until: Time) {
+        self.loading.remove(&node);
         *self.stops.entry(node).or_default() += 1;
         self.schedule(kernel, until, Task::Restart(node));
     }
@@ -335,7 +349,13 @@ impl Faults {
         if *stops > 0 || self.buried.contains(&node) || kernel.judge().returned.contains(&node) {
             return;
         }
+        let is_slow = self.start_time > Span::ZERO && kernel.judge().real.is_none() && self.brokers.contains(&node);
+        let has_loaded = self.loading.remove(&node);
         match kernel.mode(node) {
+            Mode::Down | Mode::Off if is_slow && !has_loaded => {
+                self.keep_down(kernel, node, kernel.now() + self.start_time);
+                self.loading.insert(node);
+            }
             Mode::Down | Mode::Off if self.is_producer_or_member(node) => self.restart_client(kernel, node),
             Mode::Down | Mode::Off => {
                 self.atlas.fell(kernel, node);

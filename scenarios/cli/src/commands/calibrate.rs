@@ -2,7 +2,7 @@
 //!
 //! The run has the scenario's load without its faults, and then three probes in turn. With `acks=1` a record crosses two links and one
 //! broker; with `acks=all`, four links and three brokers; the third probe adds a sync. That gives the link and sync times. The service
-//! time depends on the load, so it is searched for by simulating the same load.
+//! time depends on the load, so it is searched for by simulating the same load. A last probe waits for a broker that restarts.
 
 use std::path::PathBuf;
 
@@ -11,7 +11,8 @@ use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
 use tribunal_language::files;
 use tribunal_language::internal::{
-    Acks, Calibration, Expect, Plan, Producer, Rate, Scenario, Source, SpanRange, Topic, Workload,
+    Acks, Action, After, Calibration, Expect, Fault, Partition, Plan, Producer, Rate, Scenario, Shutdown, Source,
+    SpanRange, Target, Topic, Trigger, Workload,
 };
 use tribunal_reports::RunFolder;
 use tribunal_reports::operations::{Operations, Outcome};
@@ -39,6 +40,7 @@ const DEFAULT: &str = "name = \"calibration\"\ncluster = { defaults = \"kafka\" 
     workload = [{ kind = \"producer\", topic = \"load\" }]";
 const PROBE: &str = "calibration-probe-";
 const PROBE_LASTS: Span = Span::from_secs(3);
+const RESTART_PROBE: u8 = 3;
 const LOAD_LASTS: Span = Span::from_secs(60);
 /// Simulated brokers need no warm-up, so a shorter run gives their percentiles.
 const SIMULATION_LASTS: Span = Span::from_secs(10);
@@ -57,17 +59,20 @@ pub(super) fn calibrate(args: &CalibrateArgs, chosen: &Chosen<'_>) -> Exit {
         Ok(scenario) => scenario,
         Err(wrong) => return complain(&select::Wrong::File(wrong), human),
     };
-    let done =
-        measure(&healthy(&scenario, LOAD_LASTS), &healthy(&scenario, SIMULATION_LASTS), world).and_then(|times| {
-            print(&format!("\n[cluster]\ncalibration = {}\n", times.to_toml()));
+    let done = measure(&healthy(&scenario, LOAD_LASTS), &healthy(&scenario, SIMULATION_LASTS), world).and_then(
+        |(times, start)| {
+            let start = format!("\"{}ms\"", start.as_millis());
+            print(&format!("\n[cluster]\nstart_time = {start}\ncalibration = {}\n", times.to_toml()));
             args.scenario.iter().filter(|_| args.write).try_for_each(|path| {
                 let mut file: toml_edit::DocumentMut = files::load(path)?.text().parse()?;
                 file.entry("cluster").or_insert(toml_edit::table())["calibration"] = times.to_toml().parse()?;
+                file["cluster"]["start_time"] = start.parse()?;
                 std::fs::write(path, file.to_string()).map_err(|error| format!("{}: {error}", path.display()))?;
                 print_line(format!("wrote {}", path.display()));
                 Ok(())
             })
-        });
+        },
+    );
     done.map_err(|why| say_error(why, human)).map_or(Exit::Failed, |()| Exit::AllHeld)
 }
 
@@ -76,6 +81,7 @@ type Failure = Box<dyn std::error::Error>;
 fn healthy(scenario: &Scenario, lasts: Span) -> Plan {
     let mut plan = Plan::generate(scenario, 0);
     plan.faults.clear();
+    plan.cluster.start_time = None;
     plan.expect = Expect { eventually: plan.expect.eventually.clone(), ..Expect::default() };
     let starts = plan
         .workloads
@@ -92,7 +98,12 @@ fn healthy(scenario: &Scenario, lasts: Span) -> Plan {
 
 fn with_probes(mut plan: Plan) -> Plan {
     let (replicas, lazy) = (plan.cluster.first_brokers().min(2), FlushPolicy::OperatingSystem);
-    let probes = [(Acks::Leader, 1, lazy), (Acks::All, replicas, lazy), (Acks::Leader, 1, FlushPolicy::EveryWrite)];
+    let probes = [
+        (Acks::Leader, 1, lazy),
+        (Acks::All, replicas, lazy),
+        (Acks::Leader, 1, FlushPolicy::EveryWrite),
+        (Acks::All, 1, lazy),
+    ];
     for (n, (acks, replication, flush)) in probes.into_iter().enumerate() {
         let (topic, rate) = (format!("{PROBE}{n}"), Some(Rate { count: 40, per: Span::from_secs(1) }));
         plan.topics.push(Topic { name: topic.clone(), replication, flush: Some(flush), ..Topic::default() });
@@ -107,6 +118,10 @@ fn with_probes(mut plan: Plan) -> Plan {
         }));
         plan.duration = plan.duration + PROBE_LASTS;
     }
+    let broker = Target::Leader(Partition { topic: format!("{PROBE}{RESTART_PROBE}"), index: 0 });
+    let down = PROBE_LASTS - Span::from_millis(500);
+    let action = Action::Shutdown { what: Shutdown { broker }, restart: After::Span(down) };
+    plan.faults.push(Fault { trigger: Trigger::At(plan.duration - down), after: Span::ZERO, action, line: 0 });
     plan
 }
 
@@ -117,7 +132,7 @@ fn operations(world: &dyn World, plan: &Plan) -> Result<Operations, Failure> {
     if let Some(broken) =
         trial.violations.iter().find(|one| world.is_real() && counts(&plan.expect, one.property, None))
     {
-        return Err(format!("the run without faults is not healthy: {}: {}", broken.property, broken.detail).into());
+        return Err(format!("the measuring run is not healthy: {}: {}", broken.property, broken.detail).into());
     }
     Ok(Operations::read(&scratch.path().join("operations.csv"), &folder.read_run()?)?)
 }
@@ -137,7 +152,8 @@ fn percentiles(operations: &Operations, probe: Option<u8>) -> Result<[f64; 3], F
     Ok([50, 75, 99].map(|percent| all[all.len() * percent / 100]))
 }
 
-fn measure(load: &Plan, brief: &Plan, world: &dyn World) -> Result<Calibration, Failure> {
+/// The times, and `start_time`.
+fn measure(load: &Plan, brief: &Plan, world: &dyn World) -> Result<(Calibration, Span), Failure> {
     let span = |millis: f64| Span::from_micros((millis * 1e3) as u64);
     let mut times = Calibration { link: SpanRange::exactly(span(0.001)), ..Calibration::default() };
     let simulate = |plan: &Plan, times: Calibration| {
@@ -178,5 +194,6 @@ fn measure(load: &Plan, brief: &Plan, world: &dyn World) -> Result<Calibration, 
     for (name, [p50, p75, p99]) in [("measured", wanted), ("simulated", got)] {
         print(&format!("{name:<17}{p50:>9.2}{p75:>9.2}{p99:>9.2}\n"));
     }
-    Ok(times)
+    let waited = |run| Ok::<f64, Failure>(percentiles(run, Some(RESTART_PROBE))?[2]);
+    Ok((times, span((waited(&real)? - waited(&bare)?).max(0.0))))
 }

@@ -225,8 +225,7 @@ fn a_scenario_is_made_from_the_files_of_a_cluster() {
     assert!(said.contains("ignored: listeners, node.id, ssl.key.password"), "{said}");
     let all = said + &fs::read_to_string(folder.join("mine.toml")).unwrap();
     assert!(!all.contains("hunter2") && !all.contains("secret"), "{all}");
-    let scenario = tribunal_language::internal::Scenario::load(&folder.join("mine.toml")).unwrap();
-    let (cluster, topics) = (scenario.cluster, scenario.topics);
+    let Scenario { cluster, topics, .. } = Scenario::load(&folder.join("mine.toml")).unwrap();
     assert_eq!(
         (cluster.racks.join(""), cluster.replica_lag.as_millis(), cluster.session_timeout.as_millis()),
         ("xy".to_owned(), 12_000, 4_000)
@@ -286,7 +285,8 @@ fn calibration_is_written_into_the_scenario() {
     fs::write(folder.join("s.toml"), format!("# mine\nname='s'\n{}", LOAD.replace("'20s'", "'2s'"))).unwrap();
     assert!(expect(&folder, &["calibrate", "s.toml"], 2).contains("--world"));
     expect(&folder, &["calibrate", "s.toml", "--world", "processes", "--write"], 0);
-    assert!(fs::read_to_string(folder.join("s.toml")).unwrap().starts_with("# mine"));
+    let text = fs::read_to_string(folder.join("s.toml")).unwrap();
+    assert!(text.starts_with("# mine") && text.contains("start_time = "), "{text}");
     assert!(Plan::generate(&Scenario::load(&folder.join("s.toml")).unwrap(), 0).annex().calibration.is_some());
 }
 

@@ -84,3 +84,18 @@ fn a_topology_that_cannot_exist_is_refused() {
         assert!(said.contains(message), "{said}");
     }
 }
+
+#[test]
+fn a_start_time_lengthens_each_restart() {
+    let text = scenario("dedicated_controllers = 1, start_time = '3s'", "broker 1").replace("10s", "16s");
+    let text = text.replace("replication = 3, min_insync = 2", "replication = 1");
+    assert!((11.0..13.0).contains(&outage(&first_run("start-time", &text))));
+    // The next broker's turn waits, so two replicas are never down together.
+    let rolling = text
+        .replace(
+            r#"crash = { broker = "broker 1" }, restart_after = "8s""#,
+            "rolling_restart = { every = '2s', down = '1s' }",
+        )
+        .replace("replication = 1", "replication = 3, min_insync = 2");
+    assert!(outage(&first_run("start-time", &rolling)) < 1.5);
+}

@@ -121,3 +121,13 @@ fn the_start_is_no_outage_or_gets_a_note() {
         assert!(runs.iter().all(|run| waits(run) == run["cautions"].to_string().contains("before any fault")));
     }
 }
+
+#[test]
+fn a_group_that_a_fault_keeps_from_forming_is_stalled() {
+    let text = format!(
+        "name = 's'\ntopic = [{{ name = 't' }}]\nfault = [{{ at = '0s', pause = {{ broker = 'members:g' }}, for = '4s' }}]\n\
+         [[workload]]\nkind = 'producer'\ntopic = 't'\nrate = '10/s'\nfor = '6s'\n{GROUP}"
+    );
+    let run = crate::answers::first_run("unformed-group", &text);
+    assert!(run["figures"]["consumer_stall"]["length_s"].as_f64() > Some(4.0), "{run}");
+}

@@ -1,4 +1,5 @@
-//! Copies the keys of the annex from and to the fields of a working form. The lists are those of c53790ad, and never grow.
+//! Copies the keys of the annex from and to the fields of a working form. The lists are those of c53790ad, and the keys
+//! that `new --from` and `calibrate --write` add to a file: a released program may load what these commands write.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +12,8 @@ type Names = &'static [&'static str];
 
 const OF_CLUSTER: Names = &[
     "calibration",
+    "controller_racks",
+    "dedicated_controllers",
     "defaults",
     "fuzz_clients",
     "ignored_settings",
@@ -18,6 +21,7 @@ const OF_CLUSTER: Names = &[
     "machine_bandwidth",
     "rack_latency",
     "settings",
+    "start_time",
 ];
 const OF_EXPECT: Names =
     &["availability", "consumer_lag", "delivery_latency", "excuse", "latency", "longest_outage", "rebalance_time"];
