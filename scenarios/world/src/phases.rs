@@ -426,11 +426,27 @@ impl<'p> Run<'p> {
         observer.counts = Counts::new(&self.plan.expect, self.zero);
         let faults = &self.faults;
         observer.triggers.resolve(|partition| faults.partition(partition));
-        for (index, fault) in self.plan.faults.iter().enumerate() {
-            if let Trigger::At(at) = fault.trigger {
-                let at = self.zero + at + fault.after;
-                self.faults.plan_fault(&mut self.kernel, at, index, None);
-            }
+        let timed = self.plan.faults.iter().enumerate().filter_map(|(index, fault)| match fault.trigger {
+            Trigger::At(at) => Some((index, self.zero + at + fault.after)),
+            _ => None,
+        });
+        // A client that has not started yet cannot be paused or shut down.
+        let (after_start, before_start): (Vec<_>, Vec<_>) = timed.partition(|(index, at)| {
+            let action = &self.plan.faults[*index].action;
+            let is_of_process = matches!(
+                action,
+                Action::Crash { .. }
+                    | Action::Pause { .. }
+                    | Action::Shutdown { .. }
+                    | Action::RollingRestart(_)
+                    | Action::RestartLoop(_)
+            );
+            *at == self.zero
+                && is_of_process
+                && action.targets().iter().any(|target| target.is_client() || target.app().is_some())
+        });
+        for (index, at) in before_start {
+            self.faults.plan_fault(&mut self.kernel, at, index, None);
         }
         let comes_back_old =
             |action: &Action| matches!(action, Action::Crash { what, .. } if what.disk == DiskLoss::Old);
@@ -456,6 +472,9 @@ impl<'p> Run<'p> {
             self.kernel.start(*node);
         }
         self.fuzzer().into_iter().for_each(|node| _ = self.kernel.start(node));
+        for (index, at) in after_start {
+            self.faults.plan_fault(&mut self.kernel, at, index, None);
+        }
     }
 
     async fn safety(&mut self) {

@@ -91,7 +91,11 @@ mod tests {
 
     #[test]
     fn hunts_draw_the_settings_that_a_scenario_accepts() {
-        let files = Vec::from_iter((0..1_000).map(|seed| crate::internal::draw(seed, "drawn").to_toml()));
+        let files = Vec::from_iter((0..1_000).map(|seed| {
+            let mut scenario = crate::internal::draw(seed, "drawn");
+            crate::space::whole::add_newer_keys(seed, &mut scenario);
+            scenario.to_toml()
+        }));
         let mut constant = Vec::new();
         for (scope, mark) in [
             (Scope::Broker, "[cluster]"),

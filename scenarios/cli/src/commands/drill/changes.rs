@@ -101,7 +101,7 @@ fn redundancy(base: &Base, kind: Kind) -> Vec<Option<Change>> {
     let racks = |zones: &[&str]| Array::from_iter(zones.iter().copied().cycle().take(brokers));
     let voters = if is_dedicated { "dedicated_controllers" } else { "controllers" };
     let more = table! { "brokers" => 3, voters => i64::from(cluster.voters().max(3)), "internal_replication" => 3, "racks" => racks(&zones) };
-    zones.extend(["added-1", "added-2"].into_iter().take(3usize.saturating_sub(zones.len())));
+    zones.extend(["added-1", "added-2", "added-3"].into_iter().take(3usize.saturating_sub(zones.len())));
     let internal = offsets_replication(scenario);
     let two = |key| table! { key => 2 };
     vec![
