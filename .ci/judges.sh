@@ -4,15 +4,15 @@
 
 # The judges of .ci/run.
 foreign_judges() {
-    tests/interop/run.sh clients readme answers files hostile producers groups transactions compaction registry helpers security injected
+    tests/interop/run.sh clients readme answers files transactions compaction registry helpers security injected
 }
 
 # The judges that start many JVMs, run for minutes, or compare two builds.
 slow_judges() {
-    tests/interop/run.sh registries tools screens applications dock durability
+    tests/interop/run.sh groups registries tools screens applications dock durability
 }
 
-# The judges that .ci/run gives less time.
+# The judges that draw their input, each for a long time.
 long_judges() {
     tests/interop/run.sh hostile producers transactions --long
 }

@@ -12,7 +12,7 @@ documentation() {
 }
 
 slow_tests() {
-    cargo test --workspace --locked --test acceptance --test checker --test command_line -- --ignored --skip how_to_examples
+    cargo test --workspace --locked --test acceptance --test barnabas --test checker --test command_line -- --ignored --skip how_to_examples
 }
 
 # No figure is judged. The brokers that are left without a quorum must end.

@@ -11,13 +11,6 @@ tools() {
     rustc --version
 }
 
-# Nothing here is built again after a change, so the compiler keeps no state for that.
-# INCREMENTAL=true uses the builds that a contributor's checkout has.
-build_once() {
-    [[ ${INCREMENTAL:-false} == true ]] ||
-        export CARGO_PROFILE_DEV_INCREMENTAL=false
-}
-
 # Fetches clients and Apache Kafka, Chromium and a Python environment. It waits for the network while the compiler works.
 fetch() {
     tests/interop/install.sh && bash tests/reports/install.sh "$work/venv"

@@ -18,6 +18,15 @@ fn barnabas(usage: &str, arguments: &[&str]) -> (Option<i32>, String) {
 
 #[test]
 #[cfg_attr(not(target_os = "linux"), ignore = "only on Linux does a seed repeat its run with this client")]
+fn it_has_the_same_trace_each_time() {
+    let run = ["run", "leader-crash-keeps-acknowledged-records", "--seed", "0", "--check-determinism"];
+    let (code, said) = barnabas("careful", &run);
+    assert_eq!(code, Some(0), "{said}");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn it_produces_commits_and_reads_in_a_group_with_the_same_trace_each_time() {
     for scenario in [
         "leader-crash-keeps-acknowledged-records",

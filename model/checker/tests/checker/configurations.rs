@@ -43,11 +43,13 @@ fn every_configuration_has_a_promise_and_a_size() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn three_voters_are_exhausted() {
     exhausted("quorum-3");
 }
 
 #[test]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn replication_by_lookup_is_exhausted() {
     exhausted("replica-lookup");
 }
@@ -60,6 +62,7 @@ fn a_limited_search_has_not_passed() {
 }
 
 #[test]
+#[ignore = "slow; `.ci/nightly slow_tests` runs it"]
 fn a_limited_search_estimates_the_number_of_states() {
     let config = config("quorum-3");
     let known = config.states.expect("it is known") as f64;
