@@ -123,11 +123,11 @@ fn a_sequence_of_faults_is_split_to_the_one_that_loses() {
     }
     let folder = scratch("program-sequence");
     let scenario = r#"name = "relay"
-        cluster = { brokers = 1 }
+        cluster = { brokers = 1, session_timeout = "9s" }
         topic = [{ name = "in" }, { name = "orders" }]
         app = [{ name = "relay", command = ["sh", "-c", 'exec "$PROGRAM" a_sequence_of_faults_is_split'] }]
         workload = [{ kind = "producer", topic = "in", at = ["0s"], headers = 1 }]
-        delivery = [{ from = "in", to = "orders", match = "header:header-0", match_output = "value", within = "1s" }]"#;
+        delivery = [{ from = "in", to = "orders", match = "header:header-0", match_output = "value", within = "2s" }]"#;
     fs::write(folder.join("s.toml"), scenario).unwrap();
     let output = command(&folder, &["hunt", "--fail-fast", "--budget=5m", "--scenario=s.toml"]).output().unwrap();
     assert_eq!(output.status.code(), Some(100), "{output:?}");

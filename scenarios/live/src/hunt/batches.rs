@@ -15,8 +15,10 @@ use super::{Hunter, Problem};
 use crate::service::sequence::{Fate, Step, Steps, Turns};
 
 /// The seconds after which a sequence ends, unless the service is slow to start. Some requests come only in a fresh cluster.
-const SEQUENCE_LASTS: f64 = 40.0;
-/// The seconds of the budget that are kept for the last turn and the final check.
+const SEQUENCE_LASTS: f64 = 80.0;
+/// The same for the first sequence whose failure only a verifier would show. Each later one lasts as long as the hunt so far.
+const FIRST_VERIFIED: f64 = 10.0;
+/// The seconds of the budget that are kept for the last turn and a verifier.
 const LAST_TURN: f64 = 3.0;
 /// The time past the budget in which a failed trial is still split.
 const SPLITS_WITHIN: Duration = Duration::from_secs(30);
@@ -79,11 +81,15 @@ impl Hunter<'_> {
     fn sequence(&self, singles: &[Single], is_split: bool) -> Result<Option<Trial>, Problem> {
         let end = self.options.budget.map(|budget| budget + if is_split { SPLITS_WITHIN } else { Duration::ZERO });
         let deadline = end.map(|end| end.saturating_sub(self.started.elapsed()).as_secs_f64());
-        let usual = SEQUENCE_LASTS.max(6.0 * self.baseline.seconds);
-        // A short rest would not pay for another start.
-        let last_turn = deadline.filter(|left| *left < 1.5 * usual).map_or(usual, |left| left - LAST_TURN);
         // Without its verifier a whole sequence would count for nothing.
-        let grace = if self.options.checks_each_turn() { Duration::ZERO } else { VERIFIES_WITHIN };
+        let (usual, reserve, grace) = match self.options.checks_each_turn() {
+            true => (SEQUENCE_LASTS.max(6.0 * self.baseline.seconds), LAST_TURN / 2.0, Duration::ZERO),
+            false => {
+                (self.started.elapsed().as_secs_f64().clamp(FIRST_VERIFIED, SEQUENCE_LASTS), LAST_TURN, VERIFIES_WITHIN)
+            }
+        };
+        // A short rest would not pay for another start.
+        let last_turn = deadline.filter(|left| *left < 1.5 * usual).map_or(usual, |left| left - reserve);
         let (end, deadline) = (end.map(|end| end + grace), deadline.map(|left| left + grace.as_secs_f64()));
         let timeout = self.baseline.timeout + Duration::from_secs_f64(last_turn.max(0.0));
         let faults = Vec::from_iter(singles.iter().map(|one| one.injection.clone()));

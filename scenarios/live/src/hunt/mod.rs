@@ -206,7 +206,7 @@ impl Hunter<'_> {
         }
         self.report("");
         let work = || {
-            while !self.is_over() {
+            while !self.is_over() && self.has_time_for_a_run() {
                 match self.work() {
                     Ok(true) => self.report(""),
                     Ok(false) => return,
@@ -259,6 +259,12 @@ impl Hunter<'_> {
 
     fn is_over(&self) -> bool {
         self.is_past(Duration::ZERO)
+    }
+
+    /// The first trial is always tried, because it may be quicker than the slowest run without faults.
+    fn has_time_for_a_run(&self) -> bool {
+        let end = self.started.elapsed() + Duration::from_secs_f64(self.baseline.seconds);
+        lock(self.state).record.trials == 0 || self.options.budget.is_none_or(|budget| end < budget)
     }
 
     fn is_slow(&self, trial: &Trial) -> bool {

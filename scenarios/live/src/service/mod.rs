@@ -192,6 +192,8 @@ impl Service {
         let mut offsets = Vec::new();
         let mut progressed = Instant::now();
         loop {
+            // On a loaded machine a look takes long, and says nothing about the time since it began.
+            let looked = Instant::now();
             let is_fed = self.cluster.with(|_, run| run.is_fed()).await;
             let look = self.cluster.with(|context, run| {
                 let is_busy = !run.is_healed() || !context.apps.borrow().are_steady() || context.is_app_starting();
@@ -253,7 +255,9 @@ impl Service {
                 true if has_all || may_drop => QUIET_UNSURE,
                 _ => within,
             };
-            if quiet.elapsed() >= enough.min(within) || (!is_busy && is_overdue(progressed + within)) {
+            if looked.saturating_duration_since(quiet) >= enough.min(within)
+                || (!is_busy && is_overdue(progressed + within))
+            {
                 return Ok(Some(Settled { reader, groups: groups.into_iter().cloned().collect(), is_read }));
             }
             sleep(if next == Next::Continue { POLL / 3 } else { POLL }).await;

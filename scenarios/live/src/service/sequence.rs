@@ -272,6 +272,13 @@ impl Sequence {
         run.feed_more(match turn.main {
             Some(main) if turn.is_fed_after_hit && is_wide(&self.faults[main].1) => wide_burst(run.plan()),
             _ if turn.is_fed_after_hit || is_last => 1,
+            // The size of a batch matters only to a fault that can end its processing halfway.
+            Some(main)
+                if self.faults[main].1.event.is_none()
+                    && !matches!(self.faults[main].1.api, ApiKey::Fetch | ApiKey::Produce) =>
+            {
+                1
+            }
             _ => BURST,
         });
         (turn.bursts, turn.fed_at) = (turn.bursts + 1, self.now());
