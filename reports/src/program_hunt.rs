@@ -110,9 +110,9 @@ pub struct Finding {
     pub faults: Vec<(String, String)>,
     /// The number of runs that failed, and the number of runs.
     pub reproduced: (u32, u32),
-    /// The client's requests after the first fault.
+    /// The client's requests after the first fault, and what became of missing or repeated records.
     pub next: Vec<String>,
-    /// The end of the program's output.
+    /// The part of the program's output that tells of the failure.
     pub output: String,
     /// Settings and habits that the requests point to.
     pub remedies: Vec<String>,

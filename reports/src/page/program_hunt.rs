@@ -63,7 +63,7 @@ fn finding((n, found): (usize, &Finding)) -> String {
     let faults = found.faults.iter().map(|(request, fault)| escaped(&format!("{fault} at {request}")));
     let faults: String = faults.map(|fault| format!("<p class=\"cause\">{fault}</p>")).collect();
     let remedies: String = found.remedies.iter().map(|remedy| format!("<p>Remedy: {}</p>", escaped(remedy))).collect();
-    let parts = [("The client's next requests", pre(&found.next.join("\n"))), ("Output", pre(&found.output))];
+    let parts = [("After the fault", pre(&found.next.join("\n"))), ("Output", pre(&found.output))];
     let parts = parts.iter().filter(|(_, body)| !body.is_empty());
     let parts: String = parts.map(|(title, body)| format!("<h3>{title}</h3>{body}")).collect();
     format!(

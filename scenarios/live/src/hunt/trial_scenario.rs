@@ -7,6 +7,7 @@ use tribunal_language::internal::Workload;
 
 use super::Options;
 use super::targets::Injection;
+use crate::service::copies::replaceable;
 
 /// The `[cluster]` keys that decide how long a failover takes.
 const QUICK_FAILOVER: [(&str, &str); 3] =
@@ -32,15 +33,20 @@ impl Options {
         document.to_string()
     }
 
-    /// Whether the program is a service whose input can be continued. The records of a file would repeat their identities.
+    /// Whether the program is a service whose input can be continued.
     pub(super) fn can_feed(&self) -> bool {
         let (scenario, workloads) = (&self.template.scenario, &self.template.scenario.plan.workloads);
-        let is_generated = |workload: &Workload| matches!(workload, Workload::Producer(of) if of.file.is_none());
+        let can_continue = |workload: &Workload| match workload {
+            Workload::Producer(of) => {
+                of.file.is_none() || replaceable(&scenario.live().deliveries, &of.topic).is_some()
+            }
+            _ => false,
+        };
         self.command.is_empty()
             && scenario.plan.faults.is_empty()
             && !scenario.serving.probes
             && !workloads.is_empty()
-            && workloads.iter().all(is_generated)
+            && workloads.iter().all(can_continue)
     }
 
     /// Whether the check between two turns of a sequence sees all that the final check sees of the service.

@@ -55,14 +55,16 @@ fn part(record: &Record, identity: &Identity) -> Option<Vec<u8>> {
             Some(record.headers.iter().rfind(|header| header.key == *name)?.value.as_ref()?.to_vec())
         }
         Identity::Json(path) => {
-            let bytes = record.value.as_deref()?;
-            // Serializers of a schema registry write a zero and the schema's id first.
-            let json: Value =
-                serde_json::from_slice(if bytes.first() == Some(&0) { bytes.get(5..)? } else { bytes }).ok()?;
+            let json: Value = serde_json::from_slice(split_schema_id(record.value.as_deref()?)?.1).ok()?;
             let field = path.split('.').try_fold(&json, |value, name| value.get(name))?;
             Some(field.as_str().map_or_else(|| field.to_string(), str::to_owned).into_bytes())
         }
     }
+}
+
+/// Serializers of a schema registry write a zero and the schema's id before the JSON.
+pub(super) fn split_schema_id(value: &[u8]) -> Option<(&[u8], &[u8])> {
+    value.split_at_checked(if value.first() == Some(&0) { 5 } else { 0 })
 }
 
 pub(super) fn records(topic: &Topic) -> impl Iterator<Item = (i32, &Record)> {

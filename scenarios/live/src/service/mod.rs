@@ -2,6 +2,7 @@
 
 pub(crate) mod apps;
 mod commands;
+pub(crate) mod copies;
 mod delivery;
 pub(crate) mod diagnosis;
 mod expiry;

@@ -14,6 +14,7 @@ use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::faults::Logged;
 use tribunal_world::real::Control;
 
+use super::copies::{renamed, replaceable};
 use crate::serve::context::Context;
 use crate::{LiveRun, LiveScenario};
 
@@ -111,6 +112,10 @@ pub(crate) struct Sequence {
     turn: Option<Turn>,
     /// The APIs whose requests are sent by a timer.
     timed: SortedSet<ApiKey>,
+    /// The number of further records that each producer was asked for.
+    fed: u64,
+    /// The number of identities that copies have got.
+    copies: u64,
 }
 
 #[derive(Default)]
@@ -165,6 +170,8 @@ impl Sequence {
             turns: Turns { fates: vec![Fate::Unreached; asked.steps.len()], ..Turns::default() },
             turn: None,
             timed: [ApiKey::ConsumerGroupHeartbeat, ApiKey::Heartbeat].into(),
+            fed: 0,
+            copies: 0,
             asked,
         })
     }
@@ -243,7 +250,7 @@ impl Sequence {
     }
 
     /// Whether the turn of an idle service is over. If only more input can tell, it is sent.
-    fn has_recovered(&self, turn: &mut Turn, context: &Context, run: &mut Control<'_, '_>) -> bool {
+    fn has_recovered(&mut self, turn: &mut Turn, context: &Context, run: &mut Control<'_, '_>) -> bool {
         let needs_input = match turn.main {
             None => turn.bursts == 0,
             Some(main) if !self.is_hit(main) || run.active().iter().any(|(index, _)| *index == turn.armed[0].1) => {
@@ -261,7 +268,7 @@ impl Sequence {
         !needs_input && (run.is_well() || self.choose(context).is_some_and(|next| !self.is_failover(next)))
     }
 
-    fn feed(&self, turn: &mut Turn, run: &mut Control<'_, '_>) {
+    fn feed(&mut self, turn: &mut Turn, run: &mut Control<'_, '_>) {
         turn.is_fed_after_hit = turn.main.is_some_and(|main| self.is_hit(main));
         let is_last = turn.main.is_some_and(|main| self.asked.steps[main] == Step::Last);
         let is_ordered = run.plan().live.deliveries.iter().any(|delivery| delivery.order_per_key);
@@ -269,7 +276,9 @@ impl Sequence {
         let is_wide = |of: &RequestFault| {
             of.event.is_some() || of.api == ApiKey::Fetch || (of.api == ApiKey::Produce && is_ordered)
         };
-        run.feed_more(match turn.main {
+        let count = match turn.main {
+            // A run without faults shows whether the service takes more input.
+            None if self.faults.is_empty() => WIDEST_BURST,
             Some(main) if turn.is_fed_after_hit && is_wide(&self.faults[main].1) => wide_burst(run.plan()),
             _ if turn.is_fed_after_hit || is_last => 1,
             // The size of a batch matters only to a fault that can end its processing halfway.
@@ -280,7 +289,14 @@ impl Sequence {
                 1
             }
             _ => BURST,
+        };
+        let deliveries = run.plan().live.deliveries.clone();
+        run.feed_more(self.fed..self.fed + count, &mut |record| {
+            let identity = replaceable(&deliveries, &record.topic)?;
+            self.copies += 1;
+            renamed(record, identity, self.copies)
         });
+        self.fed += count;
         (turn.bursts, turn.fed_at) = (turn.bursts + 1, self.now());
     }
 

@@ -1,5 +1,7 @@
 //! The producer application.
 
+use std::ops::Range;
+
 use tribunal_client::{ClientIo, DynClientIo, Producer, ProducerConfig, ProducerRecord};
 use tribunal_common::{DynFx, Obs, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
@@ -212,13 +214,20 @@ impl ProducerApp {
         }
     }
 
-    /// The records that would follow the last one of a generated source, `interval` apart.
-    pub(crate) fn continuation(&self, count: u64, interval: Span) -> Vec<DueRecord> {
+    /// The records that would follow the last one, `interval` apart. Given records go through `copy` in turn.
+    pub(crate) fn continuation(
+        &self,
+        numbers: Range<u64>,
+        interval: Span,
+        copy: &mut dyn FnMut(ProducerRecord) -> Option<ProducerRecord>,
+    ) -> Vec<DueRecord> {
         let source = &self.config.source;
-        let generator @ Source::Generated(_) = self.generator.as_deref().unwrap_or(source) else { return Vec::new() };
         let (first, last_due) = (source.count(), source.due(source.count().saturating_sub(1)));
-        let record = |n: u64| generator.record(n, |below| (tribunal_sim::stable_hash(&n) % u64::from(below)) as u32);
-        (0..count).map(|n| DueRecord { due: last_due + interval.times(n + 1), record: record(first + n) }).collect()
+        let records = numbers.zip(first..).filter_map(|(number, n)| match self.generator.as_deref().unwrap_or(source) {
+            Source::Given(given) => copy(given[number.checked_rem(first)? as usize].record.clone()),
+            generator => Some(generator.record(n, |below| (tribunal_sim::stable_hash(&n) % u64::from(below)) as u32)),
+        });
+        records.zip(1..).map(|(record, n)| DueRecord { due: last_due + interval.times(n), record }).collect()
     }
 
     fn send_too(&mut self, more: Vec<DueRecord>, fx: &mut DynFx<'_>) {

@@ -1,5 +1,8 @@
 //! What a program and the console can ask of their run.
 
+use std::ops::Range;
+
+use tribunal_client::ProducerRecord;
 use tribunal_common::ClientObs;
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_language::internal::{Action, Fault, Plan};
@@ -58,11 +61,12 @@ impl Control<'_, '_> {
         self.0.faults.start_producers(&mut self.0.kernel);
     }
 
-    /// Has each producer of generated records send so many more, a few milliseconds apart.
-    pub fn feed_more(&mut self, records: u64) {
+    /// Has each producer send the further records with these numbers, a few milliseconds apart. A producer of given
+    /// records sends what `copy` makes of those.
+    pub fn feed_more(&mut self, numbers: Range<u64>, copy: &mut dyn FnMut(ProducerRecord) -> Option<ProducerRecord>) {
         for &node in &self.0.producers {
             if let Some(Node::Producer(producer)) = self.0.kernel.machine(node) {
-                let more = producer.continuation(records, Span::from_millis(4));
+                let more = producer.continuation(numbers.clone(), Span::from_millis(4), copy);
                 self.0.kernel.input(node, NodeInput::Producer(ProducerInput::SendToo(more)));
             }
         }
