@@ -11,7 +11,7 @@ import psycopg
 from confluent_kafka import Consumer, KafkaException
 
 FIXED = os.environ.get("FIXED") == "1"
-TEST_ACCOUNT = b"k0"
+TEST_ACCOUNT = b"key-0"
 
 
 def main() -> None:

@@ -33,6 +33,13 @@ pub(crate) fn headline(output: &str) -> Option<&str> {
     at.and_then(|at| lines.get(at)).or(lines.last()).map(|line| line.trim())
 }
 
+/// The same for a service that has not failed itself. Its routine log explains no missing record.
+pub(crate) fn complaints_of(path: &Path) -> io::Result<String> {
+    let output = end_of(path, SEARCHED)?;
+    let lines = output.lines().filter(|line| !line.contains("DEBUG") && !line.contains("INFO"));
+    Ok(excerpt(&Vec::from_iter(lines).join("\n")))
+}
+
 fn excerpt(output: &str) -> String {
     let lines = Vec::from_iter(output.lines().filter(|line| !line.trim().is_empty()));
     let kept = match cause(&lines).map(|at| at.saturating_sub(3)) {

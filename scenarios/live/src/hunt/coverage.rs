@@ -64,9 +64,11 @@ impl Kind {
     }
 
     /// The assumed time of a turn, until one has been measured.
-    pub(super) fn usual_seconds(self) -> f64 {
+    pub(super) fn usual_seconds(self, healthy_s: f64) -> f64 {
         match self {
-            Kind::Delay | Kind::Failover | Kind::Kill | Kind::KillAfter | Kind::Pause | Kind::Restart => 2.5,
+            Kind::Delay | Kind::Failover => 2.5,
+            Kind::Kill | Kind::KillAfter | Kind::Restart => healthy_s.max(1.0),
+            Kind::Pause => 1.5,
             _ => 0.5,
         }
     }
@@ -112,7 +114,7 @@ pub(super) fn warnings(options: &Options, healthy: &Observed) -> Vec<String> {
     let produces = healthy.requests.iter().filter(|request| request.api == "Produce");
     let written: SortedSet<&String> = produces.flat_map(|request| &request.topics).collect();
     let lone = Vec::from_iter(healthy.unreplicated.iter().filter(|topic| written.contains(topic)).map(String::as_str));
-    let mut warnings = Vec::new();
+    let mut warnings = healthy.diagnosis.warnings.clone();
     if cluster.brokers.min(cluster.controllers) < 3 {
         warnings.push(
             "with fewer than three brokers or controllers a failover may elect no new leader, and is then only an outage; \

@@ -10,6 +10,9 @@ use crate::service::verify::VERIFY;
 /// The number of lines about the client's next requests.
 const STEPS: usize = 4;
 
+const UNFENCED: &str = "TxnOffsetCommit has no member id, so it succeeds after the consumer has lost its partitions: pass the \
+                        consumer's group metadata (KIP-447), or end the transaction before the consumer rejoins";
+
 /// What the client did after the fault, and what became of the records of a violation.
 pub(super) fn consequences(run: &Observed) -> Vec<String> {
     [next_requests(run), run.diagnosis.facts.clone()].concat()
@@ -64,7 +67,15 @@ fn next_requests(run: &Observed) -> Vec<String> {
 
 /// What the requests suggest. `kind` is the violated property, `failure` or `hang`.
 pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Vec<String> {
+    let is_unfenced = |one: &Request| one.api == "TxnOffsetCommit" && !one.is_member;
     match kind {
+        "at-most-once"
+            if run.diagnosis.remedies.is_empty()
+                && schedule.iter().all(|one| one.fault == Fault::Pause)
+                && run.requests.iter().any(is_unfenced) =>
+        {
+            return vec![UNFENCED.to_owned()];
+        }
         "at-least-once" | "at-most-once" => return run.diagnosis.remedies.clone(),
         "delivery-checked" | "filtered-out" => return Vec::new(),
         _ => {}

@@ -201,6 +201,7 @@ impl Hunter<'_> {
             let shows_progress = !self.options.template.scenario.live().deliveries.is_empty()
                 || classes.iter().any(|class| class.selector.api.ends_with("OffsetCommit"));
             state.queue.singles.can_feed = self.options.can_feed() && shows_progress;
+            state.queue.singles.healthy_s = self.baseline.seconds;
             state.queue.learn(classes, &[]);
             state.possible = state.queue.singles.waiting.len() + state.queue.too_slow.len();
         }

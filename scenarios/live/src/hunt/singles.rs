@@ -16,6 +16,8 @@ const PER_SEQUENCE: usize = 300;
 const MET: u32 = 100;
 /// What each second that such a fault takes in a sequence adds.
 const PER_SECOND: f64 = 150.0;
+/// A fault that is the first of its kind at its API adds its own rank once for every so many seconds.
+const SLOW_TURN: f64 = 3.0;
 /// What a fault adds in a sequence that repeats another one at a later request.
 const REPEATS: f64 = 60.0;
 
@@ -46,6 +48,8 @@ pub(super) struct Singles {
     pub(super) waiting: Vec<Single>,
     /// Whether the program is a service that can get more input.
     pub(super) can_feed: bool,
+    /// The seconds of a run without faults.
+    pub(super) healthy_s: f64,
     /// The requests and fault families that have failed or were slow.
     pub(super) postponed: SortedSet<(Selector, &'static str)>,
     met: SortedSet<(Kind, String)>,
@@ -109,8 +113,12 @@ impl Singles {
         let mut ranked = Vec::from_iter(waiting.into_iter().map(|mut one| {
             one.is_postponed = self.postponed.contains(&(one.injection.selector.clone(), one.injection.fault.family()));
             let repeats = if matches!(one.step, Some(Step::Middle | Step::Last)) { REPEATS } else { 0.0 };
-            let time = if self.can_feed { self.turn_seconds(&one).unwrap_or(2.0) * PER_SECOND + repeats } else { 0.0 };
-            let later = if !one.has_missed && met.insert(meeting(&one.injection)) { 0 } else { MET + time as u32 };
+            let seconds = self.can_feed.then(|| self.turn_seconds(&one).unwrap_or(self.healthy_s + 2.0));
+            let later = match !one.has_missed && met.insert(meeting(&one.injection)) {
+                // Restarts of a service that starts slowly must leave time for the other kinds.
+                true => one.rank * seconds.map_or(0, |seconds| (seconds / SLOW_TURN) as u32),
+                false => MET + seconds.map_or(0, |seconds| (seconds * PER_SECOND + repeats) as u32),
+            };
             ((one.is_postponed, one.rank + later + u32::from(one.has_missed) * RESEMBLES), one)
         }));
         ranked.sort_by_key(|(rank, _)| *rank);
@@ -128,7 +136,7 @@ impl Singles {
         let mut times =
             Vec::from_iter(of_kind.filter(|(other, _)| Some(likeness(other)) == best).map(|(_, time)| *time));
         times.sort_by(f64::total_cmp);
-        Some(times.get(times.len().saturating_sub(1) / 2).copied().unwrap_or(kind.usual_seconds()))
+        Some(times.get(times.len().saturating_sub(1) / 2).copied().unwrap_or(kind.usual_seconds(self.healthy_s)))
     }
 
     pub(super) fn note_injected(&mut self, injection: &Injection) {

@@ -12,7 +12,7 @@ use super::faults::Fault;
 use super::observed::{Ending, Observed};
 use super::targets::Injection;
 use super::{Options, Problem};
-use crate::excerpt::{end_of, excerpt_of};
+use crate::excerpt::{complaints_of, end_of, excerpt_of};
 use crate::process::Process;
 use crate::service::sequence::Steps;
 
@@ -70,7 +70,13 @@ impl Trial {
                 Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
             }
             _ => {
-                let mut output = observed.diagnosis.output.clone().map_or_else(|| excerpt_of(&output), Ok)?;
+                let mut output = match &observed.diagnosis.output {
+                    Some(of_verifier) => of_verifier.clone(),
+                    None if observed.ending == Ending::Passed && !observed.requests.is_empty() => {
+                        complaints_of(&output)?
+                    }
+                    None => excerpt_of(&output)?,
+                };
                 // The warnings of `serve` about a program's TLS and SASL settings say what to change.
                 output.extend(
                     tail(&log)?.lines().filter(|line| line.contains(" refused a ")).flat_map(|line| ["\n", line]),

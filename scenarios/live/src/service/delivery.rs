@@ -14,6 +14,8 @@ pub(super) struct Compared {
     pub(super) missing: usize,
     /// Each violated expectation, with a sentence.
     pub(super) violations: Vec<(String, String)>,
+    /// What the comparison could not check.
+    pub(super) warning: Option<String>,
     /// The counts, in a line.
     pub(super) summary: String,
     /// The inputs that violate `at-least-once`.
@@ -140,6 +142,9 @@ pub(super) fn compare(delivery: &Delivery, input: &Topic, output: &Topic, dead: 
         summary: format!(
             "delivery {from} → {to}: {all} in,{filtered} {written} out, {dead} dead letters, {missing} missing, {duplicates} duplicates, {unmatched} unmatched"
         ),
+        warning: (*filter != Default::default() && all > 0 && all == sent).then(|| {
+            format!("every record of {from} has {filter}, so `filter` excludes none; check it and the workload")
+        }),
         absent,
         repeated,
         unmatched,

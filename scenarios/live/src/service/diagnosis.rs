@@ -21,6 +21,8 @@ const SHOWN: usize = 6;
 pub(crate) struct Diagnosis {
     pub(crate) facts: Vec<String>,
     pub(crate) remedies: Vec<String>,
+    /// What the checks could not see.
+    pub(crate) warnings: Vec<String>,
     /// What a verifier has printed about its failure.
     pub(crate) output: Option<String>,
 }
@@ -66,6 +68,7 @@ type Lines = SortedMap<(&'static str, String), SortedSet<(i32, i64)>>;
 impl Evidence<'_> {
     /// Adds to `diagnosis`, and says in the violation whether the missing records are lost.
     pub(super) fn explain(&self, delivery: &Delivery, compared: &mut Compared, diagnosis: &mut Diagnosis) {
+        diagnosis.warnings.extend(compared.warning.take());
         if compared.absent.is_empty() && compared.repeated.is_empty() {
             return;
         }

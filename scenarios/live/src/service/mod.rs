@@ -250,6 +250,13 @@ impl Service {
             if is_busy || awaits_input || (is_waiting && !(has_all && is_done)) {
                 quiet = Instant::now();
             }
+            // `within` is the time to recover from one fault. Those of a start-up follow each other without progress.
+            if next == Next::Continue {
+                let hit = self.cluster.with(|context, _| {
+                    context.cluster.log().read(|requests| requests.iter().rfind(|one| one.injected).map(|one| one.at))
+                });
+                quiet = quiet.max(hit.await.unwrap_or(quiet));
+            }
             let enough = match is_done && next == Next::Conclude {
                 true if compared.is_empty() && groups.is_empty() => within,
                 true if has_all && groups.iter().any(|group| !group.offsets.is_empty()) => QUIET,

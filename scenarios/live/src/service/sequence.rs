@@ -22,6 +22,8 @@ use crate::{LiveRun, LiveScenario};
 const BURST: u64 = 3;
 /// The most records that it sends to reach every key and partition.
 const WIDEST_BURST: u64 = 24;
+/// The most bursts for a client that keeps looking for its coordinator.
+const MOST_BURSTS: u32 = 8;
 /// The seconds between bursts, once a few have not brought the awaited request.
 const BURST_INTERVAL: f64 = 0.3;
 /// The seconds for which a fault waits for its request. Auto-commit and an idle Fetch take up to 5 s by default.
@@ -231,6 +233,12 @@ impl Sequence {
                 turn = self.begin(Some(next), context, run);
                 self.feed(&mut turn, run);
             }
+            _ if turn.bursts < MOST_BURSTS
+                && self.now() - turn.fed_at > BURST_INTERVAL
+                && context.cluster.log().read(repeats_lookup) =>
+            {
+                self.send(wide_burst(run.plan()), &mut turn, run);
+            }
             _ => {}
         }
         self.turn = Some(turn);
@@ -290,6 +298,10 @@ impl Sequence {
             }
             _ => BURST,
         };
+        self.send(count, turn, run);
+    }
+
+    fn send(&mut self, count: u64, turn: &mut Turn, run: &mut Control<'_, '_>) {
         let deliveries = run.plan().live.deliveries.clone();
         run.feed_more(self.fed..self.fed + count, &mut |record| {
             let identity = replaceable(&deliveries, &record.topic)?;
@@ -391,6 +403,14 @@ fn wide_burst(plan: &Plan) -> u64 {
 fn is_retried(requests: &[Logged], api: ApiKey) -> bool {
     let mut since = requests.iter().rev().take_while(|request| !request.injected);
     api != ApiKey::Fetch && since.any(|one| one.api == api && matches!(one.response, Some((_, ErrorCode::None))))
+}
+
+/// Whether a client keeps finding its coordinator without using it. With a commit to retry, librdkafka 2.16 does so for as long
+/// as each FindCoordinator waits behind an idle Fetch. Input ends that wait.
+fn repeats_lookup(requests: &[Logged]) -> bool {
+    let is_routine = |one: &&Logged| matches!(one.api, ApiKey::ApiVersions | ApiKey::Fetch | ApiKey::Metadata);
+    let last = requests.iter().rev().take_while(|one| !one.injected).filter(|one| !is_routine(one));
+    last.take_while(|one| one.api == ApiKey::FindCoordinator).count() > 3
 }
 
 /// Whether a timer is about to send a request of this API, to judge by its last intervals.

@@ -81,6 +81,7 @@ impl Service {
                 context.undelivered.borrow_mut().extend(one.violations);
             }
             context.undelivered.borrow_mut().extend(objections.into_iter().map(|why| (VERIFY.to_owned(), why)));
+            diagnosis.warnings.iter().for_each(|warning| context.say(run, &format!("warning: {warning}")));
             diagnosis.facts.iter().for_each(|fact| context.say(run, fact));
             diagnosis.remedies.iter().for_each(|remedy| context.say(run, &format!("remedy: {remedy}")));
             context.diagnosis.replace(diagnosis);
