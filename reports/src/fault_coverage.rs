@@ -100,7 +100,7 @@ impl FaultCoverage {
             (slow > 0).then(|| format!("{slow} would need a longer --max-delay")),
         ];
         let parts = parts.into_iter().flatten().reduce(|all, part| format!("{all}, and {part}"))?;
-        Some(format!("of those left out, {parts}"))
+        Some(format!("Of those left out, {parts}."))
     }
 
     /// The table and what the rest needs, for a terminal.

@@ -25,8 +25,9 @@ impl ProgramHunt {
             self.healthy_s,
             pre(self.problem.as_deref().unwrap_or_default()),
         );
-        let (left, tried): (Vec<&Attempt>, Vec<_>) =
+        let (left, mut tried): (Vec<&Attempt>, Vec<_>) =
             self.attempts.iter().partition(|one| one.outcome == Outcome::LeftOut);
+        tried.sort_by_key(|one| one.outcome == Outcome::Passed);
         let traffic: Vec<_> = self.traffic.iter().map(|(kind, count)| vec![kind.clone(), count.to_string()]).collect();
         let findings = self.findings.iter().enumerate().map(finding).reduce(|all, one| all + &one);
         let sections = [

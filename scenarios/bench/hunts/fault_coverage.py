@@ -79,7 +79,7 @@ def hunt(name: str, budget: str, folder: Path, environment: dict[str, str]) -> R
     injected, missed, left_out = (sum(kind[key] for kind in kinds) for key in ("injected", "not_injected", "left_out"))
     possible = injected + missed + left_out
     result = Result(100 * injected / max(possible, 1), 100 * missed / max(injected + missed, 1), code)
-    print(f"{name:25} {possible:8} {injected:8} {result.injected:4.0f} % {missed:12} {record['trials']:6} "
+    print(f"{name:25} {possible:8} {injected:8} {int(result.injected):4} % {missed:12} {record['trials']:6} "
           f"{record['wall_s']:4.0f} s {code:4}", flush=True)
     return result
 
@@ -101,7 +101,7 @@ def main() -> None:
     with concurrent.futures.ThreadPoolExecutor(args.side_by_side) as pool:
         results = list(pool.map(lambda name: hunt(name, args.budget, folder, environment), args.names or SERVICES))
     shares, missed = [result.injected for result in results], max(result.missed for result in results)
-    print(f"injected: median {statistics.median(shares):.0f} %, least {min(shares):.0f} %; not injected: at most {missed:.0f} %")
+    print(f"injected: median {int(statistics.median(shares))} %, least {int(min(shares))} %; not injected: at most {missed:.0f} %")
     if any(result.exit_code for result in results):
         sys.exit("a hunt has blamed a correct service, or has no verdict")
     if statistics.median(shares) < MEDIAN_INJECTED or min(shares) < LEAST_INJECTED or missed > MOST_MISSED:

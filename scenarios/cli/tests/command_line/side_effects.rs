@@ -33,7 +33,7 @@ within = "300ms"
 fn commands_check_a_service_or_fail_by_themselves() {
     let cases: [(_, _, &[&str]); 6] = [
         (("ROWS", "b c"), 0, &["3 in, 1 filtered out, 2 out", "accepts the result of 3"]),
-        (("ROWS", "a b b"), 100, &["1 stalled", "(in/0 offset 2): never fetched", "1 duplicates of 2", "filtered-out"]),
+        (("ROWS", "a b b"), 100, &["1 stalled", "(in/0 offset 2): never fetched", "1 duplicate of 2", "filtered-out"]),
         (("VERIFY", "1"), 100, &["verify: the verifier of rows rejects the result: 3"]),
         (("VERIFY", "125"), 2, &["`verify` of app rows has failed"]),
         (("QUERY", "false"), 2, &["`to_command` of the delivery from in has failed"]),

@@ -3,6 +3,7 @@
 use tribunal_contract::SortedSet;
 use tribunal_reports::program_hunt::{Attempt, Outcome};
 
+use super::errors::FORCES_ABORT;
 use super::faults::Fault;
 use super::observed::Observed;
 use super::targets::{Injection, described};
@@ -11,6 +12,8 @@ use super::{Options, State};
 /// The faults that are counted together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
+    Abort,
+    AbortAfter,
     ClosedConnection,
     Delay,
     Error,
@@ -29,6 +32,8 @@ pub(super) enum Kind {
 impl Kind {
     pub(super) fn of(fault: Fault) -> Kind {
         match fault {
+            Fault::Error(FORCES_ABORT) => Kind::Abort,
+            Fault::ErrorAfter(FORCES_ABORT) => Kind::AbortAfter,
             Fault::Burst(_) | Fault::Error(_) => Kind::Error,
             Fault::ErrorAfter(_) => Kind::ErrorAfter,
             Fault::Failover { .. } => Kind::Failover,
@@ -47,6 +52,8 @@ impl Kind {
 
     fn name(self) -> &'static str {
         match self {
+            Kind::Abort => "abort",
+            Kind::AbortAfter => "abort after effect",
             Kind::ClosedConnection => "closed connection",
             Kind::Delay => "delayed response",
             Kind::Error => "error",
@@ -66,7 +73,7 @@ impl Kind {
     /// The assumed time of a turn, until one has been measured.
     pub(super) fn usual_seconds(self, healthy_s: f64) -> f64 {
         match self {
-            Kind::Delay | Kind::Failover => 2.5,
+            Kind::Abort | Kind::AbortAfter | Kind::Delay | Kind::Failover => 2.5,
             Kind::Kill | Kind::KillAfter | Kind::Restart => healthy_s.max(1.0),
             Kind::Pause => 1.5,
             _ => 0.5,

@@ -31,6 +31,9 @@ use When::*;
 /// The API, its versions, the kind of request, the error, and its rank. Low ranks are tried first.
 type Row = (&'static str, RangeInclusive<i16>, When, Fault, u32);
 
+/// The error after which a transaction can only abort.
+pub(super) const FORCES_ABORT: &str = "UNKNOWN_SERVER_ERROR";
+
 const LAST: i16 = i16::MAX;
 const ANY: RangeInclusive<i16> = 0..=LAST;
 const CONCURRENT: Fault = Error("CONCURRENT_TRANSACTIONS");
@@ -53,8 +56,8 @@ const TRANSIENT: &[Row] = &[
     // ProduceResponse.json.
     ("Produce", 4..=LAST, Always, Error("KAFKA_STORAGE_ERROR"), 64),
     // An unexpected exception in `ReplicaManager.appendToLocalLog`. Clients do not retry, so the transaction must abort.
-    ("Produce", 3..=LAST, TransactionalId, Error("UNKNOWN_SERVER_ERROR"), 2),
-    ("Produce", 3..=LAST, TransactionalId, ErrorAfter("UNKNOWN_SERVER_ERROR"), 2),
+    ("Produce", 3..=LAST, TransactionalId, Error(FORCES_ABORT), 2),
+    ("Produce", 3..=LAST, TransactionalId, ErrorAfter(FORCES_ABORT), 2),
     // Listed. The versions are those of FetchRequest.json and FetchResponse.json.
     ("Fetch", ANY, Always, NOT_LEADER, 16),
     ("Fetch", 6..=LAST, Always, Error("KAFKA_STORAGE_ERROR"), 62),

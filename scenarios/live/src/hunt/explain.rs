@@ -1,5 +1,6 @@
 //! Explains a failure by the requests of its trial.
 
+use super::errors::FORCES_ABORT;
 use super::faults::Fault;
 use super::observed::{Observed, Request};
 use super::targets::Injection;
@@ -24,7 +25,7 @@ pub(super) fn broken_check(options: &Options, trial: &Trial) -> Option<Problem> 
     let has_both = !options.command.is_empty() && !options.template.scenario.live().apps.is_empty();
     let message = match kind {
         VERIFY => format!(
-            "the verifier fails without faults ({why}). Make it pass on a healthy cluster first; `setup` of [serve] can reset a database"
+            "the verifier fails without faults. Make it pass on a healthy cluster first; `setup` of [serve] can reset a database\n  | {why}"
         ),
         "failure" if has_both => format!(
             "the program fails without faults ({why}). The command after `--` and the [[app]] start together. A command that \
@@ -33,7 +34,8 @@ pub(super) fn broken_check(options: &Options, trial: &Trial) -> Option<Problem> 
         _ if run.diagnosis.facts.is_empty() => return None,
         _ => format!("the service fails without faults ({why}). Check it, and the delivery's `match` and `filter`"),
     };
-    let facts: String = run.diagnosis.facts.iter().flat_map(|fact| ["\n  ", fact]).collect();
+    let facts: String =
+        run.diagnosis.facts.iter().filter(|_| kind != VERIFY).flat_map(|fact| ["\n  | ", fact]).collect();
     Some(Problem::Unhealthy(message + &facts + &quoted(&trial.output)))
 }
 
@@ -110,7 +112,7 @@ pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Ve
         let ends = |one: &&Request| {
             one.at > hit.at && one.groups == hit.groups && matches!(&*one.api, "EndTxn" | "InitProducerId")
         };
-        hit.response.as_deref() == Some("UNKNOWN_SERVER_ERROR")
+        hit.response.as_deref() == Some(FORCES_ABORT)
             && run.requests.iter().find(ends).is_none_or(|end| end.api == "EndTxn" && !end.aborts)
     };
     let all = [

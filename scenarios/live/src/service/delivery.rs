@@ -125,10 +125,11 @@ pub(super) fn compare(delivery: &Delivery, input: &Topic, output: &Topic, dead: 
         }
         _ => None,
     };
+    let plural = if duplicates == 1 { "" } else { "s" };
     let found = [
         ("delivery-checked", vacuous),
         ("at-least-once", sentence(&absent, format!("missing of {sent} input records"))),
-        ("at-most-once", sentence(&repeated, format!("duplicates of {sent} input records"))),
+        ("at-most-once", sentence(&repeated, format!("duplicate{plural} of {sent} input records"))),
         (
             "filtered-out",
             sentence(&excesses(&excluded, |_, arrived| arrived), "records that `filter` excludes".to_owned()),

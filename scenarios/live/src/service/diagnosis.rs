@@ -43,6 +43,8 @@ pub(super) struct Evidence<'e> {
 struct Trail {
     /// `None` if unknown.
     fetches: Option<usize>,
+    /// Whether a consumer has gone back to committed offsets. kafka-python also fetches records twice that it delivers once.
+    has_resumed: bool,
     /// Whether a consumer has started behind it.
     is_skipped: bool,
     /// `None` if unknown, or if the output does not go to Kafka.
@@ -73,8 +75,9 @@ impl Evidence<'_> {
             return;
         }
         let (from, attempts, commits) = (&delivery.from, self.attempts(delivery), self.commits(&delivery.from));
+        let has_resumed = self.has_resumed();
         let trail = |input: &Input| {
-            let trail = Trail { commits, ..self.trail(from, input.place) };
+            let trail = Trail { commits, has_resumed, ..self.trail(from, input.place) };
             match input.is_unique {
                 true => Trail {
                     attempts: attempts.as_ref().map(|all| all.get(&input.id).cloned().unwrap_or_default()),
@@ -144,6 +147,12 @@ impl Evidence<'_> {
         let (fetches, is_skipped) = self.wire.map(|wire| wire.fetches(topic, partition, offset)).unzip();
         let is_committed = (passed.len() == 1).then(|| passed.contains(&true));
         Trail { fetches, is_skipped: is_skipped == Some(true), is_committed, ..Trail::default() }
+    }
+
+    fn has_resumed(&self) -> bool {
+        let first = |test: fn(&Logged) -> bool| self.requests.iter().position(test);
+        let from = first(|one| one.injected).max(first(|one| one.api == ApiKey::Fetch)).unwrap_or(0);
+        self.requests[from..].iter().any(|one| one.api == ApiKey::OffsetFetch || one.aborts)
     }
 
     fn commits(&self, topic: &String) -> (bool, bool) {
@@ -273,7 +282,7 @@ impl Trail {
     }
 
     fn remedy_for_repeat(&self) -> Option<&'static str> {
-        let is_refetched = self.fetches? > 1;
+        let is_refetched = self.fetches? > 1 && self.has_resumed;
         let Some(attempts) = &self.attempts else {
             return is_refetched.then_some(
                 "records after the last commit are delivered again: make the write idempotent, such as by a unique key",
@@ -336,7 +345,14 @@ mod tests {
         let attempts =
             sent.iter().map(|&(transaction, response)| Attempt { acks, sequence: None, transaction, response });
         let (attempts, commits) = (Some(attempts.collect()), (in_transaction, !in_transaction));
-        Trail { fetches: Some(fetches), attempts, is_committed: Some(true), commits, is_skipped: false }
+        Trail {
+            fetches: Some(fetches),
+            attempts,
+            is_committed: Some(true),
+            commits,
+            is_skipped: false,
+            has_resumed: true,
+        }
     }
 
     #[test]
@@ -352,6 +368,11 @@ mod tests {
             ),
             (trail(1, -1, &[(Aborted, OK)], true).remedy_for_loss(), "seek"),
             (trail(1, -1, &[(Outside, None), (Outside, OK)], false).remedy_for_repeat(), "idempotence is off"),
+            (
+                Trail { has_resumed: false, ..trail(2, -1, &[(Outside, None), (Outside, OK)], false) }
+                    .remedy_for_repeat(),
+                "idempotence is off",
+            ),
             (trail(1, -1, &[(Outside, OK); 2], false).remedy_for_repeat(), "(none)"),
             (trail(2, -1, &[(Outside, OK); 2], true).remedy_for_repeat(), "the output is not"),
             (trail(2, -1, &[(Committed, OK); 2], false).remedy_for_repeat(), "the offsets are not"),

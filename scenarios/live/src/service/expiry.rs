@@ -1,6 +1,6 @@
 //! Ends the sessions and transactions of clients that are gone, as their timeouts would.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tribunal_contract::SortedSet;
 use tribunal_protocol::ApiKey;
@@ -22,6 +22,16 @@ pub(super) async fn after_exit(cluster: &Handle) {
     abort_abandoned(cluster).await;
 }
 
+/// Does that again if a rebalance waits, because a coordinator may have been down at the exit. Returns whether it did.
+pub(super) async fn repeat_if_waiting(cluster: &Handle, exited: Instant) -> bool {
+    let is_waiting = cluster.with(|context, _| context.cluster.log().read(|all| all.iter().any(is_waiting))).await;
+    if is_waiting {
+        expire_sessions(cluster, |request| request.at < exited && !is_connected(request)).await;
+        abort_abandoned(cluster).await;
+    }
+    is_waiting
+}
+
 /// Removes the members that hold up a rebalance although their client has been closed in a running process. Kafka Streams
 /// leaves one behind when it replaces a thread. `expired` are those of earlier calls.
 pub(super) async fn closed_clients(cluster: &Handle, expired: &mut SortedSet<String>) {
@@ -38,14 +48,15 @@ pub(super) async fn closed_clients(cluster: &Handle, expired: &mut SortedSet<Str
     }
 }
 
+fn is_waiting(join: &Logged) -> bool {
+    join.api == ApiKey::JoinGroup
+        && join.response.is_none()
+        && is_connected(join)
+        && join.at.elapsed() > RECONNECTS_WITHIN
+}
+
 fn closed_members(requests: &[Logged]) -> Vec<String> {
-    let is_waiting = |join: &&Logged| {
-        join.api == ApiKey::JoinGroup
-            && join.response.is_none()
-            && is_connected(join)
-            && join.at.elapsed() > RECONNECTS_WITHIN
-    };
-    let Some(join) = requests.iter().rfind(is_waiting) else { return Vec::new() };
+    let Some(join) = requests.iter().rfind(|one| is_waiting(one)) else { return Vec::new() };
     let connected = SortedSet::from_iter(requests.iter().filter(|one| is_connected(one)).map(|one| &one.client));
     let syncs = requests.iter().filter(|one| one.api == ApiKey::SyncGroup && one.groups == join.groups);
     syncs.filter(|one| !connected.contains(&one.client)).filter_map(|one| one.member.clone()).collect()

@@ -108,7 +108,7 @@ impl Context {
 impl Service {
     /// Keeps the processes running. Returns only if one fails before any fault, or keeps failing.
     pub async fn supervise(&self) -> String {
-        let mut expired = SortedSet::new();
+        let (mut expired, mut exited) = (SortedSet::new(), None);
         loop {
             sleep(POLL).await;
             let step = self.cluster.with(|context, run| {
@@ -127,10 +127,18 @@ impl Service {
             });
             match step.await {
                 Err(why) => return why,
-                Ok(false) => expiry::closed_clients(&self.cluster, &mut expired).await,
+                Ok(false) => {
+                    if let Some(at) = exited
+                        && expiry::repeat_if_waiting(&self.cluster, at).await
+                    {
+                        exited = None;
+                    }
+                    expiry::closed_clients(&self.cluster, &mut expired).await;
+                }
                 Ok(true) => {
                     // The brokers must first see the connections close.
                     sleep(POLL).await;
+                    exited = Some(Instant::now());
                     expiry::after_exit(&self.cluster).await;
                 }
             }

@@ -233,9 +233,12 @@ impl Sequence {
                 turn = self.begin(Some(next), context, run);
                 self.feed(&mut turn, run);
             }
-            _ if turn.bursts < MOST_BURSTS
-                && self.now() - turn.fed_at > BURST_INTERVAL
-                && context.cluster.log().read(repeats_lookup) =>
+            Some(main)
+                if matches!(self.faults[main].1.api, ApiKey::Heartbeat | ApiKey::OffsetCommit)
+                    && run.is_healed()
+                    && turn.bursts < MOST_BURSTS
+                    && self.now() - turn.fed_at > BURST_INTERVAL
+                    && context.cluster.log().read(repeats_lookup) =>
             {
                 self.send(wide_burst(run.plan()), &mut turn, run);
             }
