@@ -164,6 +164,16 @@ impl Service {
         next.await.unwrap_or(Next::Conclude)
     }
 
+    /// When a request was last hit, unless a fault never ends. `within` is the time to recover from that: franz-go waits 5 s
+    /// after each of three errors in a row.
+    async fn last_injection(&self) -> Option<Instant> {
+        let last = self.cluster.with(|context, _| {
+            let all_end = context.scenario.plan.request_faults().all(|(_, fault)| fault.times != 0);
+            context.cluster.log().read(|all| all.iter().rfind(|one| one.injected).map(|one| one.at)).filter(|_| all_end)
+        });
+        last.await
+    }
+
     /// Waits until every process has ended for good.
     pub async fn ended(&self) {
         while !self.cluster.with(|context, _| context.apps.borrow().are_over()).await {
@@ -258,12 +268,8 @@ impl Service {
             if is_busy || awaits_input || (is_waiting && !(has_all && is_done)) {
                 quiet = Instant::now();
             }
-            // `within` is the time to recover from one fault. Those of a start-up follow each other without progress.
-            if next == Next::Continue {
-                let hit = self.cluster.with(|context, _| {
-                    context.cluster.log().read(|requests| requests.iter().rfind(|one| one.injected).map(|one| one.at))
-                });
-                quiet = quiet.max(hit.await.unwrap_or(quiet));
+            if !(has_all && is_done) {
+                quiet = quiet.max(self.last_injection().await.unwrap_or(quiet));
             }
             let enough = match is_done && next == Next::Conclude {
                 true if compared.is_empty() && groups.is_empty() => within,
