@@ -39,6 +39,8 @@ const STARTS_WITHIN: Duration = Duration::from_secs(60);
 const QUIET: Duration = Duration::from_millis(300);
 /// The same for a service that may drop records, or has no group whose commits tell that it is done.
 const QUIET_UNSURE: Duration = Duration::from_secs(2);
+/// A run that goes on so much longer than `within` without progress is waiting out a timeout.
+const HELD_UP: Duration = Duration::from_secs(5);
 /// The number of failures without progress between them that make a crash loop.
 const CRASH_LOOP: u32 = 10;
 /// The records and bytes that the delivery check keeps in memory at most.
@@ -157,9 +159,14 @@ impl Service {
     }
 
     /// Lets a hunt's sequence of faults go on, if the run has one.
-    async fn advance(&self, health: Health) -> Next {
+    async fn advance(&self, health: Health, is_held_up: bool) -> Next {
         let next = self.cluster.with(move |context, run| {
-            context.sequence.borrow_mut().as_mut().map(|sequence| sequence.advance(health, context, run))
+            context.sequence.borrow_mut().as_mut().map(|sequence| {
+                match is_held_up && health != Health::Violated && sequence.give_up() {
+                    true => Next::Abandon,
+                    false => sequence.advance(health, context, run),
+                }
+            })
         });
         next.await.unwrap_or(Next::Conclude)
     }
@@ -209,7 +216,7 @@ impl Service {
         let may_drop = self.deliveries.iter().all(|delivery| delivery.guarantee == Guarantee::AtMostOnce);
         let (mut reader, mut compared, mut quiet) = (Reader::default(), Vec::new(), Instant::now());
         let mut offsets = Vec::new();
-        let mut progressed = Instant::now();
+        let (mut progressed, mut disturbed) = (Instant::now(), Instant::now());
         loop {
             // On a loaded machine a look takes long, and says nothing about the time since it began.
             let looked = Instant::now();
@@ -251,12 +258,15 @@ impl Service {
             let has_all = !compared.is_empty() && compared.iter().all(|one| one.missing == 0);
             let is_done = is_read && groups.iter().all(|group| has_committed_all(group, &reader));
             let is_processed = has_all || (may_drop && is_done);
+            let injected = self.last_injection().await;
+            disturbed = if is_busy { looked } else { disturbed.max(injected.unwrap_or(disturbed)) };
+            let is_held_up = looked.saturating_duration_since(progressed.max(disturbed)) > within + HELD_UP;
             let health = match () {
                 () if is_busy || !is_fed || !is_read || !is_processed => Health::Working,
                 () if compared.iter().any(|one| !one.violations.is_empty()) => Health::Violated,
                 () => Health::Idle,
             };
-            let next = self.advance(health).await;
+            let next = self.advance(health, is_held_up && self.verified.is_empty()).await;
             if next == Next::Abandon {
                 return Ok(None);
             }
@@ -269,7 +279,7 @@ impl Service {
                 quiet = Instant::now();
             }
             if !(has_all && is_done) {
-                quiet = quiet.max(self.last_injection().await.unwrap_or(quiet));
+                quiet = quiet.max(injected.unwrap_or(quiet));
             }
             let enough = match is_done && next == Next::Conclude {
                 true if compared.is_empty() && groups.is_empty() => within,

@@ -64,7 +64,7 @@ pub(crate) enum Step {
 pub(crate) enum Fate {
     /// Its turn did not come.
     Unreached,
-    /// Its request did not come.
+    /// Its request did not come, or its turn was given up.
     Missed,
     /// It was injected in this turn, counted from 0.
     Hit(usize),
@@ -79,7 +79,7 @@ pub(crate) struct Turns {
     pub(crate) ends: Vec<f64>,
     /// Whether the service has recovered from the last turn.
     pub(crate) is_complete: bool,
-    /// Whether the deadline has ended the run.
+    /// Whether the run has ended without its final check.
     pub(crate) is_cut: bool,
 }
 
@@ -246,6 +246,17 @@ impl Sequence {
         }
         self.turn = Some(turn);
         Next::Continue
+    }
+
+    /// Ends the sequence at a turn that waits too long, if that has just one fault. A trial with fixed input then judges it.
+    pub(super) fn give_up(&mut self) -> bool {
+        let Some(Turn { main: Some(main), armed, .. }) = &self.turn else { return false };
+        if armed.iter().any(|(step, _)| step != main && self.is_hit(*step)) {
+            return false;
+        }
+        self.turns.fates[*main] = Fate::Missed;
+        (self.turns.is_cut, self.turn) = (true, None);
+        true
     }
 
     fn on_hit(&mut self, main: usize, turn: &mut Turn, run: &mut Control<'_, '_>) {
