@@ -142,7 +142,12 @@ impl Queue {
 /// Whether a correct program with default retries and timeouts should survive these faults together.
 pub(super) fn is_fair(schedule: &[Injection]) -> bool {
     let alike = |one: &Injection| schedule.iter().filter(|other| other.selector.api == one.selector.api).count();
-    schedule.iter().filter(|one| one.fault.is_long()).count() <= 1
+    let mut closing = schedule.iter().filter(|one| {
+        matches!(one.fault, Fault::Failover { .. } | Fault::Late | Fault::LostRequest | Fault::LostResponse)
+    });
+    // franz-go gives up if a new connection closes at its first request, an InitProducerId: it suspects missing SASL.
+    (closing.clone().count() <= 1 || closing.all(|one| one.selector.api != "InitProducerId"))
+        && schedule.iter().filter(|one| one.fault.is_long()).count() <= 1
         && schedule.iter().all(|one| alike(one) <= if one.fault.is_long() { 1 } else { 2 })
 }
 
@@ -214,6 +219,18 @@ mod tests {
         assert_eq!(named([["a", "b"], ["b", "a"]], &[]), ["a", "b"]);
         assert_eq!(named([["a1", "b1"], ["b2", "a2"]], &[]), [""]);
         assert_eq!(named([["a", "b1"], ["a", "b2"]], &["a".into()]), ["a", "#2"]);
+    }
+
+    #[test]
+    fn a_lost_producer_id_joins_no_other_disconnect() {
+        let at = |api: &str, fault| Injection {
+            selector: Selector { api: api.into(), ..Selector::default() },
+            nth: 1,
+            fault,
+        };
+        let [init, fetch, produce] = ["InitProducerId", "Fetch", "Produce"].map(|api| at(api, Fault::LostResponse));
+        assert!(!is_fair(&[fetch.clone(), init.clone()]));
+        assert!(is_fair(&[fetch, produce]) && is_fair(&[init, at("OffsetCommit", Fault::Rebalance)]));
     }
 
     #[test]
