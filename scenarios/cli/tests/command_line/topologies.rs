@@ -44,14 +44,16 @@ fn an_outage_lasts_only_if_the_quorum_is_lost_with_a_broker() {
 
 #[test]
 fn the_report_places_voters_and_replicas() {
-    let folder =
-        with_scenario("topology-report", &scenario("racks = ['a', 'b'], dedicated_controllers = 3", "controller 2"));
-    assert!(words(&folder, "run s.toml --seed 0").status.success());
-    let page = std::fs::read_to_string(folder.join("target/tribunal/s/0x0/report.html")).unwrap();
-    for row in ["a|broker 3|no|t: 0, 1, 2", "b|controller 2|yes|</td>", "rack a holds 2 of the 3 voters"] {
-        assert!(page.replace("</td><td>", "|").contains(row), "{row}");
+    let text = scenario("racks = ['a', 'b'], dedicated_controllers = 3", "controller 2");
+    for (objective, code) in [("", 0), ("\nexpect.longest_outage = '1ms'", 100)] {
+        let folder = with_scenario("topology-report", &format!("{text}{objective}"));
+        assert_eq!(words(&folder, "run s.toml --seed 0").status.code(), Some(code));
+        let page = std::fs::read_to_string(folder.join("target/tribunal/s/0x0/report.html")).unwrap();
+        for row in ["a|broker 3|no|t: 0, 1, 2", "b|controller 2|yes|</td>", "rack a holds 2 of the 3 voters"] {
+            assert!(page.replace("</td><td>", "|").contains(row), "{row}");
+        }
+        assert!(out(&words(&folder, "replay target/tribunal/s/0x0")).contains("identical"));
     }
-    assert!(out(&words(&folder, "replay target/tribunal/s/0x0")).contains("identical"));
 }
 
 #[test]

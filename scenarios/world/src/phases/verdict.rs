@@ -202,11 +202,13 @@ impl Run<'_> {
         } else if !told.is_empty() {
             notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));
         }
-        if let Some((answer, cell)) = self.answer(figures, &measures, &violations, &told).zip(self.answer.as_ref()) {
+        if let Some((mut answer, cell)) = self.answer(figures, &measures, &violations, &told).zip(self.answer.as_ref()) {
+            // The answer of a failure is stored again later, with its causes and remedies.
+            if folder.is_some() || !told.is_empty() {
+                answer.nodes = self.nodes();
+            }
             if let Some(folder) = &folder {
-                let mut stored = answer.clone();
-                stored.nodes = self.nodes();
-                folder.write_answer(&stored)?;
+                folder.write_answer(&answer)?;
             }
             cell.set(answer);
         }
