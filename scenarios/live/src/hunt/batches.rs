@@ -1,7 +1,7 @@
 //! Runs many single faults in one trial, and splits them after a failure.
 
 use std::slice::from_ref;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use tribunal_host::lock;
 use tribunal_reports::program_hunt::Outcome;
@@ -24,6 +24,8 @@ const LAST_TURN: f64 = 3.0;
 const SPLITS_WITHIN: Duration = Duration::from_secs(30);
 /// The time past the budget that a sequence has to reach its verifier.
 const VERIFIES_WITHIN: Duration = Duration::from_secs(10);
+/// The time past its deadline that a sequence has for its checks and tear-down. If it is cancelled, all its turns are lost.
+const ENDS_WITHIN: Duration = Duration::from_secs(20);
 /// The most faults that a program is blamed for together.
 const BLAMED: usize = 4;
 
@@ -94,9 +96,15 @@ impl Hunter<'_> {
         let timeout = self.baseline.timeout + Duration::from_secs_f64(last_turn.max(0.0));
         let faults = Vec::from_iter(singles.iter().map(|one| one.injection.clone()));
         let steps = singles.iter().filter_map(|one| one.step).collect();
-        let steps = Steps { scenario: self.options.scenario(&faults, timeout), steps, last_turn, deadline };
+        let steps = Steps {
+            scenario: self.options.scenario(&faults, timeout),
+            steps,
+            last_turn,
+            deadline,
+            asked_at: SystemTime::now(),
+        };
         // The trial keeps its deadline itself, unless its service is still starting.
-        let is_late = || end.is_some_and(|end| self.started.elapsed() > end + Duration::from_secs(3));
+        let is_late = || end.is_some_and(|end| self.started.elapsed() > end + ENDS_WITHIN);
         let scenario = self.options.scenario(&[], timeout);
         let trial = Trial::run(self.options, &scenario, Some(&steps), &|| self.is_stopped() || is_late())?;
         lock(self.state).record.trials += usize::from(trial.is_some());

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use tribunal_contract::SortedSet;
-use tribunal_protocol::ApiKey;
 use tribunal_protocol::messages::InitProducerIdRequest;
+use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::faults::Logged;
 use tribunal_server::{TransactionView, View};
 
@@ -22,9 +22,13 @@ pub(super) async fn after_exit(cluster: &Handle) {
     abort_abandoned(cluster).await;
 }
 
-/// Does that again if a rebalance waits, because a coordinator may have been down at the exit. Returns whether it did.
+/// Does that again if a rebalance or an OffsetFetch waits, because at the exit a coordinator may have been down, or a
+/// connection not yet closed. Returns whether it did.
 pub(super) async fn repeat_if_waiting(cluster: &Handle, exited: Instant) -> bool {
-    let is_waiting = cluster.with(|context, _| context.cluster.log().read(|all| all.iter().any(is_waiting))).await;
+    let waits = move |one: &Logged| {
+        one.at > exited && (is_waiting(one) || matches!(one.response, Some((_, ErrorCode::UnstableOffsetCommit))))
+    };
+    let is_waiting = cluster.with(move |context, _| context.cluster.log().read(|all| all.iter().any(waits))).await;
     if is_waiting {
         expire_sessions(cluster, |request| request.at < exited && !is_connected(request)).await;
         abort_abandoned(cluster).await;

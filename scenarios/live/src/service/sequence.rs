@@ -4,7 +4,7 @@
 //! The faults of start-up requests join a turn in which a process starts.
 
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Instant, SystemTime};
 
 use serde::{Deserialize, Serialize};
 use tribunal_contract::{SortedSet, Span};
@@ -30,6 +30,8 @@ const BURST_INTERVAL: f64 = 0.3;
 const PATIENCE: f64 = 6.0;
 /// A request that input does not bring within so many seconds is sent by a timer.
 const PROMPT: f64 = 1.0;
+/// The most seconds that are kept between the last turn and the deadline.
+const LONGEST_RESERVE: f64 = 15.0;
 /// The pause of a service's only process. Its session is expired for it, and no other member has to learn of that.
 const LONE_PAUSE: Span = Span::from_millis(500);
 
@@ -44,6 +46,18 @@ pub(crate) struct Steps {
     pub(crate) last_turn: f64,
     /// The time at which the run ends without its final check.
     pub(crate) deadline: Option<f64>,
+    /// When the hunt computed `deadline`, before `setup` and the start of the brokers.
+    pub(crate) asked_at: SystemTime,
+}
+
+impl Steps {
+    /// Takes the time before the service's start off the deadline, and off the turns if they would come too close to it.
+    fn begin_after(&mut self, seconds: f64) {
+        let Some(deadline) = &mut self.deadline else { return };
+        let reserve = (*deadline - self.last_turn).min(LONGEST_RESERVE);
+        *deadline -= seconds;
+        self.last_turn = self.last_turn.min(*deadline - reserve);
+    }
 }
 
 /// The request that a fault is for.
@@ -156,7 +170,8 @@ impl LiveRun {
 }
 
 impl Sequence {
-    fn new(asked: Steps, context: &Context) -> Result<Sequence, String> {
+    fn new(mut asked: Steps, context: &Context) -> Result<Sequence, String> {
+        asked.begin_after(asked.asked_at.elapsed().unwrap_or_default().as_secs_f64());
         let source = Source::new("the hunt's faults", asked.scenario.clone());
         let scenario = LiveScenario::read_for(source, context.cluster.capabilities());
         let all = scenario.map_err(|wrong| wrong.to_string())?.plan.faults;
