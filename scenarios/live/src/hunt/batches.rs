@@ -242,12 +242,24 @@ impl Hunter<'_> {
         let (mut size, mut has_failed) = (1, Ok(false));
         while !suspects.is_empty() && matches!(has_failed, Ok(false)) && !self.is_past(SPLITS_WITHIN) {
             self.report("looking for the fault behind a failure");
-            let singles = suspects.drain(..size).collect();
+            let singles = Vec::from_iter(suspects.drain(..size));
+            let alone = (is_sequence && size == 1).then(|| singles[0].injection.clone());
             has_failed = self.try_batch(Batch { singles, is_sequence: is_sequence && size > 1 }, true);
+            if let (Ok(false), Some(suspect)) = (&has_failed, alone) {
+                has_failed = self.try_elsewhere(&suspect);
+            }
             size = suspects.len().div_ceil(2);
         }
         self.put_back(suspects);
         has_failed
+    }
+
+    /// Tries a sequence's suspect at its other requests. The harm may need records that the scenario's first batch lacks.
+    fn try_elsewhere(&self, suspect: &Injection) -> Result<bool, Problem> {
+        let is_same =
+            |one: &mut Single| one.injection.selector == suspect.selector && one.injection.fault == suspect.fault;
+        let others = Vec::from_iter(lock(self.state).queue.singles.waiting.extract_if(.., is_same));
+        self.split(others, false)
     }
 
     /// Deals with a failure that no single fault has brought back.
