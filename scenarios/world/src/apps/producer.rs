@@ -223,10 +223,13 @@ impl ProducerApp {
     ) -> Vec<DueRecord> {
         let source = &self.config.source;
         let (first, last_due) = (source.count(), source.due(source.count().saturating_sub(1)));
-        let records = numbers.zip(first..).filter_map(|(number, n)| match self.generator.as_deref().unwrap_or(source) {
-            Source::Given(given) => copy(given[number.checked_rem(first)? as usize].record.clone()),
-            generator => Some(generator.record(n, |below| (tribunal_sim::stable_hash(&n) % u64::from(below)) as u32)),
-        });
+        let records =
+            numbers.zip(first..).filter_map(|(number, n)| match self.generator.as_deref().unwrap_or(source) {
+                Source::Given(given) => copy(given[number.checked_rem(first)? as usize].record.clone()),
+                generator => {
+                    Some(generator.record(n, |below| (tribunal_sim::stable_hash(&n) % u64::from(below)) as u32))
+                }
+            });
         records.zip(1..).map(|(record, n)| DueRecord { due: last_due + interval.times(n), record }).collect()
     }
 

@@ -166,12 +166,15 @@ impl Facts<'_> {
     }
 
     pub(super) fn nodes(&self, nodes: &[NodeId]) -> String {
-        match nodes {
-            [] => "no process".to_owned(),
-            [_, _, ..] if nodes.iter().all(|node| self.is_broker(*node)) => {
-                format!("brokers {}", list(SortedSet::from_iter(nodes.iter().map(|node| node.0))))
+        let (brokers, others): (Vec<NodeId>, Vec<NodeId>) = nodes.iter().partition(|node| self.is_broker(**node));
+        let name = |node: &NodeId| self.names.of_node(*node);
+        match brokers.len() {
+            _ if nodes.is_empty() => "no process".to_owned(),
+            2.. => {
+                let brokers = format!("brokers {}", list(SortedSet::from_iter(brokers.iter().map(|node| node.0))));
+                list([brokers].into_iter().chain(others.iter().map(name)))
             }
-            _ => list(nodes.iter().map(|node| self.names.of_node(*node))),
+            _ => list(nodes.iter().map(name)),
         }
     }
 

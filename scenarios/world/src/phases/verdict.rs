@@ -202,7 +202,8 @@ impl Run<'_> {
         } else if !told.is_empty() {
             notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));
         }
-        if let Some((mut answer, cell)) = self.answer(figures, &measures, &violations, &told).zip(self.answer.as_ref()) {
+        if let Some((mut answer, cell)) = self.answer(figures, &measures, &violations, &told).zip(self.answer.as_ref())
+        {
             // The answer of a failure is stored again later, with its causes and remedies.
             if folder.is_some() || !told.is_empty() {
                 answer.nodes = self.nodes();
