@@ -70,6 +70,8 @@ pub(super) struct Analysis<'a> {
     sends: Vec<Option<Sends>>,
     /// Sorted by partition, offset, value.
     pub(super) acks: Vec<Ack>,
+    /// The successes that a library has reported without an offset, although it waits for the brokers.
+    pub(super) without_offset: Vec<Ack>,
     /// The first poll of each (partition, offset, value), in that order.
     pub(super) reads: Vec<Read>,
     /// (partition, value) of `reads`, sorted.
@@ -105,6 +107,7 @@ impl<'a> Analysis<'a> {
         let mut lives: SortedMap<NodeId, (u64, u32)> = SortedMap::new();
         let mut sends: Vec<Option<Sends>> = vec![None; history.values().len() + 1];
         let (mut acks, mut reads) = (Runs::default(), Runs::default());
+        let mut without_offset = Vec::new();
         for Op { at, node, kind } in history.ops().iter().copied() {
             match kind {
                 OpKind::Send { id, value, .. } => {
@@ -117,11 +120,14 @@ impl<'a> Analysis<'a> {
                     let none = Sends { count: 0, producer: node, failed: None, uncommitted: false, aborted: false };
                     sends[history.values().place(value)].get_or_insert(none).count += 1;
                 }
-                OpKind::Acknowledged { id, partition, offset } if offset >= 0 => {
+                OpKind::Acknowledged { id, partition, offset }
+                    if offset >= 0 || history.waiting_producers.contains(&node) =>
+                {
                     let Some(&(value, transaction, sent)) = sent.get(node, id) else { continue };
                     let incarnation = lives.get(&node).map_or(0, |(_, incarnation)| *incarnation);
                     let ack = Ack { partition, offset, value, at, producer: node, id, incarnation, sent, transaction };
                     match transaction {
+                        _ if offset < 0 => without_offset.push(ack),
                         None => acks.push(partition, node, ack),
                         Some(transaction) => in_transaction.push((transaction, ack)),
                     }
@@ -154,6 +160,7 @@ impl<'a> Analysis<'a> {
                 sends.aborted |= outcomes[transaction] == Some(TransactionOutcome::Aborted);
             }
         }
+        without_offset.retain(|ack| ack.transaction.is_none_or(is_committed));
         let mut uncommitted = Vec::new();
         for (transaction, ack) in in_transaction {
             if is_committed(transaction) {
@@ -188,6 +195,7 @@ impl<'a> Analysis<'a> {
             truth,
             sends,
             acks,
+            without_offset,
             reads,
             read_values,
             known,

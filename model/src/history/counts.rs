@@ -20,7 +20,7 @@ pub struct SendCounts {
     pub failed: u64,
     /// The surplus copies of records in the final logs.
     pub duplicated: u64,
-    /// The lost records that have an offset, by partition.
+    /// The lost records with `acks` above 0, by partition.
     pub losses: SortedMap<TopicIdPartition, LostRecords>,
 }
 
@@ -30,7 +30,7 @@ pub struct SendCounts {
 pub struct LostRecords {
     /// Their number.
     pub count: u64,
-    /// The lowest and the highest offset.
+    /// The lowest and the highest offset; -1 if a library has reported none.
     pub offsets: [i64; 2],
     /// When those two were acknowledged.
     pub acknowledged: [Time; 2],
@@ -54,7 +54,7 @@ impl History {
     ) -> SendCounts {
         let audited = promises.auditor.map(|auditor| analysis.polled_by(auditor));
         let mut counts = SendCounts::default();
-        for ack in analysis.acks.iter().filter(|ack| ack.producer != prober) {
+        for ack in analysis.without_offset.iter().chain(&analysis.acks).filter(|ack| ack.producer != prober) {
             counts.acknowledged += 1;
             if may_have_lost && lost_write::is_lost(analysis, promises, audited.as_deref(), ack) {
                 let first = LostRecords {
@@ -87,11 +87,9 @@ impl History {
         for op in self.ops().iter().filter(|op| op.node != prober) {
             match op.kind {
                 OpKind::Send { id, value, .. } => values.insert(op.node, id, value),
-                // With acks=0 there is no offset, so a loss shows only in a log from which nothing was deleted.
-                OpKind::Acknowledged { id, partition, offset: ..0 } => {
+                OpKind::Acknowledged { id, partition, offset: ..0 } if !self.waiting_producers.contains(&op.node) => {
                     counts.acknowledged += 1;
-                    let is_whole = !analysis.is_below_start(partition, 0)
-                        && !promises.compacted.contains_key(&self.partition(partition).topic);
+                    let is_whole = lost_write::is_whole(analysis, promises, partition);
                     if let (Some(audited), Some(&value), true) = (&audited, values.get(op.node, id), is_whole) {
                         counts.lost += u64::from(audited.binary_search(&(partition, value)).is_err());
                     }

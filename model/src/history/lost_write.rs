@@ -29,6 +29,16 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             lost_write(analysis.names, analysis.history.partition(ack.partition), (ack.offset, ack.at), &gone, cause)
         });
     }
+    for ack in analysis.without_offset.iter().filter(|ack| is_lost(analysis, promises, audited.as_deref(), ack)) {
+        cases.add(analysis, Property::LostWrite, ack.partition, || {
+            let (called, shown, at) =
+                (analysis.called(ack.partition), analysis.shown(ack.value), analysis.names.seconds(ack.at));
+            let detail = format!(
+                "{called} lacks {shown} at the end, which was reported as delivered at {at} s without an offset"
+            );
+            analysis.violation(Property::LostWrite, ack.partition, ack.at, detail)
+        });
+    }
     cases.into(violations);
 }
 
@@ -43,9 +53,18 @@ pub(super) fn is_lost(
         Some(audited) if analysis.identifies(ack.value) && promises.covers(ack.at) => {
             audited.binary_search(&(ack.partition, ack.value)).is_err()
         }
-        _ => ack.offset <= analysis.bound(ack.partition) && !analysis.is_read(ack),
+        _ => (0..=analysis.bound(ack.partition)).contains(&ack.offset) && !analysis.is_read(ack),
     };
+    if ack.offset < 0 {
+        return is_missing && is_whole(analysis, promises, ack.partition);
+    }
     is_missing && !analysis.is_deleted(ack.partition, ack.offset)
+}
+
+/// Without an offset, a loss shows only in a log from which nothing was deleted.
+pub(super) fn is_whole(analysis: &Analysis, promises: &Promises, partition: PartitionRef) -> bool {
+    !analysis.is_below_start(partition, 0)
+        && !promises.compacted.contains_key(&analysis.history.partition(partition).topic)
 }
 
 /// `gone` says how it is known that the record is lost.

@@ -154,12 +154,28 @@ pub struct History {
     lossy: SortedSet<TopicIdPartition>,
     /// The records that a leader has appended again after their producer expired, in such a run.
     taken_again: SortedSet<(TopicIdPartition, i64)>,
+    /// The producers that wait for the brokers, so that a success without an offset is a promise too.
+    waiting_producers: SortedSet<NodeId>,
+    /// The producers whose library promises no order, even with idempotence.
+    unordered_producers: SortedSet<NodeId>,
 }
 
 impl History {
     /// An empty history.
     pub fn new() -> History {
         History::default()
+    }
+
+    /// Notes that a producer has `acks` above 0. Only a library that may report a success without an offset needs this.
+    #[doc(hidden)]
+    pub fn note_waiting_producer(&mut self, node: NodeId) {
+        self.waiting_producers.insert(node);
+    }
+
+    /// Notes that the library of a producer promises no order.
+    #[doc(hidden)]
+    pub fn note_unordered_producer(&mut self, node: NodeId) {
+        self.unordered_producers.insert(node);
     }
 
     /// Notes one of [`Truth::taken_again`]. Only a run without ground truth needs this.

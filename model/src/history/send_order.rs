@@ -71,7 +71,9 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             }
         }
         let idempotent = promises.idempotent.contains(&producer);
-        if idempotent && analysis.was_taken_again(partition, offset) {
+        if idempotent && analysis.was_taken_again(partition, offset)
+            || analysis.history.unordered_producers.contains(&producer)
+        {
             continue;
         }
         let is_compacted = promises.compacted.contains_key(&analysis.history.partition(partition).topic);

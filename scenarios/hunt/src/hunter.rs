@@ -201,7 +201,10 @@ impl<'h> Hunter<'h> {
         let name = format!("hunt-{seed:x}");
         let path = RunFolder::path_of(&self.options.out, &name, seed).join("scenario.toml");
         let drawn = match self.world.is_real() {
-            true => Scenario::parse(Source::new(&*name, space::real::scenario(seed, &name))),
+            true => {
+                let text = self.world.draw(seed, &name).unwrap_or_else(|| space::real::scenario(seed, &name));
+                Scenario::parse(Source::new(&*name, text))
+            }
             false => Ok(self.pool.next(seed, &name)),
         };
         let written = drawn.and_then(|drawn| space::whole::written(&drawn, &path.display().to_string()));

@@ -9,7 +9,7 @@ use super::keys::{Context, Keys, Value, Visitor};
 use super::listener::Listener;
 use super::settings::{Configurable, Settings};
 use super::units::{SpanRange, quote, read_str, word_value};
-use super::workload::{From, Isolation};
+use super::workload::{CLIENT_KEY, Client, From, Isolation};
 
 /// The members of a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,6 +72,8 @@ pub struct Group {
     pub settings: Settings,
     /// A file of such settings. It is none after parsing, which applies the file.
     pub settings_file: Option<String>,
+    /// The client library; none is Tribunal's own.
+    pub client: Option<Client>,
 }
 
 /// The protocol of the members.
@@ -156,6 +158,7 @@ impl Default for Group {
             compression: None,
             settings: Settings::default(),
             settings_file: None,
+            client: None,
         }
     }
 }
@@ -232,6 +235,7 @@ impl Keys for Group {
         );
         v.key("metadata_max_age", "metadata.max.age.ms; Kafka's is 5min", &mut self.metadata_max_age);
         v.key("fetch_max_wait", "fetch.max.wait.ms", &mut self.fetch_max_wait);
+        v.key("client", CLIENT_KEY, &mut self.client);
         self.settings_keys(v);
         v.key(
             "transaction_timeout",

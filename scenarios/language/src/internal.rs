@@ -27,5 +27,5 @@ pub use crate::target::{Target, parse_target};
 pub use crate::topic_action::AlterTopic;
 pub use crate::topology::MAX_VOTERS;
 pub use crate::trigger::{Condition, Trigger};
-pub use crate::workload::{Consumer, Producer, Workload};
+pub use crate::workload::{Client, Consumer, Library, Producer, Workload};
 pub use crate::*;

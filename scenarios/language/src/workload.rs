@@ -1,5 +1,6 @@
 //! `[[workload]]`: what clients do.
 
+mod client;
 mod consumer;
 mod outbox;
 mod producer;
@@ -7,6 +8,8 @@ mod producer;
 use toml::Spanned;
 use toml::de::DeValue;
 
+pub(crate) use self::client::CLIENT_KEY;
+pub use self::client::{Client, Library};
 pub use self::consumer::{Consumer, From, Isolation, Partitions};
 pub use self::outbox::{Outbox, Store};
 pub use self::producer::{Acks, Partitioner, Producer, RecordKeys, Serializer};
@@ -60,6 +63,28 @@ impl Workload {
             Workload::Producer(producer) => producer.clients,
             Workload::Registry(registry) => registry.registries,
         }
+    }
+
+    /// Its client, unless that is Tribunal's own.
+    pub fn driver(&self) -> Option<&Client> {
+        match self {
+            Workload::Consumer(Consumer { client, .. })
+            | Workload::Group(Group { client, .. })
+            | Workload::Producer(Producer { client, .. }) => client.as_ref().filter(|client| **client != Client::Own),
+            Workload::Registry(_) => None,
+        }
+    }
+
+    /// Gives workloads another client: those that name one, or else all.
+    pub fn use_client(all: &mut [Workload], other: &Client) {
+        let keys = Vec::from_iter(all.iter_mut().filter_map(|workload| match workload {
+            Workload::Consumer(Consumer { client, .. })
+            | Workload::Group(Group { client, .. })
+            | Workload::Producer(Producer { client, .. }) => Some(client),
+            Workload::Registry(_) => None,
+        }));
+        let names_none = keys.iter().all(|key| key.is_none());
+        keys.into_iter().filter(|key| names_none || key.is_some()).for_each(|key| *key = Some(other.clone()));
     }
 
     /// The client settings that are passed on by Kafka's names: `settings`, and the optional keys that stand for one.

@@ -9,6 +9,8 @@
 //! | a run that serves a program, and its result | `serve/mod.rs`, `verdict.rs` |
 //! | our brokers in threads | `in_process/mod.rs` |
 //! | Apache Kafka and other brokers in child processes | `real/mod.rs` |
+//! | real client libraries as workloads | `drivers/mod.rs` |
+//! | downloads of brokers and libraries | `cache.rs` |
 //! | the user's processes, their input and their output | `service/mod.rs`, `process.rs` |
 //! | set-up, verifiers, and why a record is missing | `service/fixture.rs`, `service/verify.rs`, `service/diagnosis.rs` |
 //! | the assertion or exception in a program's output | `excerpt.rs` |
@@ -19,8 +21,10 @@
 //! A live run cannot be repeated exactly: only what its brokers did can, from a recording of the server. Its faults are those
 //! of the file, and a seed draws the random ones.
 
+mod cache;
 mod compat;
 mod console;
+mod drivers;
 mod excerpt;
 pub mod hunt;
 mod in_process;

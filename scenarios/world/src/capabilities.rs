@@ -26,6 +26,7 @@ features! {
     FuzzClients = "`fuzz_clients`",
     RegistryWorkload = "Registry workloads, which `serve` leaves out with a note",
     ConsumerProtocol = "Group workloads with the consumer protocol of KIP-848",
+    ClientLibraries = "`client`: workloads through real client libraries",
     DataLoss = "A broker's `crash` that loses power or wipes the disk",
     PartialCrash = "A broker's `crash` with `mid_step` or `metadata`",
     OldDisk = "A broker's `crash` with `disk = \"old\"`",
@@ -86,13 +87,19 @@ pub struct Unsupported {
 impl Capabilities {
     const EVERYTHING: Capabilities = Capabilities { lacks: 0, max_brokers: u32::MAX };
     /// Our simulator.
-    pub const SIMULATOR: Capabilities = Capabilities::EVERYTHING.without(&[Programs, ServerSettings, AllSettings]);
+    pub const SIMULATOR: Capabilities =
+        Capabilities::EVERYTHING.without(&[Programs, ClientLibraries, ServerSettings, AllSettings]);
     /// turmoil and madsim, which own the network.
     pub const HOSTED: Capabilities =
         Capabilities::SIMULATOR.without(&[SlowLink, HalfOpen, Zombie, LinkSettings, Calibration, MachineBandwidth]);
     /// Our brokers as threads of `tribunal serve`.
-    pub const IN_PROCESS: Capabilities =
-        Capabilities::EVERYTHING.without(&OF_KERNEL).without(&[Join, BrokerRequests, LinkSettings, AllSettings]);
+    pub const IN_PROCESS: Capabilities = Capabilities::EVERYTHING.without(&OF_KERNEL).without(&[
+        ClientLibraries,
+        Join,
+        BrokerRequests,
+        LinkSettings,
+        AllSettings,
+    ]);
     /// Brokers in child processes, behind a proxy.
     pub const CHILD_PROCESSES: Capabilities =
         Capabilities::EVERYTHING.without(&OF_KERNEL).without(&[Internals, PartialCrash, MachineFaults]).at_most(9);
@@ -160,6 +167,7 @@ impl Capabilities {
                 Workload::Group(group) if group.protocol != Protocol::Classic && !self.has(ConsumerProtocol) => {
                     "the consumer group protocol"
                 }
+                _ if workload.driver().is_some() && !self.has(ClientLibraries) => "`client`",
                 _ => continue,
             };
             refuse(what.to_owned(), format!("workload[{index}]"));
@@ -169,6 +177,15 @@ impl Capabilities {
 
     /// The first reason for which the world with this name cannot `run` a plan, with its place in the file.
     pub fn refusal(self, world: &str, plan: &Plan) -> Option<(String, String)> {
+        if let Some(client) = plan.workloads.iter().find_map(Workload::driver).filter(|_| !self.has(ClientLibraries)) {
+            return Some((
+                plan.path.clone(),
+                format!("{client} needs real brokers: use --world processes or kafka:VERSION"),
+            ));
+        }
+        if let Some(why) = crate::real::driver_refusal(plan) {
+            return Some((plan.path.clone(), why));
+        }
         let Unsupported { what, line, key } = self.without(&[Programs]).admit(plan).err()?.swap_remove(0);
         let place =
             line.filter(|line| *line > 0).map_or_else(|| plan.path.clone(), |line| format!("{}:{line}", plan.path));

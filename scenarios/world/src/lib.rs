@@ -122,6 +122,9 @@ fn run_plan(
     extras: &Extras,
     answer: Option<&Rc<Cell<Answer>>>,
 ) -> Result<Trial, ReportError> {
+    if plan.workloads.iter().any(|workload| workload.driver().is_some()) {
+        capabilities::Capabilities::SIMULATOR.error("sim", plan).map_or(Ok(()), Err)?;
+    }
     let mut run = phases::Run::new(plan, how, extras, None);
     answer.into_iter().for_each(|cell| run.answer_into(cell));
     let is_explainable = run.is_explainable.clone();

@@ -9,6 +9,7 @@ use tribunal_contract::Span;
 use tribunal_language::{Seeds, parse_bug, parse_seed, parse_seeds, parse_span};
 use tribunal_world::run::RunOptions;
 
+use super::clients::ClientArgs;
 use super::exit::EXIT_CODES;
 use super::hunt_args::{DiffArgs, HuntArgs, MachineArgs, MergeArgs, ShrinkArgs};
 use super::init::InitArgs;
@@ -114,6 +115,8 @@ pub(crate) struct RunArgs {
     #[command(flatten)]
     pub(crate) world: WorldArgs,
     #[command(flatten)]
+    pub(crate) client: ClientArgs,
+    #[command(flatten)]
     pub(crate) repeats: super::worlds::RepeatArgs,
 }
 
@@ -151,6 +154,8 @@ pub(crate) struct ReplayArgs {
     pub(crate) how: HowArgs,
     #[command(flatten)]
     pub(crate) world: WorldArgs,
+    #[command(flatten)]
+    pub(crate) client: ClientArgs,
     #[command(flatten)]
     pub(crate) repeats: super::worlds::RepeatArgs,
 }
@@ -341,6 +346,9 @@ pub(crate) struct SweepArgs {
     pub(crate) output: OutputArgs,
     #[command(flatten)]
     pub(crate) world: WorldArgs,
+    /// Compare client libraries, as `run --client` names them; repeat it for each. The files must have no [sweep]
+    #[arg(long = "client", value_name = "NAME", requires = "paths", help_heading = "World")]
+    pub(crate) clients: Vec<tribunal_language::internal::Client>,
 }
 
 #[derive(Debug, Args)]

@@ -37,10 +37,11 @@ pub(super) fn hunt(args: &HuntArgs, world: Option<&dyn World>) -> Exit {
         say_error("this build has no world to run plans in", output);
         return Exit::Failed;
     };
-    let files = match scenarios(&args.paths) {
+    let mut files = match scenarios(&args.paths) {
         Ok(files) => files,
         Err(wrong) => return complain(&wrong, output),
     };
+    files.iter_mut().for_each(|file| args.client.apply(&mut Arc::make_mut(file).workloads));
     catch_interrupts();
     let (folder, file) = places(args.how.out.as_deref());
     let refined = Refined(world);

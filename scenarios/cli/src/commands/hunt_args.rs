@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 
 use super::args::{HowArgs, OutputArgs, parse_count};
+use super::clients::ClientArgs;
 use super::hunt_program::ProgramArgs;
 use super::worlds::{RepeatArgs, WorldArgs};
 use tribunal_language::{Seeds, parse_seed, parse_seeds, parse_span};
@@ -14,7 +15,7 @@ use tribunal_model::Property;
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("live").args(["scenario", "command"]).multiple(true)
-    .conflicts_with_all(["paths", "never", "check_determinism", "check_refinement", "repeats"]))]
+    .conflicts_with_all(["paths", "never", "check_determinism", "check_refinement", "repeats", "client"]))]
 #[command(group = ArgGroup::new("divisible").args(["seeds", "scenario", "command"]).multiple(true))]
 pub(crate) struct HuntArgs {
     /// Scenario files, folders of them, or built-in names [default: scenarios generated from the seed]
@@ -49,6 +50,8 @@ pub(crate) struct HuntArgs {
     pub(crate) machines: MachineArgs,
     #[command(flatten)]
     pub(crate) world: WorldArgs,
+    #[command(flatten)]
+    pub(crate) client: ClientArgs,
     #[command(flatten)]
     pub(crate) repeats: RepeatArgs,
     #[command(flatten)]
@@ -86,6 +89,8 @@ pub(crate) struct ShrinkArgs {
     pub(crate) output: OutputArgs,
     #[command(flatten)]
     pub(crate) world: WorldArgs,
+    #[command(flatten)]
+    pub(crate) client: ClientArgs,
 }
 
 #[derive(Debug, Args)]

@@ -6,6 +6,7 @@ mod broker_settings;
 mod calibrate;
 mod check;
 mod ci;
+mod clients;
 mod compat;
 mod configurations;
 mod demo;
@@ -144,8 +145,10 @@ fn suggested(mut error: clap::Error) -> clap::Error {
 
 fn run(args: &RunArgs, chosen: &Chosen<'_>) -> Exit {
     let (output, world) = (args.how.output, chosen.world());
-    let supported =
-        |runs| chosen.supported(chosen.with_own_seeds(runs, args.seeds.seeds.is_some()), args.paths.is_empty());
+    let supported = |runs| {
+        let runs = chosen.with_own_seeds(runs, args.seeds.seeds.is_some()).into_iter();
+        chosen.supported(runs.map(|run| args.client.applied_to(run)).collect(), args.paths.is_empty())
+    };
     let corrected = |runs| regressions::with_settings(runs, args.settings_from.as_deref(), &args.options().out, output);
     match select::runs(&args.paths, &args.seeds).and_then(corrected).and_then(supported) {
         Ok(requests) => {

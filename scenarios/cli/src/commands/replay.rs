@@ -41,7 +41,7 @@ pub(super) fn replay(args: &ReplayArgs, chosen: &Chosen<'_>) -> Exit {
     }
     let (mut request, bugs) = match select::replay(&args.what, args.seed)
         .and_then(|(request, bugs)| Ok((select::without(request, &args.drop_faults)?, bugs)))
-        .and_then(|(request, bugs)| chosen.admit(check_logs(args, request)?, bugs, &args.what))
+        .and_then(|(request, bugs)| chosen.admit(check_logs(args, args.client.applied_to(request))?, bugs, &args.what))
     {
         Ok(chosen) => chosen,
         Err(wrong) => return complain(&wrong, output),

@@ -78,7 +78,7 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
         return Exit::Failed;
     };
     let (request, recorded) = match select::replay(&args.what, args.seed)
-        .and_then(|(request, bugs)| chosen.admit(request, bugs, &args.what))
+        .and_then(|(request, bugs)| chosen.admit(args.client.applied_to(request), bugs, &args.what))
     {
         Ok(chosen) => chosen,
         Err(wrong) => return complain(&wrong, output),

@@ -8,7 +8,7 @@ use serde::Serialize;
 use tribunal_hunt::internal::SweepRequest;
 use tribunal_hunt::sweep::SweepOutcome;
 use tribunal_language::files;
-use tribunal_language::internal::{Scenario, Source};
+use tribunal_language::internal::{Client, Scenario, Seeds, Source, Sweep, SweepPoint, Workload};
 use tribunal_reports::ReportOptions;
 use tribunal_reports::compare::Group;
 use tribunal_world::internal::World;
@@ -41,7 +41,7 @@ pub(super) fn sweep(args: &SweepArgs, world: Option<&dyn World>) -> Exit {
         say_error("this build has no world to run plans in", args.output);
         return Exit::Failed;
     };
-    let scenarios = match scenarios(&args.paths) {
+    let scenarios = match scenarios(&args.paths, &args.clients) {
         Ok(scenarios) => scenarios,
         Err(wrong) => return complain(&wrong, args.output),
     };
@@ -69,12 +69,28 @@ pub(super) fn sweep(args: &SweepArgs, world: Option<&dyn World>) -> Exit {
     exit
 }
 
-/// The scenarios of the paths, or all built-in sweeps. Each must have a `[sweep]`.
-fn scenarios(paths: &[PathBuf]) -> Result<Vec<Scenario>, select::Wrong> {
+/// The scenarios of the paths, or all built-in sweeps. Each must have a `[sweep]`, unless `clients` are compared.
+fn scenarios(paths: &[PathBuf], clients: &[Client]) -> Result<Vec<Scenario>, select::Wrong> {
     let sources: Vec<Source> = if paths.is_empty() { files::sweeps().collect() } else { select::files(paths)? };
     let mut all = Vec::new();
     for source in sources {
-        let scenario = Scenario::parse(source).map_err(files::LoadError::from)?;
+        let mut scenario = Scenario::parse(source).map_err(files::LoadError::from)?;
+        if !clients.is_empty() {
+            let point = |client: &Client| {
+                let mut point = scenario.clone();
+                Workload::use_client(&mut point.workloads, client);
+                SweepPoint { value: client.to_string(), source: Source::new(&*scenario.path, point.to_toml()) }
+            };
+            let sweep = Sweep { knob: "client".to_owned(), points: clients.iter().map(point).collect() };
+            if scenario.sweep.replace(sweep).is_some() {
+                return Err(select::Wrong::Usage(format!(
+                    "{}: remove its [sweep], or leave out --client",
+                    scenario.path
+                )));
+            }
+            // As in `run`: a scenario's own seeds are meant for the simulator's speed.
+            scenario.seeds = Seeds { end: scenario.seeds.start + 1, ..scenario.seeds };
+        }
         if scenario.sweep.is_none() {
             let why = format!("{}: there is no [sweep] in it, so there is nothing to sweep", scenario.path);
             return Err(select::Wrong::Usage(why));

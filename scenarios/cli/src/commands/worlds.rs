@@ -10,6 +10,7 @@ use clap::Args;
 use tribunal_common::Bug;
 use tribunal_language::command::CommandLine;
 use tribunal_live::real::{Brokers, RealWorld};
+use tribunal_reports::ReportError;
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::WORLD_FILE;
 use tribunal_world::internal::{RunRequest, Subject, World};
@@ -103,6 +104,10 @@ impl<'w> Worlds<'w> {
         };
         let stored = folder.and_then(|folder| stored(folder));
         let default = if self.madsim.is_some() && !matches!(command, Command::Serve(_)) { "madsim" } else { SIM };
+        let (client, has_library) = super::clients::of(command)?;
+        let (stored, default) =
+            if has_library { (stored.filter(|name| name != SIM), "processes") } else { (stored, default) };
+        let of_client = client.iter().flat_map(|client| ["--client".to_owned(), client.to_string()]);
         let name = match (args.world.clone(), stored) {
             (_, Some(stored)) if stored.ends_with(" test") => {
                 return Err(format!("this is a run of {stored:.40}: run that again with its seed"));
@@ -121,9 +126,11 @@ impl<'w> Worlds<'w> {
         if let Some(brokers) = Brokers::named(&name, &args.kafka_home)? {
             fit(command, &brokers)?;
             args.world = Some(name);
-            CommandLine::set_world("tribunal", args.flags());
+            CommandLine::set_world("tribunal", args.flags().into_iter().chain(of_client).collect());
             IS_REAL.store(true, Ordering::Relaxed);
-            return Ok(Chosen::Real(Box::new(RealWorld::new(brokers, repeats.unwrap_or(2)))));
+            return Ok(Chosen::Real(Box::new(
+                RealWorld::new(brokers, repeats.unwrap_or(2)).hunting(client.filter(|_| has_library)),
+            )));
         }
         let unknown = || {
             format!(
@@ -135,6 +142,13 @@ impl<'w> Worlds<'w> {
             _ if repeats.is_some() => {
                 return Err("a simulated run always repeats: --repeats needs real brokers".to_owned());
             }
+            _ if has_library => {
+                return Err(
+                    "a client library needs real brokers: use --world processes or kafka:VERSION, or --client tribunal"
+                        .to_owned(),
+                );
+            }
+            (SIM, _) if client.is_some() => CommandLine::set_world("tribunal", of_client.collect()),
             (SIM, _) => {}
             _ if matches!(command, Command::Hunt(_) | Command::Demo(_) | Command::Serve(_)) => {
                 return Err(format!("this command does not run in {name}: use `tribunal` without that world"));
@@ -263,11 +277,22 @@ impl Chosen<'_> {
     pub(super) fn supported(&self, mut requests: Vec<RunRequest>, skip: bool) -> Result<Vec<RunRequest>, Wrong> {
         let simulator = if self.name() == SIM { Capabilities::SIMULATOR } else { Capabilities::HOSTED };
         let can = self.brokers().map_or(simulator, Brokers::capabilities);
-        // Only a plan file can have more than the simulator does, because the parser of scenarios refuses it.
-        if can == Capabilities::SIMULATOR && requests.iter().all(|run| matches!(run.subject, Subject::Seed(..))) {
+        // The parser of scenarios refuses all else that the simulator lacks.
+        let is_plain = |run: &RunRequest| matches!(&run.subject, Subject::Seed(own, _) if own.workloads.iter().all(|one| one.driver().is_none()));
+        if can == Capabilities::SIMULATOR && requests.iter().all(is_plain) {
             return Ok(requests);
         }
-        let why = |run: &RunRequest| can.error(self.name(), &run.subject.plan());
+        let why = |run: &RunRequest| {
+            let plan = run.subject.plan();
+            // The run reports a driver that does not start.
+            let of_driver = || {
+                Some(ReportError::Corrupt {
+                    path: plan.path.clone().into(),
+                    why: RealWorld::driver_refusal(&plan).ok()??,
+                })
+            };
+            can.error(self.name(), &plan).or_else(of_driver)
+        };
         let refusal =
             |runs: &[RunRequest]| Some((runs[0].subject.path().to_owned(), runs.iter().take(INSPECTED).find_map(why)?));
         let files = requests.chunk_by(|a, b| a.subject.path() == b.subject.path());

@@ -4,6 +4,7 @@ use toml::Spanned;
 use toml::de::DeValue;
 use tribunal_contract::Span;
 
+use super::{CLIENT_KEY, Client};
 use crate::keys::{Context, Keys, Value, Visitor};
 use crate::nearest::suggestion;
 use crate::settings::{Configurable, Settings};
@@ -40,6 +41,8 @@ pub struct Consumer {
     pub settings: Settings,
     /// A file of such settings. It is none after parsing, which applies the file.
     pub settings_file: Option<String>,
+    /// The client library; none is Tribunal's own.
+    pub client: Option<Client>,
 }
 
 /// The partitions that a consumer reads.
@@ -93,6 +96,7 @@ impl Default for Consumer {
             metadata_max_age: None,
             settings: Settings::default(),
             settings_file: None,
+            client: None,
         }
     }
 }
@@ -108,6 +112,7 @@ impl Keys for Consumer {
         v.key("fetch_max_wait", "fetch.max.wait.ms", &mut self.fetch_max_wait);
         v.key("fetch_min_bytes", "fetch.min.bytes", &mut self.fetch_min_bytes);
         v.key("max_partition_fetch_bytes", "max.partition.fetch.bytes", &mut self.max_partition_fetch_bytes);
+        v.key("client", CLIENT_KEY, &mut self.client);
         self.settings_keys(v);
         v.key("metadata_max_age", "metadata.max.age.ms; 5min if left out.", &mut self.metadata_max_age);
         v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);

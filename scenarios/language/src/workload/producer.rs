@@ -7,7 +7,7 @@ use toml::de::DeValue;
 use tribunal_contract::Span;
 use tribunal_records::Compression;
 
-use super::Outbox;
+use super::{CLIENT_KEY, Client, Outbox};
 use crate::keys::{Context, Keys, Value, Visitor};
 use crate::nearest::suggestion;
 use crate::records::{Columns, FileRecord};
@@ -93,6 +93,8 @@ pub struct Producer {
     pub settings: Settings,
     /// A file of such settings. It is none after parsing, which applies the file.
     pub settings_file: Option<String>,
+    /// The client library; none is Tribunal's own.
+    pub client: Option<Client>,
 }
 
 /// The acknowledgement that a producer waits for.
@@ -186,6 +188,7 @@ impl Default for Producer {
             metadata_max_age: None,
             settings: Settings::default(),
             settings_file: None,
+            client: None,
         }
     }
 }
@@ -256,6 +259,7 @@ impl Keys for Producer {
         v.key("max_in_flight", "max.in.flight.requests.per.connection", &mut self.max_in_flight);
         v.key("retries", "retries", &mut self.retries);
         v.key("retry_backoff", "retry.backoff.ms", &mut self.retry_backoff);
+        v.key("client", CLIENT_KEY, &mut self.client);
         self.settings_keys(v);
         v.key("metadata_max_age", "metadata.max.age.ms; 5min if left out.", &mut self.metadata_max_age);
         v.key("request_timeout", "request.timeout.ms; Kafka's is 30s", &mut self.request_timeout);

@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::process::Stdio;
 use std::rc::Rc;
+use std::task::Context;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
@@ -12,7 +13,7 @@ use tempfile::TempDir;
 use tokio::sync::Notify;
 use tokio::task::{LocalSet, spawn_local};
 use tribunal_common::{Bug, Obs, SaferPath};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, Time, TimerId};
 use tribunal_language::internal::Plan;
 use tribunal_model::Property;
 use tribunal_protocol::{RequestBody, Str, Uuid};
@@ -23,12 +24,14 @@ use tribunal_world::hosted::{Local, Socket};
 use tribunal_world::internal::{How, Trial};
 use tribunal_world::real::{self, Facts, News, Order};
 use tribunal_world::requests::Armed;
+use tribunal_world::{App, Duty};
 
 use super::brokers::{Brokers, Kind};
 use super::links::Links;
 use super::monitor::View;
 use super::node::{Listener, Node, Running};
 use super::{Access, at, settings, wall};
+use crate::drivers::Drivers;
 use crate::process::{Process, Watchdog, scratch};
 
 /// The time for a broker's first start.
@@ -37,13 +40,14 @@ pub(super) const READY_WITHIN: Duration = Duration::from_secs(120);
 const STOPS_WITHIN: Duration = Duration::from_secs(30);
 pub(super) const TICK: Duration = Duration::from_millis(25);
 
-pub(super) struct Cluster {
+pub(crate) struct Cluster {
     pub(super) brokers: Brokers,
-    pub(super) plan: Plan,
+    pub(crate) plan: Plan,
     pub(super) bugs: Vec<Bug>,
     pub(super) program: Option<Access>,
     pub(super) nodes: Vec<Node>,
-    pub(super) facts: RefCell<Facts>,
+    pub(super) drivers: Drivers,
+    pub(crate) facts: RefCell<Facts>,
     pub(super) view: RefCell<View>,
     pub(super) checks: Rc<RefCell<real::ExternalChecks>>,
     pub(super) links: RefCell<Links>,
@@ -87,6 +91,7 @@ impl Cluster {
             plan: plan.clone(),
             bugs: bugs.to_vec(),
             nodes: nodes.collect::<Result<_, _>>()?,
+            drivers: Drivers::start(plan, folder.path())?,
             facts: RefCell::new(Facts { notes, ..Facts::default() }),
             program,
             view: RefCell::default(),
@@ -99,6 +104,7 @@ impl Cluster {
             placement: if places { real::placement(plan) } else { BTreeMap::new() },
             _folder: (folder, watchdog),
         });
+        cluster.drivers.attach(&cluster);
         for node in &cluster.nodes {
             cluster.monitor(node.id);
             for listener in Listener::ALL {
@@ -127,6 +133,11 @@ impl Cluster {
         for (folder, node) in how.folder.iter().flat_map(|folder| self.nodes.iter().map(move |node| (folder, node))) {
             let log = fs::read(node.log()).unwrap_or_default();
             folder.write_bytes(&format!("broker-{}.log", node.id.0), &log).map_err(|error| error.to_string())?;
+        }
+        self.drivers.unconnected().map_or(Ok(()), Err)?;
+        for (folder, path) in how.folder.iter().flat_map(|folder| self.drivers.files().map(move |path| (folder, path)))
+        {
+            fs::copy(&path, folder.path().join(path.file_name().unwrap_or_default())).map_err(at(&path))?;
         }
         self.release().iter().for_each(|release| release.archive_classes(&self.nodes[0]));
         Ok(trial)
@@ -175,7 +186,7 @@ impl Cluster {
         }
     }
 
-    pub(super) fn fail(&self, why: String) {
+    pub(crate) fn fail(&self, why: String) {
         self.failure.borrow_mut().get_or_insert(why);
     }
 
@@ -194,11 +205,16 @@ impl Cluster {
         voters.map(|node| format!("{}@{}", node.id.0, node.proxy(Listener::Controller))).collect::<Vec<_>>().join(",")
     }
 
-    pub(super) fn topic_name(&self, id: Uuid) -> Option<Str> {
+    pub(crate) fn bootstrap_servers(&self) -> String {
+        let brokers = self.nodes.iter().take(self.plan.cluster.brokers as usize);
+        Vec::from_iter(brokers.map(|node| node.proxy(Listener::Client).to_string())).join(",")
+    }
+
+    pub(crate) fn topic_name(&self, id: Uuid) -> Option<Str> {
         self.facts.borrow().topics.iter().find(|(_, known)| **known == id).map(|(name, _)| name.clone())
     }
 
-    pub(super) fn observe(&self, node: NodeId, obs: Obs) {
+    pub(crate) fn observe(&self, node: NodeId, obs: Obs) {
         self.tell(node, News::Observed(obs));
     }
 
@@ -266,6 +282,7 @@ impl Cluster {
             Order::Upgrade => self.is_upgrading.set(true),
             Order::Recheck => self.changed.notify_waiters(),
             Order::Examine => {
+                self.facts.borrow_mut().notes.extend(self.drivers.notes());
                 self.examine_brokers();
                 let running: Vec<&Node> = self.nodes.iter().filter(|node| node.started().is_some()).collect();
                 running.iter().for_each(|node| self.kill(node));
@@ -275,6 +292,8 @@ impl Cluster {
                 Fault::Crash { node } if let Some(node) = self.node(node) => self.kill(node),
                 Fault::Pause { node } if let Some(node) = self.node(node) => self.signal(node, Signal::STOP),
                 Fault::Resume { node } if let Some(node) = self.node(node) => self.signal(node, Signal::CONT),
+                Fault::Pause { node } if let Some(driver) = self.drivers.get(node) => driver.signal(Signal::STOP),
+                Fault::Resume { node } if let Some(driver) = self.drivers.get(node) => driver.signal(Signal::CONT),
                 Fault::PowerLoss { node } if let Some(node) = self.node(node) => {
                     self.kill(node);
                     self.checks.borrow_mut().see_disk_loss();
@@ -335,6 +354,18 @@ impl real::RealCluster for Cluster {
                 real::place(topic, &self.placement);
             }
         }
+    }
+
+    fn drive(&self, node: NodeId, incarnation: u32, duty: Option<Rc<Duty>>) -> Option<App> {
+        self.drivers.get(node)?.machine(incarnation, duty).map_err(|why| self.fail(why)).ok()
+    }
+
+    fn poll_driver(&self, node: NodeId, cx: &mut Context<'_>) -> Option<TimerId> {
+        self.drivers.get(node)?.poll(cx)
+    }
+
+    fn library_evidence(&self) -> real::LibraryEvidence {
+        self.drivers.evidence()
     }
 
     fn now(&self) -> Duration {

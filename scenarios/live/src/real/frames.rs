@@ -13,7 +13,7 @@ use super::cluster::Cluster;
 const MAX_ACKNOWLEDGED: usize = 1_000_000;
 
 impl Cluster {
-    fn partition(&self, name: &Str, id: Uuid, partition: i32) -> Option<TopicIdPartition> {
+    pub(crate) fn partition(&self, name: &Str, id: Uuid, partition: i32) -> Option<TopicIdPartition> {
         let topic = if name.is_empty() { id } else { *self.facts.borrow().topics.get(name)? };
         Some(TopicIdPartition { topic, partition })
     }
@@ -59,16 +59,17 @@ impl Cluster {
     /// `is_foreign` says whether the request is from a user's program.
     pub(super) fn see_response(
         &self,
-        broker: NodeId,
+        (sender, broker): (NodeId, NodeId),
         is_foreign: bool,
         request: &RequestBody,
         response: &ResponseBody,
     ) {
+        self.drivers.get(sender).iter().for_each(|driver| driver.see_exchange(request, response));
         let mut is_ok = true;
         response.for_each_error(&mut |_| is_ok = false);
         match (request, response) {
             (RequestBody::Produce(request), ResponseBody::Produce(response)) => {
-                self.see_produce(broker, is_foreign, request, response)
+                self.see_produce((sender, broker), is_foreign, request, response)
             }
             (RequestBody::DeleteRecords(_), _) if is_ok => {
                 self.last_deletion.set(Some(Time(super::wall::now().as_nanos() as u64)))
@@ -117,7 +118,13 @@ impl Cluster {
         }
     }
 
-    fn see_produce(&self, broker: NodeId, is_foreign: bool, request: &ProduceRequest, response: &ProduceResponse) {
+    fn see_produce(
+        &self,
+        (sender, broker): (NodeId, NodeId),
+        is_foreign: bool,
+        request: &ProduceRequest,
+        response: &ProduceResponse,
+    ) {
         for (topic, result) in
             response.responses.iter().flat_map(|topic| topic.partition_responses.iter().map(move |one| (topic, one)))
         {
@@ -133,6 +140,9 @@ impl Cluster {
             }
             if error.is_error() || batch.base_offset < 0 {
                 continue;
+            }
+            if let Some((driver, records)) = self.drivers.get(sender).zip(sent.and_then(|sent| sent.records.clone())) {
+                driver.see_batch(partition, records);
             }
             self.see_end(broker, partition, batch.next_offset(), false);
             if request.transactional_id.is_some() {

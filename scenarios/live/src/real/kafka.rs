@@ -2,9 +2,8 @@
 
 use std::fs;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
-use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use tribunal_protocol::Uuid;
 
@@ -13,6 +12,7 @@ use super::jvm::Jvm;
 use super::logs::copy_tree;
 use super::node::{Listener, Node};
 use super::{at, settings};
+use crate::cache::{self, publish};
 use crate::hunt::quoted;
 
 /// Every cluster has this id, so that one formatted folder serves them all.
@@ -24,13 +24,6 @@ const CLASS_LIST: &str = "classes.txt";
 /// For installations of Kafka 3, which log nothing without it.
 const LOG4J: &str = "log4j.rootLogger=INFO,out\nlog4j.appender.out=org.apache.log4j.ConsoleAppender\n\
                      log4j.appender.out.layout=org.apache.log4j.TTCCLayout\n";
-
-/// The broker's artifact lacks a logger.
-const POM: &str = "<project><modelVersion>4.0.0</modelVersion><groupId>tribunal</groupId><artifactId>kafka</artifactId>
-<version>1</version><dependencies>
-<dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>VERSION</version></dependency>
-<dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>
-</dependencies></project>";
 
 #[derive(Clone, Debug)]
 pub(super) struct Release {
@@ -52,12 +45,7 @@ impl Release {
         if (major, minor) < (3, 3) {
             return Err(format!("Kafka {version} needs ZooKeeper: choose 3.3.0 or later"));
         }
-        let places = [("TRIBUNAL_CACHE", ""), ("XDG_CACHE_HOME", "tribunal"), ("HOME", ".cache/tribunal")];
-        let cache = places
-            .iter()
-            .find_map(|(name, below)| Some(std::path::absolute(std::env::var_os(name)?).ok()?.join(below)));
-        let cache =
-            cache.ok_or("there is no folder for Kafka's files: set TRIBUNAL_CACHE")?.join(format!("kafka-{version}"));
+        let cache = cache::folder()?.join(format!("kafka-{version}"));
         let jvm = Jvm::from_environment()?;
         Ok(Release { version: version.to_owned(), number: (major, minor), libs: cache.join("libs"), cache, jvm })
     }
@@ -85,40 +73,15 @@ impl Release {
         }
         eprintln!("downloading Kafka {version} with Maven into {}", tribunal_language::text::one_line(libs.display()));
         let downloaded = publish(libs, |scratch, part| {
-            fs::write(scratch.join("pom.xml"), POM.replace("VERSION", version)).map_err(at(scratch))?;
-            let mut maven = Command::new("mvn");
-            maven
-                .args(["--batch-mode", "dependency:copy-dependencies"])
-                .arg(format!("-DoutputDirectory={}", part.display()));
-            let mut maven = maven
-                .envs(self.jvm.home.iter().map(|home| ("JAVA_HOME", home)))
-                .current_dir(scratch)
-                .stdin(Stdio::null())
-                .stdout(Stdio::piped())
-                .stderr(Stdio::null())
-                .spawn()
-                .map_err(|error| {
-                    format!(
-                        "Maven cannot be run ({error}): install it, or unpack Kafka {version} and give --kafka-home"
-                    )
-                })?;
-            let mut first_error = None;
-            for line in
-                maven.stdout.take().into_iter().flat_map(|out| BufReader::new(out).lines()).map_while(Result::ok)
-            {
-                if line.contains("Downloaded from")
-                    && let Some((jar, _)) = line.split_once(".jar ")
-                {
-                    eprintln!("  {}.jar", jar.rsplit('/').next().unwrap_or_default());
-                } else if line.contains("[ERROR]") {
-                    first_error.get_or_insert(line);
-                }
-            }
-            let why = quoted(&first_error.unwrap_or_default());
-            let failed = format!(
-                "Maven cannot get Kafka {version}: check the version and the network, or give --kafka-home{why}"
-            );
-            maven.wait().is_ok_and(|status| status.success()).then_some(()).ok_or(failed)
+            let maven = cache::maven(&[["org.apache.kafka", "kafka_2.13", version]], scratch, part)?;
+            let ran = cache::run(maven).map_err(|error| {
+                format!("Maven cannot be run ({error}): install it, or unpack Kafka {version} and give --kafka-home")
+            })?;
+            ran.map_err(|why| {
+                format!(
+                    "Maven cannot get Kafka {version}: check the version and the network, or give --kafka-home{why}"
+                )
+            })
         });
         downloaded.inspect_err(|_| drop(fs::remove_dir(cache)))
     }
@@ -230,12 +193,4 @@ impl Release {
         let identity = format!("version=1\ncluster.id={CLUSTER_ID}\nnode.id={}\ndirectory.id={directory}\n", node.id.0);
         fs::write(data.join("meta.properties"), identity).map_err(at(&data))
     }
-}
-
-/// Adds a file or folder to the cache whole or not at all. `make` gets a scratch folder and the path to fill. Another process may be first.
-fn publish(folder: &Path, make: impl FnOnce(&Path, &Path) -> Result<(), String>) -> Result<(), String> {
-    let scratch = tempfile::tempdir_in(folder.parent().unwrap_or(folder)).map_err(at(folder))?;
-    let part = scratch.path().join("part");
-    make(scratch.path(), &part)?;
-    fs::rename(part, folder).or_else(|error| if folder.exists() { Ok(()) } else { Err(at(folder)(error)) })
 }

@@ -32,7 +32,7 @@ pub(crate) mod wall;
 mod world;
 
 pub use self::brokers::{Brokers, ChildConfig};
-pub(crate) use self::cluster::block_on;
+pub(crate) use self::cluster::{Cluster, block_on};
 pub(crate) use self::logs::copy_tree;
 pub use self::overhead::proxy_overhead;
 pub use self::served::Access;
@@ -41,6 +41,6 @@ pub use self::world::RealWorld;
 pub use crate::compat::{Ready, Served, Session};
 
 /// Names the file of an I/O error.
-fn at(path: &std::path::Path) -> impl Fn(std::io::Error) -> String {
+pub(crate) fn at(path: &std::path::Path) -> impl Fn(std::io::Error) -> String {
     move |error| format!("{}: {error}", path.display())
 }

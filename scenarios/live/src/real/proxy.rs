@@ -26,6 +26,7 @@ use tribunal_world::requests::{Hit, Wait};
 use super::cluster::{Cluster, TICK};
 use super::monitor::Caller;
 use super::node::Listener;
+use crate::drivers::Driver;
 
 /// The number of frames on their way in one direction. Beyond it the sender waits.
 const WINDOW: usize = 16;
@@ -82,6 +83,7 @@ impl Cluster {
             _ = upstream.read() => return None,
         };
         let relay = self.identify(&first, listener, broker, port);
+        relay.driver().iter().for_each(|driver| driver.see_connection());
         let (resets, link) = (relay.link(true).resets, || relay.link(true));
         let late = tokio::select! {
             biased;
@@ -137,6 +139,10 @@ impl Cluster {
 }
 
 impl Relay<'_> {
+    fn driver(&self) -> Option<&Rc<Driver>> {
+        self.cluster.drivers.get(self.sender)
+    }
+
     fn link(&self, towards_broker: bool) -> super::links::Link {
         let (links, facts) = (self.cluster.links.borrow(), self.cluster.facts.borrow());
         let of = |&sender: &NodeId| {
@@ -216,7 +222,13 @@ impl Relay<'_> {
                 call = self.next_call(&mut requests, &mut session) => call?,
                 _ = upstream.read() => return None,
             };
-            if call.hit.as_ref().is_some_and(|hit| hit.wait == Wait::Late) {
+            let is_late = call.hit.as_ref().is_some_and(|hit| hit.wait == Wait::Late);
+            if let Some((driver, (_, body))) =
+                self.driver().zip(call.decoded.as_ref()).filter(|_| is_late || requests.is_closed())
+            {
+                driver.see_abandoned(body);
+            }
+            if is_late {
                 return Some(call);
             }
             if let Some(response) = self.exchange(call, upstream).await? {
@@ -232,6 +244,10 @@ impl Relay<'_> {
         let (body, topic_name) = (decoded.as_ref().map(|(_, body)| body), &|id| cluster.topic_name(id));
         let hit = ApiKey::try_from(i16::from_be_bytes([k0, k1])).ok().and_then(|api| {
             let request = Request { client_id, api, version: i16::from_be_bytes([v0, v1]), body, topic_name };
+            self.driver()
+                .iter()
+                .filter(|_| body.is_none())
+                .for_each(|driver| driver.see_unreadable(api, request.version));
             cluster.armed.borrow_mut().judge((self.sender, self.broker), session, request)
         });
         let entry = cluster.program.as_ref().zip(self.port.as_ref()).zip(body).and_then(|((program, port), body)| {
@@ -275,12 +291,12 @@ impl Relay<'_> {
         }
         let frame = if verdict.dropped { None } else { Some(upstream.read().await?) };
         let is_of_interest = |(_, body): &&(_, RequestBody)| {
-            body.api_key() != ApiKey::Fetch || call.hit.is_some() || call.entry.is_some()
+            body.api_key() != ApiKey::Fetch || call.hit.is_some() || call.entry.is_some() || self.driver().is_some()
         };
         let request = call.decoded.as_ref().filter(is_of_interest);
         let mut response = request.zip(frame.clone()).and_then(|((header, body), frame)| {
             let (_, response) = decode_response(frame, body.api_key(), header.request_api_version).ok()?;
-            self.cluster.see_response(self.broker, self.port.is_some(), body, &response);
+            self.cluster.see_response((self.sender, self.broker), self.port.is_some(), body, &response);
             self.cluster.checks.borrow_mut().see_exchange(self.broker, number, body, &response);
             Some(response)
         });

@@ -8,8 +8,8 @@ use std::sync::{Mutex, OnceLock};
 use tempfile::TempDir;
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_host::lock;
-use tribunal_language::internal::{Action, Plan};
-use tribunal_model::Property;
+use tribunal_language::internal::{Action, Client, Plan, Workload};
+use tribunal_model::{Property, PropertyKind};
 use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_world::hosted::WORLD_FILE;
 use tribunal_world::internal::{EndsAt, How, Signature, Trial, World, counts};
@@ -17,12 +17,15 @@ use tribunal_world::internal::{EndsAt, How, Signature, Trial, World, counts};
 use super::cluster::{Cluster, block_on};
 use super::logs::copy_tree;
 use super::{Brokers, at};
+use crate::drivers;
 use crate::process::{Watchdog, scratch};
 
 /// A world of real brokers.
 pub struct RealWorld {
     brokers: Brokers,
     repeats: u32,
+    /// The library for which a hunt draws its scenarios.
+    client: Option<Client>,
     installed: OnceLock<Result<(), String>>,
     /// By the text of their plans.
     failures: Mutex<SortedMap<String, Failure>>,
@@ -41,10 +44,23 @@ impl RealWorld {
         RealWorld {
             brokers,
             repeats,
+            client: None,
             installed: OnceLock::new(),
             failures: Mutex::default(),
             repeated: Mutex::default(),
         }
+    }
+
+    /// The same, where a hunt without files tests this library.
+    #[doc(hidden)]
+    pub fn hunting(self, client: Option<Client>) -> RealWorld {
+        RealWorld { client, ..self }
+    }
+
+    /// Installs the drivers of a plan. Returns what one of them does not support.
+    #[doc(hidden)]
+    pub fn driver_refusal(plan: &Plan) -> Result<Option<String>, String> {
+        drivers::refusal(plan)
     }
 
     /// Its brokers.
@@ -73,7 +89,11 @@ impl RealWorld {
             .map_err(|error| error.to_string())?;
         let mut trial = self.once(plan, &How { folder: Some(&own), ends_at: EndsAt::None, ..*how })?;
         let injected = injected(plan, &trial);
-        trial.violations.iter_mut().for_each(|violation| violation.signature.tuple = injected.clone());
+        for violation in &mut trial.violations {
+            // Many faults lead a library to the same wrong records, whereas a stall follows from its request.
+            let roles = driven_roles(plan).filter(|_| violation.property.kind() == PropertyKind::Validation);
+            violation.signature.tuple = roles.unwrap_or_else(|| injected.clone());
+        }
         let fails = |property: Property, topic: &Option<String>| counts(&plan.expect, property, topic.as_deref());
         let failed: Vec<Property> =
             trial.violations.iter().filter(|one| fails(one.property, &one.topic)).map(|one| one.property).collect();
@@ -118,6 +138,19 @@ fn injected(plan: &Plan, trial: &Trial) -> Vec<String> {
     names.collect::<SortedSet<_>>().into_iter().map(str::to_owned).collect()
 }
 
+/// What client libraries do in a plan, if it has any.
+fn driven_roles(plan: &Plan) -> Option<Vec<String>> {
+    let roles = plan.workloads.iter().filter(|workload| workload.driver().is_some()).map(|workload| match workload {
+        Workload::Group(group) if group.to.is_some() => "pipeline",
+        Workload::Group(_) => "group",
+        Workload::Producer(own) if own.transactional_id.is_some() => "transactional producer",
+        Workload::Producer(own) if own.is_idempotent() => "idempotent producer",
+        Workload::Producer(_) => "producer",
+        Workload::Consumer(_) | Workload::Registry(_) => "consumer",
+    });
+    Some(Vec::from_iter(SortedSet::from_iter(roles).into_iter().map(str::to_owned))).filter(|roles| !roles.is_empty())
+}
+
 impl World for RealWorld {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
         let result = self
@@ -132,6 +165,14 @@ impl World for RealWorld {
         let own = scratch().map_err(|why| ReportError::Corrupt { path: self.brokers.name().into(), why })?;
         let folder = how.folder.cloned().map_or_else(|| RunFolder::create(own.0.path()), Ok)?;
         Ok((self.run(plan, &How { folder: Some(&folder), ..*how })?, folder.read_answer()?))
+    }
+
+    fn draw(&self, seed: u64, name: &str) -> Option<String> {
+        let client = self.client.as_ref()?;
+        // The run reports a driver that does not start.
+        let hello = drivers::installed(client).ok().map(|installed| installed.hello);
+        let supports = |feature: &str| hello.as_ref().is_some_and(|hello| hello.supports(feature));
+        Some(crate::hunt::library_scenario(seed, name, client, &supports, self.brokers.capabilities()))
     }
 
     fn is_real(&self) -> bool {

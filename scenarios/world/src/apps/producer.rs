@@ -27,10 +27,23 @@ pub struct ProducerAppConfig {
 
 /// How a workload's records are stamped and encoded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(crate) struct RecordOptions {
-    pub(crate) compression: Compression,
+pub struct RecordOptions {
+    /// `compression.type`.
+    pub compression: Compression,
     /// How much older than its send a record's timestamp is.
     pub(crate) timestamp_lag: Option<SpanRange>,
+}
+
+impl RecordOptions {
+    /// Record `n` of a source, if it is sent `now`.
+    pub fn record(&self, source: &Source, n: u64, now: Time, fx: &mut DynFx<'_>) -> ProducerRecord {
+        let mut record = source.record(n, |below| fx.choose(below));
+        if let Some(SpanRange { min, max }) = self.timestamp_lag {
+            let more = (max - min).as_millis() * u64::from(fx.choose(LAG_STEPS + 1)) / u64::from(LAG_STEPS);
+            record.timestamp = Some((now.as_millis() - (min.as_millis() + more) as i64).max(0));
+        }
+        record
+    }
 }
 
 /// Commands of the runner.
@@ -63,7 +76,7 @@ pub struct ProducerCounters {
 pub struct ProducerApp {
     config: ProducerAppConfig,
     producer: Producer,
-    timestamp_lag: Option<SpanRange>,
+    options: RecordOptions,
     /// The number of the next record.
     next: u64,
     /// With transactions, the number of records that were due so far. They wait while a transaction ends.
@@ -88,7 +101,7 @@ impl ProducerApp {
         ProducerApp {
             config,
             producer,
-            timestamp_lag: None,
+            options: RecordOptions::default(),
             next: 0,
             due: 0,
             stage: Stage::Starting,
@@ -101,7 +114,7 @@ impl ProducerApp {
 
     pub(crate) fn with_options(mut self, options: RecordOptions) -> ProducerApp {
         self.producer.set_compression(options.compression);
-        ProducerApp { timestamp_lag: options.timestamp_lag, ..self }
+        ProducerApp { options, ..self }
     }
 
     /// Prepares the next process. `first_start` is the start of the first one by the machine's present clock, which may have jumped.
@@ -250,12 +263,7 @@ impl ProducerApp {
     }
 
     fn record(&self, n: u64, io: &mut DynClientIo<'_>) -> ProducerRecord {
-        let mut record = self.config.source.record(n, |below| io.fx.choose(below));
-        if let Some(SpanRange { min, max }) = self.timestamp_lag {
-            let more = (max - min).as_millis() * u64::from(io.fx.choose(LAG_STEPS + 1)) / u64::from(LAG_STEPS);
-            record.timestamp = Some((io.now.as_millis() - (min.as_millis() + more) as i64).max(0));
-        }
-        record
+        self.options.record(&self.config.source, n, io.now, io.fx)
     }
 }
 

@@ -99,6 +99,7 @@ impl Facts<'_> {
         let losses: Vec<_> = ids.iter().filter_map(|id| self.measures.losses.get(id)).collect();
         let lost: u64 = losses.iter().map(|lost| lost.count).sum();
         let offsets = match losses[..] {
+            [only] if only.offsets[0] < 0 => String::new(),
             [only] if lost == 1 => format!(" (offset {})", only.offsets[0]),
             [only] if only.offsets[0].abs_diff(only.offsets[1]) + 1 == lost => {
                 format!(" (offsets {} to {})", only.offsets[0], only.offsets[1])

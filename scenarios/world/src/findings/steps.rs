@@ -149,6 +149,13 @@ impl Facts<'_> {
     fn first_lost(&self, one: &Scoped<'_>) -> Option<Candidate> {
         let (id, lost) = self.loss(one.found)?;
         let (at, offset) = (lost.acknowledged[0], lost.offsets[0]);
+        if self.lost_by_libraries.contains(&id) {
+            let text = format!(
+                "the library of {} reports a record as delivered that no broker has stored",
+                self.names.of_node(lost.producer)
+            );
+            return Some(Candidate::new(at, Weight::Essential, text));
+        }
         let state = self.state(id, at)?;
         let acknowledged =
             format!("offset {offset} of {} is acknowledged to {}", self.place(id), self.names.of_node(lost.producer));

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::task::Context;
 
 use tribunal_app::Detached;
-use tribunal_contract::NodeId;
+use tribunal_contract::{Event, NodeId};
 use tribunal_sim::{Fault, Mode};
 
 use super::hub::{Alarm, Hub};
@@ -58,7 +58,8 @@ impl Host {
             if kernel.mode(node) != Mode::Running {
                 break next;
             }
-            match self.sockets.next_event().or_else(|| self.calls.as_ref()?.poll_event(cx.waker())) {
+            let event = self.sockets.next_event().or_else(|| self.calls.as_ref()?.poll_event(cx.waker()));
+            match event.or_else(|| hub.real.as_ref()?.poll_driver(node, cx).map(Event::Timer)) {
                 Some(event) => {
                     // Checks must know what a broker has done before they see its response.
                     hub.take_news(kernel);

@@ -74,7 +74,9 @@ impl<'p> Run<'p> {
         told: &[Violation],
     ) -> Option<Answer> {
         let (plan, observer) = (self.plan, self.kernel.judge());
+        let evidence = self.real().map(|real| real.library_evidence()).unwrap_or_default();
         let facts = Facts {
+            lost_by_libraries: &evidence.unstored,
             events: observer.events.as_ref()?,
             record: observer.record.as_deref().filter(|_| !self.has_spilled).unwrap_or_default(),
             plan,
@@ -89,6 +91,7 @@ impl<'p> Run<'p> {
         };
         let mut answer = Answer::default();
         answer.findings = facts.findings(found, told);
+        answer.findings.iter_mut().take(1).for_each(|first| first.details.extend(evidence.details.clone()));
         if answer.findings.is_empty() && figures.as_ref().is_some_and(|figures| figures.lost == Some(0)) {
             answer.cautions.extend(cautions::of_settings(plan));
         }

@@ -91,6 +91,7 @@ impl Machines {
         let bugs = build::planted(&self.bugs);
         let options = client.options;
         match &client.config {
+            config if let Some(driven) = self.driven(config, node, incarnation) => driven,
             ClientConfig::Producer(_) if let Some(crashed) = self.crashed.borrow_mut().remove(&node) => {
                 Node::Producer(crashed)
             }
@@ -123,6 +124,17 @@ impl Machines {
                 })
             }
         }
+    }
+
+    fn driven(&self, config: &ClientConfig, node: NodeId, incarnation: u32) -> Option<Node> {
+        let real = self.real.as_ref()?;
+        let part = match config {
+            ClientConfig::Member(config) => Part::Member(Box::new(config.clone())),
+            ClientConfig::Producer(config) => Part::Producer(Box::new(config.clone())),
+            _ => return real.drive(node, incarnation, None).map(Node::App),
+        };
+        let duty = Rc::new(Duty::new(part, incarnation, self.topics.clone()));
+        Some(Node::StandIn(real.drive(node, incarnation, Some(duty.clone()))?, duty))
     }
 
     fn stand_in(&self, options: RecordOptions, part: impl FnOnce() -> Part, incarnation: u32) -> Option<Node> {

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::Span;
-use tribunal_language::internal::{Commit, Workload};
+use tribunal_language::internal::{Acks, Commit, Workload};
 use tribunal_model::{Property, Violation};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Mode, Ran};
@@ -83,6 +83,11 @@ impl Run<'_> {
     pub(super) fn open_cluster(&mut self) {
         let Some(real) = self.real() else { return };
         self.names.node(ACKS_ALL, "a client");
+        for (node, _) in
+            self.plan_producers().into_iter().filter(|(_, own)| own.client.is_some() && own.acks != Acks::None)
+        {
+            self.kernel.judge_mut().checks.history.note_waiting_producer(node);
+        }
         self.learn_topics();
         real.facts().borrow_mut().names = Some(self.names.clone());
     }

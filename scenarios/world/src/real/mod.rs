@@ -3,6 +3,7 @@
 //! Clients, phases, faults and checks stay on the kernel, which follows the wall clock. Each broker has a node there that stands
 //! for it: the node's faults become [`Order`]s, and what the cluster sees of the broker becomes the node's observations.
 
+mod drivers;
 mod program;
 mod support;
 
@@ -10,11 +11,11 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::rc::Rc;
-use std::task::Waker;
+use std::task::{Context, Waker};
 use std::time::Duration;
 
 use tribunal_common::{Obs, SaferPath, TopicIdPartition};
-use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Time};
+use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Time, TimerId};
 use tribunal_language::internal::Plan;
 use tribunal_model::{Names, Property};
 use tribunal_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
@@ -22,9 +23,9 @@ use tribunal_protocol::{Message, RequestBody, Str, Uuid};
 use tribunal_reports::ReportError;
 use tribunal_sim::Fault;
 
+pub use self::drivers::{DrivenClient, LibraryEvidence, Work, driven_clients, driver_refusal};
 pub use self::program::{Program, Serving, Signal, aimed_at_app};
 pub(crate) use self::support::{is_checked, is_observed, notes};
-use crate::Extras;
 use crate::capabilities::Capabilities;
 pub use crate::checks::examination::running::RunningReplica;
 pub use crate::checks::external::{ExternalChecks, ProcessState};
@@ -34,6 +35,7 @@ use crate::internal::{How, Trial};
 pub use crate::phases::Control;
 use crate::phases::Run;
 use crate::requests::Armed;
+use crate::{App, Duty, Extras};
 
 /// The name of the node that stands for the clients of a user's program.
 pub const FOREIGN: &str = "foreign clients";
@@ -135,6 +137,8 @@ pub struct Facts {
     pub guests: BTreeMap<String, NodeId>,
     /// The nodes of the workloads whose requests faults can select.
     pub clients: BTreeSet<NodeId>,
+    /// The producers whose library promises no order.
+    pub unordered: Vec<NodeId>,
     /// Wakes the run.
     pub waker: Option<Waker>,
 }
@@ -175,6 +179,18 @@ pub trait RealCluster {
     /// The time at which DeleteRecords was last acknowledged, if the brokers do not report that themselves.
     fn last_deletion(&self) -> Option<Time> {
         None
+    }
+    /// The machine of a client that has a driver. A consumer without a group has no duty.
+    fn drive(&self, _node: NodeId, _incarnation: u32, _duty: Option<Rc<Duty>>) -> Option<App> {
+        None
+    }
+    /// The timer that such a machine gets when its driver has written something.
+    fn poll_driver(&self, _node: NodeId, _cx: &mut Context<'_>) -> Option<TimerId> {
+        None
+    }
+    /// What the requests of client libraries say about their reports.
+    fn library_evidence(&self) -> LibraryEvidence {
+        LibraryEvidence::default()
     }
     /// The time since the Unix epoch.
     fn now(&self) -> Duration;

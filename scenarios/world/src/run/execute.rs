@@ -33,6 +33,11 @@ pub trait World: Sync {
         Ok((self.run(plan, how)?, how.folder.map(RunFolder::read_answer).transpose()?.unwrap_or_default()))
     }
 
+    /// The text of the scenario that a hunt runs for a seed, if this world has scenarios of its own.
+    fn draw(&self, _seed: u64, _name: &str) -> Option<String> {
+        None
+    }
+
     /// Whether its brokers are real processes. A run then takes wall-clock time, and another process may get another result.
     fn is_real(&self) -> bool {
         false

@@ -1,0 +1,97 @@
+//! `client`: the library through which a workload runs.
+
+use std::fmt;
+use std::str::FromStr;
+
+use toml::Spanned;
+use toml::de::DeValue;
+
+use crate::keys::{Context, Value};
+use crate::units::{quote, read_str, string_value};
+
+/// The description of the key.
+pub(crate) const CLIENT_KEY: &str = "A client library, which needs real brokers: \"java\", \"librdkafka\", \"aiokafka\", \"kafkajs\", \"franz-go\" or \"sarama\", each with an optional \":VERSION\", or \"driver:COMMAND\". \"tribunal\" if left out.";
+
+/// The client of a workload.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Client {
+    /// Tribunal's own.
+    Own,
+    /// A library with a built-in driver, and its version.
+    Library(Library, String),
+    /// The user's driver.
+    Command(String),
+}
+
+/// A library with a built-in driver.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs)]
+pub enum Library {
+    Aiokafka,
+    FranzGo,
+    Java,
+    Kafkajs,
+    Librdkafka,
+    Sarama,
+}
+
+/// Each library, in the order of the variants, with its name and its default version.
+const LIBRARIES: [(Library, &str, &str); 6] = [
+    (Library::Aiokafka, "aiokafka", "0.15.0"),
+    (Library::FranzGo, "franz-go", "1.22.5"),
+    (Library::Java, "java", "4.4.0"),
+    (Library::Kafkajs, "kafkajs", "2.2.4"),
+    (Library::Librdkafka, "librdkafka", "2.16.2"),
+    (Library::Sarama, "sarama", "1.62.0"),
+];
+
+impl Library {
+    /// Its name in files and flags.
+    pub fn name(self) -> &'static str {
+        LIBRARIES[self as usize].1
+    }
+}
+
+impl FromStr for Client {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Client, String> {
+        let (name, rest) = text.split_once(':').map_or((text, None), |(name, rest)| (name, Some(rest)));
+        match (name, rest) {
+            ("tribunal", None) => return Ok(Client::Own),
+            ("driver", Some(command)) if shlex::split(command).is_some_and(|words| !words.is_empty()) => {
+                return Ok(Client::Command(command.to_owned()));
+            }
+            ("driver", _) => return Err("give a command with closed quotes, such as driver:./my-driver".to_owned()),
+            _ => {}
+        }
+        let Some(&(library, _, default)) = LIBRARIES.iter().find(|known| known.1 == name) else {
+            return Err(format!(
+                "the clients are {}, tribunal and driver:COMMAND",
+                LIBRARIES.map(|known| known.1).join(", ")
+            ));
+        };
+        // A version becomes a part of a folder's name and of a package manager's arguments.
+        let version = rest.map_or(default, |version| version.strip_prefix('v').unwrap_or(version));
+        let is_plain = version.len() <= 64 && version.chars().all(|c| c.is_ascii_alphanumeric() || ".-".contains(c));
+        if is_plain && version.starts_with(|c: char| c.is_ascii_digit()) && version.split('.').count() >= 3 {
+            Ok(Client::Library(library, version.to_owned()))
+        } else {
+            Err(format!("a version has three numbers, such as {name}:{default}"))
+        }
+    }
+}
+
+impl fmt::Display for Client {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Client::Own => f.write_str("tribunal"),
+            Client::Library(library, version) => write!(f, "{}:{version}", library.name()),
+            Client::Command(command) => write!(f, "driver:{command}"),
+        }
+    }
+}
+
+string_value! {
+    Client, "a client, such as \"librdkafka\" or \"java:3.9.1\"", str::parse, Client::to_string;
+}

@@ -1,0 +1,275 @@
+// Drives franz-go.
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"driver/protocol"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const supports = "assign auto-commit commit-outcome cooperative idempotence ordering pipeline shared-pipeline static subscribe transactions"
+
+type driver struct {
+	client *kgo.Client
+	// A pipeline has one client, which this wraps.
+	session    *kgo.GroupTransactSession
+	pollLimit  int
+	autoCommit bool
+	polled     []*kgo.Record
+	sendFailed atomic.Bool
+}
+
+var background = context.Background()
+
+func main() {
+	protocol.Serve("franz-go", supports, new(driver).perform)
+}
+
+func (d *driver) perform(request *protocol.Request) protocol.Response {
+	switch request.Op {
+	case "open":
+		return d.open(request)
+	case "send":
+		d.send(request)
+		return nil
+	case "begin_transaction":
+		d.sendFailed.Store(false)
+		if d.session != nil {
+			return result(d.session.Begin())
+		}
+		return result(d.client.BeginTransaction())
+	case "commit_transaction":
+		return d.commitTransaction()
+	case "abort_transaction":
+		if d.session != nil {
+			if _, err := d.session.End(background, kgo.TryAbort); err != nil {
+				return result(err)
+			}
+			return protocol.Response{"rewound": true}
+		}
+		if err := d.client.AbortBufferedRecords(background); err != nil {
+			return result(err)
+		}
+		return result(d.client.EndTransaction(background, kgo.TryAbort))
+	case "poll":
+		return d.poll()
+	case "commit":
+		return result(d.client.CommitRecords(background, d.polled...))
+	default:
+		if d.autoCommit {
+			// A failure only means that the next owner repeats records.
+			_ = d.client.CommitUncommittedOffsets(background)
+		}
+		d.client.CloseAllowingRebalance()
+		return result(nil)
+	}
+}
+
+func result(err error) protocol.Response {
+	response := protocol.Result(err, "unknown")
+	var known *kerr.Error
+	if errors.As(err, &known) {
+		response["code"] = known.Code
+	}
+	return response
+}
+
+func (d *driver) open(request *protocol.Request) protocol.Response {
+	if d.client != nil {
+		d.client.CloseAllowingRebalance()
+	}
+	options := []kgo.Opt{kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, nil))}
+	isTransactional := request.Producer["transactional.id"] != nil
+	if request.Producer != nil {
+		options = append(options, producerOptions(request.Producer)...)
+	}
+	if request.Consumer != nil {
+		options = append(options, d.consumerOptions(request)...)
+	}
+	var err error
+	if request.Producer == nil || request.Consumer == nil {
+		d.client, err = kgo.NewClient(options...)
+	} else if d.session, err = kgo.NewGroupTransactSession(options...); err == nil {
+		d.client = d.session.Client()
+	}
+	if err != nil {
+		return protocol.Result(err, "unsupported")
+	}
+	if isTransactional {
+		if _, _, err := d.client.ProducerID(background); err != nil {
+			return result(err)
+		}
+	}
+	return request.Opened()
+}
+
+func commonOptions(given protocol.Settings) []kgo.Opt {
+	age := given.Millis("metadata.max.age.ms")
+	return []kgo.Opt{
+		kgo.SeedBrokers(strings.Split(given.Text("bootstrap.servers"), ",")...),
+		kgo.ClientID(given.Text("client.id")),
+		kgo.RequestTimeoutOverhead(given.Millis("request.timeout.ms")),
+		kgo.RetryBackoffFn(given.Backoff()),
+		kgo.MetadataMaxAge(age),
+		// This is the default, which must not exceed the maximum.
+		kgo.MetadataMinAge(min(age, 5*time.Second)),
+	}
+}
+
+func producerOptions(given protocol.Settings) []kgo.Opt {
+	timeout := time.Duration(given["request.timeout.ms"].(float64)) * time.Millisecond
+	acks := map[int]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck(), 1: kgo.LeaderAck()}
+	codecs := map[string]kgo.CompressionCodec{
+		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
+		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	}
+	options := append(commonOptions(given),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProduceRequestTimeout(timeout),
+		kgo.RequiredAcks(acks[given.Number("acks")]),
+		kgo.ProducerBatchCompression(codecs[given.Text("compression.type")]),
+		kgo.ProducerBatchMaxBytes(int32(given.Number("max.request.size"))),
+		kgo.ProducerLinger(given.Millis("linger.ms")),
+		kgo.RecordRetries(given.Number("retries")),
+		kgo.RecordDeliveryTimeout(given.Millis("delivery.timeout.ms")),
+		kgo.MaxBufferedBytes(given.Number("buffer.memory")),
+	)
+	const inFlight = "max.in.flight.requests.per.connection"
+	if !given.Flag("enable.idempotence") {
+		options = append(options, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(given.Number(inFlight)))
+	} else if given[inFlight] == 5.0 {
+		// With idempotence that limit is fixed.
+		delete(given, inFlight)
+	}
+	if id := given.Text("transactional.id"); id != "" {
+		options = append(options, kgo.TransactionalID(id), kgo.TransactionTimeout(given.Millis("transaction.timeout.ms")))
+	}
+	return options
+}
+
+func (d *driver) consumerOptions(request *protocol.Request) []kgo.Opt {
+	given := request.Consumer
+	d.pollLimit, d.autoCommit = given.Number("max.poll.records"), given.Flag("enable.auto.commit")
+	start := kgo.NewOffset().AtStart()
+	if given.Text("auto.offset.reset") == "latest" {
+		start = start.AtEnd()
+	}
+	options := append(commonOptions(given),
+		kgo.ConsumeResetOffset(start),
+		kgo.FetchMaxWait(given.Millis("fetch.max.wait.ms")),
+		kgo.FetchMinBytes(int32(given.Number("fetch.min.bytes"))),
+		kgo.FetchMaxBytes(int32(given.Number("fetch.max.bytes"))),
+		kgo.FetchMaxPartitionBytes(int32(given.Number("max.partition.fetch.bytes"))),
+	)
+	if given.Text("isolation.level") == "read_committed" {
+		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	if request.Assign != nil {
+		partitions := map[int32]kgo.Offset{}
+		for _, one := range request.Assign {
+			partitions[one.Partition] = start
+		}
+		return append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{request.Assign[0].Topic: partitions}))
+	}
+	report := func(event string) func(context.Context, *kgo.Client, map[string][]int32) {
+		return func(_ context.Context, _ *kgo.Client, topics map[string][]int32) { protocol.Rebalanced(event, topics) }
+	}
+	balancers := map[string]kgo.GroupBalancer{
+		"range": kgo.RangeBalancer(), "roundrobin": kgo.RoundRobinBalancer(), "sticky": kgo.StickyBalancer(),
+		"cooperative-sticky": kgo.CooperativeStickyBalancer(),
+	}
+	options = append(options,
+		kgo.ConsumerGroup(given.Text("group.id")),
+		kgo.ConsumeTopics(request.Subscribe...),
+		kgo.Balancers(balancers[given.Text("partition.assignment.strategy")]),
+		kgo.SessionTimeout(given.Millis("session.timeout.ms")),
+		kgo.HeartbeatInterval(given.Millis("heartbeat.interval.ms")),
+		kgo.RebalanceTimeout(given.Millis("max.poll.interval.ms")),
+		kgo.RequireStableFetchOffsets(),
+		kgo.OnPartitionsAssigned(report("assigned")),
+		kgo.OnPartitionsLost(report("lost")),
+		kgo.OnPartitionsRevoked(func(ctx context.Context, client *kgo.Client, topics map[string][]int32) {
+			// A callback replaces the library's own, which commits.
+			if d.autoCommit {
+				_ = client.CommitUncommittedOffsets(ctx)
+			}
+			protocol.Rebalanced("revoked", topics)
+		}),
+	)
+	if id := given.Text("group.instance.id"); id != "" {
+		options = append(options, kgo.InstanceID(id))
+	}
+	switch {
+	case request.Producer != nil:
+		// The session aborts a transaction that a rebalance interrupts.
+		return options
+	case d.autoCommit:
+		return append(options, kgo.BlockRebalanceOnPoll(), kgo.AutoCommitInterval(given.Millis("auto.commit.interval.ms")))
+	default:
+		return append(options, kgo.BlockRebalanceOnPoll(), kgo.DisableAutoCommit())
+	}
+}
+
+func (d *driver) send(request *protocol.Request) {
+	record := &kgo.Record{
+		Topic: request.Topic, Partition: request.Partition, Key: request.Key, Value: request.Value, Timestamp: request.Time(),
+	}
+	for _, header := range request.Headers {
+		record.Headers = append(record.Headers, kgo.RecordHeader{Key: header.Key, Value: header.Value})
+	}
+	d.client.Produce(background, record, func(stored *kgo.Record, err error) {
+		if err != nil {
+			d.sendFailed.Store(true)
+			protocol.Respond(request.ID, result(err))
+			return
+		}
+		protocol.Respond(request.ID, protocol.Response{"partition": stored.Partition, "offset": stored.Offset})
+	})
+}
+
+func (d *driver) commitTransaction() protocol.Response {
+	// The library leaves it to the application to abort after a failed send.
+	if err := d.client.Flush(background); err != nil || d.sendFailed.Load() {
+		return protocol.Result(errors.New("a send has failed"), "fail")
+	}
+	if d.session != nil {
+		committed, err := d.session.End(background, kgo.TryCommit)
+		if err == nil && !committed {
+			return protocol.Result(errors.New("the session has aborted"), "fail")
+		}
+		return result(err)
+	}
+	err := d.client.EndTransaction(background, kgo.TryCommit)
+	if errors.Is(err, kerr.OperationNotAttempted) || errors.Is(err, kerr.TransactionAbortable) {
+		return protocol.Result(err, "fail")
+	}
+	return result(err)
+}
+
+func (d *driver) poll() protocol.Response {
+	d.client.AllowRebalance()
+	ctx, cancel := context.WithTimeout(background, protocol.PollTime)
+	defer cancel()
+	poll := d.client.PollRecords
+	if d.session != nil {
+		poll = d.session.PollRecords
+	}
+	fetches := poll(ctx, d.pollLimit)
+	if d.polled = fetches.Records(); len(d.polled) == 0 && ctx.Err() == nil {
+		return result(fetches.Err())
+	}
+	records := []protocol.Record{}
+	for _, one := range d.polled {
+		place := protocol.Place{Topic: one.Topic, Partition: one.Partition, Offset: one.Offset}
+		records = append(records, protocol.Record{Place: place, Timestamp: one.Timestamp.UnixMilli(), Key: one.Key, Value: one.Value})
+	}
+	return protocol.Response{"records": records}
+}

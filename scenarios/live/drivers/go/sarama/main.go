@@ -1,0 +1,162 @@
+// Drives Sarama.
+package main
+
+import (
+	"errors"
+	"log"
+	"strings"
+	"time"
+
+	"driver/protocol"
+
+	"github.com/IBM/sarama"
+)
+
+const supports = "assign auto-commit idempotence ordering pipeline static subscribe transactions"
+
+// The library keeps state for each possible retry of each partition.
+const mostRetries = 10_000
+
+type driver struct {
+	producer sarama.AsyncProducer
+	reader   *reader
+}
+
+func main() {
+	sarama.Logger = log.Default()
+	protocol.Serve("sarama", supports, new(driver).perform)
+}
+
+func (d *driver) perform(request *protocol.Request) protocol.Response {
+	switch request.Op {
+	case "open":
+		d.close()
+		var err error
+		if request.Producer != nil {
+			d.producer, err = newProducer(request.Producer)
+		}
+		if request.Consumer != nil && err == nil {
+			d.reader = new(reader)
+			err = d.reader.start(request)
+		}
+		if err != nil {
+			return result(err)
+		}
+		return request.Opened()
+	case "send":
+		d.producer.Input() <- message(request)
+		return nil
+	case "begin_transaction":
+		return result(d.producer.BeginTxn())
+	case "commit_transaction":
+		for _, one := range request.Offsets {
+			last := &sarama.ConsumerMessage{Topic: one.Topic, Partition: one.Partition, Offset: one.Offset - 1}
+			if err := d.producer.AddMessageToTxn(last, d.reader.group, nil); err != nil {
+				return protocol.Result(err, "fail")
+			}
+		}
+		err := d.producer.CommitTxn()
+		if d.producer.TxnStatus()&sarama.ProducerTxnFlagAbortableError != 0 {
+			return protocol.Result(err, "fail")
+		}
+		return result(err)
+	case "abort_transaction":
+		return result(d.producer.AbortTxn())
+	case "poll":
+		return d.reader.poll()
+	case "commit":
+		d.reader.mark()
+		d.reader.current.session.Commit()
+		return protocol.Result(errors.New("the library reports no result of a commit"), "unknown")
+	default:
+		d.close()
+		return result(nil)
+	}
+}
+
+func (d *driver) close() {
+	if d.producer != nil {
+		d.producer.AsyncClose()
+	}
+	if d.reader != nil {
+		d.reader.close()
+	}
+	*d = driver{}
+}
+
+func result(err error) protocol.Response {
+	if errors.As(err, new(sarama.ConfigurationError)) {
+		return protocol.Result(err, "unsupported")
+	}
+	response := protocol.Result(err, "unknown")
+	if code := sarama.ErrUnknown; errors.As(err, &code) {
+		response["code"] = int16(code)
+	}
+	return response
+}
+
+func newConfig(given protocol.Settings) ([]string, *sarama.Config) {
+	config, backoff := sarama.NewConfig(), given.Backoff()
+	config.Version = sarama.V3_3_0_0
+	config.ClientID = given.Text("client.id")
+	config.Net.ReadTimeout = given.Millis("request.timeout.ms")
+	config.Metadata.RefreshFrequency = given.Millis("metadata.max.age.ms")
+	config.Producer.Retry.BackoffFunc = func(retries, _ int) time.Duration { return backoff(retries) }
+	config.Consumer.Retry.BackoffFunc = backoff
+	return strings.Split(given.Text("bootstrap.servers"), ","), config
+}
+
+func newProducer(given protocol.Settings) (sarama.AsyncProducer, error) {
+	brokers, config := newConfig(given)
+	own := &config.Producer
+	own.Return.Successes, own.Partitioner, own.Timeout = true, sarama.NewManualPartitioner, config.Net.ReadTimeout
+	own.RequiredAcks = sarama.RequiredAcks(given.Number("acks"))
+	own.Idempotent = given.Flag("enable.idempotence")
+	own.MaxMessageBytes = given.Number("max.request.size")
+	if own.Retry.Max = mostRetries; given["retries"].(float64) <= mostRetries {
+		own.Retry.Max = given.Number("retries")
+	}
+	if own.Flush.Frequency = given.Millis("linger.ms"); own.Flush.Frequency > 0 {
+		own.Flush.Bytes = given.Number("batch.size")
+	}
+	// The library requires one request in flight for idempotence.
+	const inFlight = "max.in.flight.requests.per.connection"
+	if config.Net.MaxOpenRequests = 1; !own.Idempotent || given[inFlight] == 1.0 {
+		config.Net.MaxOpenRequests = given.Number(inFlight)
+	}
+	if own.Transaction.ID = given.Text("transactional.id"); own.Transaction.ID != "" {
+		own.Transaction.Timeout = given.Millis("transaction.timeout.ms")
+	}
+	if err := own.Compression.UnmarshalText([]byte(given.Text("compression.type"))); err != nil {
+		return nil, sarama.ConfigurationError(err.Error())
+	}
+	producer, err := sarama.NewAsyncProducer(brokers, config)
+	if err != nil {
+		return nil, err
+	}
+	go func() {
+		for stored := range producer.Successes() {
+			protocol.Respond(stored.Metadata.(uint64), protocol.Response{"partition": stored.Partition, "offset": stored.Offset})
+		}
+	}()
+	go func() {
+		for failed := range producer.Errors() {
+			// The library also reports errors of its own control messages.
+			if id, isOurs := failed.Msg.Metadata.(uint64); isOurs {
+				protocol.Respond(id, protocol.Result(failed.Err, "unknown"))
+			}
+		}
+	}()
+	return producer, nil
+}
+
+func message(request *protocol.Request) *sarama.ProducerMessage {
+	message := &sarama.ProducerMessage{
+		Topic: request.Topic, Partition: request.Partition, Timestamp: request.Time(), Metadata: request.ID,
+		Key: sarama.ByteEncoder(request.Key), Value: sarama.ByteEncoder(request.Value),
+	}
+	for _, header := range request.Headers {
+		message.Headers = append(message.Headers, sarama.RecordHeader{Key: []byte(header.Key), Value: header.Value})
+	}
+	return message
+}

@@ -1,0 +1,185 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log"
+	"time"
+
+	"driver/protocol"
+
+	"github.com/IBM/sarama"
+)
+
+// reader turns the library's channel of each partition into polls.
+type reader struct {
+	group      string
+	pollLimit  int
+	autoCommit bool
+	batches    chan *batch
+	current    *batch
+	// It ends when the reader is closed, or cannot go on.
+	ctx    context.Context
+	cancel context.CancelFunc
+	client io.Closer
+}
+
+type batch struct {
+	messages  []*sarama.ConsumerMessage
+	session   sarama.ConsumerGroupSession
+	processed chan struct{}
+}
+
+func (r *reader) start(request *protocol.Request) error {
+	given := request.Consumer
+	r.group, r.pollLimit, r.autoCommit = given.Text("group.id"), given.Number("max.poll.records"), given.Flag("enable.auto.commit")
+	r.batches = make(chan *batch)
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	brokers, config := newConfig(given)
+	own := &config.Consumer
+	own.MaxWaitTime = given.Millis("fetch.max.wait.ms")
+	own.Fetch.Min, own.Fetch.Default = int32(given.Number("fetch.min.bytes")), int32(given.Number("max.partition.fetch.bytes"))
+	if given.Text("auto.offset.reset") == "earliest" {
+		own.Offsets.Initial = sarama.OffsetOldest
+	}
+	if given.Text("isolation.level") == "read_committed" {
+		own.IsolationLevel = sarama.ReadCommitted
+	}
+	if request.Assign != nil {
+		return r.assign(brokers, config, request.Assign)
+	}
+	if own.Offsets.AutoCommit.Enable = r.autoCommit; r.autoCommit {
+		own.Offsets.AutoCommit.Interval = given.Millis("auto.commit.interval.ms")
+	}
+	strategies := map[string]sarama.BalanceStrategy{
+		"range": sarama.NewBalanceStrategyRange(), "roundrobin": sarama.NewBalanceStrategyRoundRobin(),
+		"sticky": sarama.NewBalanceStrategySticky(),
+	}
+	own.Group.Rebalance.GroupStrategies = []sarama.BalanceStrategy{strategies[given.Text("partition.assignment.strategy")]}
+	own.Group.Rebalance.Timeout = given.Millis("max.poll.interval.ms")
+	own.Group.Session.Timeout = given.Millis("session.timeout.ms")
+	own.Group.Heartbeat.Interval = given.Millis("heartbeat.interval.ms")
+	own.Group.InstanceId = given.Text("group.instance.id")
+	// The one read timeout also bounds a JoinGroup, so the setting counts as ignored.
+	if config.Net.ReadTimeout <= own.Group.Rebalance.Timeout {
+		config.Net.ReadTimeout += own.Group.Rebalance.Timeout
+		given["request.timeout.ms"] = nil
+	}
+	group, err := sarama.NewConsumerGroup(brokers, r.group, config)
+	if err != nil {
+		return err
+	}
+	r.client = group
+	go func() {
+		for r.ctx.Err() == nil {
+			if err := group.Consume(r.ctx, request.Subscribe, r); err != nil {
+				log.Print(err)
+				time.Sleep(protocol.PollTime)
+			}
+		}
+	}()
+	return nil
+}
+
+func (r *reader) assign(brokers []string, config *sarama.Config, places []protocol.Place) error {
+	consumer, err := sarama.NewConsumer(brokers, config)
+	if err != nil {
+		return err
+	}
+	r.client = consumer
+	for _, place := range places {
+		partition, err := consumer.ConsumePartition(place.Topic, place.Partition, config.Consumer.Offsets.Initial)
+		if err != nil {
+			return err
+		}
+		go func() {
+			r.forward(r.ctx, partition.Messages(), nil)
+			partition.AsyncClose()
+			r.cancel()
+		}()
+	}
+	return nil
+}
+
+func (r *reader) Setup(session sarama.ConsumerGroupSession) error {
+	protocol.Rebalanced("assigned", session.Claims())
+	return nil
+}
+
+func (r *reader) Cleanup(session sarama.ConsumerGroupSession) error {
+	protocol.Rebalanced("revoked", session.Claims())
+	return nil
+}
+
+func (r *reader) ConsumeClaim(session sarama.ConsumerGroupSession, claim sarama.ConsumerGroupClaim) error {
+	r.forward(session.Context(), claim.Messages(), session)
+	return nil
+}
+
+// forward offers the messages of a partition to polls, and never returns while some are being processed.
+func (r *reader) forward(ctx context.Context, messages <-chan *sarama.ConsumerMessage, session sarama.ConsumerGroupSession) {
+	for {
+		next := &batch{session: session, processed: make(chan struct{})}
+		for len(next.messages) == 0 || len(next.messages) < r.pollLimit && len(messages) > 0 {
+			select {
+			case message, isOpen := <-messages:
+				if !isOpen {
+					return
+				}
+				next.messages = append(next.messages, message)
+			case <-ctx.Done():
+				return
+			}
+		}
+		select {
+		case r.batches <- next:
+			<-next.processed
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (r *reader) mark() {
+	r.current.session.MarkMessage(r.current.messages[len(r.current.messages)-1], "")
+}
+
+func (r *reader) finishBatch() {
+	if r.current == nil {
+		return
+	}
+	if r.autoCommit {
+		r.mark()
+	}
+	close(r.current.processed)
+	r.current = nil
+}
+
+func (r *reader) poll() protocol.Response {
+	r.finishBatch()
+	records := []protocol.Record{}
+	select {
+	case r.current = <-r.batches:
+		for _, one := range r.current.messages {
+			place := protocol.Place{Topic: one.Topic, Partition: one.Partition, Offset: one.Offset}
+			records = append(records, protocol.Record{Place: place, Timestamp: one.Timestamp.UnixMilli(), Key: one.Key, Value: one.Value})
+		}
+	case <-r.ctx.Done():
+		response := result(errors.New("a partition's consumer has ended"))
+		response["fatal"] = true
+		return response
+	case <-time.After(protocol.PollTime):
+	}
+	return protocol.Response{"records": records}
+}
+
+func (r *reader) close() {
+	r.finishBatch()
+	r.cancel()
+	if r.client != nil {
+		if err := r.client.Close(); err != nil {
+			log.Print(err)
+		}
+	}
+}

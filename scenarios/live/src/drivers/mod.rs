@@ -1,0 +1,216 @@
+//! Real client libraries as workloads.
+//!
+//! A driver is a child process that calls one library. The client's node stays on the kernel and decides what to send and when.
+//! The history has what the library has reported, and the proxy shows where its requests differ from that.
+//!
+//! | for | open |
+//! |---|---|
+//! | the drivers themselves, and their installation | `../../drivers`, `install.rs` |
+//! | messages and processes | `protocol.rs`, `settings.rs`, `pipe.rs` |
+//! | what a client calls, and when | `workload.rs` |
+//! | from reports to observations | `sends.rs`, `reads.rs` |
+//! | what the library's requests show | `wire.rs` |
+
+mod install;
+mod pipe;
+mod protocol;
+mod reads;
+mod sends;
+mod settings;
+mod wire;
+mod workload;
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::rc::{Rc, Weak};
+use std::task::Context;
+
+use rustix::process::Signal;
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{NodeId, Time, TimerId};
+use tribunal_language::internal::{Action, Fault, Plan};
+use tribunal_reports::words::count;
+use tribunal_world::real::{DrivenClient, LibraryEvidence, Work, driven_clients, driver_refusal};
+use tribunal_world::{App, Duty};
+
+use self::install::Installed;
+pub(crate) use self::install::installed;
+use self::pipe::Pipe;
+use self::wire::Wire;
+use self::workload::Workload;
+use crate::real::Cluster;
+
+/// Installs the drivers of a plan. Returns what one of them does not support.
+pub(crate) fn refusal(plan: &Plan) -> Result<Option<String>, String> {
+    let all = driven_clients(plan);
+    for one in &all {
+        let hello = installed(&one.client)?.hello;
+        let members = all.iter().filter(|other| group_of(&other.work) == group_of(&one.work)).count();
+        if let Some((_, what)) =
+            settings::needs(&one.work, members).into_iter().find(|(feature, _)| !hello.supports(feature))
+        {
+            return Ok(Some(format!(
+                "the driver `{}` does not support {what}: change the workload or its `client`",
+                one.client
+            )));
+        }
+    }
+    Ok(driver_refusal(plan))
+}
+
+fn group_of(work: &Work) -> Option<&tribunal_protocol::Str> {
+    if let Work::Member(member) = work { Some(&member.client.group) } else { None }
+}
+
+/// The drivers of a run.
+#[derive(Debug)]
+pub(crate) struct Drivers(BTreeMap<NodeId, Rc<Driver>>);
+
+/// What outlasts the processes of one client.
+#[derive(Debug)]
+pub(crate) struct Driver {
+    driven: DrivenClient,
+    installed: Installed,
+    log: PathBuf,
+    cluster: RefCell<Weak<Cluster>>,
+    /// The first process, which starts before the run so that its runtime's start is no outage.
+    first: RefCell<Option<Pipe>>,
+    /// The node's machine owns the process, so the node's crash kills it.
+    running: RefCell<Weak<RefCell<Pipe>>>,
+    /// When the node first started.
+    zero: Cell<Option<Time>>,
+    wire: RefCell<Wire>,
+    /// The settings that the library lacks.
+    ignored: RefCell<BTreeSet<String>>,
+    /// The errors after which its client was replaced.
+    replaced_after: RefCell<Vec<String>>,
+}
+
+impl Drivers {
+    /// Starts the first process of each, with its log in `folder`.
+    pub(crate) fn start(plan: &Plan, folder: &Path) -> Result<Drivers, String> {
+        refusal(plan)?.map_or(Ok(()), Err)?;
+        let mut all = BTreeMap::new();
+        for driven in driven_clients(plan) {
+            let (installed, log) = (installed(&driven.client)?, folder.join(format!("driver-{}.log", driven.node.0)));
+            let (cluster, first, running, zero, wire, ignored, replaced_after) = Default::default();
+            let driver =
+                Driver { driven, installed, log, cluster, first, running, zero, wire, ignored, replaced_after };
+            driver.first.replace(Some(driver.spawn()?));
+            all.insert(driver.driven.node, Rc::new(driver));
+        }
+        for driver in all.values() {
+            driver.first.borrow_mut().as_mut().map(Pipe::hello).transpose().map_err(|why| driver.error(&why))?;
+        }
+        Ok(Drivers(all))
+    }
+
+    pub(crate) fn attach(&self, cluster: &Rc<Cluster>) {
+        for (node, driver) in &self.0 {
+            driver.cluster.replace(Rc::downgrade(cluster));
+            let (Work::Producer(own), hello) = (&driver.driven.work, &driver.installed.hello) else { continue };
+            if !hello.supports("ordering") {
+                cluster.facts.borrow_mut().unordered.push(*node);
+                driver.note(format!(
+                    "the order of sends is not checked, because {:.80} does not promise it",
+                    hello.library
+                ));
+            }
+            let adds = |fault: &Fault| matches!(&fault.action, Action::AlterTopic(alter) if alter.partitions.is_some());
+            if own.source.count() > 0 && cluster.plan.faults.iter().any(adds) {
+                driver.note("a producer with a driver does not write to partitions that a fault adds".to_owned());
+            }
+        }
+    }
+
+    pub(crate) fn get(&self, node: NodeId) -> Option<&Rc<Driver>> {
+        self.0.get(&node)
+    }
+
+    /// The files for the run's folder.
+    pub(crate) fn files(&self) -> impl Iterator<Item = PathBuf> {
+        self.0.values().flat_map(|driver| [driver.log.clone(), driver.log.with_extension("txt")])
+    }
+
+    /// The notes for the verdict.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        let libraries = BTreeSet::from_iter(self.0.values().map(|driver| &driver.installed.hello.library));
+        let mut notes = Vec::new();
+        for library in libraries {
+            let own = || self.0.values().filter(|driver| driver.installed.hello.library == *library);
+            let ignored = BTreeSet::from_iter(own().flat_map(|driver| driver.ignored.borrow().clone()));
+            let without = if ignored.is_empty() {
+                String::new()
+            } else {
+                format!("; settings without effect there: {}", Vec::from_iter(ignored).join(", "))
+            };
+            notes.push(format!("{} used {library:.80}{without}", count(own().count() as u64, "client")));
+            let errors = Vec::from_iter(own().flat_map(|driver| driver.replaced_after.borrow().clone()));
+            notes.extend(errors.first().map(|first| {
+                format!(
+                    "a client was closed and opened again after {}; the first: {first:.200}",
+                    count(errors.len() as u64, "error")
+                )
+            }));
+        }
+        notes
+    }
+
+    pub(crate) fn evidence(&self) -> LibraryEvidence {
+        let mut evidence = LibraryEvidence::default();
+        self.0.values().for_each(|driver| driver.wire.borrow().explain(&driver.driven.name, &mut evidence));
+        evidence
+    }
+
+    /// An error for a driver that has never used the brokers. Its run says nothing about a library.
+    pub(crate) fn unconnected(&self) -> Option<String> {
+        self.0.values().find_map(|driver| {
+            let why = "never connected to a broker: it must use the `bootstrap.servers` and `client.id` that it gets";
+            driver.wire.borrow().is_overdue().then(|| driver.error(why))
+        })
+    }
+}
+
+impl Driver {
+    /// The machine for a start of its node.
+    pub(crate) fn machine(self: &Rc<Self>, incarnation: u32, duty: Option<Rc<Duty>>) -> Result<App, String> {
+        let pipe = Rc::new(RefCell::new(self.first.take().map_or_else(|| self.spawn(), Ok)?));
+        self.running.replace(Rc::downgrade(&pipe));
+        // Record numbers that begin again tell the checks of a new producer.
+        Ok(App::machine(Workload::new(self.clone(), pipe, duty, incarnation > 0), 0))
+    }
+
+    pub(crate) fn poll(&self, cx: &mut Context<'_>) -> Option<TimerId> {
+        self.running.borrow().upgrade()?.borrow_mut().poll(cx).then_some(workload::RECEIVED)
+    }
+
+    pub(crate) fn signal(&self, signal: Signal) {
+        self.running.borrow().upgrade().iter().for_each(|pipe| pipe.borrow_mut().process.signal(signal));
+    }
+
+    fn spawn(&self) -> Result<Pipe, String> {
+        Pipe::spawn(&self.installed.command, &self.log).map_err(|why| self.error(&why))
+    }
+
+    fn error(&self, why: &str) -> String {
+        format!("the driver `{}` of {} {why}", self.driven.client, self.driven.name)
+    }
+
+    /// Adds a note to the verdict, once.
+    fn note(&self, note: String) {
+        let cluster = self.cluster();
+        let notes = &mut cluster.facts.borrow_mut().notes;
+        notes.extend((!notes.contains(&note)).then_some(note));
+    }
+
+    fn cluster(&self) -> Rc<Cluster> {
+        self.cluster.borrow().upgrade().expect("the cluster outlasts its run")
+    }
+
+    fn partition(&self, topic: &str, partition: i32) -> Result<TopicIdPartition, String> {
+        let id = self.cluster().facts.borrow().topics.get(topic).copied().filter(|_| partition >= 0);
+        id.map(|topic| TopicIdPartition { topic, partition })
+            .ok_or_else(|| format!("names {topic:.80}/{partition}, which does not exist"))
+    }
+}

@@ -1,0 +1,131 @@
+//! A driver's process, and the lines to and from it.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, Read, Write};
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::{Duration, Instant};
+
+use tokio::sync::mpsc;
+
+use super::protocol::{Hello, Message, VERSION};
+use crate::hunt::quoted;
+use crate::process::{Process, Watchdog};
+
+const MAX_LINE: u64 = 256 << 20;
+const STARTS_WITHIN: Duration = Duration::from_secs(30);
+/// The bytes of a line that the transcript keeps.
+const TRANSCRIBED: usize = 400;
+
+#[derive(Debug)]
+pub(super) struct Pipe {
+    _watchdog: Watchdog,
+    pub(super) process: Process,
+    requests: std::sync::mpsc::Sender<String>,
+    messages: mpsc::Receiver<Result<Message, String>>,
+    /// The message that the last poll has received.
+    pub(super) received: Option<Result<Message, String>>,
+    log: PathBuf,
+}
+
+impl Pipe {
+    /// Starts a driver. Its standard error is appended to `log`, and the lines of both directions to a `.txt` file beside it.
+    pub(super) fn spawn(words: &[String], log: &Path) -> Result<Pipe, String> {
+        Pipe::try_spawn(words, log).map_err(|error| format!("cannot be run ({error}): check its command"))
+    }
+
+    fn try_spawn(words: &[String], log: &Path) -> io::Result<Pipe> {
+        let append = |path: &Path| File::options().create(true).append(true).open(path);
+        let (input, mut to_driver) = io::pipe()?;
+        let mut command = Command::new(&words[0]);
+        let mut process =
+            Process::spawn(command.args(&words[1..]).stdin(input).stdout(Stdio::piped()).stderr(append(log)?))?;
+        let mut output = BufReader::new(process.take_output().expect("it is a pipe"));
+        let (transcript, started) = (Arc::new(append(&log.with_extension("txt"))?), Instant::now());
+        let transcribe = move |arrow: char, line: &[u8]| {
+            let text = String::from_utf8_lossy(&line[..line.len().min(TRANSCRIBED)]);
+            _ = (&*transcript)
+                .write_all(format!("{:.3} {arrow} {}\n", started.elapsed().as_secs_f64(), text.trim_end()).as_bytes());
+        };
+        let ((requests, unwritten), (deliver, messages)) =
+            (std::sync::mpsc::channel::<String>(), mpsc::channel(1 << 10));
+        // A paused or blocked driver must not hold up the run.
+        let note = transcribe.clone();
+        std::thread::spawn(move || {
+            unwritten
+                .iter()
+                .inspect(|line| note('>', line.as_bytes()))
+                .try_for_each(|line| to_driver.write_all(line.as_bytes()))
+        });
+        std::thread::spawn(move || {
+            for number in 1_u64.. {
+                let mut line = Vec::new();
+                let message = match (&mut output).take(MAX_LINE).read_until(b'\n', &mut line) {
+                    Ok(1..) => Message::parse(&line, number == 1).map_err(|error| {
+                        let start = line[..line.len().min(80)].trim_ascii_end();
+                        let help = "logs belong on standard error, see docs/driver-protocol.md";
+                        format!(
+                            "wrote `{}` as line {number}, which is no message ({:.200}): {help}",
+                            String::from_utf8_lossy(start),
+                            error.to_string()
+                        )
+                    }),
+                    _ => Err("has ended".to_owned()),
+                };
+                transcribe('<', &line);
+                let is_last = message.is_err();
+                if deliver.blocking_send(message).is_err() || is_last {
+                    break;
+                }
+            }
+        });
+        Ok(Pipe {
+            _watchdog: Watchdog::of_process(&process)?,
+            process,
+            requests,
+            messages,
+            received: None,
+            log: log.to_owned(),
+        })
+    }
+
+    /// Blocks until the driver has started.
+    pub(super) fn hello(&mut self) -> Result<Hello, String> {
+        let started = Instant::now();
+        let why = loop {
+            match self.messages.try_recv() {
+                Ok(Ok(Message::Hello(hello))) if hello.protocol == VERSION => return Ok(hello),
+                Ok(Ok(_)) => break format!("has another version of the protocol than {VERSION}"),
+                Ok(Err(why)) => break why,
+                Err(_) if started.elapsed() < STARTS_WITHIN => std::thread::sleep(Duration::from_millis(5)),
+                Err(_) => break format!("wrote no first line within {STARTS_WITHIN:?}: it must flush each line"),
+            }
+        };
+        Err(self.with_last_output(&why))
+    }
+
+    /// A driver that has ended shows in its output.
+    pub(super) fn write(&self, request: &serde_json::Value) {
+        _ = self.requests.send(format!("{request}\n"));
+    }
+
+    /// Whether a message has been received.
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>) -> bool {
+        if self.received.is_none()
+            && let Poll::Ready(message) = self.messages.poll_recv(cx)
+        {
+            self.received = message;
+        }
+        self.received.is_some()
+    }
+
+    /// Adds how the process has ended, if it has, and its last output.
+    pub(super) fn with_last_output(&mut self, why: &str) -> String {
+        // Its pipe closes just before it has a status.
+        std::thread::sleep(Duration::from_millis(100));
+        let status = self.process.status().map(|status| format!(" ({status})")).unwrap_or_default();
+        format!("{why}{status}{}", quoted(&crate::excerpt::excerpt_of(&self.log).unwrap_or_default()))
+    }
+}

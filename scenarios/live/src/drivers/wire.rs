@@ -1,0 +1,236 @@
+//! What a library's requests and the brokers' responses show. The proxy passes on each true response before any fault changes it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use tribunal_common::{ClientObs, Obs, TopicIdPartition};
+use tribunal_protocol::{ApiKey, Bytes, ErrorCode, RequestBody, ResponseBody, Str, Uuid};
+use tribunal_records::Batch;
+use tribunal_reports::words::count;
+use tribunal_sim::stable_hash;
+use tribunal_world::real::LibraryEvidence;
+
+use super::{Driver, group_of};
+
+/// A client that was opened for less time may not have connected yet.
+const CONNECTS_WITHIN: Duration = Duration::from_secs(2);
+
+/// A producer id, its epoch, and a record's sequence number.
+type Sequence = (i64, i16, i32);
+
+#[derive(Debug, Default)]
+pub(super) struct Wire {
+    /// When the client was first opened.
+    pub(super) opened: Option<Instant>,
+    has_connected: bool,
+    /// The APIs with requests in versions that our codec lacks. Nothing is concluded from their absence.
+    unreadable: BTreeSet<ApiKey>,
+    /// The last member id and generation.
+    pub(super) member: (Str, i32),
+    /// The offset from which it reads each partition.
+    pub(super) fetched: BTreeMap<TopicIdPartition, i64>,
+    out_of_range: BTreeSet<TopicIdPartition>,
+    /// The partitions whose leader has said that the client's epoch ends below its position (KIP-320).
+    diverged: BTreeSet<TopicIdPartition>,
+    /// The offsets that a coordinator has stored since the last reported commit.
+    commits: BTreeMap<TopicIdPartition, Vec<i64>>,
+    /// The values that a broker has stored, by their hashes, and the reverse.
+    stored: BTreeMap<(TopicIdPartition, u64), Sequence>,
+    by_sequence: BTreeMap<(TopicIdPartition, Sequence), u64>,
+    /// The deliveries that no response confirms.
+    unstored: Vec<(TopicIdPartition, Bytes)>,
+    /// The first case of a sequence number with two values, and that of a value with two numbers.
+    reused: Option<String>,
+    renumbered: Option<String>,
+}
+
+/// Each partition of each topic of a message.
+macro_rules! partitions {
+    ($topics:expr) => {
+        $topics.iter().flat_map(|topic| topic.partitions.iter().map(move |one| (topic, one)))
+    };
+}
+
+impl Driver {
+    pub(crate) fn see_connection(&self) {
+        self.wire.borrow_mut().has_connected = true;
+    }
+
+    pub(crate) fn see_unreadable(&self, api: ApiKey, version: i16) {
+        if self.wire.borrow_mut().unreadable.insert(api) && api != ApiKey::ApiVersions {
+            self.note(format!(
+                "{} version {version} is newer than Tribunal reads, so it gets no injected errors",
+                api.name()
+            ));
+        }
+    }
+
+    /// A request goes on to its broker although its connection has ended.
+    pub(crate) fn see_abandoned(&self, request: &RequestBody) {
+        let (RequestBody::OffsetCommit(commit), cluster) = (request, self.cluster()) else { return };
+        for (topic, one) in partitions!(commit.topics) {
+            let (group, topic) =
+                (commit.group_id.clone(), cluster.topic_name(topic.topic_id).unwrap_or(topic.name.clone()));
+            let abandoned = ClientObs::CommitAbandoned {
+                group,
+                topic,
+                partition: one.partition_index,
+                offset: one.committed_offset,
+            };
+            cluster.observe(self.driven.node, Obs::Client(abandoned));
+        }
+    }
+
+    pub(crate) fn see_exchange(&self, request: &RequestBody, response: &ResponseBody) {
+        let (cluster, wire) = (self.cluster(), &mut *self.wire.borrow_mut());
+        match (request, response) {
+            (RequestBody::Fetch(request), ResponseBody::Fetch(response)) => {
+                for (topic, one) in partitions!(request.topics) {
+                    wire.fetched.extend(
+                        cluster.partition(&topic.topic, topic.topic_id, one.partition).zip(Some(one.fetch_offset)),
+                    );
+                }
+                for (topic, one) in partitions!(response.responses) {
+                    let Some(id) = cluster.partition(&topic.topic, topic.topic_id, one.partition_index) else {
+                        continue;
+                    };
+                    if one.error_code == ErrorCode::OffsetOutOfRange.code() {
+                        wire.out_of_range.insert(id);
+                        wire.fetched.remove(&id);
+                    }
+                }
+            }
+            (_, ResponseBody::OffsetForLeaderEpoch(response)) => {
+                for (topic, one) in partitions!(response.topics).filter(|(_, one)| one.end_offset >= 0) {
+                    let Some(id) = cluster.partition(&topic.topic, Uuid::ZERO, one.partition) else { continue };
+                    if wire.fetched.get(&id).is_some_and(|offset| one.end_offset < *offset) {
+                        wire.diverged.insert(id);
+                    }
+                }
+            }
+            (_, ResponseBody::JoinGroup(joined)) if joined.error_code == 0 => {
+                wire.member = (joined.member_id.clone(), joined.generation_id)
+            }
+            (RequestBody::ConsumerGroupHeartbeat(request), ResponseBody::ConsumerGroupHeartbeat(response))
+                if response.member_epoch > 0 =>
+            {
+                wire.member = (request.member_id.clone(), response.member_epoch);
+            }
+            (RequestBody::OffsetCommit(request), ResponseBody::OffsetCommit(response)) => {
+                let stored = partitions!(response.topics).filter(|(_, one)| one.error_code == 0);
+                let stored =
+                    Vec::from_iter(stored.filter_map(|(topic, one)| {
+                        cluster.partition(&topic.name, topic.topic_id, one.partition_index)
+                    }));
+                for (topic, one) in partitions!(request.topics) {
+                    if let Some(id) = cluster
+                        .partition(&topic.name, topic.topic_id, one.partition_index)
+                        .filter(|id| stored.contains(id))
+                    {
+                        wire.commits.entry(id).or_default().push(one.committed_offset);
+                    }
+                }
+            }
+            (_, ResponseBody::OffsetFetch(response))
+                if let Some(group) = group_of(&self.driven.work)
+                    && response.error_code == 0 =>
+            {
+                let old = partitions!(response.topics).map(|(topic, one)| {
+                    (&topic.name, Uuid::ZERO, one.partition_index, one.committed_offset, one.error_code)
+                });
+                let new =
+                    response.groups.iter().filter(|own| own.error_code == 0).flat_map(|own| partitions!(own.topics));
+                let new = new.map(|(topic, one)| {
+                    (&topic.name, topic.topic_id, one.partition_index, one.committed_offset, one.error_code)
+                });
+                for (name, id, partition, offset, _) in old.chain(new).filter(|(.., error)| *error == 0) {
+                    wire.fetched.extend(cluster.partition(name, id, partition).zip(Some(offset.max(0))));
+                    let (group, generation, topic) =
+                        (group.clone(), wire.member.1, cluster.topic_name(id).unwrap_or(name.clone()));
+                    cluster.observe(
+                        self.driven.node,
+                        Obs::Client(ClientObs::OffsetFetched { group, generation, topic, partition, offset }),
+                    );
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// A broker has acknowledged a batch.
+    pub(crate) fn see_batch(&self, partition: TopicIdPartition, bytes: Bytes) {
+        let (Ok(batch), wire) = (Batch::validated(bytes), &mut *self.wire.borrow_mut()) else { return };
+        let header = &batch.header;
+        for (index, record) in (0..).zip(batch.decompressed_records().into_iter().flatten().map_while(Result::ok)) {
+            let Some(value) = record.value else { continue };
+            let (hash, number) = (stable_hash(&value), header.base_sequence.wrapping_add(index));
+            let sequence =
+                (header.producer_id, header.producer_epoch, if header.producer_id < 0 { -1 } else { number });
+            if header.producer_id >= 0 && *wire.by_sequence.entry((partition, sequence)).or_insert(hash) != hash {
+                wire.reused.get_or_insert_with(|| {
+                    format!(
+                        "sent {} with another record's sequence number {number}, so the broker took it for a retry",
+                        shown(&value)
+                    )
+                });
+            } else if let Some(first) = wire.stored.insert((partition, hash), sequence).filter(|first| *first != sequence)
+                // A pipeline rightly sends the records of an aborted transaction again.
+                && group_of(&self.driven.work).is_none()
+            {
+                let [first, second] =
+                    [first, sequence].map(|(_, epoch, number)| format!("sequence number {number} of epoch {epoch}"));
+                wire.renumbered
+                    .get_or_insert_with(|| format!("sent {} with {first}, and again with {second}", shown(&value)));
+            }
+        }
+    }
+}
+
+impl Wire {
+    pub(super) fn is_overdue(&self) -> bool {
+        !self.has_connected && self.opened.is_some_and(|at| at.elapsed() > CONNECTS_WITHIN)
+    }
+
+    /// The library has reported a record as delivered.
+    pub(super) fn see_delivery(&mut self, partition: TopicIdPartition, value: Option<Bytes>) {
+        let unstored = value.filter(|value| !self.stored.contains_key(&(partition, stable_hash(value))));
+        self.unstored
+            .extend(unstored.filter(|_| !self.unreadable.contains(&ApiKey::Produce)).map(|value| (partition, value)));
+    }
+
+    /// If a response explains that a poll has `offset` in place of `next`: whether the log was truncated.
+    pub(super) fn take_reset(&mut self, id: TopicIdPartition, next: i64, offset: i64) -> Option<bool> {
+        if offset < next && self.diverged.remove(&id) {
+            return Some(true);
+        }
+        (offset != next && self.out_of_range.remove(&id)).then_some(false)
+    }
+
+    /// What has happened, unless a coordinator has stored this offset.
+    pub(super) fn stored_instead(&mut self, id: TopicIdPartition, offset: i64) -> Option<String> {
+        let stored = self.commits.remove(&id).unwrap_or_default();
+        match stored.last() {
+            _ if stored.contains(&offset) || self.unreadable.contains(&ApiKey::OffsetCommit) => None,
+            Some(other) => Some(format!("it has sent offset {other}")),
+            None => Some("no coordinator has acknowledged it".to_owned()),
+        }
+    }
+
+    pub(super) fn explain(&self, name: &str, evidence: &mut LibraryEvidence) {
+        let unstored = self.unstored.first().map(|(_, first)| {
+            format!(
+                "reported {} as delivered that no broker confirmed; the first is {}",
+                count(self.unstored.len() as u64, "record"),
+                shown(first)
+            )
+        });
+        let all = [&unstored, &self.reused, &self.renumbered].into_iter().flatten();
+        evidence.details.extend(all.map(|what| format!("at the proxy: the library of {name} {what}")));
+        evidence.unstored.extend(self.unstored.iter().map(|(partition, _)| partition));
+    }
+}
+
+/// The start of a value, without its padding.
+fn shown(value: &[u8]) -> String {
+    format!("\"{}\"", value[..value.len().min(32)].escape_ascii().to_string().trim_end_matches('.'))
+}

@@ -1,0 +1,80 @@
+//! The clients of a plan that run through real client libraries. `tribunal-live` has their drivers.
+
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::NodeId;
+use tribunal_language::internal::{Action, Client, From, Plan, Workload};
+
+use crate::apps::{ConsumerAppConfig, MemberAppConfig, ProducerAppConfig, RecordOptions};
+use crate::build::{self, ClientConfig};
+
+/// What a client does.
+#[derive(Clone, Debug)]
+#[allow(missing_docs)]
+pub enum Work {
+    Consumer(ConsumerAppConfig),
+    Member(MemberAppConfig),
+    Producer(ProducerAppConfig),
+}
+
+/// A client of a workload that has a driver.
+#[derive(Clone, Debug)]
+pub struct DrivenClient {
+    /// Its node.
+    pub node: NodeId,
+    /// Its name in reports.
+    pub name: String,
+    /// Its library.
+    pub client: Client,
+    /// What it does.
+    pub work: Work,
+    /// How its records are stamped and encoded.
+    pub options: RecordOptions,
+}
+
+/// Where the reports of libraries differ from their requests and the brokers' responses.
+#[derive(Debug, Default)]
+pub struct LibraryEvidence {
+    /// The partitions of records that a library has reported as delivered, and no broker as stored.
+    pub unstored: Vec<TopicIdPartition>,
+    /// A sentence for each kind of difference.
+    pub details: Vec<String>,
+}
+
+/// The clients that have a driver.
+pub fn driven_clients(plan: &Plan) -> Vec<DrivenClient> {
+    let workloads = plan.workloads.iter().filter(|workload| workload.outbox().is_none());
+    let drivers = workloads.flat_map(|workload| vec![workload.driver(); workload.clients() as usize]);
+    let all = (plan.cluster.nodes() + 1..).zip(build::clients(plan)).zip(drivers);
+    Vec::from_iter(all.filter_map(|((node, build::Client { name, config, options }), driver)| {
+        let work = match config {
+            ClientConfig::Consumer(config) => Work::Consumer(config),
+            ClientConfig::Member(config) => Work::Member(config),
+            ClientConfig::Producer(config) => Work::Producer(config),
+            ClientConfig::Listener(..) | ClientConfig::Registry(_) => return None,
+        };
+        Some(DrivenClient { node: NodeId(node), name, client: driver?.clone(), work, options })
+    }))
+}
+
+/// Why no driver can run the plan, if it has one.
+pub fn driver_refusal(plan: &Plan) -> Option<String> {
+    let client = plan.workloads.iter().find_map(Workload::driver)?;
+    let is_lookup = |from: From| !matches!(from, From::Earliest | From::Latest);
+    let mut driven = plan.workloads.iter().filter(|workload| workload.driver().is_some());
+    let of_workloads = driven.find_map(|workload| match workload {
+        Workload::Consumer(consumer) if is_lookup(consumer.from) => Some("`from` by time"),
+        Workload::Group(group) if is_lookup(group.from) => Some("`from` by time"),
+        Workload::Group(group) if group.listener.is_some() => Some("a listener"),
+        Workload::Group(group) if group.by_pattern => Some("`by_pattern`"),
+        Workload::Group(group) if group.instances.is_some_and(|ids| ids < group.members) => Some("`instances`"),
+        _ => workload.outbox().map(|_| "`outbox`"),
+    });
+    let of_faults = plan.faults.iter().find_map(|fault| match &fault.action {
+        // Libraries report no topic ids, and a process has the clock and the speed of this machine.
+        Action::RecreateTopic(_) => Some("`recreate_topic`"),
+        Action::Clock(_) => Some("`clock`"),
+        Action::SlowCpu { .. } => Some("`slow_cpu`"),
+        _ => None,
+    });
+    Some(format!("{} is not supported with {client}: remove it, or use --client tribunal", of_workloads.or(of_faults)?))
+}
