@@ -40,3 +40,17 @@ accuracy() {
 drills() {
     python3 tests/accuracy/drill.py "$release" "$work/drills"
 }
+
+# Runs a part of the tests of client drivers, for the named clients or for all.
+drivers() {
+    python3 tests/drivers/run.py "$release" "$work/drivers" "$@"
+}
+
+two_drivers() {
+    drivers mistakes && drivers workloads librdkafka kafkajs
+}
+
+# Every driver runs each kind of workload, and has the results of docs/found-bugs.md.
+all_drivers() {
+    drivers workloads && drivers catalog && drivers bugs
+}

@@ -8,6 +8,7 @@ mod client;
 mod compatibility;
 mod cycles;
 mod drill;
+mod drivers;
 mod every_action;
 mod explanations;
 mod hunts;

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use crate::support::{TRIBUNAL, err, out, scratch, tribunal};
 
-const ONE: &str = "name='s'\nduration='2s'\n[cluster]\nbrokers=1\nfault_atlas=false\n[[topic]]\nname='t'\npartitions=1\n\
+pub(crate) const ONE: &str = "name='s'\nduration='2s'\n[cluster]\nbrokers=1\nfault_atlas=false\n[[topic]]\nname='t'\npartitions=1\n\
                    replication=1\nmin_insync=1\n[[workload]]\nkind='producer'\ntopic='t'\nrate='20/s'\n";
 
 #[track_caller]
-fn expect(output: &Output, code: i32, texts: &[&str]) {
+pub(crate) fn expect(output: &Output, code: i32, texts: &[&str]) {
     let said = out(output) + &err(output);
     assert!(
         output.status.code() == Some(code) && texts.iter().all(|text| said.contains(text)),

@@ -103,6 +103,9 @@ class Reader {
       autoCommitInterval: take(given, "auto.commit.interval.ms"),
     };
     if (given["partition.assignment.strategy"] === "roundrobin") take(given, "partition.assignment.strategy");
+    // The request timeout also bounds a SyncGroup, which waits for a dead leader's session. The setting then counts as ignored.
+    const isTooShort = given["request.timeout.ms"] <= given["session.timeout.ms"];
+    if (isTooShort) given["request.timeout.ms"] += given["session.timeout.ms"];
     this.consumer = client(given).consumer({
       groupId: this.group,
       sessionTimeout: take(given, "session.timeout.ms"),
@@ -115,6 +118,7 @@ class Reader {
       maxWaitTimeInMs: take(given, "fetch.max.wait.ms"),
       readUncommitted: take(given, "isolation.level") === "read_uncommitted",
     });
+    if (isTooShort) given["request.timeout.ms"] = null;
   }
 
   async start() {

@@ -17,6 +17,8 @@ pub(super) struct Sends {
     pub(super) pending: BTreeMap<u64, Pending>,
     /// Whether a send has failed since this was last cleared.
     pub(super) has_failed: bool,
+    /// The error of a send after which the producer cannot go on.
+    pub(super) fatal: Option<String>,
     records: u64,
     bytes: u64,
 }
@@ -79,6 +81,9 @@ impl Sends {
             }
             outcome => {
                 self.has_failed = true;
+                if response.fatal {
+                    self.fatal.get_or_insert(response.error.clone().unwrap_or_default());
+                }
                 let error = response.code.unwrap_or(ErrorCode::UnknownServerError.code());
                 ClientObs::Failed { id, error, definite: outcome == Outcome::Fail }
             }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
+use tribunal_faults::Request;
 use tribunal_protocol::{ApiKey, Bytes, ErrorCode, RequestBody, ResponseBody, Str, Uuid};
 use tribunal_records::Batch;
 use tribunal_reports::words::count;
@@ -14,6 +15,8 @@ use super::{Driver, group_of};
 
 /// A client that was opened for less time may not have connected yet.
 const CONNECTS_WITHIN: Duration = Duration::from_secs(2);
+/// A call that has lasted this long at the end of a run may explain its failure.
+const LONG_CALL: Duration = Duration::from_secs(5);
 
 /// A producer id, its epoch, and a record's sequence number.
 type Sequence = (i64, i16, i32);
@@ -22,6 +25,10 @@ type Sequence = (i64, i16, i32);
 pub(super) struct Wire {
     /// When the client was first opened.
     pub(super) opened: Option<Instant>,
+    /// The call that has not returned, and when it was made.
+    pub(super) calling: Option<(&'static str, Instant)>,
+    /// Whether a producer has been reported for a call that does not complete.
+    pub(super) is_stalled: bool,
     has_connected: bool,
     /// The APIs with requests in versions that our codec lacks. Nothing is concluded from their absence.
     unreadable: BTreeSet<ApiKey>,
@@ -34,6 +41,8 @@ pub(super) struct Wire {
     diverged: BTreeSet<TopicIdPartition>,
     /// The offsets that a coordinator has stored since the last reported commit.
     commits: BTreeMap<TopicIdPartition, Vec<i64>>,
+    /// The hash of the first value of each batch, by which a retry is known.
+    sent: BTreeSet<(TopicIdPartition, u64)>,
     /// The values that a broker has stored, by their hashes, and the reverse.
     stored: BTreeMap<(TopicIdPartition, u64), Sequence>,
     by_sequence: BTreeMap<(TopicIdPartition, Sequence), u64>,
@@ -56,8 +65,25 @@ impl Driver {
         self.wire.borrow_mut().has_connected = true;
     }
 
-    pub(crate) fn see_unreadable(&self, api: ApiKey, version: i16) {
-        if self.wire.borrow_mut().unreadable.insert(api) && api != ApiKey::ApiVersions {
+    /// A request arrives. It has no body if our codec lacks its version.
+    pub(crate) fn see_request(&self, Request { api, version, body, .. }: Request<'_>) {
+        if let Some(RequestBody::Produce(request)) = body {
+            for (topic, one) in
+                request.topic_data.iter().flat_map(|topic| topic.partition_data.iter().map(move |one| (topic, one)))
+            {
+                let first = one
+                    .records
+                    .clone()
+                    .and_then(|bytes| Batch::validated(bytes).ok()?.decompressed_records().ok()?.next()?.ok()?.value);
+                if let Some((partition, value)) =
+                    self.cluster().partition(&topic.name, topic.topic_id, one.index).zip(first)
+                    && !self.wire.borrow_mut().sent.insert((partition, stable_hash(&value)))
+                {
+                    self.cluster().observe(self.driven.node, Obs::Client(ClientObs::Retried { partition, error: 0 }));
+                }
+            }
+        }
+        if body.is_none() && self.wire.borrow_mut().unreadable.insert(api) && api != ApiKey::ApiVersions {
             self.note(format!(
                 "{} version {version} is newer than Tribunal reads, so it gets no injected errors",
                 api.name()
@@ -226,6 +252,13 @@ impl Wire {
         });
         let all = [&unstored, &self.reused, &self.renumbered].into_iter().flatten();
         evidence.details.extend(all.map(|what| format!("at the proxy: the library of {name} {what}")));
+        if let Some((call, since)) = self.calling.filter(|(_, since)| since.elapsed() > LONG_CALL && !self.is_stalled) {
+            evidence.details.push(format!(
+                "the library of {name} has not returned from `{call}` for {} s",
+                since.elapsed().as_secs()
+            ));
+        }
+        evidence.has_stalled |= self.is_stalled;
         evidence.unstored.extend(self.unstored.iter().map(|(partition, _)| partition));
     }
 }

@@ -187,7 +187,12 @@ impl Workload {
 
     fn call(&mut self, call: Call) {
         let has_offsets = matches!(call, Call::Commit | Call::CommitTransaction);
-        self.request(call.name(), if has_offsets { self.reads.commit() } else { Value::Null });
+        self.call_with(call, if has_offsets { self.reads.commit() } else { Value::Null });
+    }
+
+    fn call_with(&mut self, call: Call, fields: Value) {
+        self.request(call.name(), fields);
+        self.driver.wire.borrow_mut().calling = Some((call.name(), Instant::now()));
         self.stage = Stage::Calling(call, self.last_id);
     }
 
@@ -206,8 +211,11 @@ impl Workload {
             Work::Producer(own) => Some(own.source.record(0, |_| 0).topic),
         };
         let bootstrap = self.driver.cluster().bootstrap_servers();
-        self.request("open", settings::open(&self.driver.driven, &bootstrap, topic.as_deref(), self.has_restarted));
-        (self.stage, self.open_id) = (Stage::Calling(Call::Open, self.last_id), self.last_id);
+        self.call_with(
+            Call::Open,
+            settings::open(&self.driver.driven, &bootstrap, topic.as_deref(), self.has_restarted),
+        );
+        self.open_id = self.last_id;
         self.driver.wire.borrow_mut().opened.get_or_insert_with(Instant::now);
         Ok(())
     }
@@ -229,6 +237,7 @@ impl Workload {
             _ if self.is_waiting => {}
             (Stage::Closed, Work::Producer(own)) if own.source.count() == 0 => self.finish(),
             (Stage::Closed, _) => self.open(work, fx)?,
+            (Stage::Idle, _) if let Some(error) = self.sends.fatal.take() => self.replace(error, fx),
             (_, Work::Producer(own)) => self.produce(now, own, fx)?,
             (Stage::Processing, Work::Member(own)) if own.output.is_some() => self.call(Call::BeginTransaction),
             (Stage::Processing, Work::Member(own)) => {
@@ -313,6 +322,7 @@ impl Workload {
             "the library of {} has not completed {what} within {bound:?} after the last fault",
             self.driver.driven.name
         );
+        self.driver.wire.borrow_mut().is_stalled = true;
         cluster.facts.borrow_mut().findings.push((Property::NoProgress, None, detail));
         self.finish();
     }
@@ -322,11 +332,8 @@ impl Workload {
         let call = match self.stage {
             _ if response.outcome == Outcome::Unsupported => return Err(format!("refuses the workload: {error:.500}")),
             Stage::Calling(call, id) if id == response.id => call,
-            stage if self.sends.report(&response, driver, fx) => {
+            _ if self.sends.report(&response, driver, fx) => {
                 self.awaits_since = None;
-                if response.fatal && stage == Stage::Idle {
-                    self.replace(error, fx);
-                }
                 return Ok(());
             }
             _ if response.id < self.open_id => return Ok(()),
@@ -340,7 +347,7 @@ impl Workload {
         let member = if let Work::Member(own) = &driver.driven.work { Some(own) } else { None };
         let number = self.transactions.saturating_sub(1);
         let ended = |outcome| Obs::Client(ClientObs::TransactionEnded { number, outcome });
-        self.stage = Stage::Idle;
+        (self.stage, driver.wire.borrow_mut().calling) = (Stage::Idle, None);
         match (call, response.outcome) {
             (Call::Close, _) => self.stage = Stage::Closed,
             (Call::Open, Outcome::Ok) => driver.ignored.borrow_mut().extend(response.ignored),

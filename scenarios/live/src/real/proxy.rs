@@ -244,10 +244,7 @@ impl Relay<'_> {
         let (body, topic_name) = (decoded.as_ref().map(|(_, body)| body), &|id| cluster.topic_name(id));
         let hit = ApiKey::try_from(i16::from_be_bytes([k0, k1])).ok().and_then(|api| {
             let request = Request { client_id, api, version: i16::from_be_bytes([v0, v1]), body, topic_name };
-            self.driver()
-                .iter()
-                .filter(|_| body.is_none())
-                .for_each(|driver| driver.see_unreadable(api, request.version));
+            self.driver().iter().for_each(|driver| driver.see_request(request));
             cluster.armed.borrow_mut().judge((self.sender, self.broker), session, request)
         });
         let entry = cluster.program.as_ref().zip(self.port.as_ref()).zip(body).and_then(|((program, port), body)| {

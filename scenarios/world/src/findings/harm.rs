@@ -84,6 +84,10 @@ impl Facts<'_> {
             return Some(self.waited(lead, missed));
         }
         let property = lead.told.property;
+        // Its detail names the library, which the usual sentence would hide.
+        if property == Property::NoProgress && self.libraries.has_stalled {
+            return None;
+        }
         let places: SortedSet<_> =
             cause.iter().filter(|one| one.told.property == property).map(|one| one.found.partition).collect();
         let cases = places.iter().filter_map(|place| self.measures.cases.get(&(property, *place))).sum::<u64>().max(1);

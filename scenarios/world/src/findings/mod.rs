@@ -52,8 +52,7 @@ pub(crate) struct Facts<'r> {
     pub(crate) members: &'r [(String, Vec<NodeId>)],
     /// Whether the brokers report their logs and decisions, which real ones do not.
     pub(crate) has_truth: bool,
-    /// The partitions with records that a client library has reported, and no broker.
-    pub(crate) lost_by_libraries: &'r [TopicIdPartition],
+    pub(crate) libraries: &'r crate::real::LibraryEvidence,
     pub(crate) measures: &'r Measures,
 }
 
@@ -198,7 +197,7 @@ impl<'r> Facts<'r> {
 
     /// When the first lost record has left the last log that had it.
     fn end_of_loss(&self, id: TopicIdPartition, lost: &LostRecords) -> Option<Time> {
-        if self.lost_by_libraries.contains(&id) {
+        if self.libraries.unstored.contains(&id) {
             return Some(lost.acknowledged[0]);
         }
         let later = || self.events.observations().filter(|(at, ..)| *at >= lost.acknowledged[0]);

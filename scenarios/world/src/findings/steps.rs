@@ -149,7 +149,7 @@ impl Facts<'_> {
     fn first_lost(&self, one: &Scoped<'_>) -> Option<Candidate> {
         let (id, lost) = self.loss(one.found)?;
         let (at, offset) = (lost.acknowledged[0], lost.offsets[0]);
-        if self.lost_by_libraries.contains(&id) {
+        if self.libraries.unstored.contains(&id) {
             let text = format!(
                 "the library of {} reports a record as delivered that no broker has stored",
                 self.names.of_node(lost.producer)

@@ -76,7 +76,7 @@ impl<'p> Run<'p> {
         let (plan, observer) = (self.plan, self.kernel.judge());
         let evidence = self.real().map(|real| real.library_evidence()).unwrap_or_default();
         let facts = Facts {
-            lost_by_libraries: &evidence.unstored,
+            libraries: &evidence,
             events: observer.events.as_ref()?,
             record: observer.record.as_deref().filter(|_| !self.has_spilled).unwrap_or_default(),
             plan,

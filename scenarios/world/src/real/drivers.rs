@@ -36,6 +36,8 @@ pub struct DrivenClient {
 pub struct LibraryEvidence {
     /// The partitions of records that a library has reported as delivered, and no broker as stored.
     pub unstored: Vec<TopicIdPartition>,
+    /// Whether a call of a producer has not completed after the last fault.
+    pub has_stalled: bool,
     /// A sentence for each kind of difference.
     pub details: Vec<String>,
 }

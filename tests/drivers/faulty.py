@@ -1,0 +1,50 @@
+"""librdkafka's driver with one mistake, which the argument names. Its folder in the cache must be in PYTHONPATH."""
+
+import sys
+
+import librdkafka_driver as sound
+
+MISTAKE = sys.argv[1]
+
+
+class Faulty(sound.Driver):
+    sends = 0
+    held = None
+
+    def send(self, request):
+        self.sends += 1
+        if self.sends != 5:
+            super().send(request)
+            if self.held:
+                super().send(self.held)
+                self.held = None
+            return None
+        if MISTAKE == "crash":
+            raise RuntimeError("the driver's own bug")
+        if "loss" in MISTAKE:
+            return {"offset": 4} if MISTAKE == "loss" else {}
+        if "reordering" in MISTAKE:
+            self.held = request
+            return None
+        if "duplication" in MISTAKE:
+            self.producer.produce(request["topic"], **sound.contents(request))
+        if MISTAKE == "false-failure":
+            self.producer.produce(request["topic"], **sound.contents(request))
+            return {"outcome": "fail"}
+        return super().send(request)
+
+    def poll(self, request):
+        response = super().poll(request)
+        if MISTAKE == "skipped-record":
+            response["records"] = [one for one in response.get("records", []) if one["offset"] != 7]
+        return response
+
+    def commit(self, request):
+        if MISTAKE == "wrong-commit":
+            request["offsets"][0]["offset"] += 1
+        return {} if MISTAKE == "dropped-commit" else super().commit(request)
+
+
+if MISTAKE.startswith("unordered"):
+    sound.SUPPORTS = sound.SUPPORTS.replace("ordering", "")
+sound.main(Faulty())
