@@ -1,7 +1,7 @@
 //! Shrinking on real brokers. A run takes many seconds, so only large parts are tried, each once.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Plan, Workload};
+use tribunal_language::internal::{Plan, Producer, Workload};
 use tribunal_world::run::RunError;
 
 use super::Search;
@@ -25,6 +25,14 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
             search.change(|plan| drop(plan.workloads.remove(index)))?;
         }
     }
+    let halve_records = |plan: &mut Plan| {
+        for workload in &mut plan.workloads {
+            if let Workload::Producer(Producer { at: Some(at), .. }) = workload {
+                at.truncate(at.len().div_ceil(2));
+            }
+        }
+    };
+    while search.change(halve_records)? {}
     let halve = |plan: &mut Plan| {
         plan.duration = Span::from_millis(plan.duration.as_millis() / 2);
         for workload in &mut plan.workloads {

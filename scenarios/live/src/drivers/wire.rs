@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_faults::Request;
 use tribunal_protocol::{ApiKey, Bytes, ErrorCode, RequestBody, ResponseBody, Str, Uuid};
-use tribunal_records::Batch;
+use tribunal_records::{Batch, BatchHeader};
 use tribunal_reports::words::count;
 use tribunal_sim::stable_hash;
 use tribunal_world::real::LibraryEvidence;
@@ -43,6 +43,7 @@ pub(super) struct Wire {
     commits: BTreeMap<TopicIdPartition, Vec<i64>>,
     /// The hash of the first value of each batch, by which a retry is known.
     sent: BTreeSet<(TopicIdPartition, u64)>,
+    sent_by_sequence: BTreeMap<(TopicIdPartition, Sequence), u64>,
     /// The values that a broker has stored, by their hashes, and the reverse.
     stored: BTreeMap<(TopicIdPartition, u64), Sequence>,
     by_sequence: BTreeMap<(TopicIdPartition, Sequence), u64>,
@@ -71,16 +72,11 @@ impl Driver {
             for (topic, one) in
                 request.topic_data.iter().flat_map(|topic| topic.partition_data.iter().map(move |one| (topic, one)))
             {
-                let first = one
-                    .records
-                    .clone()
-                    .and_then(|bytes| Batch::validated(bytes).ok()?.decompressed_records().ok()?.next()?.ok()?.value);
-                if let Some((partition, value)) =
-                    self.cluster().partition(&topic.name, topic.topic_id, one.index).zip(first)
-                    && !self.wire.borrow_mut().sent.insert((partition, stable_hash(&value)))
-                {
-                    self.cluster().observe(self.driven.node, Obs::Client(ClientObs::Retried { partition, error: 0 }));
-                }
+                let partition = self.cluster().partition(&topic.name, topic.topic_id, one.index);
+                partition
+                    .zip(one.records.clone())
+                    .into_iter()
+                    .for_each(|(partition, bytes)| self.see_sent(partition, bytes));
             }
         }
         if body.is_none() && self.wire.borrow_mut().unreadable.insert(api) && api != ApiKey::ApiVersions {
@@ -183,22 +179,26 @@ impl Driver {
         }
     }
 
+    fn see_sent(&self, partition: TopicIdPartition, batch: Bytes) {
+        let Some((sequence @ (producer, _, number), value)) = numbered(batch).next() else { return };
+        let (hash, wire) = (stable_hash(&value), &mut *self.wire.borrow_mut());
+        if producer >= 0 && *wire.sent_by_sequence.entry((partition, sequence)).or_insert(hash) != hash {
+            wire.reused.get_or_insert_with(|| {
+                format!("sent {} with sequence number {number}, which it had given to another record", shown(&value))
+            });
+        }
+        if !wire.sent.insert((partition, hash)) {
+            self.cluster().observe(self.driven.node, Obs::Client(ClientObs::Retried { partition, error: 0 }));
+        }
+    }
+
     /// A broker has acknowledged a batch.
-    pub(crate) fn see_batch(&self, partition: TopicIdPartition, bytes: Bytes) {
-        let (Ok(batch), wire) = (Batch::validated(bytes), &mut *self.wire.borrow_mut()) else { return };
-        let header = &batch.header;
-        for (index, record) in (0..).zip(batch.decompressed_records().into_iter().flatten().map_while(Result::ok)) {
-            let Some(value) = record.value else { continue };
-            let (hash, number) = (stable_hash(&value), header.base_sequence.wrapping_add(index));
-            let sequence =
-                (header.producer_id, header.producer_epoch, if header.producer_id < 0 { -1 } else { number });
-            if header.producer_id >= 0 && *wire.by_sequence.entry((partition, sequence)).or_insert(hash) != hash {
-                wire.reused.get_or_insert_with(|| {
-                    format!(
-                        "sent {} with another record's sequence number {number}, so the broker took it for a retry",
-                        shown(&value)
-                    )
-                });
+    pub(crate) fn see_batch(&self, partition: TopicIdPartition, batch: Bytes) {
+        let wire = &mut *self.wire.borrow_mut();
+        for (sequence, value) in numbered(batch) {
+            let hash = stable_hash(&value);
+            if sequence.0 >= 0 && *wire.by_sequence.entry((partition, sequence)).or_insert(hash) != hash {
+                // The broker has taken it for a retry of the other record.
             } else if let Some(first) = wire.stored.insert((partition, hash), sequence).filter(|first| *first != sequence)
                 // A pipeline rightly sends the records of an aborted transaction again.
                 && group_of(&self.driven.work).is_none()
@@ -261,6 +261,18 @@ impl Wire {
         evidence.has_stalled |= self.is_stalled;
         evidence.unstored.extend(self.unstored.iter().map(|(partition, _)| partition));
     }
+}
+
+/// The values of a batch that are not null. Without idempotence they all have the same numbers.
+fn numbered(batch: Bytes) -> impl Iterator<Item = (Sequence, Bytes)> {
+    Batch::validated(batch).into_iter().flat_map(|batch| {
+        let BatchHeader { producer_id, producer_epoch, base_sequence, .. } = batch.header;
+        let records = (0..).zip(batch.decompressed_records().into_iter().flatten().map_while(Result::ok));
+        records.filter_map(move |(index, record)| {
+            let number = if producer_id < 0 { -1 } else { base_sequence.wrapping_add(index) };
+            Some(((producer_id, producer_epoch, number), record.value?))
+        })
+    })
 }
 
 /// The start of a value, without its padding.
