@@ -54,7 +54,7 @@ def failure(error: BaseException) -> Message:
     return {"outcome": "unknown", "error": repr(error), "code": getattr(error, "errno", None), "fatal": fatal}
 
 
-class Driver(ConsumerRebalanceListener):
+class Driver(ConsumerRebalanceListener):  # type: ignore[misc, unused-ignore]
     def __init__(self) -> None:
         self.producer: Any = None
         self.consumer: Any = None
