@@ -1,7 +1,7 @@
 //! The last phases: the cluster is healed and must serve again; then everything is read.
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{SortedSet, Span};
+use tribunal_contract::{SortedSet, Span, Time};
 use tribunal_core::MetadataImage;
 use tribunal_language::internal::{Group, SCHEMAS, Workload};
 use tribunal_model::{Entity, Progress, Property, Subject, Violation};
@@ -20,6 +20,8 @@ use crate::{Duty, build};
 /// Time beyond the bounds of progress, in which producers learn the outcome of their records and the auditor reads
 /// everything.
 const FINAL_LIMIT: Span = Span::from_secs(180);
+/// After `produce_within`, a high watermark that has not moved for this long is not waited for.
+const STANDSTILL: Span = Span::from_secs(2);
 /// In the liveness phase, stopped brokers are restarted every so many steps, as an operator would.
 const OPERATOR: u64 = 10;
 
@@ -111,7 +113,7 @@ impl<'p> Run<'p> {
         let mut out_of_sync = expected.in_sync_within.map(|within| (healed + within, partitions.clone()));
         let bound =
             expected.produce_within.max(expected.consume_within).max(expected.in_sync_within.unwrap_or_default());
-        let committed_by = healed + expected.produce_within;
+        let (mut committed_by, mut trailing) = (healed + expected.produce_within, None);
         let mut caught_up_by = healed + expected.group_within;
         let bound = bound.max(expected.group_within) + self.outboxes_within();
         let stored = self.faults.brokers.iter().map(|node| self.kernel.disk(*node).used()).max().unwrap_or(0);
@@ -151,6 +153,13 @@ impl<'p> Run<'p> {
             };
             if !self.is_drained() {
                 undrained_at = now;
+            }
+            // Slow followers may still be fetching what acks=1 has acknowledged, which a read would then count as lost.
+            if asked.is_none() && now + STANDSTILL >= committed_by && now < healed + FINAL_LIMIT {
+                let marks = self.trailing_high_watermarks(&audited, undrained_at);
+                if trailing.replace(marks.clone()).is_some_and(|before| before != marks) && !marks.is_empty() {
+                    committed_by = now + STANDSTILL;
+                }
             }
             if served
                 && self.is_drained()
@@ -214,6 +223,12 @@ impl<'p> Run<'p> {
         self.extra.extend(unserved);
         let left = out_of_sync.into_iter().flat_map(|(_, left)| left);
         self.extra.extend(left.map(|id| bounds::not_in_sync(self.kernel.judge(), id, now, &expected, &self.names)));
+    }
+
+    /// The high watermarks that are below their log ends.
+    fn trailing_high_watermarks(&self, partitions: &[TopicIdPartition], since: Time) -> Vec<i64> {
+        let end = |id, overdue| self.kernel.judge().cluster.final_end(&self.kernel, id, overdue, since);
+        partitions.iter().filter(|id| end(**id, false).is_none()).filter_map(|id| end(*id, true)).collect()
     }
 
     /// Reports a transaction that hangs in one of these partitions.
