@@ -40,6 +40,7 @@ mod producer;
 mod record;
 mod refresh;
 mod serialize;
+mod timestamp_lag;
 pub mod versions;
 
 pub use admin::{Admin, NoAnswer, RequestId};
@@ -56,3 +57,5 @@ pub use producer::{
 };
 pub use record::{ProducerRecord, RecordId, TypedRecord};
 pub use serialize::{BytesSerde, Deserializer, Double, Float, Int, Json, Long, SerdeError, Serializer, Short, Text};
+#[doc(hidden)]
+pub use timestamp_lag::TimestampLag;

@@ -19,6 +19,7 @@ use tribunal_contract::{Effects, Event, NodeId, Span, TimerId};
 use tribunal_protocol::{Message, RequestBody, Uuid};
 use tribunal_records::Compression;
 
+use crate::TimestampLag;
 use crate::io::DynClientIo;
 use crate::limits::{MAX_PARTITIONS, MAX_WAITING};
 use crate::links::{Heard, Links};
@@ -47,6 +48,7 @@ use crate::{ClientIo, ProducerConfig, ProducerRecord, RecordId, versions};
 pub struct Producer {
     config: ProducerConfig,
     compression: Compression,
+    timestamp_lag: Option<TimestampLag>,
     metadata: Metadata,
     refresh: Refresh,
     links: Links<Call>,
@@ -135,12 +137,19 @@ impl Producer {
             deliveries: VecDeque::new(),
             config,
             compression: Compression::None,
+            timestamp_lag: None,
         }
     }
 
     /// Sets `compression.type` for the batches that are sent from now on. `batch.size` counts bytes before compression.
     pub fn set_compression(&mut self, codec: Compression) {
         self.compression = codec;
+    }
+
+    /// Makes the timestamps that it gives older. A record gets its own only after any wait for metadata.
+    #[doc(hidden)]
+    pub fn set_timestamp_lag(&mut self, lag: Option<TimestampLag>) {
+        self.timestamp_lag = lag;
     }
 
     /// Accepts a record for delivery.
@@ -249,7 +258,7 @@ impl Producer {
         self.give_up_waiting(io);
         let deliveries = std::mem::take(&mut self.deliveries);
         let mut next = Producer { next_id: self.next_id, deliveries, ..Producer::new(self.config.clone()) };
-        next.compression = self.compression;
+        (next.compression, next.timestamp_lag) = (self.compression, self.timestamp_lag);
         if let (Some(next), Some(last)) = (&mut next.transactor, &self.transactor) {
             next.follow(last);
         }
@@ -324,7 +333,7 @@ impl Producer {
             ),
         };
         let Some(slot) = partition.and_then(|partition| self.metadata.slot_of(topic, partition)) else { return false };
-        let timestamp = record.timestamp.unwrap_or(io.now.as_millis());
+        let timestamp = record.timestamp.or_else(|| Some(self.timestamp_lag?.stamp(io))).unwrap_or(io.now.as_millis());
         io.fx.observe(Obs::Client(ClientObs::Send {
             id: id.0,
             partition: self.metadata.id_partition(slot),

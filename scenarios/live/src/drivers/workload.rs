@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Instant;
 
 use serde_json::Value;
-use tribunal_client::{ProducerConfig, ProducerRecord};
+use tribunal_client::{ClientIo, ProducerConfig, ProducerRecord};
 use tribunal_common::{ClientObs, DynFx, Obs, TransactionOutcome, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_model::Property;
@@ -289,7 +289,10 @@ impl Workload {
                     if let Stage::Writing(sent) = stage {
                         *sent += 1;
                     }
-                    let record = self.driver.driven.options.record(&own.source, self.next, now, fx);
+                    let mut record = own.source.record(self.next, |below| fx.choose(below));
+                    let lag = self.driver.driven.options.timestamp_lag;
+                    record.timestamp =
+                        record.timestamp.or_else(|| Some(lag?.stamp(&mut ClientIo { now, fx: &mut fx.erased() })));
                     self.next += 1;
                     self.send(record, &own.client, fx)?;
                 }

@@ -2,10 +2,9 @@
 
 use std::ops::Range;
 
-use tribunal_client::{ClientIo, DynClientIo, Producer, ProducerConfig, ProducerRecord};
+use tribunal_client::{ClientIo, DynClientIo, Producer, ProducerConfig, ProducerRecord, TimestampLag};
 use tribunal_common::{DynFx, Obs, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
-use tribunal_language::SpanRange;
 use tribunal_protocol::Message;
 use tribunal_records::Compression;
 
@@ -31,19 +30,7 @@ pub struct RecordOptions {
     /// `compression.type`.
     pub compression: Compression,
     /// How much older than its send a record's timestamp is.
-    pub(crate) timestamp_lag: Option<SpanRange>,
-}
-
-impl RecordOptions {
-    /// Record `n` of a source, if it is sent `now`.
-    pub fn record(&self, source: &Source, n: u64, now: Time, fx: &mut DynFx<'_>) -> ProducerRecord {
-        let mut record = source.record(n, |below| fx.choose(below));
-        if let Some(SpanRange { min, max }) = self.timestamp_lag {
-            let more = (max - min).as_millis() * u64::from(fx.choose(LAG_STEPS + 1)) / u64::from(LAG_STEPS);
-            record.timestamp = Some((now.as_millis() - (min.as_millis() + more) as i64).max(0));
-        }
-        record
-    }
+    pub timestamp_lag: Option<TimestampLag>,
 }
 
 /// Commands of the runner.
@@ -76,7 +63,6 @@ pub struct ProducerCounters {
 pub struct ProducerApp {
     config: ProducerAppConfig,
     producer: Producer,
-    options: RecordOptions,
     /// The number of the next record.
     next: u64,
     /// With transactions, the number of records that were due so far. They wait while a transaction ends.
@@ -90,8 +76,6 @@ pub struct ProducerApp {
     generator: Option<Box<Source>>,
 }
 
-/// The resolution at which a lag is drawn from its range, whose milliseconds may not fit into a choice.
-const LAG_STEPS: u32 = 1 << 16;
 const DUE: TimerId = TimerId { class: timers::WORKLOAD, index: 0 };
 
 impl ProducerApp {
@@ -101,7 +85,6 @@ impl ProducerApp {
         ProducerApp {
             config,
             producer,
-            options: RecordOptions::default(),
             next: 0,
             due: 0,
             stage: Stage::Starting,
@@ -114,7 +97,8 @@ impl ProducerApp {
 
     pub(crate) fn with_options(mut self, options: RecordOptions) -> ProducerApp {
         self.producer.set_compression(options.compression);
-        ProducerApp { options, ..self }
+        self.producer.set_timestamp_lag(options.timestamp_lag);
+        self
     }
 
     /// Prepares the next process. `first_start` is the start of the first one by the machine's present clock, which may have jumped.
@@ -263,7 +247,7 @@ impl ProducerApp {
     }
 
     fn record(&self, n: u64, io: &mut DynClientIo<'_>) -> ProducerRecord {
-        self.options.record(&self.config.source, n, io.now, io.fx)
+        self.config.source.record(n, |below| io.fx.choose(below))
     }
 }
 

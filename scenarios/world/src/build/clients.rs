@@ -5,7 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tribunal_client::group::{Assignor, GroupConfig, GroupProtocol};
 use tribunal_client::{
-    Acks, ConsumerConfig, Isolation, OffsetReset, Partitioner, ProducerConfig, ProducerRecord, SeekTo, TopicPattern,
+    Acks, ConsumerConfig, Isolation, OffsetReset, Partitioner, ProducerConfig, ProducerRecord, SeekTo, TimestampLag,
+    TopicPattern,
 };
 use tribunal_common::{Bugs, ServerAssignor, lanes};
 use tribunal_contract::{NodeId, Span};
@@ -82,7 +83,9 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
 fn record_options(workload: &Workload) -> RecordOptions {
     let (compression, timestamp_lag) = match workload {
         Workload::Group(group) => (group.compression, None),
-        Workload::Producer(producer) => (producer.compression, producer.timestamp_lag),
+        Workload::Producer(producer) => {
+            (producer.compression, producer.timestamp_lag.map(|lag| TimestampLag(lag.min, lag.max)))
+        }
         Workload::Consumer(_) | Workload::Registry(_) => (None, None),
     };
     RecordOptions { compression: compression.unwrap_or_default(), timestamp_lag }
