@@ -144,6 +144,9 @@ pub(super) struct Faults {
     pub(super) absent: SortedSet<NodeId>,
     /// Brokers whose disks were made to fail, and which have not been started again for that.
     failed_disks: SortedMap<NodeId, disk_faults::DiskState>,
+    /// The brokers' heartbeat interval and session timeout, and when each was last asked to shut down.
+    sessions: (Span, Span),
+    shutdowns: BTreeMap<NodeId, Time>,
     /// `start_time`, and the simulated brokers that are within it.
     start_time: Span,
     loading: SortedSet<NodeId>,
@@ -192,6 +195,8 @@ impl Faults {
             returned: SortedSet::new(),
             absent: plan.cluster.later_ids().map(NodeId).collect(),
             failed_disks: SortedMap::new(),
+            sessions: (plan.cluster.heartbeat_interval, plan.cluster.session_timeout),
+            shutdowns: BTreeMap::new(),
             start_time: plan.cluster.start_time.unwrap_or_default(),
             loading: SortedSet::new(),
             zombies: SortedMap::new(),
@@ -307,7 +312,7 @@ impl Faults {
                     };
                 }
                 match fault {
-                    None => shut_down(kernel, node),
+                    None => self.shut_down(kernel, node),
                     Some(fault) => {
                         kernel.apply(fault);
                     }
@@ -353,7 +358,8 @@ impl Faults {
         let has_loaded = self.loading.remove(&node);
         match kernel.mode(node) {
             Mode::Down | Mode::Off if is_slow && !has_loaded => {
-                self.keep_down(kernel, node, kernel.now() + self.start_time);
+                let registers = self.registers_at(node, kernel.now() + self.start_time);
+                self.keep_down(kernel, node, registers);
                 self.loading.insert(node);
             }
             Mode::Down | Mode::Off if self.is_producer_or_member(node) => self.restart_client(kernel, node),
@@ -363,6 +369,23 @@ impl Faults {
             }
             Mode::Running | Mode::Paused => self.keep_down(kernel, node, kernel.now() + RESTART_POLL),
         }
+    }
+
+    /// Begins the controlled shutdown of a broker.
+    pub(super) fn shut_down(&mut self, kernel: &mut SimKernel, node: NodeId) {
+        self.shutdowns.insert(node, kernel.now());
+        kernel.judge().cluster.clone().shut_down(kernel, node);
+    }
+
+    /// Kafka 4.1 keeps a broker's session after its controlled shutdown, which takes one more heartbeat. The next process asks to
+    /// register at each heartbeat until that session has expired. Our controller does this only after a crash.
+    fn registers_at(&mut self, node: NodeId, ready: Time) -> Time {
+        let Some(asked) = self.shutdowns.remove(&node).filter(|_| !self.dedicated.contains(&node)) else {
+            return ready;
+        };
+        let (heartbeat, session) = self.sessions;
+        let left = (asked + heartbeat + session).max(ready).since(ready);
+        ready + heartbeat.times(left.as_nanos().div_ceil(heartbeat.as_nanos().max(1)))
     }
 
     /// Whether the atlas allows the damage.
@@ -386,9 +409,4 @@ impl Faults {
         }
         done
     }
-}
-
-/// Begins the controlled shutdown of a broker.
-pub(super) fn shut_down(kernel: &mut SimKernel, node: NodeId) {
-    kernel.judge().cluster.clone().shut_down(kernel, node);
 }

@@ -114,12 +114,16 @@ fn with_probes(mut plan: Plan) -> Plan {
             linger: Span::ZERO,
             start: plan.duration,
             lasts: Some(PROBE_LASTS),
+            delivery_timeout: plan.cluster.session_timeout + Span::from_secs(120),
             ..Producer::default()
         }));
         plan.duration = plan.duration + PROBE_LASTS;
     }
     let broker = Target::Leader(Partition { topic: format!("{PROBE}{RESTART_PROBE}"), index: 0 });
-    let down = PROBE_LASTS - Span::from_millis(500);
+    // A restart within the broker's session would measure that session.
+    let session = plan.cluster.session_timeout + plan.cluster.heartbeat_interval;
+    let down = PROBE_LASTS - Span::from_millis(500) + session;
+    plan.duration = plan.duration + session;
     let action = Action::Shutdown { what: Shutdown { broker }, restart: After::Span(down) };
     plan.faults.push(Fault { trigger: Trigger::At(plan.duration - down), after: Span::ZERO, action, line: 0 });
     plan

@@ -92,6 +92,10 @@ fn a_start_time_lengthens_each_restart() {
     let text = scenario("dedicated_controllers = 1, start_time = '3s'", "broker 1").replace("10s", "16s");
     let text = text.replace("replication = 3, min_insync = 2", "replication = 1");
     assert!((11.0..13.0).contains(&outage(&first_run("start-time", &text))));
+    // After a controlled shutdown the old session must expire too.
+    let clean = text.replace("crash =", "shutdown =").replace(r#""8s""#, "'1s'");
+    let clean = clean.replace("start_time", "heartbeat_interval = '1s', session_timeout = '6s', start_time");
+    assert!((7.0..9.0).contains(&outage(&first_run("start-time", &clean))));
     // The next broker's turn waits, so two replicas are never down together.
     let rolling = text
         .replace(

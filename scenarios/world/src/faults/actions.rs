@@ -10,7 +10,7 @@ use crate::build::{ADMIN, latency};
 use crate::faults::atlas::Damage;
 use crate::faults::clients::turns;
 use crate::faults::topic_actions::alter_topic;
-use crate::faults::{Faults, SimKernel, Task, shut_down};
+use crate::faults::{Faults, SimKernel, Task};
 use crate::node::NodeInput;
 
 /// A process that dies in the middle of a step dies within this many effects.
@@ -207,7 +207,7 @@ impl Faults {
                     if self.is_producer_or_member(node) {
                         self.stop_client(kernel, node, Stop::Clean);
                     } else if self.may_shut_down(kernel, node) {
-                        shut_down(kernel, node);
+                        self.shut_down(kernel, node);
                     } else {
                         self.pause_until_restart(plan, kernel, node, *restart);
                         continue;
