@@ -138,6 +138,12 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
             _ => continue,
         };
         [OF_CLIENTS].iter().chain(own).for_each(|choices| draw(settings, choices, dice));
+        // With a batch for each record, the syncs for a full poll could outlast max.poll.interval.ms every time.
+        if let Workload::Group(group) = workload
+            && group.settings.0.contains_key("batch.size")
+        {
+            group.max_poll_records = group.max_poll_records.min(5);
+        }
     }
     let mut actions = Vec::new();
     if dice.percent(FAILING_REQUESTS) {
