@@ -116,6 +116,7 @@ impl Replicas {
                 || request.min_bytes <= 1
                 || has_error(&response)
                 || leftover
+                || self.reads_older_segment(&request, &places, version, io.cfg.bugs)
             {
                 let response =
                     self.sessions.answer(session, version, (&request, &places), response, io.cfg.incarnation);
@@ -127,6 +128,16 @@ impl Replicas {
         }
         self.park(conn, Box::new(ParkedFetch { version, request, session, places }), io);
         Answer::Later
+    }
+
+    /// Whether a partition's read ends in a segment that no longer grows. As in Kafka, that does not wait for `min_bytes`.
+    fn reads_older_segment(&self, request: &FetchRequest, places: &[Option<u32>], version: i16, bugs: Bugs) -> bool {
+        request.topics.iter().flat_map(|topic| &topic.partitions).zip(places).any(|(wanted, at)| {
+            let Some(partition) = at.and_then(|at| self.partitions[at as usize].as_ref()) else { return false };
+            let served = serve(partition, Fetcher::of(request, version), wanted, version, bugs);
+            let Ok(Served::Readable { limit }) = served else { return false };
+            partition.log.segment_base_offsets().any(|base| wanted.fetch_offset < base && base <= limit)
+        })
     }
 
     /// The dense index of the replica that a fetch names, if this broker has it.
