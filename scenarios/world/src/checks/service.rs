@@ -116,11 +116,18 @@ pub(crate) fn limits(plan: &Plan) -> Limits {
     let backoff = Span::from_millis(backoffs.filter_map(|(_, millis)| millis.parse().ok()).max().unwrap_or(0));
     let client =
         producers(plan).map(|producer| producer.request_timeout + producer.retry_backoff + producer.linger + backoff);
+    // The leader of an unclean election refuses the next sequence number. Our producer then looks for a newer leader until its
+    // backoff has doubled up to retry.backoff.max.ms, and only then numbers its batches anew.
+    let is_unclean = |name: &String| plan.topics.iter().any(|topic| topic.name == *name && topic.unclean_election);
+    let may_renumber =
+        producers(plan).any(|own| own.is_idempotent() && own.transactional_id.is_none() && is_unclean(&own.topic));
+    let renumbering = if may_renumber { backoff.max(Span::from_secs(1)).times(4) } else { Span::ZERO };
     let in_sync = request_timeout + fetch + heartbeat_interval.times(2) + messages.times(3);
     Limits {
         look: LOOK,
         // A leader that restarts serves nothing until the session of its former incarnation has ended.
         acknowledge: (client.max().unwrap_or_default().times(5) + request_timeout.times(2)).max(session_timeout)
+            + renumbering
             + messages.times(2),
         elect: fetch_timeout.times(2) + election_timeout.times(10) + request_timeout + messages,
         fence: session_timeout.times(2) + request_timeout + messages,
@@ -276,4 +283,27 @@ pub(crate) fn promise(promises: &mut Promises, plan: &Plan, nodes: &ClientNodes<
         }
     }
     promises.to_earliest.extend(promises.auditor);
+}
+
+#[cfg(test)]
+mod tests {
+    use tribunal_language::internal::{Scenario, Source};
+
+    use super::*;
+
+    #[test]
+    fn only_idempotence_with_unclean_elections_gets_time_to_renumber() {
+        let bound = |unclean: bool, idempotent: bool| {
+            let text = format!(
+                "name='s'\ntopic=[{{name='t',unclean_election={unclean}}}]\n\
+                 workload=[{{kind='producer',topic='t',idempotent={idempotent}}}]"
+            );
+            limits(&Plan::generate(&Scenario::parse(Source::new("s", text)).unwrap(), 0)).acknowledge
+        };
+        let usual = bound(false, false);
+        assert_eq!(
+            [bound(false, true), bound(true, false), bound(true, true)],
+            [usual, usual, usual + Span::from_secs(4)]
+        );
+    }
 }
