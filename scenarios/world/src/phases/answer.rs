@@ -103,7 +103,7 @@ impl<'p> Run<'p> {
         Some(answer)
     }
 
-    /// Where the voters and the replicas are now.
+    /// Where the voters and the replicas are now, except those of internal topics.
     pub(super) fn nodes(&self) -> Vec<NodePlacement> {
         let cluster = &self.plan.cluster;
         let mut nodes = Vec::from_iter((1..=cluster.nodes()).map(|id| {
@@ -113,7 +113,7 @@ impl<'p> Run<'p> {
             node
         }));
         for (id, state) in &self.kernel.judge().partitions {
-            let Some(topic) = self.names.of_topic(*id) else { continue };
+            let Some(topic) = self.names.of_topic(*id).filter(|topic| !topic.starts_with("__")) else { continue };
             for replica in &state.replicas {
                 let Some(node) = nodes.get_mut((*replica as usize).wrapping_sub(1)) else { continue };
                 node.replicas.entry(topic.to_owned()).or_default().push(id.partition);
