@@ -53,6 +53,10 @@ pub(super) fn of(command: &Command) -> Result<(Option<Client>, bool), String> {
     if let Some(client) = named(&of_runs).flatten().find(|client| matches!(client, Client::Command(_))) {
         return Err(format!("this is a run of {:?}: give that as --client", client.to_string()));
     }
+    // A pipe can be read only once.
+    if paths.iter().any(|path| path.exists() && !path.is_file() && !path.is_dir()) {
+        return Ok((None, false));
+    }
     Ok((None, named(&paths).map(|drivers| !drivers.is_empty()).min() == Some(true)))
 }
 

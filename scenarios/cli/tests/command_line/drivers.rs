@@ -71,3 +71,10 @@ fn what_a_client_cannot_do_is_refused() {
         expect(&tribunal(&folder, &Vec::from_iter(line.split(' '))), code, &[said]);
     }
 }
+
+#[test]
+fn looking_for_clients_leaves_a_pipe_unread() {
+    let (folder, script) = (scratch("drivers-pipe"), r#"echo "$1" | "$0" run /dev/stdin --seed 0 --no-report"#);
+    let output = Command::new("sh").args(["-c", script, TRIBUNAL, ONE]).current_dir(&*folder).output().unwrap();
+    expect(&output, 0, &["PASS"]);
+}
