@@ -344,11 +344,13 @@ impl Partition {
     /// The end of what every node had committed, or had from earlier leaders, that may have answered a client as leader
     /// between `asked` and `at`. What was committed after `asked` does not count.
     pub(crate) fn known_to_leaders(&self, asked: Time, at: Time) -> i64 {
-        let answers = |(_, reign): &(usize, &Reign)| reign.at <= at && reign.until.is_none_or(|until| until >= asked);
+        let answers = |reign: &&Reign| reign.at <= at && reign.until.is_none_or(|until| until >= asked);
         // A leader that was replaced and does not know it yet lacks what its successors have committed. They commit the first
-        // records in the moment in which they start.
-        let replaced = |(n, _): (usize, &Reign)| self.reigns.get(n + 1).map_or(asked, |next| next.at.min(asked));
-        let all = self.reigns.iter().enumerate().filter(answers).map(replaced);
+        // records in the moment in which they start, which may be before a leader with late metadata starts.
+        let replaced = |reign: &Reign| {
+            self.reigns.iter().find(|next| next.epoch > reign.epoch).map_or(asked, |next| next.at.min(asked))
+        };
+        let all = self.reigns.iter().filter(answers).map(replaced);
         all.min().map_or(0, |until| self.committed.end_before_time(until))
     }
 
