@@ -31,7 +31,7 @@ tribunal_common::named! {
             OffsetsSpec = "offsets-spec", "Offsets are committed, returned and removed as specified.";
             ProducerSpec = "producer-spec", "A batch is appended, deduplicated or refused according to its producer's earlier ones.";
             TransactionSpec = "transaction-spec", "A transaction coordinator responds, times out and forgets as specified.";
-            CommittedOffsetsKept = "committed-offsets-kept", "The new owner of a partition never gets an offset older than one whose commit was acknowledged in an earlier generation, unless a commit that lost its connection was written after it. Offsets expire only after their retention, and while no member reads their topic (KIP-211).";
+            CommittedOffsetsKept = "committed-offsets-kept", "The new owner of a partition never gets an offset older than one whose commit was acknowledged in an earlier generation, unless a commit that lost its connection was written after it. Offsets expire only after their retention, and while no member reads their topic (KIP-211). A client commits what its application has asked for.";
             CompactionBelowHighWatermark = "compaction-below-high-watermark", "Compaction touches no record at or above the high watermark.";
             CompactionKeepsMarkers = "compaction-keeps-markers", "Compaction removes the marker of a transaction only after every batch of the transaction (KAFKA-8351).";
             CompactionKeepsOffsets = "compaction-keeps-offsets", "Records that compaction keeps have their old offsets, leader epochs and order.";
@@ -101,7 +101,7 @@ tribunal_common::named! {
             GroupRepeated = "group-repeated", "A group that commits before processing processes a record more than once.";
             ReaderSkipped = "reader-skipped", "A consumer without a group skips no acknowledged record, even where Kafka lets it.";
             GroupSkipped = "group-skipped", "A group never processes an acknowledged record, for any reason: expired offsets, retention, a start from the latest offset. Kafka allows it, so it is only a note unless the scenario names it.";
-            InconsistentOffsets = "inconsistent-offsets", "One offset of a partition holds two values, or a record of a compacted topic changes its timestamp.";
+            InconsistentOffsets = "inconsistent-offsets", "One offset of a partition holds two values, or a consumer gets a record with another key, timestamp or headers than were sent or read before.";
             IntNonmonotonicPoll = "int-nonmonotonic-poll", "Within one poll, offsets of a partition go back or repeat.";
             IntNonmonotonicSend = "int-nonmonotonic-send", "Within one transaction, offsets of a partition's sends go back or repeat.";
             IntPollSkip = "int-poll-skip", "Within one poll, a record known to exist is skipped.";
@@ -109,11 +109,11 @@ tribunal_common::named! {
             KeyOrder = "key-order", "With `in_order`, no record is processed after an earlier one with its key has become a dead letter. A transactional outbox sends no message before the one before it with its key is acknowledged or given up.";
             LostWrite = "lost-write", "A producer was told that a record is written, but the log no longer has it.";
             MessageKept = "message-kept", "A message that an application with an outbox has accepted is acknowledged or in its table, where one that has failed for good is reported. A transactional outbox has a message if and only if it has the business row.";
-            NonmonotonicPoll = "nonmonotonic-poll", "From one poll of a consumer to the next, offsets go back or repeat.";
+            NonmonotonicPoll = "nonmonotonic-poll", "From one poll or seek of a consumer to its next poll, offsets go back or repeat.";
             NonmonotonicSend = "nonmonotonic-send", "From one transaction of a producer to the next, or from one record to the next if its order is guaranteed, offsets go back or repeat.";
             OffsetLookup = "offset-lookup", "A consumer begins at the offset that its reset policy names: the log start, the log end, or the first record from a time on (KIP-79, KIP-207). After a truncation it goes back to where the logs diverge (KIP-320). At the end, leaders answer lookups by time as their files say.";
             OneSender = "one-sender", "No poller of an outbox sends a message while another one may still be delivering it, except right after a pause of their process.";
-            PollSkip = "poll-skip", "From one poll of a consumer to the next, a record known to exist is skipped.";
+            PollSkip = "poll-skip", "From one poll or seek of a consumer to its next poll, a record known to exist is skipped.";
             PrecommittedRead = "precommitted-read", "A transaction polls a record that it has sent itself.";
             QuorumConsistentCommittedData = "quorum-consistent-committed-data", "At the end, all metadata logs are equal below their high watermarks.";
             RetryDelayed = "retry-delayed", "A listener tries a record again no earlier than its back-off says, in its partition or in a retry topic. So does the only poller of an outbox.";
@@ -149,7 +149,7 @@ tribunal_common::named! {
             StaticMemberFenced = "static-member-fenced", "A static member is told that it is replaced (FENCED_INSTANCE_ID) and ends, although no other process has its instance id.";
             OutboxStuck = "outbox-stuck", "After the cluster is healed, an outbox does not send or report its messages within the bound (`group_within` and a lease).";
             RegistryStuck = "registry-stuck", "After the cluster is healed, a schema registry does not read its topic to the end within the bound (`group_within`).";
-            NoProgress = "no-progress", "After the cluster is healed, a partition does not serve, or a replica is not in sync, within the bound. Or a real broker does not finish its shutdown.";
+            NoProgress = "no-progress", "After the cluster is healed, a partition does not serve, a replica is not in sync, or a client of a workload does not catch up, within the bound. Or a real broker does not finish its shutdown.";
         }
     }
 }

@@ -27,6 +27,9 @@ pub struct Answer {
     /// The brokers and dedicated controllers at the end of the run. Only a run's folder has them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<NodePlacement>,
+    /// For a shrunk failure: its reruns with other seeds, in the order of their times.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub reruns: Vec<crate::Reruns>,
 }
 
 /// Where a broker or a dedicated controller is, and what it holds.

@@ -140,7 +140,10 @@ fn text(path: &Path) -> Result<String, ReportError> {
 }
 
 /// The values of a file of JSON Lines. Empty if the file does not exist.
-fn lines<T: DeserializeOwned>(path: &Path, mut add: impl FnMut(&mut Vec<T>, T)) -> Result<Vec<T>, ReportError> {
+pub(crate) fn lines<T: DeserializeOwned>(
+    path: &Path,
+    mut add: impl FnMut(&mut Vec<T>, T),
+) -> Result<Vec<T>, ReportError> {
     if !stored::exists(path) {
         return Ok(Vec::new());
     }

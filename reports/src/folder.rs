@@ -222,6 +222,12 @@ impl RunFolder {
         self.write_json("answer.json", answer)
     }
 
+    /// Reads `observations.jsonl`.
+    #[doc(hidden)]
+    pub fn read_observations(&self) -> Result<Vec<crate::ObservationRecord>, ReportError> {
+        crate::data::lines(&self.path.join("observations.jsonl"), Vec::push)
+    }
+
     /// Reads `answer.json`, which only runs of a plan have.
     pub fn read_answer(&self) -> Result<Answer, ReportError> {
         let name = "answer.json";

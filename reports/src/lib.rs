@@ -13,7 +13,7 @@
 //! | for | open |
 //! |---|---|
 //! | reading and writing the files | `folder.rs`, `run.rs`, `verdict.rs`, `data.rs` |
-//! | key figures and findings | `answer.rs`, `figures.rs`, `page/answer.rs` |
+//! | key figures and findings | `answer.rs`, `figures.rs`, `page/answer.rs`, `reruns.rs` |
 //! | availability, latency, lag, recovery over time | `series/availability.rs`, `series/latency.rs`, `series/lag.rs`, `series/recovery.rs` |
 //! | owners, rebalances and lag of consumer groups | `groups.rs`, `series/groups.rs`, `charts/groups.rs` |
 //! | the contents of charts, and their drawing | `charts/panels.rs`, `charts/draw.rs` |
@@ -47,6 +47,7 @@ pub mod program_hunt;
 mod properties;
 pub mod replicas;
 mod report;
+mod reruns;
 mod run;
 pub mod series;
 pub mod stored;
@@ -68,6 +69,7 @@ pub use observations::ObservationRecord;
 pub use page::{hunt_file, thousands, write_hunt_page};
 pub use properties::{Outcome, PropertyRecord};
 pub use report::{Reading, ReportOptions, write_report};
+pub use reruns::Reruns;
 pub use run::{FaultRecord, NodeRecord, RUN_FORMAT, Role, RunRecord, TopicRecord};
 pub use tables::{OperationRow, SeriesRow, Table};
 pub use verdict::{CycleRecord, FORMAT, VerdictRecord, ViolationRecord};

@@ -54,7 +54,8 @@ impl Reading {
 pub fn write_report(folder: &RunFolder, options: ReportOptions) -> Result<PathBuf, ReportError> {
     let reading = Reading::of(folder)?;
     let (data, series) = (&reading.data, &reading.series);
-    let panels = panels(data, series);
+    let (answer, mut panels) = (folder.read_answer()?, panels(data, series));
+    panels.extend(crate::reruns::panel(&answer.reruns, data.run.end_s));
     let scene = scene(data);
     let charts = folder.path().join("charts");
     // The charts of an earlier report go first, because a repeated run may have fewer.
@@ -64,7 +65,7 @@ pub fn write_report(folder: &RunFolder, options: ReportOptions) -> Result<PathBu
     }
     series.write(data, &folder.path().join("csv"))?;
     let trace = folder.path().join("trace.bin");
-    let page = answered_page(folder.read_answer()?, data, series, &panels, &scene, &reading.trace)
+    let page = answered_page(answer, data, series, &panels, &scene, &reading.trace)
         .map_err(|error| ReportError::Corrupt { path: trace, why: error.to_string() })?;
     folder.write_text("report.html", &page)?;
     Ok(folder.path().join("report.html"))

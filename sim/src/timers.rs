@@ -35,6 +35,11 @@ impl Timers {
         Timers { seed: seed.fork("timers"), timers: Vec::new(), places: Vec::new() }
     }
 
+    pub(crate) fn reseed(&mut self, seed: u64) {
+        self.seed = self.seed.index(seed);
+        self.timers.iter_mut().for_each(|timer| timer.seed = timer.seed.index(seed));
+    }
+
     pub(crate) fn add_node(&mut self) {
         self.places.push(Vec::new());
     }

@@ -21,6 +21,8 @@ class Faulty(sound.Driver):
             return None
         if MISTAKE == "crash":
             raise RuntimeError("the driver's own bug")
+        if MISTAKE == "dropped-headers":
+            request["headers"] = []
         if "loss" in MISTAKE:
             return {"offset": 4} if MISTAKE == "loss" else {}
         if "reordering" in MISTAKE:
@@ -37,7 +39,18 @@ class Faulty(sound.Driver):
         response = super().poll(request)
         if MISTAKE == "skipped-record":
             response["records"] = [one for one in response.get("records", []) if one["offset"] != 7]
+        if MISTAKE == "changed-key":
+            response["records"] = [one | {"key": ""} for one in response.get("records", [])]
+        if MISTAKE == "stuck-consumer" and not self.is_member:
+            response["records"] = [one for one in response.get("records", []) if one["offset"] < 7]
         return response
+
+    def open(self, request):
+        self.is_member = "subscribe" in request
+        return super().open(request)
+
+    def seek(self, request):
+        return {} if MISTAKE == "dropped-seek" else super().seek(request)
 
     def commit(self, request):
         if MISTAKE == "wrong-commit":

@@ -17,7 +17,8 @@ duration = "2s"
 cluster = { brokers = 1, offsets_min_insync = 1 }
 topic = [{ name = "orders", partitions = 1, replication = 1, min_insync = 1 }]
 workload = [
-    { kind = "producer", topic = "orders", rate = "10/s" },
+    { kind = "producer", topic = "orders", rate = "10/s", headers = 1 },
+    { kind = "consumer", topic = "orders", seek_every = "400ms" },
     { kind = "group", group = "billing", topics = ["orders"], members = 1 },
 ]
 """
@@ -33,6 +34,10 @@ MISTAKES = {
     "skipped-record": (100, "poll-skip"),
     "wrong-commit": (100, "as committed, but it has sent offset"),
     "dropped-commit": (100, "no coordinator has acknowledged it"),
+    "dropped-headers": (100, "the record at offset 4 with other headers"),
+    "changed-key": (100, "with another key"),
+    "dropped-seek": (100, "consumer 0 seeks to offset"),
+    "stuck-consumer": (100, "consumer 0 has read orders/0 only to offset 7 of 21"),
     "crash": (1, "of producer 0 has ended", "the driver's own bug"),
 }
 
@@ -46,8 +51,11 @@ def check(name, arguments, code, *texts):
 
 
 def workloads():
+    (FOLDER / "small.toml").write_text(SMALL)
     for client in CLIENTS:
         yield client, [HERE / "every-workload.toml", "--client", client], 0, "2 faults", "6 clients used"
+        expected = (2, "does not support `seek_every`") if client in ("kafkajs", "sarama") else (0, "3 clients used")
+        yield f"{client}-seeks", ["small.toml", "--client", client], *expected
 
 
 def mistakes():

@@ -110,7 +110,7 @@ fn head(data: &Data, answer: &Answer) -> String {
     }
     out.extend(answer.findings.first().map(|first| format!("<p id=\"harm\">{}</p>", escaped(&first.harm))));
     out.extend(answer.figures.as_ref().map(answer::figures));
-    out += &charts(&["main"]);
+    out += &charts(if answer.reruns.is_empty() { &["main"] } else { &["reruns", "main"] });
     for (nth, finding) in answer.findings.iter().enumerate() {
         let own = verdict.violations.iter().filter(|violation| finding.properties.contains(&violation.property));
         let cycles: String = own.map(|violation| cycle::drawing(&violation.cycle)).collect();

@@ -96,7 +96,7 @@ fn one(bug: Bug, nth: u64, world: &dyn World) -> Result<Option<Find>, RunError> 
     Ok(Some(Find {
         scenario: first.plan.scenario.clone(),
         signature: first.signature().to_string(),
-        seeds: first.plan.seed - start + 1,
+        seeds: hunted.record.runs_done(),
         cpu_s: hunted.record.shards.values().map(|shard| shard.cpu_s).sum(),
         before: shrunk.before,
         after: shrunk.after,

@@ -3,16 +3,13 @@
 //! One run may cost three hundred times as much as another. With the same number of seeds for each, the long scenarios took
 //! nearly half of a hunt.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use tribunal_language::files;
-use tribunal_language::internal::{Diagnostics, Plan, Scenario, Workload};
+use tribunal_language::internal::{Plan, Scenario, Workload};
 use tribunal_sim::stable_hash;
 
 use crate::shrink::Size;
-
-/// One seed in this many runs a scenario of the catalog, which has what the space lacks.
-const ONE_IN: u64 = 5;
 
 /// The cost of a run without clients. The unit is a record that is written and read.
 const EMPTY_RUN: u64 = 400;
@@ -23,28 +20,25 @@ const SECOND_OF_REGISTRIES: u64 = 100;
 
 /// The built-in scenarios, each after the sum of the weights up to its own.
 #[derive(Default)]
-pub(super) struct Catalog(Vec<(u64, Arc<Scenario>)>);
+pub(super) struct Catalog(OnceLock<Vec<(u64, Arc<Scenario>)>>);
 
 impl Catalog {
-    pub(super) fn built_in() -> Result<Catalog, Diagnostics> {
-        let (mut catalog, mut sum) = (Catalog::default(), 0);
-        for source in files::catalog() {
-            let scenario = Scenario::parse(source)?;
-            sum += u64::from(u32::MAX).div_ceil(cost(&scenario));
-            catalog.0.push((sum, Arc::new(scenario)));
-        }
-        Ok(catalog)
+    fn all(&self) -> &[(u64, Arc<Scenario>)] {
+        self.0.get_or_init(|| {
+            let mut sum = 0;
+            Vec::from_iter(files::catalog().map(|source| {
+                let scenario = Scenario::parse(source).expect("tests parse every built-in scenario");
+                sum += u64::from(u32::MAX).div_ceil(cost(&scenario));
+                (sum, Arc::new(scenario))
+            }))
+        })
     }
 
-    /// The scenario of a seed, if it runs one of these.
-    pub(super) fn of(&self, seed: u64) -> Option<&Arc<Scenario>> {
-        let drawn = stable_hash(&(seed, "catalog"));
-        let (all, _) = self.0.last().filter(|_| drawn.is_multiple_of(ONE_IN))?;
-        Some(&self.0[self.0.partition_point(|(sum, _)| *sum <= drawn / ONE_IN % all)].1)
-    }
-
-    pub(super) fn has(&self, scenario: &Arc<Scenario>) -> bool {
-        self.0.iter().any(|(_, own)| Arc::ptr_eq(own, scenario))
+    /// The scenario of a seed.
+    pub(super) fn of(&self, seed: u64) -> Arc<Scenario> {
+        let all = self.all();
+        let drawn = stable_hash(&(seed, "catalog")) % all[all.len() - 1].0;
+        all[all.partition_point(|(sum, _)| *sum <= drawn)].1.clone()
     }
 }
 
@@ -65,12 +59,11 @@ mod tests {
 
     #[test]
     fn every_scenario_is_drawn_and_gets_about_the_same_time() {
-        let (catalog, mut runs) = (Catalog::built_in().unwrap(), BTreeMap::new());
-        for scenario in (0..1_000_000).filter_map(|seed| catalog.of(seed)) {
-            *runs.entry(&scenario.name).or_insert(0) += 1;
+        let (catalog, mut runs) = (Catalog::default(), BTreeMap::new());
+        for scenario in (0..200_000).map(|seed| catalog.of(seed)) {
+            *runs.entry(scenario.name.clone()).or_insert(0) += 1;
         }
-        assert!((195_000..205_000).contains(&runs.values().sum::<u64>()));
-        let times: Vec<u64> = catalog.0.iter().map(|(_, scenario)| runs[&scenario.name] * cost(scenario)).collect();
+        let times: Vec<u64> = catalog.all().iter().map(|(_, scenario)| runs[&scenario.name] * cost(scenario)).collect();
         assert!(*times.iter().max().unwrap() < 2 * times.iter().min().unwrap(), "{times:?}");
     }
 }

@@ -67,7 +67,7 @@ pub fn hunt(
 ) -> Result<Hunted, RunError> {
     let files = Vec::from_iter(files.iter().map(|file| Arc::new(file.to_working())));
     let internal::Hunted { record, failures, not_deterministic, go_on_at, .. } =
-        crate::hunter::hunt_with(|_, _| (), &files, options, &Adapted(world), stop, reporter)?;
+        crate::hunter::hunt_with(false, &files, options, &Adapted(world), stop, reporter)?;
     let failures = failures.into_iter().map(|failure| Failure {
         scenario: Arc::new(released_scenario(Arc::unwrap_or_clone(failure.scenario))),
         plan: Arc::new(released_plan(Arc::unwrap_or_clone(failure.plan))),

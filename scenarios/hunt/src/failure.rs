@@ -53,19 +53,15 @@ impl Failure {
 
     /// Writes the run's folder, including the scenario.
     pub(super) fn write(&mut self, bugs: &[Bug], out: &Path, world: &dyn World) -> Result<(), RunError> {
-        let path = RunFolder::path_of(out, &self.plan.scenario, self.plan.seed);
-        let name = path.join("plan.toml").display().to_string();
-        let request = RunRequest { subject: Subject::Plan(self.plan.clone(), name), recorded: None, required: false };
-        let options = RunOptions { bugs: bugs.to_vec(), report: true, ..RunOptions::quiet(out.to_owned()) };
-        execute(&[request], &options, world, &mut IntoFolder)?;
-        RunFolder::open(&path)?.write_text("scenario.toml", &self.scenario.to_toml())?;
-        self.folder = Some(path);
+        let folder = run_into_folder(&self.plan, bugs, out, true, world)?;
+        folder.write_text("scenario.toml", &self.scenario.to_toml())?;
+        self.folder = Some(folder.path().to_owned());
         Ok(())
     }
 
-    /// The failure as a hunt's record has it.
-    pub(super) fn record(&self, bugs: &[Bug]) -> FailureRecord {
-        let seed = format!("{:#x}", self.plan.seed);
+    /// The failure as a hunt's record has it. For a branch, the hunt's seed is not the plan's.
+    pub(super) fn record(&self, seed: u64, bugs: &[Bug]) -> FailureRecord {
+        let seed = format!("{seed:#x}");
         let folder = self.folder.as_ref().map(|folder| folder.display().to_string()).unwrap_or_default();
         let replay = CommandLine::new("replay");
         let replay = match self.folder {
@@ -87,6 +83,22 @@ impl Failure {
             },
         }
     }
+}
+
+/// Runs a plan, and writes its folder below `out`.
+pub(crate) fn run_into_folder(
+    plan: &Arc<Plan>,
+    bugs: &[Bug],
+    out: &Path,
+    report: bool,
+    world: &dyn World,
+) -> Result<RunFolder, RunError> {
+    let path = RunFolder::path_of(out, &plan.scenario, plan.seed);
+    let name = path.join("plan.toml").display().to_string();
+    let request = RunRequest { subject: Subject::Plan(plan.clone(), name), recorded: None, required: false };
+    let options = RunOptions { bugs: bugs.to_vec(), report, ..RunOptions::quiet(out.to_owned()) };
+    execute(&[request], &options, world, &mut IntoFolder)?;
+    Ok(RunFolder::open(&path)?)
 }
 
 /// Asks for findings and remedies, which a hunt reads from the folder.

@@ -6,15 +6,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use tribunal_common::ObsKind;
-use tribunal_language::internal::{Plan, Scenario, Source};
+use tribunal_language::internal::{Scenario, Source};
 use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
 use tribunal_sim::stable_hash;
 use tribunal_world::internal::{EndsAt, How, RunError, Trial, World, judge, run_caught};
 
-use super::catalog::Catalog;
+use super::budget::Generator;
 use super::failure::{Failure, explained};
-use super::pool::Pool;
+use super::pool::{Draft, Pool};
 use super::{HuntOptions, HuntReporter, ROUND, space};
 
 /// The result of a hunt.
@@ -45,20 +45,20 @@ pub fn hunt(
     stop: &AtomicBool,
     reporter: &mut dyn HuntReporter,
 ) -> Result<Hunted, RunError> {
-    hunt_with(space::whole::add_newer_keys, files, options, world, stop, reporter)
+    hunt_with(true, files, options, world, stop, reporter)
 }
 
-/// The same, where `complete` has the last word on the scenario that a seed draws.
+/// The same. Without newer keys, the released form of each plan repeats its run.
 pub(crate) fn hunt_with(
-    complete: fn(u64, &mut Scenario),
+    has_newer_keys: bool,
     files: &[Arc<Scenario>],
     options: &HuntOptions,
     world: &dyn World,
     stop: &AtomicBool,
     reporter: &mut dyn HuntReporter,
 ) -> Result<Hunted, RunError> {
-    let mut hunter = Hunter::new(files, options, world)?;
-    hunter.pool.complete = Some(complete);
+    let mut hunter = Hunter::new(files, options, world);
+    (hunter.pool.has_newer_keys, hunter.pool.can_branch) = (has_newer_keys, has_newer_keys && world.can_branch());
     let started = Instant::now();
     let (part, parts) = options.part;
     let mut go_on_at = None;
@@ -101,8 +101,6 @@ struct Hunter<'h> {
     files: &'h [Arc<Scenario>],
     options: &'h HuntOptions,
     world: &'h dyn World,
-    /// The built-in scenarios, if no files are given; otherwise empty.
-    catalog: Catalog,
     pool: Pool,
     record: HuntRecord,
     shard: ShardRecord,
@@ -112,7 +110,7 @@ struct Hunter<'h> {
 
 /// The result of one seed.
 struct Ran {
-    scenario: Arc<Scenario>,
+    draft: Draft,
     trial: Trial,
     failure: Option<Failure>,
     /// Whether all runs of the plan had the same trace.
@@ -121,26 +119,23 @@ struct Ran {
 }
 
 impl<'h> Hunter<'h> {
-    fn new(files: &'h [Arc<Scenario>], options: &'h HuntOptions, world: &'h dyn World) -> Result<Hunter<'h>, RunError> {
-        let catalog = if files.is_empty() && !world.is_real() { Catalog::built_in() } else { Ok(Catalog::default()) };
-        let catalog = catalog.map_err(|wrong| RunError::new(wrong.to_string()))?;
+    fn new(files: &'h [Arc<Scenario>], options: &'h HuntOptions, world: &'h dyn World) -> Hunter<'h> {
         let mut record = HuntRecord::new(ObsKind::ALL.iter().map(|kind| kind.name().to_owned()));
         record.tribunal = tribunal_language::build::id().to_owned();
         record.paths = files.iter().map(|scenario| scenario.path.clone()).collect();
         record.bugs = options.bugs.iter().map(|bug| bug.id().to_owned()).collect();
         let (part, parts) = options.part;
         let (from, until) = (options.seeds.start, options.seeds.end);
-        Ok(Hunter {
+        Hunter {
             files,
             options,
             world,
-            catalog,
             pool: Pool::default(),
             record,
             shard: ShardRecord { from, until, part, parts, done_until: from, ..ShardRecord::default() },
             failures: Vec::new(),
             not_deterministic: Vec::new(),
-        })
+        }
     }
 
     /// The record so far.
@@ -190,32 +185,32 @@ impl<'h> Hunter<'h> {
         Ok(taken)
     }
 
-    /// The scenario of a seed.
-    fn scenario(&self, seed: u64, turn: u64) -> Result<Arc<Scenario>, RunError> {
+    /// The run of a seed.
+    fn draft(&self, seed: u64, turn: u64) -> Result<Draft, RunError> {
         if !self.files.is_empty() {
             return Ok(self.pool.next_of(self.files, turn, seed));
         }
-        if let Some(scenario) = (!self.world.is_real()).then(|| self.catalog.of(seed)).flatten() {
-            return Ok(scenario.clone());
-        }
         let name = format!("hunt-{seed:x}");
-        let path = RunFolder::path_of(&self.options.out, &name, seed).join("scenario.toml");
-        let drawn = match self.world.is_real() {
-            true => {
-                let text = self.world.draw(seed, &name).unwrap_or_else(|| space::real::scenario(seed, &name));
-                Scenario::parse(Source::new(&*name, text))
-            }
-            false => Ok(self.pool.next(seed, &name)),
+        let invalid = |wrong| RunError::new(format!("seed {seed:#x} drew no valid scenario:\n{wrong}"));
+        let mut draft = if self.world.is_real() {
+            let text = self.world.draw(seed, &name).unwrap_or_else(|| space::real::scenario(seed, &name));
+            Draft::new(Scenario::parse(Source::new(&*name, text)).map_err(invalid)?.into(), seed)
+        } else {
+            self.pool.next(seed, &name)
         };
-        let written = drawn.and_then(|drawn| space::whole::written(&drawn, &path.display().to_string()));
-        written.map(Arc::new).map_err(|wrong| RunError::new(format!("seed {seed:#x} drew no valid scenario:\n{wrong}")))
+        if draft.generator != Some(Generator::Catalog) {
+            let path = RunFolder::path_of(&self.options.out, &name, draft.seed).join("scenario.toml");
+            draft.scenario =
+                space::whole::written(&draft.scenario, &path.display().to_string()).map_err(invalid)?.into();
+        }
+        Ok(draft)
     }
 
     fn one(&self, seed: u64, turn: u64) -> Result<Ran, RunError> {
         let started = cpu();
         let bugs = &self.options.bugs[..];
-        let scenario = self.scenario(seed, turn)?;
-        let mut plan = Plan::generate(&scenario, seed);
+        let draft = self.draft(seed, turn)?;
+        let mut plan = draft.plan();
         for property in &self.options.never {
             if !plan.expect.never.contains(property) {
                 plan.expect.never.push(*property);
@@ -233,24 +228,16 @@ impl<'h> Hunter<'h> {
             let (violation, hash) = explained(&plan, bugs, EndsAt::None, self.world)?;
             same &= hash == trial.trace_hash;
             let violation = violation.unwrap_or_else(|| violations[0].clone());
-            failure = Some(Failure { scenario: scenario.clone(), plan, violation, folder: None });
+            failure = Some(Failure { scenario: draft.scenario.clone(), plan, violation, folder: None });
         }
         let cpu = cpu().saturating_sub(started);
-        Ok(Ran { scenario, trial, failure, same, cpu })
+        Ok(Ran { draft, trial, failure, same, cpu })
     }
 
     fn take(&mut self, seed: u64, ran: Ran, reporter: &mut dyn HuntReporter) -> Result<(), RunError> {
-        let Ran { scenario, trial, failure, same, cpu } = ran;
-        // Only scenarios of the space have neighbours, because the catalog has settings that a neighbour cannot
-        // express.
-        if !self.catalog.has(&scenario) {
-            self.pool.take(&scenario, &trial.marks);
-        }
-        self.record.note(
-            seed,
-            trial.marks.iter().map(ToString::to_string),
-            trial.reached.iter().map(|kind| kind.name()),
-        );
+        let Ran { draft, mut trial, failure, same, cpu } = ran;
+        let new_marks = self.pool.take(draft, &mut trial);
+        self.record.note(seed, new_marks.iter().map(ToString::to_string), trial.reached.iter().map(|kind| kind.name()));
         if self.record.runs.len() < KEPT_RUNS {
             let run = HuntRun {
                 simulated_s: trial.simulated.as_secs_f64(),
@@ -278,7 +265,7 @@ impl<'h> Hunter<'h> {
         if new {
             failure.write(&self.options.bugs, &self.options.out, self.world)?;
         }
-        let record = failure.record(&self.options.bugs);
+        let record = failure.record(seed, &self.options.bugs);
         if new {
             reporter.failure(&record);
             self.failures.push(failure);

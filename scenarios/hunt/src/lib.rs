@@ -10,8 +10,10 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | the rounds of a hunt | `hunter.rs`, `catalog.rs`, `pool.rs`, `mutate.rs` |
+//! | the rounds of a hunt | `hunter.rs`, `budget.rs`, `catalog.rs`, `pool.rs`, `mutate.rs` |
 //! | drawn scenarios | `space/whole.rs`, `space.rs`, `space/shape.rs`, `space/clients.rs`, `space/actions.rs`, `space/unrest.rs` |
+//! | small scenarios, and faults that are timed by activities | `space/focus.rs`, `space/reactions.rs` |
+//! | when a failure became inevitable | `shrink/reruns.rs`, `shrink/explanation.rs` |
 //! | failures and their signatures | `failure.rs` |
 //! | the passes of shrinking | `shrink/passes.rs`, `shrink/ddmin.rs` |
 //! | the API of our own crates, and its released form | `internal.rs`, `compat.rs` |
@@ -19,6 +21,7 @@
 //!
 //! The crate does not know which world runs its plans.
 
+mod budget;
 mod catalog;
 mod compat;
 mod failure;

@@ -1,7 +1,5 @@
 //! Neighbours of a scenario: variations in one or two places.
 
-use proptest::strategy::{Strategy, ValueTree};
-use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use tribunal_contract::Span;
 use tribunal_language::internal::{Fault, Scenario, ScenarioFault, Trigger};
 use tribunal_language::plan::Stream;
@@ -78,12 +76,7 @@ fn fresh(child: &Scenario, seed: u64) -> ScenarioFault {
     if let Some(fault) = dice.percent(50).then(|| groups::fault(child, near, dice)).flatten() {
         return ScenarioFault::Once(fault);
     }
-    let shape = Shape::of(child);
-    let mut bytes = [0; 32];
-    bytes[..8].copy_from_slice(&seed.to_le_bytes());
-    let mut runner = TestRunner::new_with_rng(Config::default(), TestRng::from_seed(RngAlgorithm::ChaCha, &bytes));
-    let drawn = space::gene(&shape).new_tree(&mut runner).map(|tree| tree.current());
-    let gene = drawn.unwrap_or_else(|reason| unreachable!("the space rejects nothing: {reason}"));
+    let gene = dice.sample(space::gene(&Shape::of(child)));
     let mut fault = ScenarioFault::Once(gene.on_the_clock(near));
     shift(&mut fault, &mut stream);
     fault

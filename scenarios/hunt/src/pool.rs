@@ -1,62 +1,189 @@
-//! The pool of scenarios that showed something new, and the choice of the next scenario.
+//! What earlier runs have shown, and the choice of the next run.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use super::{mutate, space};
-use tribunal_language::internal::Scenario;
+use tribunal_language::internal::{Branch, Plan, Scenario};
 use tribunal_language::plan::Stream;
-use tribunal_world::run::{Mark, Marks};
+use tribunal_world::internal::{Activities, Activity, Mark, Trial};
 
-/// The results of earlier rounds.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Pool {
-    marks: BTreeSet<Mark>,
-    /// The scenarios that brought new marks, in the order of their seeds.
-    parents: Vec<Arc<Scenario>>,
-    /// Changes a scenario that is drawn from the whole space.
-    pub(super) complete: Option<fn(u64, &mut Scenario)>,
+use crate::budget::{Budget, Generator};
+use crate::catalog::Catalog;
+use crate::mutate;
+use crate::space::dice::Dice;
+use crate::space::reactions::{Moment, Reaction};
+use crate::space::{handovers, lasting, whole};
+
+/// The number of runs that are kept for each activity and each generator, and of those that have neighbours.
+const KEPT: usize = 12;
+const KEPT_FOR_NEIGHBOURS: usize = 128;
+/// The number of draws of which the one is taken whose pair of activity and fault the fewest runs have reached.
+const CANDIDATES: u64 = 3;
+/// A run with more faults or branches than this gets no further branch.
+const MOST_FAULTS: usize = 30;
+const MOST_BRANCHES: usize = 4;
+
+/// A run that a hunt has chosen.
+#[derive(Clone, Debug)]
+pub(super) struct Draft {
+    /// `None` for a user's file, and on real brokers.
+    pub(super) generator: Option<Generator>,
+    pub(super) scenario: Arc<Scenario>,
+    /// The plan's seed. A branch has that of the run that it continues.
+    pub(super) seed: u64,
+    branches: Vec<Branch>,
 }
 
-/// The percentage of seeds that run a neighbour of a scenario in the pool.
-const NEIGHBOURS: u64 = 50;
-/// Half of the neighbours are variations of this many newest scenarios.
-const NEWEST: u64 = 64;
+impl Draft {
+    pub(super) fn new(scenario: Arc<Scenario>, seed: u64) -> Draft {
+        Draft { generator: None, scenario, seed, branches: Vec::new() }
+    }
+
+    pub(super) fn plan(&self) -> Plan {
+        Plan { branches: self.branches.clone(), ..Plan::generate(&self.scenario, self.seed) }
+    }
+}
+
+#[derive(Debug)]
+struct Parent {
+    draft: Draft,
+    activities: Activities,
+    events: u64,
+}
+
+impl Parent {
+    fn moment(&self, activity: Activity, dice: &mut Dice) -> Moment {
+        let occurrence = dice.pick(&self.activities.occurrences[&activity]);
+        Moment { activity, occurrence, is_of_client: occurrence.node.0 > self.draft.scenario.cluster.nodes() }
+    }
+}
+
+#[derive(Debug, Default)]
+struct Parents(VecDeque<Arc<Parent>>);
+
+impl Parents {
+    fn push(&mut self, parent: &Arc<Parent>, most: usize) {
+        self.0.truncate(most - 1);
+        self.0.push_front(parent.clone());
+    }
+
+    /// The cheaper of two. There must be one.
+    fn pick(&self, dice: &mut Dice) -> &Parent {
+        let [one, other] = [(); 2].map(|()| &*self.0[dice.below(self.0.len() as u64) as usize]);
+        if one.events <= other.events { one } else { other }
+    }
+}
+
+/// The results of earlier rounds.
+#[derive(Default)]
+pub(super) struct Pool {
+    /// Whether plans may have the keys that their released form lacks, and branches.
+    pub(super) has_newer_keys: bool,
+    pub(super) can_branch: bool,
+    catalog: Catalog,
+    budget: Budget,
+    marks: BTreeSet<Mark>,
+    /// The number of runs in which a fault of this name has met this activity.
+    pairs: BTreeMap<(Activity, &'static str), u64>,
+    /// The newest runs that brought new marks, and those of them that reached each activity.
+    parents: Parents,
+    by_activity: BTreeMap<Activity, Parents>,
+    /// The newest runs of each generator. They say which activities its next scenario is likely to have.
+    by_generator: BTreeMap<Generator, Parents>,
+}
 
 impl Pool {
-    /// The scenario of a seed that draws from the space or the pool.
-    pub(super) fn next(&self, seed: u64, name: &str) -> Scenario {
-        if let Some(scenario) = space::handovers::draw(seed, name).or_else(|| space::lasting::draw(seed, name)) {
-            return scenario;
+    /// The run of a seed in a hunt without files.
+    pub(super) fn next(&self, seed: u64, name: &str) -> Draft {
+        let (generator, dice) = (self.budget.choose(seed, !self.by_activity.is_empty()), &mut Dice::new(seed, "hunt"));
+        let drawn = |focus, dice: &mut Dice| {
+            let mut scenario = whole::draw_with(focus, seed, name);
+            if self.has_newer_keys {
+                whole::add_newer_keys(seed, &mut scenario);
+            }
+            (0..dice.below(4)).for_each(|_| self.react_as_before(generator, &mut scenario, dice));
+            scenario.into()
+        };
+        let scenario = match generator {
+            Generator::Branch => return self.branch(seed, name, dice),
+            Generator::Catalog => self.catalog.of(seed),
+            Generator::Focus(focus) => drawn(Some(focus), dice),
+            Generator::Handovers => handovers::draw(seed, name).into(),
+            Generator::Lasting => lasting::draw(seed, name).into(),
+            Generator::Neighbour => mutate::neighbour(&self.parents.pick(dice).draft.scenario, seed, name).into(),
+            Generator::Whole => drawn(None, dice),
+        };
+        Draft { generator: Some(generator), ..Draft::new(scenario, seed) }
+    }
+
+    /// Adds a fault that waits for an observation which the generator's earlier runs have had.
+    fn react_as_before(&self, generator: Generator, scenario: &mut Scenario, dice: &mut Dice) {
+        let Some(earlier) = self.by_generator.get(&generator).map(|all| all.pick(dice)) else { return };
+        let observed = earlier.activities.occurrences.keys().filter(|one| matches!(one, Activity::Observed(_)));
+        let observed = Vec::from_iter(observed.copied());
+        let all = (0..CANDIDATES).filter(|_| !observed.is_empty());
+        let all = all.map(|_| Reaction::draw(scenario, earlier.moment(dice.pick(&observed), dice), dice));
+        if let Some(reaction) = all.min_by_key(|one| self.times_tried(one)) {
+            reaction.add_to(scenario);
         }
-        let mut stream = Stream::new(seed, "hunt", 0);
-        let parents = self.parents.len() as u64;
-        if parents == 0 || !stream.percent(NEIGHBOURS) {
-            let mut scenario = space::whole::draw(seed, name);
-            self.complete.iter().for_each(|complete| complete(seed, &mut scenario));
-            return scenario;
+    }
+
+    /// Every activity is as likely as any other, so a rare one gets far more than its share. Errors and undoing are rare.
+    fn branch(&self, seed: u64, name: &str, dice: &mut Dice) -> Draft {
+        let activities = Vec::from_iter(&self.by_activity);
+        let all = (0..CANDIDATES).map(|_| {
+            let (activity, parents) = dice.pick(&activities);
+            let parent = parents.pick(dice);
+            (parent, Reaction::draw(&parent.draft.scenario, parent.moment(*activity, dice), dice))
+        });
+        let (parent, reaction) = all.min_by_key(|(_, one)| self.times_tried(one)).expect("there are candidates");
+        let (moment, mut draft) = (reaction.moment, parent.draft.clone());
+        let scenario = Arc::make_mut(&mut draft.scenario);
+        name.clone_into(&mut scenario.name);
+        reaction.add_to(scenario);
+        for _ in 0..dice.below(3) {
+            Reaction::draw(scenario, moment, dice).later(dice).add_to(scenario);
         }
-        let reach = if stream.percent(50) { parents.min(NEWEST) } else { parents };
-        let parent = &self.parents[(parents - 1 - stream.below(reach)) as usize];
-        mutate::neighbour(parent, seed, name)
+        // Just after the activity, so that it happens again.
+        let at = moment.just_after();
+        draft.branches.retain(|branch| branch.at < at);
+        draft.branches.extend(self.can_branch.then_some(Branch { at, seed }));
+        Draft { generator: Some(Generator::Branch), ..draft }
+    }
+
+    fn times_tried(&self, reaction: &Reaction) -> u64 {
+        self.pairs.get(&reaction.pair()).map_or(0, |runs| runs.div_ceil(reaction.weight))
     }
 
     /// The file that a seed runs. The files take turns, but a quarter of the seeds run the file that last showed
     /// something new.
-    pub(super) fn next_of(&self, files: &[Arc<Scenario>], turn: u64, seed: u64) -> Arc<Scenario> {
-        let mut stream = Stream::new(seed, "hunt", 1);
-        match self.parents.last() {
-            Some(newest) if stream.percent(25) => newest.clone(),
-            _ => files[(turn % files.len() as u64) as usize].clone(),
-        }
+    pub(super) fn next_of(&self, files: &[Arc<Scenario>], turn: u64, seed: u64) -> Draft {
+        let scenario = match self.parents.0.front() {
+            Some(newest) if Stream::new(seed, "hunt", 1).percent(25) => &newest.draft.scenario,
+            _ => &files[(turn % files.len() as u64) as usize],
+        };
+        Draft::new(scenario.clone(), seed)
     }
 
-    /// Takes the marks of a run. Called in the order of the seeds.
-    pub(super) fn take(&mut self, scenario: &Arc<Scenario>, marks: &Marks) {
-        let before = self.marks.len();
-        self.marks.extend(marks);
-        if self.marks.len() > before {
-            self.parents.push(scenario.clone());
+    /// Learns from a run, and returns its new marks. Called in the order of the seeds.
+    pub(super) fn take(&mut self, draft: Draft, trial: &mut Trial) -> Vec<Mark> {
+        let new = Vec::from_iter(trial.marks.iter().copied().filter(|mark| self.marks.insert(*mark)));
+        let parent =
+            Arc::new(Parent { draft, activities: std::mem::take(&mut trial.activities), events: trial.events });
+        let Parent { draft, activities, events } = &*parent;
+        activities.pairs.iter().for_each(|pair| *self.pairs.entry(*pair).or_default() += 1);
+        if let Some(generator) = draft.generator {
+            self.budget.charge(generator, *events, new.len() as u64);
+            self.by_generator.entry(generator).or_default().push(&parent, KEPT);
         }
+        // What a catalog scenario expects may not hold with other faults.
+        if new.is_empty() || draft.generator == Some(Generator::Catalog) {
+            return new;
+        }
+        self.parents.push(&parent, KEPT_FOR_NEIGHBOURS);
+        if draft.scenario.faults.len() < MOST_FAULTS && draft.branches.len() < MOST_BRANCHES {
+            activities.occurrences.keys().for_each(|one| self.by_activity.entry(*one).or_default().push(&parent, KEPT));
+        }
+        new
     }
 }

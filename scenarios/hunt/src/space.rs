@@ -14,6 +14,7 @@ mod deletions;
 pub(crate) mod dice;
 mod expect;
 mod faults;
+pub(crate) mod focus;
 pub(crate) mod groups;
 pub(crate) mod handovers;
 mod incidents;
@@ -22,9 +23,11 @@ mod listeners;
 mod lookups;
 mod outboxes;
 mod pipelines;
+pub(crate) mod reactions;
 pub(crate) mod real;
 mod recovery_points;
 mod registries;
+mod requests;
 mod settings;
 mod shape;
 mod static_members;
@@ -215,11 +218,17 @@ pub(super) fn make_right(scenario: &mut Scenario) {
         ScenarioFault::Random(storm) => storm.until.unwrap_or_default(),
     });
     let last = ends.max().unwrap_or(Span::ZERO);
-    scenario.duration = Span::from_millis(last.as_millis() + 1_500).max(Span::from_secs(4));
+    let mut duration = Span::from_millis(last.as_millis() + 1_500).max(Span::from_secs(4));
     // A neighbour may have lost the faults that came after the start of the last member.
-    if let Some(start) = groups::last_start(scenario).filter(|start| *start >= scenario.duration) {
-        scenario.duration = start + Span::from_millis(1_500);
+    if let Some(start) = groups::last_start(scenario).filter(|start| *start >= duration) {
+        duration = start + Span::from_millis(1_500);
     }
+    set_duration(scenario, duration);
+}
+
+/// Sets the length of the run, and lets producers send throughout.
+fn set_duration(scenario: &mut Scenario, duration: Span) {
+    scenario.duration = duration;
     for workload in &mut scenario.workloads {
         if let Workload::Producer(producer) = workload {
             producer.lasts = Some(scenario.duration - producer.start);

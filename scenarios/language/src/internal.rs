@@ -17,7 +17,7 @@ pub use crate::live_tables::{Live, variable_name};
 pub use crate::member_action::{Decommission, Join, Unregister};
 pub use crate::network_action::{Cut, Reset, SlowLink};
 pub use crate::objectives::{Objectives, Percentiles, Share};
-pub use crate::plan::contents::Plan;
+pub use crate::plan::contents::{Branch, Plan};
 pub use crate::random::{FaultKind, RandomFaults};
 pub use crate::records::Columns;
 pub use crate::request_action::RequestFault;

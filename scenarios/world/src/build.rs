@@ -45,7 +45,7 @@ pub(super) enum ClientConfig {
 pub(super) struct Client {
     pub(super) name: String,
     pub(super) config: ClientConfig,
-    pub(crate) options: crate::apps::RecordOptions,
+    pub(crate) options: crate::apps::ClientOptions,
 }
 
 /// The plan's producers, except those with an outbox.

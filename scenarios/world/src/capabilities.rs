@@ -45,12 +45,14 @@ features! {
     MachineBandwidth = "`machine_bandwidth`",
     ServerSettings = "Implemented broker settings that workloads do not depend on, such as `delete.topic.enable`",
     AllSettings = "Broker and topic settings that our broker does not implement",
+    Branches = "`[[branch]]` in a plan, and the reruns of `shrink` with other seeds",
 }
 
 use Feature::*;
 
 /// What only brokers on the kernel have.
-const OF_KERNEL: [Feature; 11] = [
+const OF_KERNEL: [Feature; 12] = [
+    Branches,
     Repeatable,
     BrokerState,
     FuzzClients,
@@ -90,8 +92,15 @@ impl Capabilities {
     pub const SIMULATOR: Capabilities =
         Capabilities::EVERYTHING.without(&[Programs, ClientLibraries, ServerSettings, AllSettings]);
     /// turmoil and madsim, which own the network.
-    pub const HOSTED: Capabilities =
-        Capabilities::SIMULATOR.without(&[SlowLink, HalfOpen, Zombie, LinkSettings, Calibration, MachineBandwidth]);
+    pub const HOSTED: Capabilities = Capabilities::SIMULATOR.without(&[
+        Branches,
+        SlowLink,
+        HalfOpen,
+        Zombie,
+        LinkSettings,
+        Calibration,
+        MachineBandwidth,
+    ]);
     /// Our brokers as threads of `tribunal serve`.
     pub const IN_PROCESS: Capabilities = Capabilities::EVERYTHING.without(&OF_KERNEL).without(&[
         ClientLibraries,
@@ -139,6 +148,9 @@ impl Capabilities {
             [("app", live.apps.len()), ("delivery", live.deliveries.len()), ("registry_outage", live.outages.len())];
         for (table, _) in tables.into_iter().filter(|(_, count)| *count > 0 && !self.has(Programs)) {
             refuse(format!("`[[{table}]]`"), format!("{table}[0]"));
+        }
+        if !plan.branches.is_empty() && !self.has(Branches) {
+            refuse("`[[branch]]`".to_owned(), "branch[0]".to_owned());
         }
         let keys = [
             (LinkSettings, "bandwidth", cluster.bandwidth.is_some()),

@@ -155,7 +155,6 @@ pub(super) struct Faults {
     pub(super) program: Option<Rc<dyn Program>>,
     /// The tokens of the tasks that have no time, and wait for the console.
     pub(super) held: SortedSet<usize>,
-    pub(super) seed: u64,
     /// The number of faults that happened.
     pub(super) count: u64,
 }
@@ -202,7 +201,6 @@ impl Faults {
             zombies: SortedMap::new(),
             program: None,
             held: SortedSet::new(),
-            seed: plan.seed,
             count: 0,
         }
     }

@@ -6,6 +6,7 @@
 pub use crate::build::{
     apply_settings, broker_config, broker_settings, conditions, consumer_sessions, creatable_topic, producers,
 };
+pub use crate::checks::activities::{Activities, Activity, Occurrence};
 pub use crate::compat::Adapted;
 pub use crate::run::execute::{Refined, World, answer_caught, execute, run_caught};
 pub use crate::run::outcome::Trial;

@@ -20,6 +20,8 @@
 //! | the schedule of faults: triggers, tasks, healing | `faults.rs`, `faults/triggers.rs`, `faults/healing.rs` |
 //! | the damage that Kafka does not promise to survive | `faults/atlas.rs`, `faults/eligible.rs` |
 //! | passing observations to the properties | `checks/observer.rs` |
+//! | what applications hand to their clients, and get back | `apps/calls.rs`, `checks/calls.rs`, `phases/catch_up.rs` |
+//! | the coverage that guides hunts | `checks/coverage.rs`, `checks/activities.rs` |
 //! | the files and the answers of brokers at the end | `checks/examination.rs` |
 //! | clients that fuzz every API | `fuzz/mod.rs` |
 //! | runs of many seeds, verdicts, `must` and `sometimes` | `run/execute.rs`, `run/outcome.rs`, `run/tally.rs` |
@@ -89,6 +91,10 @@ pub use stand_in::{Duty, Part};
 pub struct KernelWorld;
 
 impl World for KernelWorld {
+    fn can_branch(&self) -> bool {
+        true
+    }
+
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
         self.trial_with(plan, how, &Extras::default())
     }

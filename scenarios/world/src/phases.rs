@@ -1,6 +1,7 @@
 //! The phases of a run.
 
 mod answer;
+mod catch_up;
 mod external;
 mod guests;
 mod liveness;
@@ -26,7 +27,7 @@ use tribunal_language::internal::{
 use tribunal_model::{FUZZED, ModelConfig, Names, Outboxes, Property, Transactions};
 use tribunal_protocol::Str;
 use tribunal_reports::{Answer, ReportError, RunFolder};
-use tribunal_sim::{Fault, Kernel, Ran};
+use tribunal_sim::{Fault, Kernel, Ran, Seed};
 
 use self::machines::Machines;
 pub use self::served::Control;
@@ -194,6 +195,7 @@ impl<'p> Run<'p> {
             (observer.checks.service, observer.gate, observer.requests, observer.real) =
                 (None, None, real.requests(), Some(real.clone()));
             (observer.checks.has_truth, observer.checks.oracles) = (real.capabilities().has(Feature::Internals), None);
+            observer.calls.is_real = true;
             (observer.cluster, observer.external) = (Rc::new(real.clone()), real.external_checks());
         }
         let program = hub.as_ref().and_then(|hub| hub.program.clone());
@@ -406,6 +408,9 @@ impl<'p> Run<'p> {
 
     /// Schedules the faults and starts the clients.
     fn begin_workload(&mut self) {
+        for branch in &self.plan.branches {
+            self.kernel.reseed_at(self.zero + branch.at, Seed(branch.seed));
+        }
         self.open_cluster();
         self.faults.name_clients(&self.kernel);
         let topics = self
@@ -416,6 +421,7 @@ impl<'p> Run<'p> {
         observer.producer_topics = topics.collect();
         observer.checks.invariants.set_names(self.names.clone());
         observer.open = true;
+        observer.coverage.iter_mut().for_each(|all| all.activities.period = self.zero..self.zero + self.plan.duration);
         for workload in &self.plan.workloads {
             if let (Workload::Group(group), Some(objectives)) = (workload, &mut observer.checks.objectives)
                 && group.start == Span::ZERO

@@ -7,6 +7,11 @@ use super::{NodeDisk, Sync, SyncOf};
 use crate::DiskOp;
 
 impl NodeDisk {
+    pub(crate) fn reseed(&mut self, seed: u64) {
+        self.seed = self.seed.index(seed);
+        self.files.iter_mut().flatten().for_each(|file| file.seed = file.seed.index(seed));
+    }
+
     /// Whether the latest step asked for syncs.
     #[inline]
     pub(crate) fn has_asked(&self) -> bool {

@@ -17,7 +17,7 @@ struct Chunk {
 
 #[derive(Clone, Debug)]
 pub(super) struct File {
-    seed: Seed,
+    pub(super) seed: Seed,
     /// The writes in order and without gaps. Each keeps the buffer it was appended with, so nothing is copied.
     chunks: Vec<Chunk>,
     len: u64,

@@ -2,6 +2,7 @@
 
 mod external;
 mod process;
+mod reseed;
 mod script;
 mod trouble;
 mod world;
@@ -287,6 +288,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         match event {
             KernelEvent::Drain { node } => self.drain(node),
             KernelEvent::Event { node, event, trace } => self.deliver(node, event, trace),
+            KernelEvent::Reseed(seed) => self.reseed(seed),
             KernelEvent::Start { node, starts } => self.start_now(node, starts),
             KernelEvent::Synced { node, incarnation, power_cycle, sync } => {
                 let disk = &mut self.disks[node.index()];

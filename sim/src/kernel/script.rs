@@ -97,7 +97,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
                     let stale = host.incarnation != *incarnation || self.machines[node.index()].is_none();
                     syncs || stale || disk.power_cycle() != *power_cycle || !disk.is_file_sync(*sync)
                 }
-                Some(KernelEvent::Token(_)) | None => false,
+                Some(KernelEvent::Reseed(_) | KernelEvent::Token(_)) | None => false,
             },
         }
     }

@@ -28,6 +28,8 @@ pub(super) enum KernelEvent<M: Machine> {
     Drain { node: NodeId },
     /// An event for a process, with its trace entry.
     Event { node: NodeId, event: Event<M::Msg, M::Input>, trace: TraceKind },
+    /// Later choices come from this seed.
+    Reseed(crate::Seed),
     /// A process starts, if this is still the start that counts.
     Start { node: NodeId, starts: u32 },
     /// A sync completes.

@@ -14,7 +14,7 @@ struct Link {
     bandwidth: u64,
     /// The time at which the last byte sent so far has left, if bandwidth is limited.
     busy_until: u64,
-    /// The number of items sent so far, which is the index of the next latency draw.
+    /// The index of the next latency draw.
     sent: u64,
     cut: bool,
     /// Connections opened from the link's start to its end, by lane.
@@ -33,6 +33,8 @@ struct LaneOf {
 #[derive(Debug)]
 pub(super) struct Links {
     seed: Seed,
+    /// The index of a new link's first draw.
+    first_draw: u64,
     default_latency: Latency,
     spread_percent: u32,
     default_bandwidth: u64,
@@ -48,6 +50,7 @@ impl Links {
     pub(super) fn new(seed: Seed, config: &NetConfig) -> Links {
         Links {
             seed: seed.fork("links"),
+            first_draw: 0,
             default_latency: config.latency,
             spread_percent: config.spread_percent,
             default_bandwidth: config.bandwidth.unwrap_or(0),
@@ -56,6 +59,12 @@ impl Links {
             busy_until: Vec::new(),
             places: Vec::new(),
         }
+    }
+
+    /// A link keeps its seed, because its usual latency comes from that, and goes on at another place in its draws.
+    pub(super) fn reseed(&mut self, seed: Seed) {
+        self.first_draw = seed.0 >> 1;
+        self.links.iter_mut().for_each(|link| link.sent = self.first_draw);
     }
 
     /// Sends an item over `link` at `now` and returns its time of arrival.
@@ -160,7 +169,7 @@ impl Links {
             latency,
             bandwidth: self.default_bandwidth,
             busy_until: 0,
-            sent: 0,
+            sent: self.first_draw,
             cut: false,
             lanes: Vec::new(),
         });

@@ -151,6 +151,11 @@ impl<M: Wire> Net<M> {
         Net { seed, config, links, directions: Vec::new(), free: Vec::new(), events: Slab::new() }
     }
 
+    pub(crate) fn reseed(&mut self, seed: u64) {
+        self.seed = self.seed.index(seed);
+        self.links.reseed(self.seed);
+    }
+
     /// Sends `msg` from `from` on `conn`. A connection that accepts no more items drops it.
     #[inline]
     pub(crate) fn send(&mut self, queue: &mut Queue, now: u64, from: NodeId, conn: ConnId, msg: M) {

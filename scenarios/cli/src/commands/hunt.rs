@@ -22,7 +22,7 @@ use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
 use super::hunt_args::{HuntArgs, MachineArgs, Part};
 use super::output::print_line;
 use super::select::{self, Selection, Wrong};
-use super::shrink::{INTERRUPTED, catch_interrupts, with_progress};
+use super::shrink::{INTERRUPTED, catch_interrupts, explain, with_progress};
 use super::{Exit, complain, hunt_text, json, print, say_error};
 
 /// The default budget of a hunt without seeds and budget.
@@ -71,7 +71,7 @@ fn done(
     // The record is saved before anything else is done with the finds.
     hunted.record.write(file)?;
     if !args.no_shrink && !hunted.failures.is_empty() {
-        shrink_all(&mut hunted, &options, &super::regressions::folder(args.regressions.as_deref()), world, output)?;
+        shrink_all(&mut hunted, &options, args, world)?;
         hunted.record.write(file)?;
     }
     report(&hunted.record, &args.machines, output)?;
@@ -116,13 +116,8 @@ pub(super) fn report(record: &HuntRecord, machines: &MachineArgs, output: Output
 }
 
 /// Shrinks and saves the first failure of each signature.
-fn shrink_all(
-    hunted: &mut Hunted,
-    options: &HuntOptions,
-    regressions: &Path,
-    world: &dyn World,
-    output: OutputArgs,
-) -> Result<(), RunError> {
+fn shrink_all(hunted: &mut Hunted, options: &HuntOptions, args: &HuntArgs, world: &dyn World) -> Result<(), RunError> {
+    let (regressions, output) = (&super::regressions::folder(args.regressions.as_deref()), args.how.output);
     for failure in &hunted.failures {
         if INTERRUPTED.load(Ordering::Relaxed) {
             break;
@@ -138,6 +133,9 @@ fn shrink_all(
         match output.message_format {
             MessageFormat::Human => print(&hunt_text::shrunk(&record)),
             MessageFormat::Json => json::print(&json::Tagged { r#type: "shrunk", value: &record }),
+        }
+        if world.can_branch() && !args.how.no_report {
+            explain(&shrunk, &options.bugs, shrink::MAX_RUNS, &options.out, world, output)?;
         }
         if let Some(known) = hunted.record.failures.get_mut(&failure.signature().to_string()) {
             known.first.shrunk = Some(record);

@@ -7,15 +7,17 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use indicatif::ProgressBar;
+use serde::Serialize;
 use tribunal_common::Bug;
 use tribunal_hunt::internal::{Shrunk, shrink_while};
 use tribunal_hunt::shrink::Size;
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::Plan;
 use tribunal_reports::words::count;
+use tribunal_reports::{Answer, ReportOptions, write_report};
 use tribunal_world::internal::{How, RunError, World, answer_caught, findings_text};
 
-use super::args::{MessageFormat, distinct};
+use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, distinct};
 use super::hunt_args::ShrinkArgs;
 use super::output::{note, print_line};
 use super::worlds::Chosen;
@@ -70,6 +72,38 @@ pub(super) fn findings(shrunk: &Shrunk, bugs: &[Bug], world: &dyn World) -> Stri
     findings_text(&answer, std::slice::from_ref(&shrunk.violation), "")
 }
 
+/// Reruns a shrunk failure, writes its report into `shrunk` below `out`, and prints when it became inevitable.
+pub(super) fn explain(
+    shrunk: &Shrunk,
+    bugs: &[Bug],
+    max_runs: u64,
+    out: &Path,
+    world: &dyn World,
+    output: OutputArgs,
+) -> Result<(), RunError> {
+    #[derive(Serialize)]
+    struct Explained {
+        report: String,
+        #[serde(flatten)]
+        answer: Answer,
+    }
+    let is_interrupted = || INTERRUPTED.load(Ordering::Relaxed);
+    let folder = shrunk.explain(bugs, max_runs, &out.join("shrunk"), world, &is_interrupted)?;
+    let (answer, report) =
+        (folder.read_answer()?, write_report(&folder, ReportOptions::default())?.display().to_string());
+    if answer.reruns.is_empty() && !is_interrupted() {
+        note("no reruns show when it became inevitable: the plan is too long, or too few of --max-runs are left");
+    }
+    match output.message_format {
+        MessageFormat::Human => {
+            print(&findings_text(&answer, std::slice::from_ref(&shrunk.violation), ""));
+            print_line(format!("  report: {report}"));
+        }
+        MessageFormat::Json => json::print(&json::Tagged { r#type: "explained", value: &Explained { report, answer } }),
+    }
+    Ok(())
+}
+
 /// Shrinks a failing run, and saves it as a regression.
 pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
     let output = args.output;
@@ -106,10 +140,19 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
         }
     };
     let record = shrunk.record(&path);
+    // The regression is saved, so a folder that cannot be written ends nothing.
+    let explained = || {
+        world.can_branch()
+            && explain(&shrunk, &bugs, args.max_runs, Path::new(DEFAULT_OUT), world, output)
+                .map_err(|error| note(format!("no report: {error}")))
+                .is_ok()
+    };
     match output.message_format {
         MessageFormat::Human => {
             print(&hunt_text::shrunk(&record));
-            print(&findings(&shrunk, &bugs, world));
+            if !explained() {
+                print(&findings(&shrunk, &bugs, world));
+            }
             print_line(format!("  replay: {}", CommandLine::new("replay").path(&path).finish()));
             if bugs.is_empty() && plan.found.is_none() && Path::new(&plan.path).is_file() {
                 let command = CommandLine::new("run").path(&path).word("--settings-from").path(Path::new(&plan.path));
@@ -119,7 +162,11 @@ pub(super) fn shrink(args: &ShrinkArgs, chosen: &Chosen<'_>) -> Exit {
                 print_line(format!("interrupted; to continue: {}", CommandLine::new("shrink").path(&path).finish()));
             }
         }
-        MessageFormat::Json => json::print(&json::Tagged { r#type: "shrunk", value: &record }),
+        MessageFormat::Json => {
+            // Programs take the last line for the result.
+            explained();
+            json::print(&json::Tagged { r#type: "shrunk", value: &record });
+        }
     }
     // The shrunk run fails, as the original does.
     Exit::Violation

@@ -18,6 +18,7 @@
 mod afresh;
 pub(crate) mod chunks;
 mod ddmin;
+pub(crate) mod explanation;
 mod fault_subsets;
 mod merge;
 mod named;
@@ -25,6 +26,7 @@ mod passes;
 mod plain;
 mod real;
 mod record_subsets;
+mod reruns;
 mod seeds;
 pub(crate) mod shrunk;
 
@@ -240,6 +242,7 @@ impl Search<'_> {
         let mut candidate = self.best.clone();
         change(&mut candidate);
         drop_orphans(&mut candidate);
+        candidate.branches.retain(|branch| branch.at <= candidate.duration);
         self.attempt(candidate)
     }
 }

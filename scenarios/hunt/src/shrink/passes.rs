@@ -42,6 +42,7 @@ pub(super) fn less(search: &mut Search<'_>) -> Result<(), RunError> {
         let before = search.best.clone();
         // The remaining faults must not depend on those that are removed.
         without_files(search)?;
+        without_extras(search)?;
         end(search)?;
         sooner(search)?;
         named::chosen(search)?;
@@ -61,6 +62,19 @@ pub(super) fn less(search: &mut Search<'_>) -> Result<(), RunError> {
             return Ok(());
         }
     }
+}
+
+/// Removes branches and seeks, which few failures need.
+fn without_extras(search: &mut Search<'_>) -> Result<(), RunError> {
+    if !search.best.branches.is_empty() {
+        with_seeds(search, |plan| plan.branches.clear())?;
+    }
+    let stay = |workload: &mut Workload| {
+        if let Workload::Consumer(consumer) = workload {
+            consumer.seek_every = None;
+        }
+    };
+    search.change(|plan| plan.workloads.iter_mut().for_each(stay)).map(drop)
 }
 
 /// Replaces the records of CSV files, which a plan can only take whole, by as many generated ones.

@@ -1,4 +1,4 @@
-//! Rolling restarts of clients, their clocks, timestamps and compression, and request faults that last, in drawn scenarios.
+//! Rolling restarts of clients, their seeks, clocks, timestamps and compression, and request faults that last, in drawn scenarios.
 
 use tribunal_contract::Span;
 use tribunal_language::internal::{
@@ -11,6 +11,7 @@ use super::dice::Dice;
 /// The percentages of workloads with each.
 const COMPRESSED: u64 = 8;
 const LAGGING: u64 = 8;
+const SEEKING: u64 = 30;
 const RESTARTED: u64 = 6;
 /// The percentage of scenarios in which a producer's clock jumps.
 const SKEWED: u64 = 3;
@@ -37,7 +38,10 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
                 group.compression = codec.filter(|_| group.to.is_some());
                 clients.push(Target::Members(group.group.clone()));
             }
-            Workload::Consumer(_) | Workload::Registry(_) => {}
+            Workload::Consumer(consumer) => {
+                consumer.seek_every = dice.percent(SEEKING).then(|| millis(dice.pick(&[130, 470])))
+            }
+            Workload::Registry(_) => {}
         }
     }
     for fault in &mut scenario.faults {

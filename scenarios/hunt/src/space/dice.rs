@@ -1,5 +1,8 @@
 //! Numbers that a seed draws apart from the strategies.
 
+use proptest::strategy::{Strategy, ValueTree};
+use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+
 /// The numbers of one seed for one purpose, one after the other.
 #[derive(Clone, Debug)]
 pub(crate) struct Dice {
@@ -22,6 +25,20 @@ impl Dice {
     /// True in so many of 100 cases.
     pub(crate) fn percent(&mut self, chance: u64) -> bool {
         self.below(100) < chance
+    }
+
+    pub(crate) fn one_of<'a, T>(&mut self, of: &'a [T]) -> Option<&'a T> {
+        of.get(self.below(of.len().max(1) as u64) as usize)
+    }
+
+    /// A value of a strategy that rejects none.
+    pub(crate) fn sample<S: Strategy>(&mut self, strategy: S) -> S::Value {
+        let words =
+            [0, 1, 2, 3].map(|n| tribunal_sim::stable_hash(&(self.seed, self.thrown + n, self.purpose)).to_le_bytes());
+        self.thrown += 4;
+        let rng = TestRng::from_seed(RngAlgorithm::ChaCha, words.as_flattened());
+        let tree = strategy.new_tree(&mut TestRunner::new_with_rng(Config::default(), rng));
+        tree.unwrap_or_else(|reason| unreachable!("the space rejects nothing: {reason}")).current()
     }
 
     /// One of these, which are not none.

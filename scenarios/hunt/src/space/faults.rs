@@ -73,7 +73,7 @@ pub(crate) fn gene(shape: &Shape) -> impl Strategy<Value = Gene> + use<> {
     gene_of(shape, KINDS.to_vec())
 }
 
-fn gene_of(shape: &Shape, kinds: Vec<Kind>) -> impl Strategy<Value = Gene> + use<> {
+pub(super) fn gene_of(shape: &Shape, kinds: Vec<Kind>) -> impl Strategy<Value = Gene> + use<> {
     let shape = shape.clone();
     let gap = prop_oneof![
         2 => 0u64..40,

@@ -14,21 +14,16 @@ use super::dice::Dice;
 use super::unrest::{make_patient, slow_link};
 use super::{Gene, TOPICS, lay_out, without_faults};
 
-/// The percentage of seeds that draw one of these.
-const HANDOVERS: u64 = 20;
-/// The percentage of those with consumers that begin right after elections.
+/// The percentage of these scenarios with consumers that begin right after elections.
 const LOOKUPS: u64 = 25;
 /// Broker 1 is the controller and holds no replica, so that a slow link to it delays only metadata.
 const REPLICAS: [u32; 3] = [2, 3, 4];
 /// The time that a reassignment gets before its first replica is elected, in milliseconds.
 const REORDERED: u64 = 30;
 
-/// The scenario of a seed, if it draws one of these.
-pub(crate) fn draw(seed: u64, name: &str) -> Option<Scenario> {
+/// The scenario of a seed.
+pub(crate) fn draw(seed: u64, name: &str) -> Scenario {
     let dice = &mut Dice::new(seed, "handovers");
-    if !dice.percent(HANDOVERS) {
-        return None;
-    }
     let truncation = dice.pick(&[TruncationMode::Fetch, TruncationMode::Lookup]);
     let mut cluster = Cluster { brokers: 4, controllers: 1, truncation, ..Cluster::default() };
     make_patient(&mut cluster);
@@ -40,7 +35,7 @@ pub(crate) fn draw(seed: u64, name: &str) -> Option<Scenario> {
     if dice.percent(LOOKUPS) {
         look_up_after_elections(&mut scenario, dice);
     }
-    Some(scenario)
+    scenario
 }
 
 /// Lets consumers ask for the latest offset when a leader is new, and does not know yet what was committed (KIP-207).
@@ -105,8 +100,7 @@ mod tests {
 
     #[test]
     fn handovers_and_their_neighbours_are_valid_files() {
-        let drawn: Vec<Scenario> = (0..1_000).filter_map(|seed| draw(seed, "drawn")).collect();
-        assert!((150..250).contains(&drawn.len()), "{} of 1,000", drawn.len());
+        let drawn: Vec<Scenario> = (0..200).map(|seed| draw(seed, "drawn")).collect();
         for (parent, seed) in drawn.into_iter().zip(0..) {
             for scenario in [mutate::neighbour(&parent, seed, "child"), parent] {
                 space::whole::written(&scenario, "drawn.toml")

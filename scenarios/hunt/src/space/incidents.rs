@@ -3,12 +3,12 @@
 use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
 use tribunal_language::internal::{
-    Action, After, ClientKind, Crash, Fault, RequestFault, Scenario, ScenarioFault, Target, Trigger, Workload,
+    Action, After, ClientKind, Crash, Fault, Scenario, ScenarioFault, Target, Trigger, Workload,
 };
 use tribunal_language::settings::Settings;
-use tribunal_protocol::{ApiKey, ErrorCode};
 
 use super::dice::Dice;
+use super::requests;
 
 /// The percentages of scenarios with each.
 const FUZZED: u64 = 25;
@@ -65,12 +65,6 @@ const OF_MEMBERS: Choices = &[("fetch.min.bytes", &["500"]), ("max.partition.fet
 const OF_PIPELINES: Choices =
     &[("batch.size", &["1024"]), ("delivery.timeout.ms", &["10000"]), ("linger.ms", &["0", "20"])];
 
-/// Errors that a broker may send at any time, and after which a client tries again.
-const OF_LEADERS: &[ErrorCode] =
-    &[ErrorCode::NotLeaderOrFollower, ErrorCode::KafkaStorageError, ErrorCode::UnknownTopicOrPartition];
-const OF_COORDINATORS: &[ErrorCode] =
-    &[ErrorCode::NotCoordinator, ErrorCode::CoordinatorNotAvailable, ErrorCode::CoordinatorLoadInProgress];
-
 fn draw(settings: &mut Settings, choices: Choices, dice: &mut Dice) {
     for (name, values) in choices {
         if dice.percent(20) {
@@ -93,16 +87,12 @@ fn add_flush_intervals(scenario: &mut Scenario, dice: &mut Dice) {
     }
 }
 
-pub(super) fn add(seed: u64, scenario: &mut Scenario) {
+/// Without `is_fuzzed`, the seed decides whether the scenario has fuzz clients.
+pub(super) fn add(seed: u64, is_fuzzed: Option<bool>, scenario: &mut Scenario) {
     let (dice, mut settings) = (&mut Dice::new(seed, "incidents"), Settings::default());
-    let has_group = scenario.workloads.iter().any(|one| matches!(one, Workload::Group(_) | Workload::Registry(_)));
-    let has_transactions = scenario.workloads.iter().any(|one| match one {
-        Workload::Producer(producer) => producer.transactional_id.is_some(),
-        Workload::Group(group) => group.to.is_some(),
-        _ => false,
-    });
+    let (has_group, has_transactions) = requests::coordinated(scenario);
     draw(&mut settings, OF_BROKERS, dice);
-    let is_fuzzed = dice.percent(FUZZED);
+    let is_fuzzed = is_fuzzed.unwrap_or(dice.percent(FUZZED));
     if is_fuzzed {
         scenario.cluster.fuzz_clients = Some(dice.pick(&[3, 4, 6]));
         scenario.cluster.cleaner_backoff = scenario.cluster.cleaner_backoff.min(Span::from_millis(300));
@@ -147,7 +137,7 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
     }
     let mut actions = Vec::new();
     if dice.percent(FAILING_REQUESTS) {
-        actions.extend((0..=dice.below(4)).map(|_| failing_request(has_group, has_transactions, dice)));
+        actions.extend((0..=dice.below(4)).map(|_| requests::of_clients(scenario, dice)));
     }
     if dice.percent(CRASHING_PRODUCER)
         && scenario.workloads.iter().any(|one| matches!(one, Workload::Producer(producer) if producer.outbox.is_none()))
@@ -165,28 +155,4 @@ pub(super) fn add(seed: u64, scenario: &mut Scenario) {
             line: 0,
         }));
     }
-}
-
-fn failing_request(has_group: bool, has_transactions: bool, dice: &mut Dice) -> Action {
-    use ApiKey::*;
-    let mut apis = vec![Produce, Fetch, ListOffsets, Metadata, InitProducerId];
-    apis.extend(
-        [JoinGroup, SyncGroup, Heartbeat, ConsumerGroupHeartbeat, OffsetCommit, OffsetFetch, FindCoordinator]
-            .iter()
-            .filter(|_| has_group),
-    );
-    apis.extend([EndTxn, EndTxn, AddOffsetsToTxn, TxnOffsetCommit].iter().filter(|_| has_transactions));
-    let api = dice.pick(&apis);
-    let request =
-        RequestFault { api, nth: 1 + dice.below(3) as u32, times: dice.pick(&[1, 1, 3]), ..RequestFault::default() };
-    Action::Request(match (dice.below(4), api) {
-        (0, _) | (_, FindCoordinator) => RequestFault { close: true, applied: dice.percent(60), ..request },
-        (1, _) | (_, Metadata) => RequestFault {
-            delay: Some(Span::from_millis(dice.pick(&[100, 2_500]))),
-            applied: dice.percent(50),
-            ..request
-        },
-        (_, Produce | Fetch | ListOffsets) => RequestFault { error: Some(dice.pick(OF_LEADERS)), ..request },
-        _ => RequestFault { error: Some(dice.pick(OF_COORDINATORS)), ..request },
-    })
 }

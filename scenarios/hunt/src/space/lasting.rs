@@ -16,17 +16,12 @@ use super::dice::Dice;
 use super::unrest::{isolate, slow_link};
 use super::{Gene, SMALL_SEGMENT, TOPICS, lay_out, without_faults};
 
-/// The percentage of seeds that draw one of these.
-const LASTING: u64 = 15;
 /// The length of the fault.
 const LASTS: Span = Span::from_secs(12);
 
-/// The scenario of a seed, if it draws one of these.
-pub(crate) fn draw(seed: u64, name: &str) -> Option<Scenario> {
+/// The scenario of a seed.
+pub(crate) fn draw(seed: u64, name: &str) -> Scenario {
     let dice = &mut Dice::new(seed, "lasting fault");
-    if !dice.percent(LASTING) {
-        return None;
-    }
     let (mut cluster, topic) = (cluster(dice), topic(dice));
     super::whole::vary_paths(seed, &mut cluster);
     let genes = genes(&topic, cluster.session_timeout, dice);
@@ -34,7 +29,7 @@ pub(crate) fn draw(seed: u64, name: &str) -> Option<Scenario> {
     super::transactions::draw(seed, &mut scenario);
     lay_out(&mut scenario, genes, None);
     super::lookups::draw(seed, &mut scenario);
-    Some(scenario)
+    scenario
 }
 
 /// The time for which a run must go on after the start of this action. Only a lasting fault is waited for.
@@ -174,8 +169,7 @@ mod tests {
 
     #[test]
     fn runs_outlast_their_fault_and_have_valid_neighbours() {
-        let drawn: Vec<Scenario> = (0..2_000).filter_map(|seed| draw(seed, "drawn")).collect();
-        assert!((240..360).contains(&drawn.len()), "{} of 2,000", drawn.len());
+        let drawn: Vec<Scenario> = (0..200).map(|seed| draw(seed, "drawn")).collect();
         for (parent, seed) in drawn.iter().zip(0..) {
             assert!(parent.duration > LASTS);
             space::whole::written(parent, "drawn.toml").unwrap();

@@ -1,11 +1,10 @@
 //! Draws whole scenarios from the parts of the space.
 
 use proptest::prelude::*;
-use proptest::strategy::ValueTree;
-use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
 use tribunal_common::RarePath;
 use tribunal_language::internal::{Cluster, Diagnostics, Scenario, Source};
 
+use super::focus::Focus;
 use super::shape::shape;
 use super::{
     clients, compaction, deletions, dice, faults, groups, incidents, keep_topics, listeners, lookups, of, outboxes,
@@ -22,40 +21,43 @@ const FETCH_SESSIONS: u64 = 50;
 
 /// The scenario that a seed draws from the space. The same seed always draws the same one. `name` becomes its name.
 pub fn draw(seed: u64, name: &str) -> Scenario {
-    let mut bytes = [0; 32];
-    for (n, chunk) in bytes.chunks_mut(8).enumerate() {
-        chunk.copy_from_slice(&tribunal_sim::stable_hash(&(seed, n as u64, "space")).to_le_bytes());
-    }
-    let rng = TestRng::from_seed(RngAlgorithm::ChaCha, &bytes);
-    let mut runner = TestRunner::new_with_rng(Config::default(), rng);
-    // No strategy here rejects a value.
-    let is_unrest = tribunal_sim::stable_hash(&(seed, "unrest")) % 100 < UNREST;
-    let drawn = match is_unrest {
-        true => unrest().new_tree(&mut runner).map(|tree| tree.current()),
-        false => scenario().new_tree(&mut runner).map(|tree| tree.current()),
+    draw_with(None, seed, name)
+}
+
+/// The same, or a small scenario that has only the parts of a focus.
+pub(crate) fn draw_with(focus: Option<Focus>, seed: u64, name: &str) -> Scenario {
+    let dice = &mut dice::Dice::new(seed, "space");
+    let scenario = match focus {
+        Some(focus) => focus.base(dice),
+        None if tribunal_sim::stable_hash(&(seed, "unrest")) % 100 < UNREST => dice.sample(unrest()),
+        None => dice.sample(scenario()),
     };
-    let scenario = drawn.unwrap_or_else(|reason| unreachable!("the space rejects nothing: {reason}"));
+    let mut add = |part, scenario: &mut Scenario, add: fn(u64, &mut Scenario)| match focus {
+        Some(focus) => focus.add_part(part, scenario, add, dice),
+        None => add(seed, scenario),
+    };
     let mut cluster = scenario.cluster;
     vary_paths(seed, &mut cluster);
     // With 1, the fault atlas leaves out nearly every loss of power once a client has needed a coordinator.
     cluster.offsets_min_insync = dice::Dice::new(seed, "internal topics").pick(&[1, 2]).min(cluster.first_brokers());
     let mut scenario = Scenario { name: name.to_owned(), cluster, ..scenario };
-    compaction::add(seed, &mut scenario);
+    add(Focus::Compaction, &mut scenario, compaction::add);
     clients::partition_by_key(seed, &mut scenario);
-    groups::add(seed, &mut scenario);
+    add(Focus::Groups, &mut scenario, groups::add);
     lookups::draw(seed, &mut scenario);
-    transactions::draw(seed, &mut scenario);
-    registries::add(seed, &mut scenario);
-    listeners::add(seed, &mut scenario);
-    pipelines::add(seed, &mut scenario);
+    add(Focus::Transactions, &mut scenario, transactions::draw);
+    add(Focus::Registry, &mut scenario, registries::add);
+    add(Focus::Listener, &mut scenario, listeners::add);
+    add(Focus::Pipeline, &mut scenario, pipelines::add);
     transactions::complete(seed, &mut scenario);
     groups::shorten_retention(seed, &mut scenario);
     recovery_points::rot(seed, &mut scenario);
-    outboxes::add(seed, &mut scenario);
+    add(Focus::Outbox, &mut scenario, outboxes::add);
     zombies::add(seed, &mut scenario);
     deletions::interrupt(seed, &mut scenario);
-    incidents::add(seed, &mut scenario);
+    incidents::add(seed, focus.map(|focus| focus == Focus::Apis), &mut scenario);
     tuning::draw(seed, &mut scenario);
+    focus.into_iter().for_each(|focus| focus.complete(&mut scenario, dice));
     keep_topics(&mut scenario);
     scenario
 }

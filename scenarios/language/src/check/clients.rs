@@ -154,6 +154,19 @@ pub(super) fn check_consumer(cx: &mut Context, setup: &Setup<'_>, path: &str, co
         let label = format!("the run ends at {:?}", setup.duration);
         cx.error_at(&at("start"), "a workload that starts after the end", label);
     }
+    match consumer.seek_every {
+        Some(every) if every < Span::from_millis(10) => {
+            cx.error_at(&at("seek_every"), format!("a seek every {every:?}"), "must be at least 10ms");
+        }
+        Some(every) if every >= setup.duration - consumer.start => {
+            cx.error_at(
+                &at("seek_every"),
+                "the first seek is after the end",
+                format!("the run ends at {:?}", setup.duration),
+            );
+        }
+        _ => {}
+    }
     positive(cx, &at("request_timeout"), consumer.request_timeout);
     if consumer.fetch_max_wait >= consumer.request_timeout && consumer.request_timeout > Span::ZERO {
         let label = format!("not below request_timeout, {:?}", consumer.request_timeout);

@@ -62,6 +62,7 @@ impl Released for Plan {
             faults: self.faults.to_working(),
             expect: self.expect.to_working(),
             found: self.found.to_working(),
+            branches: Vec::new(),
             live: internal::Live::default(),
         };
         Tables::of_plan(&mut plan).set(&self.annexed());

@@ -18,6 +18,8 @@ pub struct Plan {
     pub path: String,
     /// The seed of everything that the world draws: latencies, torn writes, targets.
     pub seed: u64,
+    /// The times from which it draws from other seeds, in order.
+    pub branches: Vec<Branch>,
     /// The length of the safety phase.
     pub duration: Span,
     /// The cluster.
@@ -36,6 +38,15 @@ pub struct Plan {
     pub found: Option<Found>,
     /// The tables that only a live cluster has.
     pub live: Live,
+}
+
+/// Another continuation of a run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Branch {
+    /// The time after the workload's zero until which the run is the same.
+    pub at: Span,
+    /// The seed of the choices from then on.
+    pub seed: u64,
 }
 
 impl Plan {

@@ -10,7 +10,8 @@ use super::Found;
 use crate::check::{self, Checked, Setup};
 use crate::files::{self, LoadError};
 use crate::internal::{
-    Cluster, Diagnostics, Expect, Live, Offset, Plan, ScenarioFault, Source, Topic, Workload, parse_bug, parse_seed,
+    Branch, Cluster, Diagnostics, Expect, Live, Offset, Plan, ScenarioFault, Source, Topic, Workload, parse_bug,
+    parse_seed,
 };
 use crate::keys::{Clients, Context, Keys, Visitor, Writer};
 use crate::units::{quote, read_str, string_value};
@@ -63,6 +64,7 @@ struct PlanKeys {
     about: Option<String>,
     path: String,
     seed: Seed,
+    branches: Vec<Branch>,
     duration: Span,
     clock_offsets: Vec<Offset>,
     cluster: Cluster,
@@ -89,12 +91,22 @@ impl Keys for PlanKeys {
         v.key("signature", "In a regression: what was found.", &mut self.signature);
         v.key("bugs", "In a regression: bugs that were planted, without which it must hold.", &mut self.bugs);
         v.key("trace_hash", "In a regression: of the run that found it.", &mut self.trace_hash);
+        v.tables("branch", "Another seed from a time on.", &mut self.branches);
         v.table("cluster", "As in a scenario.", &mut self.cluster);
         v.tables("topic", "As in a scenario.", &mut self.topics);
         v.tables("workload", "As in a scenario.", &mut self.workloads);
         self.live.keys(v);
         v.tables("fault", "As in a scenario, but none at random.", &mut self.faults);
         v.table("expect", "As in a scenario.", &mut self.expect);
+    }
+}
+
+impl Keys for Branch {
+    fn keys<V: Visitor>(&mut self, v: &mut V) {
+        let mut seed = Seed(self.seed);
+        v.required("at", "Time until which the run stays the same.", &mut self.at);
+        v.required("seed", "Of all that the world draws from then on.", &mut seed);
+        self.seed = seed.0;
     }
 }
 
@@ -119,6 +131,7 @@ impl Plan {
             about: Some(plan.about).filter(|about| !about.is_empty()),
             path: plan.path,
             seed: Seed(plan.seed),
+            branches: plan.branches,
             duration: plan.duration,
             clock_offsets: plan.clock_offsets,
             cluster: plan.cluster,
@@ -190,6 +203,14 @@ impl PlanKeys {
         if cx.has("clock_offsets") && offsets != brokers as usize {
             cx.error_at("clock_offsets", format!("{offsets} clocks for {brokers} brokers"), "one for each broker");
         }
+        for (index, branch) in self.branches.iter().enumerate() {
+            let path = format!("branch[{index}].at");
+            if branch.at > self.duration {
+                cx.error_at(&path, "a branch after the end", format!("the run ends at {:?}", self.duration));
+            } else if index > 0 && cx.has(&path) && branch.at < self.branches[index - 1].at {
+                cx.error_at(&path, "a branch before the previous one", "list branches in the order of their times");
+            }
+        }
         let keys = ["signature", "bugs", "trace_hash"];
         if let Some(there) = keys.into_iter().find(|key| cx.has(key))
             && let Some(missing) = keys.into_iter().find(|key| !cx.has(key))
@@ -208,6 +229,7 @@ impl PlanKeys {
             about: self.about.unwrap_or_default(),
             path: self.path,
             seed: self.seed.0,
+            branches: self.branches,
             duration: self.duration,
             cluster: self.cluster,
             clock_offsets: self.clock_offsets,

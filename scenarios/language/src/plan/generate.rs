@@ -43,6 +43,7 @@ impl Plan {
             about: scenario.about.clone(),
             path: scenario.path.clone(),
             seed,
+            branches: Vec::new(),
             duration: scenario.duration,
             cluster,
             clock_offsets,

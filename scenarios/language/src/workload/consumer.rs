@@ -23,6 +23,8 @@ pub struct Consumer {
     pub partitions: Partitions,
     /// Where they start to read (`auto.offset.reset`).
     pub from: From,
+    /// The interval at which they seek back to a record that they have read.
+    pub seek_every: Option<Span>,
     /// `max.poll.records`.
     pub max_poll_records: u32,
     /// `fetch.max.wait.ms`.
@@ -87,6 +89,7 @@ impl Default for Consumer {
             start: Span::ZERO,
             partitions: Partitions::All,
             from: From::Earliest,
+            seek_every: None,
             max_poll_records: 500,
             fetch_max_wait: Span::from_millis(500),
             fetch_min_bytes: 1,
@@ -108,6 +111,11 @@ impl Keys for Consumer {
         v.key("start", "Time at which they begin.", &mut self.start);
         v.key("partitions", "\"all\", or a list such as [0, 2].", &mut self.partitions);
         v.key("from", "Where they begin to read: \"earliest\", \"latest\", \"max-timestamp\" (the newest record by its timestamp), or at the first record not older than, say, \"5s\" (a lookup by time).", &mut self.from);
+        v.key(
+            "seek_every",
+            "Interval at which each seeks back to one of the last 16 records that it has read; never if left out.",
+            &mut self.seek_every,
+        );
         v.key("max_poll_records", "max.poll.records", &mut self.max_poll_records);
         v.key("fetch_max_wait", "fetch.max.wait.ms", &mut self.fetch_max_wait);
         v.key("fetch_min_bytes", "fetch.min.bytes", &mut self.fetch_min_bytes);

@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.Properties;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.ConsumerConfig;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
@@ -40,7 +41,7 @@ public final class Driver implements ConsumerRebalanceListener {
 
     record Header(String key, String value) {}
 
-    record Polled(String topic, int partition, long offset, long timestamp, String key, String value) {}
+    record Polled(String topic, int partition, long offset, long timestamp, String key, String value, List<Header> headers) {}
 
     record Request(long id, String op, Map<String, String> producer, Map<String, String> consumer, List<Place> assign,
             List<String> subscribe, String topic, int partition, Long timestamp, String key, String value,
@@ -62,7 +63,7 @@ public final class Driver implements ConsumerRebalanceListener {
         ApiKeys.values();
         Properties build = new Properties();
         build.load(Driver.class.getResourceAsStream("/kafka/kafka-version.properties"));
-        String supports = "assign auto-commit commit-outcome cooperative idempotence ordering pipeline shared-pipeline static subscribe transactions"
+        String supports = "assign auto-commit commit-outcome cooperative idempotence ordering pipeline seek shared-pipeline static subscribe transactions"
                 + (ConsumerConfig.configNames().contains("group.protocol") ? " consumer-protocol" : "");
         OUT.println(JSON.toJson(Map.of(
                 "protocol", 1, "library", "kafka-clients " + build.get("version"), "supports", supports.split(" "))));
@@ -98,9 +99,11 @@ public final class Driver implements ConsumerRebalanceListener {
             case "poll" -> {
                 List<Polled> records = new ArrayList<>();
                 consumer.poll(POLL).forEach(one -> records.add(new Polled(
-                        one.topic(), one.partition(), one.offset(), one.timestamp(), text(one.key()), text(one.value()))));
+                        one.topic(), one.partition(), one.offset(), one.timestamp(), text(one.key()), text(one.value()),
+                        Stream.of(one.headers().toArray()).map(own -> new Header(own.key(), text(own.value()))).toList())));
                 result = Map.of("records", records);
             }
+            case "seek" -> offsets(request).forEach((partition, to) -> consumer.seek(partition, to.offset()));
             case "commit" -> consumer.commitSync(offsets(request));
             case "close" -> close();
             default -> throw new IllegalArgumentException(request.op);

@@ -67,7 +67,8 @@ class Writer {
 
   /** @param {Message} request */
   async send({ topic, partition, key, value, timestamp, headers }) {
-    const named = Object.fromEntries(headers.map((/** @type {Message} */ one) => [one.key, toBytes(one.value)]));
+    const named = Object.create(null);
+    for (const one of headers) (named[one.key] ??= []).push(toBytes(one.value));
     const messages = [{ partition, key: toBytes(key), value: toBytes(value), timestamp, headers: named }];
     const sent = (this.transaction ?? this.producer).send({ topic, messages, ...this.options });
     if (this.transaction) this.sends.push(sent);
@@ -149,13 +150,14 @@ class Reader {
     if (this.assign?.every((one) => one.partition !== partition)) return;
     for (let from = 0; from < messages.length; from += this.most) {
       const part = messages.slice(from, from + this.most);
-      this.ready = part.map((/** @type {Message} */ { offset, timestamp, key, value }) => ({
+      this.ready = part.map((/** @type {Message} */ { offset, timestamp, key, value, headers }) => ({
         topic,
         partition,
         offset: Number(offset),
         timestamp: Number(timestamp),
         key: key?.toString("latin1"),
         value: value?.toString("latin1"),
+        headers: Object.entries(headers).flatMap(([name, all]) => [all].flat().map((one) => ({ key: name, value: one?.toString("latin1") }))),
       }));
       this.onRecords();
       // A return would resolve the whole batch.

@@ -12,10 +12,10 @@ from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListen
 from aiokafka.coordinator.assignors.range import RangePartitionAssignor
 from aiokafka.coordinator.assignors.roundrobin import RoundRobinPartitionAssignor
 from aiokafka.coordinator.assignors.sticky.sticky_assignor import StickyPartitionAssignor
-from protocol import POLL_SECONDS, Message, contents, rebalanced, to_text, write
+from protocol import POLL_SECONDS, Message, contents, polled, rebalanced, write
 
 # Its automatic commits cover records that are still being processed, and its transactions carry no generation (KIP-447).
-SUPPORTS = "assign commit-outcome idempotence ordering pipeline static subscribe transactions"
+SUPPORTS = "assign commit-outcome idempotence ordering pipeline seek static subscribe transactions"
 ASSIGNORS = {
     "range": RangePartitionAssignor,
     "roundrobin": RoundRobinPartitionAssignor,
@@ -116,14 +116,17 @@ class Driver(ConsumerRebalanceListener):  # type: ignore[misc, unused-ignore]
         self.processed.set()
         batches = await self.consumer.getmany(timeout_ms=POLL_SECONDS * 1000)
         records = [
-            {name: getattr(one, name) for name in ("topic", "partition", "offset", "timestamp")}
-            | {"key": to_text(one.key), "value": to_text(one.value)}
+            {name: getattr(one, name) for name in ("topic", "partition", "offset", "timestamp")} | polled(one.key, one.value, one.headers)
             for batch in batches.values()
             for one in batch
         ]
         if records:
             self.processed.clear()
         return {"records": records}
+
+    async def seek(self, request: Message) -> Message:
+        self.consumer.seek(*offsets(request).popitem())
+        return {}
 
     async def commit(self, request: Message) -> Message:
         await self.consumer.commit(offsets(request))

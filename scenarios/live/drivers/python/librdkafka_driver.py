@@ -7,11 +7,11 @@ import threading
 from typing import Any
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition, libversion
-from protocol import POLL_SECONDS, Message, contents, rebalanced, to_text, write
+from protocol import POLL_SECONDS, Message, contents, polled, rebalanced, write
 
 SUPPORTS = (
     "assign auto-commit commit-outcome consumer-protocol cooperative idempotence ordering "
-    "pipeline shared-pipeline static subscribe transactions"
+    "pipeline seek shared-pipeline static subscribe transactions"
 )
 RENAMED = {
     "fetch.max.wait.ms": "fetch.wait.max.ms",
@@ -141,12 +141,15 @@ class Driver:
                 "partition": one.partition(),
                 "offset": one.offset(),
                 "timestamp": one.timestamp()[1],
-                "key": to_text(one.key()),
-                "value": to_text(one.value()),
+                **polled(one.key(), one.value(), one.headers()),
             }
             for one in self.polled
         ]
         return {"records": records}
+
+    def seek(self, request: Message) -> Message:
+        self.consumer.seek(*places(request["offsets"]))
+        return {}
 
     def commit(self, request: Message) -> Message:
         results = self.consumer.commit(offsets=places(request["offsets"]), asynchronous=False)

@@ -38,3 +38,9 @@ def contents(send: Message) -> Message:
         "value": to_bytes(send["value"]),
         "headers": [(one["key"], to_bytes(one["value"])) for one in send["headers"]],
     }
+
+
+def polled(key: bytes | None, value: bytes | None, headers: Iterable[tuple[str, bytes | None]] | None) -> Message:
+    """The fields for the contents of a polled record."""
+    named = [{"key": name, "value": to_text(data)} for name, data in headers or []]
+    return {"key": to_text(key), "value": to_text(value), "headers": named}

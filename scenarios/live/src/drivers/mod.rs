@@ -31,7 +31,7 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Time, TimerId};
 use tribunal_language::internal::{Action, Fault, Plan};
 use tribunal_reports::words::count;
-use tribunal_world::real::{DrivenClient, LibraryEvidence, Work, driven_clients, driver_refusal};
+use tribunal_world::real::{ClientCall, DrivenClient, LibraryEvidence, Work, driven_clients, driver_refusal};
 use tribunal_world::{App, Duty};
 
 use self::install::Installed;
@@ -47,8 +47,7 @@ pub(crate) fn refusal(plan: &Plan) -> Result<Option<String>, String> {
     for one in &all {
         let hello = installed(&one.client)?.hello;
         let members = all.iter().filter(|other| group_of(&other.work) == group_of(&one.work)).count();
-        if let Some((_, what)) =
-            settings::needs(&one.work, members).into_iter().find(|(feature, _)| !hello.supports(feature))
+        if let Some((_, what)) = settings::needs(one, members).into_iter().find(|(feature, _)| !hello.supports(feature))
         {
             return Ok(Some(format!(
                 "the driver `{}` does not support {what}: change the workload or its `client`",
@@ -195,6 +194,10 @@ impl Driver {
 
     fn error(&self, why: &str) -> String {
         format!("the driver `{}` of {} {why}", self.driven.client, self.driven.name)
+    }
+
+    fn called(&self, call: ClientCall) {
+        self.cluster().facts.borrow_mut().calls.push(call);
     }
 
     /// Adds a note to the verdict, once.

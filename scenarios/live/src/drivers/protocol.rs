@@ -93,6 +93,13 @@ pub(super) struct Record {
     pub(super) timestamp: i64,
     pub(super) key: Option<Latin1>,
     pub(super) value: Option<Latin1>,
+    pub(super) headers: Option<Vec<Header>>,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Header {
+    pub(super) key: String,
+    pub(super) value: Option<Latin1>,
 }
 
 /// Bytes as a string with one character for each, which keeps text readable and carries anything.

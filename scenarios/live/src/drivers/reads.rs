@@ -7,6 +7,8 @@ use tribunal_common::{ClientObs, DynFx, Obs, TopicIdPartition};
 use tribunal_contract::Effects;
 use tribunal_model::Property;
 use tribunal_protocol::Str;
+use tribunal_records::Header;
+use tribunal_world::real::{ClientCall, Content};
 
 use super::protocol::{Change, Latin1, Place, Rebalance, Record};
 use super::{Driver, group_of};
@@ -62,12 +64,22 @@ impl Reads {
         self.next.clear();
     }
 
+    /// The library has accepted a seek.
+    pub(super) fn moved(&mut self, (partition, offset): (TopicIdPartition, i64), driver: &Driver, fx: &mut DynFx<'_>) {
+        self.next.insert(partition, offset);
+        driver.called(ClientCall::Seek { partition, offset });
+        fx.observe(Obs::Client(ClientObs::Assigned { partition, offset }));
+    }
+
     pub(super) fn begin_poll(&mut self, driver: &Driver) {
         self.batch.clear();
         self.fetched.clone_from(&driver.wire.borrow().fetched);
     }
 
     pub(super) fn polled(&mut self, records: Vec<Record>, driver: &Driver, fx: &mut DynFx<'_>) -> Result<(), String> {
+        for (&partition, &offset) in self.fetched.iter().filter(|_| records.is_empty()) {
+            driver.called(ClientCall::Position { partition, offset });
+        }
         for record in records {
             let (partition, offset) = (driver.partition(&record.topic, record.partition)?, i64::from(record.offset));
             match self.next.insert(partition, offset + 1) {
@@ -78,6 +90,11 @@ impl Reads {
                 Some(_) => {}
             }
             let [key, value] = [&record.key, &record.value].map(|text| text.as_ref().map(Latin1::bytes));
+            let headers = record.headers.as_ref().map(|all| {
+                Vec::from_iter(all.iter().map(|one| Header::new(&one.key, one.value.as_ref().map(Latin1::bytes))))
+            });
+            let content = Content::new(&key, &value, headers.as_deref(), Some(record.timestamp));
+            driver.called(ClientCall::Polled { partition, offset, content });
             fx.observe(Obs::Client(ClientObs::Polled { partition, offset, timestamp: record.timestamp, key, value }));
             self.batch.push((partition, record));
         }

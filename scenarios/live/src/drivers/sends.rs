@@ -7,6 +7,7 @@ use tribunal_client::{Acks, Partitioner, ProducerConfig, ProducerRecord, partiti
 use tribunal_common::{ClientObs, DynFx, Obs, TopicIdPartition};
 use tribunal_contract::Effects;
 use tribunal_protocol::{Bytes, ErrorCode};
+use tribunal_world::real::{ClientCall, Content};
 
 use super::Driver;
 use super::protocol::{Latin1, Outcome, Response};
@@ -50,6 +51,9 @@ impl Sends {
             _ => self.bytes / u64::from(config.batch_size.max(1)),
         };
         let partition = driver.partition(&topic, partition.unwrap_or((turn % u64::from(partitions)) as i32))?;
+        // To several libraries a timestamp of 0 means none.
+        let content = Content::new(&key, &value, Some(&headers), timestamp.filter(|millis| *millis > 0));
+        driver.called(ClientCall::Sent { id, partition: Some(partition.partition), content });
         let text = |bytes: &Option<Bytes>| bytes.as_deref().map(Latin1::text);
         let headers = Vec::from_iter(
             headers.iter().map(|one| json!({ "key": String::from_utf8_lossy(&one.key), "value": text(&one.value) })),
@@ -68,7 +72,7 @@ impl Sends {
         let Some(Pending { number: id, mut partition, value, acks }) = self.pending.remove(&response.id) else {
             return false;
         };
-        fx.observe(Obs::Client(match response.outcome {
+        let outcome = match response.outcome {
             Outcome::Ok if acks == Acks::None => ClientObs::Acknowledged { id, partition, offset: -1 },
             Outcome::Ok => {
                 partition.partition = response.partition.filter(|own| *own >= 0).unwrap_or(partition.partition);
@@ -87,7 +91,10 @@ impl Sends {
                 let error = response.code.unwrap_or(ErrorCode::UnknownServerError.code());
                 ClientObs::Failed { id, error, definite: outcome == Outcome::Fail }
             }
-        }));
+        };
+        let place = if let ClientObs::Acknowledged { offset, .. } = outcome { Some((partition, offset)) } else { None };
+        driver.called(ClientCall::Delivered { id: response.id, place, timestamp: None });
+        fx.observe(Obs::Client(outcome));
         true
     }
 

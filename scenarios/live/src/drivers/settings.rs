@@ -7,9 +7,11 @@ use tribunal_world::apps::{CommitMode, MemberAppConfig};
 use tribunal_world::real::{DrivenClient, Work};
 
 /// Each feature that a client needs, with what asks for it. `members` is the size of its group.
-pub(super) fn needs(work: &Work, members: usize) -> Vec<(&'static str, &'static str)> {
-    let all = match work {
-        Work::Consumer(_) => vec![("assign", "consumers", true)],
+pub(super) fn needs(client: &DrivenClient, members: usize) -> Vec<(&'static str, &'static str)> {
+    let all = match &client.work {
+        Work::Consumer(_) => {
+            vec![("assign", "consumers", true), ("seek", "`seek_every`", client.options.seeks.is_some())]
+        }
         Work::Producer(own) => vec![
             ("transactions", "`transactional_id`", own.transactions.is_some()),
             ("idempotence", "idempotence, the default with acks=all", own.client.is_idempotent()),

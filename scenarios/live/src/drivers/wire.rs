@@ -30,6 +30,7 @@ pub(super) struct Wire {
     /// Whether a producer has been reported for a call that does not complete.
     pub(super) is_stalled: bool,
     has_connected: bool,
+    has_new_heartbeat: bool,
     /// The APIs with requests in versions that our codec lacks. Nothing is concluded from their absence.
     unreadable: BTreeSet<ApiKey>,
     /// The last member id and generation.
@@ -136,8 +137,9 @@ impl Driver {
             (RequestBody::ConsumerGroupHeartbeat(request), ResponseBody::ConsumerGroupHeartbeat(response))
                 if response.member_epoch > 0 =>
             {
-                wire.member = (request.member_id.clone(), response.member_epoch);
+                (wire.member, wire.has_new_heartbeat) = ((request.member_id.clone(), response.member_epoch), true);
             }
+            (_, ResponseBody::Heartbeat(response)) => wire.has_new_heartbeat |= response.error_code == 0,
             (RequestBody::OffsetCommit(request), ResponseBody::OffsetCommit(response)) => {
                 let stored = partitions!(response.topics).filter(|(_, one)| one.error_code == 0);
                 let stored =
@@ -213,6 +215,12 @@ impl Driver {
 }
 
 impl Wire {
+    /// Whether a coordinator may have accepted a heartbeat since the last call.
+    pub(super) fn take_heartbeat(&mut self) -> bool {
+        std::mem::take(&mut self.has_new_heartbeat)
+            || [ApiKey::ConsumerGroupHeartbeat, ApiKey::Heartbeat].iter().any(|api| self.unreadable.contains(api))
+    }
+
     pub(super) fn is_overdue(&self) -> bool {
         !self.has_connected && self.opened.is_some_and(|at| at.elapsed() > CONNECTS_WITHIN)
     }

@@ -4,15 +4,15 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Instant;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use tribunal_client::{ClientIo, ProducerConfig, ProducerRecord};
-use tribunal_common::{ClientObs, DynFx, Obs, TransactionOutcome, timers};
+use tribunal_common::{ClientObs, DynFx, Obs, TopicIdPartition, TransactionOutcome, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_model::Property;
 use tribunal_reports::words::count;
 use tribunal_world::Duty;
 use tribunal_world::apps::{CommitMode, MemberAppConfig, ProducerAppConfig};
-use tribunal_world::real::Work;
+use tribunal_world::real::{ClientCall, Seeks, Work};
 
 use super::pipe::Pipe;
 use super::protocol::{Latin1, Message, Outcome, Response};
@@ -38,11 +38,12 @@ enum Call {
     CommitTransaction,
     Open,
     Poll,
+    Seek,
 }
 
 impl Call {
     fn name(self) -> &'static str {
-        ["abort_transaction", "begin_transaction", "close", "commit", "commit_transaction", "open", "poll"]
+        ["abort_transaction", "begin_transaction", "close", "commit", "commit_transaction", "open", "poll", "seek"]
             [self as usize]
     }
 }
@@ -80,6 +81,10 @@ pub(super) struct Workload {
     awaits_since: Option<Time>,
     sends: Sends,
     reads: Reads,
+    seeks: Option<Seeks>,
+    is_seek_due: bool,
+    /// The target of the seek under way.
+    target: Option<(TopicIdPartition, i64)>,
 }
 
 impl Machine for Workload {
@@ -98,7 +103,11 @@ impl Machine for Workload {
         match event {
             Event::Start => self.start(now, &driver.driven.work, fx),
             Event::Timer(WAITED) => self.is_waiting = false,
+            Event::Timer(Seeks::TIMER) => self.is_seek_due = true,
             _ => {}
+        }
+        if driver.wire.borrow_mut().take_heartbeat() {
+            driver.called(ClientCall::Heartbeat);
         }
         let received = self.pipe.borrow_mut().received.take();
         if self.stage == Stage::Ended {
@@ -127,6 +136,9 @@ impl Workload {
             Default::default();
         let stage = Stage::Closed;
         Workload {
+            seeks: driver.driven.options.seeks.map(Seeks::new),
+            is_seek_due: false,
+            target: None,
             driver,
             pipe,
             duty,
@@ -161,6 +173,7 @@ impl Workload {
             Work::Consumer(own) => own.start_after,
             Work::Member(own) => own.start_after,
         };
+        self.seeks.iter().for_each(|seeks| seeks.schedule(after, fx));
         self.wait((after, after), fx);
     }
 
@@ -203,6 +216,7 @@ impl Workload {
     }
 
     fn open(&mut self, work: &Work, fx: &mut DynFx<'_>) -> Result<(), String> {
+        self.driver.called(ClientCall::Opened);
         self.sends.abandon(fx);
         self.reads.abandon(&self.driver, fx)?;
         let topic = match work {
@@ -253,6 +267,7 @@ impl Workload {
                 records.into_iter().try_for_each(|record| self.send(record, &output.client, fx))?;
                 self.call(Call::CommitTransaction);
             }
+            (Stage::Idle, Work::Consumer(own)) if self.is_seek_due => self.seek(&own.partitions[0].0, fx),
             // A late report would count for the next transaction.
             (Stage::Idle, _) if self.sends.pending.is_empty() => self.poll(),
             _ => {}
@@ -263,6 +278,15 @@ impl Workload {
             self.bound_wait(now, &own.client);
         }
         Ok(())
+    }
+
+    fn seek(&mut self, topic: &str, fx: &mut DynFx<'_>) {
+        (self.is_seek_due, self.target) = (false, self.seeks.as_mut().and_then(|seeks| seeks.take(fx)));
+        let Some((id, offset)) = self.target else { return self.poll() };
+        self.call_with(
+            Call::Seek,
+            json!({ "offsets": [{ "topic": topic, "partition": id.partition, "offset": offset }] }),
+        );
     }
 
     fn poll(&mut self) {
@@ -354,8 +378,12 @@ impl Workload {
         match (call, response.outcome) {
             (Call::Close, _) => self.stage = Stage::Closed,
             (Call::Open, Outcome::Ok) => driver.ignored.borrow_mut().extend(response.ignored),
+            (Call::Seek, Outcome::Ok) if let Some(target) = self.target => self.reads.moved(target, driver, fx),
             (Call::Poll, Outcome::Ok) => {
                 self.reads.polled(response.records, driver, fx)?;
+                if let Some(seeks) = &mut self.seeks {
+                    self.reads.batch.iter().for_each(|(id, record)| seeks.note(*id, record.offset.into()));
+                }
                 let is_empty = self.reads.batch.is_empty();
                 self.duty
                     .iter()

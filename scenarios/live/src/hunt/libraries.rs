@@ -60,7 +60,7 @@ pub(crate) fn library_scenario(
             "[[topic]]\nname = \"{topic}\"\npartitions = {partitions}\nreplication = {brokers}\nmin_insync = {min_insync}\n"
         );
     }
-    text += "[[workload]]\nkind = \"producer\"\ntopic = \"orders\"\nvalue_size = 12\nlinger = \"0ms\"\ndelivery_timeout = \"10s\"\n";
+    text += "[[workload]]\nkind = \"producer\"\ntopic = \"orders\"\nvalue_size = 12\nheaders = 1\nlinger = \"0ms\"\ndelivery_timeout = \"10s\"\n";
     // Bursts fill the requests in flight, and leave time to a library that sends each record on its own.
     let burst = *draw.pick(&[3, 8]);
     text += &format!("batch_size = {}\n", draw.pick(&[128, 16_384]));

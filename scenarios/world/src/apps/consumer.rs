@@ -5,6 +5,9 @@ use tribunal_common::{ClientObs, Obs, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_protocol::{Message, Str};
 
+use super::calls::ClientCall;
+use super::seeks::Seeks;
+
 /// The settings of a consumer application.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct ConsumerAppConfig {
@@ -47,6 +50,8 @@ pub struct ConsumerApp {
     polled: Vec<u64>,
     /// The targets of [`ConsumerInput::ReadToEnd`]; none if it has not been asked for.
     targets: Option<Vec<i64>>,
+    seeks: Option<Seeks>,
+    pub(crate) calls: Vec<ClientCall>,
 }
 
 const BEGIN: TimerId = TimerId { class: timers::WORKLOAD, index: 0 };
@@ -57,7 +62,18 @@ impl ConsumerApp {
     /// A new application, not yet started.
     pub fn new(config: ConsumerAppConfig) -> ConsumerApp {
         let consumer = Consumer::new(config.client.clone());
-        ConsumerApp { polled: vec![0; config.partitions.len()], config, consumer, targets: None }
+        ConsumerApp {
+            polled: vec![0; config.partitions.len()],
+            config,
+            consumer,
+            targets: None,
+            seeks: None,
+            calls: Vec::new(),
+        }
+    }
+
+    pub(crate) fn with_options(self, options: super::ClientOptions) -> ConsumerApp {
+        ConsumerApp { seeks: options.seeks.map(Seeks::new), ..self }
     }
 
     /// The number of records polled from a partition, by its index in the configuration.
@@ -103,12 +119,24 @@ impl ConsumerApp {
         if let Some(to) = self.config.begins_at {
             self.seek(to, io);
         }
+        self.seeks.iter().for_each(|seeks| seeks.schedule(Span::ZERO, io.fx));
+    }
+
+    fn seek_back(&mut self, io: &mut DynClientIo<'_>) {
+        if let Some((partition, offset)) = self.seeks.as_mut().and_then(|seeks| seeks.take(io.fx))
+            && let Some(source) = self.config.partitions.iter().position(|(_, own)| *own == partition.partition)
+        {
+            self.consumer.seek(source as u32, SeekTo::Offset(offset), io);
+            self.calls.push(ClientCall::Seek { partition, offset });
+        }
     }
 
     fn poll(&mut self, io: &mut DynClientIo<'_>) {
         for _ in 0..self.config.max_poll_records.max(1) {
             let Some(record) = self.consumer.poll(io) else { return };
             self.polled[record.source as usize] += 1;
+            self.calls.push(ClientCall::polled(&record));
+            self.seeks.iter_mut().for_each(|seeks| seeks.note(record.partition, record.offset));
             if self.config.tells_headers && !record.headers.is_empty() {
                 let (partition, offset) = (record.partition, record.offset);
                 let headers = record.headers.into_iter().map(|header| (header.key, header.value)).collect();
@@ -133,11 +161,13 @@ impl Machine for ConsumerApp {
     ) {
         let fx = &mut fx.erased();
         let io = &mut ClientIo { now, fx };
+        self.calls.clear();
         match self.consumer.handle(event, io) {
             Some(Event::Start) if self.config.start_after > Span::ZERO => {
                 io.fx.set_timer(BEGIN, self.config.start_after, self.config.start_after);
             }
             Some(Event::Start | Event::Timer(BEGIN)) => self.begin(io),
+            Some(Event::Timer(Seeks::TIMER)) => self.seek_back(io),
             Some(Event::Input(ConsumerInput::SeekToBeginning)) => {
                 if self.consumer.assigned() == 0 {
                     io.fx.cancel_timer(BEGIN);

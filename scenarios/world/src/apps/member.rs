@@ -7,6 +7,7 @@ use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_protocol::{Bytes, ErrorCode, Message, Str};
 use tribunal_records::Compression;
 
+use super::calls::ClientCall;
 use super::transactions::{Ended, Output, Writer};
 
 /// When the application commits.
@@ -85,6 +86,9 @@ pub struct MemberApp {
     batch: Vec<Taken>,
     closing: bool,
     failed: Option<ErrorCode>,
+    /// For each partition of the last poll that it still owns, the offset after the last record.
+    ends: Vec<(TopicPartition, TopicIdPartition, i64)>,
+    pub(crate) calls: Vec<ClientCall>,
 }
 
 const BEGIN: TimerId = TimerId { class: timers::WORKLOAD, index: 0 };
@@ -95,7 +99,17 @@ impl MemberApp {
     pub fn new(config: MemberAppConfig) -> MemberApp {
         let member = GroupConsumer::new(config.client.clone());
         let writer = config.output.clone().map(|output| Writer::new(*output));
-        MemberApp { config, member, writer, stage: Stage::Polling, batch: Vec::new(), closing: false, failed: None }
+        MemberApp {
+            config,
+            member,
+            writer,
+            stage: Stage::Polling,
+            batch: Vec::new(),
+            closing: false,
+            failed: None,
+            ends: Vec::new(),
+            calls: Vec::new(),
+        }
     }
 
     /// The same, with this `compression.type` for its output.
@@ -145,6 +159,9 @@ impl MemberApp {
     }
 
     fn happened(&mut self, event: GroupEvent, io: &mut DynClientIo<'_>) {
+        if let GroupEvent::Revoked(gone) | GroupEvent::Lost(gone) = &event {
+            self.ends.retain(|(partition, ..)| !gone.contains(partition));
+        }
         match event {
             // The processed records are committed, because only then does a poll return.
             GroupEvent::Revoked(_) => self.member.release(io),
@@ -152,6 +169,8 @@ impl MemberApp {
                 if let Stage::Committing { commit, worked } = self.stage
                     && commit == id
                 {
+                    let ends = self.ends.drain(..).filter(|_| result.is_ok());
+                    self.calls.extend(ends.map(|(_, partition, offset)| ClientCall::Committed { partition, offset }));
                     match (worked, result) {
                         (false, Ok(())) => self.work(io),
                         (false, Err(_)) => {
@@ -173,10 +192,18 @@ impl MemberApp {
         if self.writer.as_ref().is_some_and(|writer| !writer.is_idle()) {
             return false;
         }
+        self.ends.clear();
         while self.batch.len() < self.config.max_poll_records.max(1) as usize
             && let Some(record) = self.member.poll(io)
         {
             let (partition, offset, leader_epoch) = (record.partition, record.offset, record.leader_epoch);
+            self.calls.push(ClientCall::polled(&record));
+            match self.ends.last_mut().filter(|(_, last, _)| *last == partition) {
+                Some((.., end)) => *end = offset + 1,
+                None => self
+                    .ends
+                    .extend(self.member.partition_of(record.source).map(|name| (name.clone(), partition, offset + 1))),
+            }
             // Copied, so that the whole fetch is not kept.
             let copy = |bytes: Option<Bytes>| bytes.map(|bytes| Bytes::copy_from_slice(&bytes));
             let content = self.writer.is_some().then(|| (copy(record.key), copy(record.value)));
@@ -193,6 +220,8 @@ impl MemberApp {
     }
 
     fn commit(&mut self, worked: bool, io: &mut DynClientIo<'_>) {
+        // A partition whose position is being reset has nothing to commit.
+        self.ends.retain(|(partition, ..)| self.member.position(partition).is_some());
         let commit = self.member.commit_polled(io);
         self.stage = Stage::Committing { commit, worked };
     }
@@ -267,6 +296,7 @@ impl Machine for MemberApp {
     ) {
         let fx = &mut fx.erased();
         let io = &mut ClientIo { now, fx };
+        self.calls.clear();
         let event = match &mut self.writer {
             Some(writer) => {
                 if event == Event::Start {
@@ -289,5 +319,6 @@ impl Machine for MemberApp {
             _ => {}
         }
         self.go_on(io);
+        self.writer.iter_mut().for_each(|writer| self.calls.append(&mut writer.calls));
     }
 }

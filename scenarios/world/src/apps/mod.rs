@@ -1,9 +1,10 @@
 //! Applications: machines that drive a client library as a workload says.
 //!
 //! A plan fills in their configurations, which are plain values. The observations of the library report what they do.
-//! The applications count only what the runner needs to steer a run.
+//! The applications list their calls, and count what the runner needs to steer a run.
 
 mod admin;
+pub(crate) mod calls;
 mod consumer;
 mod listener;
 mod member;
@@ -11,6 +12,7 @@ pub(crate) mod outbox;
 mod producer;
 mod registry;
 pub(crate) mod schemas;
+pub(crate) mod seeks;
 mod source;
 #[cfg(test)]
 mod tests;
@@ -21,7 +23,7 @@ pub use admin::{AdminApp, AdminAppConfig, AdminInput};
 pub use consumer::{ConsumerApp, ConsumerAppConfig, ConsumerInput};
 pub use listener::Rule;
 pub use member::{CommitMode, MemberApp, MemberAppConfig, MemberInput};
-pub(crate) use producer::RecordOptions;
+pub(crate) use producer::ClientOptions;
 pub use producer::{ProducerApp, ProducerAppConfig, ProducerCounters, ProducerInput};
 pub use registry::{RegistryApp, RegistryAppConfig, RegistryInput};
 pub use source::{DueRecord, Generated, Source};

@@ -8,6 +8,7 @@ use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_protocol::Message;
 use tribunal_records::Compression;
 
+use super::calls::{self, ClientCall};
 use super::source::{DueRecord, Source};
 use super::transactions::{self, Stage, TransactionPlan};
 
@@ -24,13 +25,15 @@ pub struct ProducerAppConfig {
     pub transactions: Option<TransactionPlan>,
 }
 
-/// How a workload's records are stamped and encoded.
+/// The settings of a workload's client that the released configurations lack.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub struct RecordOptions {
+pub struct ClientOptions {
     /// `compression.type`.
     pub compression: Compression,
     /// How much older than its send a record's timestamp is.
     pub timestamp_lag: Option<TimestampLag>,
+    /// The interval of a consumer's seeks, and their number.
+    pub seeks: Option<(Span, u64)>,
 }
 
 /// Commands of the runner.
@@ -74,6 +77,7 @@ pub struct ProducerApp {
     counters: ProducerCounters,
     /// The generated source, once further records have replaced it by a given one.
     generator: Option<Box<Source>>,
+    pub(crate) calls: Vec<ClientCall>,
 }
 
 const DUE: TimerId = TimerId { class: timers::WORKLOAD, index: 0 };
@@ -92,10 +96,11 @@ impl ProducerApp {
             origin: None,
             counters: ProducerCounters::default(),
             generator: None,
+            calls: Vec::new(),
         }
     }
 
-    pub(crate) fn with_options(mut self, options: RecordOptions) -> ProducerApp {
+    pub(crate) fn with_options(mut self, options: ClientOptions) -> ProducerApp {
         self.producer.set_compression(options.compression);
         self.producer.set_timestamp_lag(options.timestamp_lag);
         self
@@ -154,12 +159,7 @@ impl ProducerApp {
         let due = self.config.source.due(self.next);
         // Several records may be due at once.
         while !self.is_finished() && self.config.source.due(self.next) <= due {
-            let record = self.record(self.next, io);
-            self.next += 1;
-            match self.producer.send(record, io) {
-                Ok(_) => self.counters.sent += 1,
-                Err(_) => self.counters.rejected += 1,
-            }
+            self.send_next(io);
         }
         self.set_timer(self.config.source.due(self.next) - due, io.fx);
     }
@@ -196,13 +196,8 @@ impl ProducerApp {
                         if aborts { self.producer.abort_transaction(io) } else { self.producer.commit_transaction(io) };
                 }
                 Stage::Open { left } if self.next < self.due => {
-                    let record = self.record(self.next, io);
-                    self.next += 1;
                     self.stage = Stage::Open { left: left - 1 };
-                    match self.producer.send(record, io) {
-                        Ok(_) => self.counters.sent += 1,
-                        Err(_) => self.counters.rejected += 1,
-                    }
+                    self.send_next(io);
                 }
                 Stage::Starting | Stage::Idle | Stage::Open { .. } | Stage::Ending => return,
             }
@@ -246,8 +241,13 @@ impl ProducerApp {
         }
     }
 
-    fn record(&self, n: u64, io: &mut DynClientIo<'_>) -> ProducerRecord {
-        self.config.source.record(n, |below| io.fx.choose(below))
+    fn send_next(&mut self, io: &mut DynClientIo<'_>) {
+        let record = self.config.source.record(self.next, |below| io.fx.choose(below));
+        self.next += 1;
+        match calls::send(&mut self.producer, record, &mut self.calls, io) {
+            true => self.counters.sent += 1,
+            false => self.counters.rejected += 1,
+        }
     }
 }
 
@@ -273,6 +273,7 @@ impl ProducerApp {
     pub fn handle<F: Effects<Message, Obs>>(&mut self, now: Time, event: Event<Message, ProducerInput>, fx: &mut F) {
         let fx = &mut fx.erased();
         let io = &mut ClientIo { now, fx };
+        self.calls.clear();
         let wait = if matches!(event, Event::Start) { self.begin(io) } else { Span::ZERO };
         match self.producer.handle(event, io) {
             Some(Event::Start) => {
@@ -294,6 +295,7 @@ impl ProducerApp {
             self.go_on(plan, io);
         }
         while let Some(delivery) = self.producer.next_delivery() {
+            self.calls.push(ClientCall::delivered(delivery));
             match delivery.result {
                 Ok(_) => self.counters.acked += 1,
                 Err(_) => self.counters.failed += 1,

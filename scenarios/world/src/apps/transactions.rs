@@ -6,6 +6,8 @@ use tribunal_client::{
 use tribunal_contract::Event;
 use tribunal_protocol::{Bytes, Message, Str};
 
+use super::calls::{self, ClientCall};
+
 /// How a producer groups its records into transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct TransactionPlan {
@@ -86,11 +88,12 @@ pub(super) struct Writer {
     output: Output,
     pub(super) producer: Producer,
     stage: Stage,
+    pub(super) calls: Vec<ClientCall>,
 }
 
 impl Writer {
     pub(super) fn new(output: Output) -> Writer {
-        Writer { producer: Producer::new(output.client.clone()), output, stage: Stage::Starting }
+        Writer { producer: Producer::new(output.client.clone()), output, stage: Stage::Starting, calls: Vec::new() }
     }
 
     pub(super) fn start(&mut self, io: &mut DynClientIo<'_>) {
@@ -145,7 +148,7 @@ impl Writer {
                 value,
                 headers: Vec::new(),
             };
-            if self.producer.send(record, io).is_err() {
+            if !calls::send(&mut self.producer, record, &mut self.calls, io) {
                 abort(&mut self.producer, &mut self.stage, io);
                 return Ok(());
             }
@@ -156,7 +159,7 @@ impl Writer {
 
     /// How a transaction ended, if one did.
     pub(super) fn follow(&mut self, io: &mut DynClientIo<'_>) -> Option<Ended> {
-        while self.producer.next_delivery().is_some() {}
+        self.calls.extend(std::iter::from_fn(|| self.producer.next_delivery()).map(ClientCall::delivered));
         follow(&mut self.producer, &mut self.stage, io)
     }
 }

@@ -21,7 +21,7 @@ use super::listeners::listener_app;
 use super::settings::{apply_to_consumer, apply_to_producer};
 use super::{Client, ClientConfig, broker_nodes};
 use crate::apps::{
-    CommitMode, ConsumerAppConfig, DueRecord, Generated, MemberAppConfig, Output, ProducerAppConfig, RecordOptions,
+    ClientOptions, CommitMode, ConsumerAppConfig, DueRecord, Generated, MemberAppConfig, Output, ProducerAppConfig,
     RegistryAppConfig, Source, TransactionPlan, ValueFormat, Values,
 };
 
@@ -32,7 +32,7 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
     let mut clients = Vec::new();
     let (mut producers, mut consumers) = (0, 0);
     for workload in &plan.workloads {
-        let (given, options) = (&workload.client_settings(), record_options(workload));
+        let (given, options) = (&workload.client_settings(), options(plan, workload));
         match workload {
             Workload::Producer(Producer { outbox: Some(_), .. }) => {}
             Workload::Producer(producer) => {
@@ -80,7 +80,7 @@ pub(crate) fn clients(plan: &Plan) -> Vec<Client> {
     clients
 }
 
-fn record_options(workload: &Workload) -> RecordOptions {
+fn options(plan: &Plan, workload: &Workload) -> ClientOptions {
     let (compression, timestamp_lag) = match workload {
         Workload::Group(group) => (group.compression, None),
         Workload::Producer(producer) => {
@@ -88,7 +88,13 @@ fn record_options(workload: &Workload) -> RecordOptions {
         }
         Workload::Consumer(_) | Workload::Registry(_) => (None, None),
     };
-    RecordOptions { compression: compression.unwrap_or_default(), timestamp_lag }
+    let seeks = match workload {
+        Workload::Consumer(Consumer { seek_every: Some(every), start, .. }) => {
+            Some((*every, (plan.duration - *start).as_nanos().saturating_sub(1) / every.as_nanos()))
+        }
+        _ => None,
+    };
+    ClientOptions { compression: compression.unwrap_or_default(), timestamp_lag, seeks }
 }
 
 fn registry_app(registries: &Registries, brokers: &[NodeId]) -> RegistryAppConfig {

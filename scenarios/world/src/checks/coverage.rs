@@ -8,12 +8,14 @@ use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_model::Truth;
 use tribunal_sim::stable_hash;
 
+use super::activities::{Activities, Activity, ActivityLog};
 use crate::run::{AckLatency, Mark, MarkClass, Marks};
 
 /// The marks of a run so far, and the state they are computed from.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Coverage {
     marks: Marks,
+    pub(crate) activities: ActivityLog,
     /// By kind.
     counts: Vec<u32>,
     /// The last uncommon observation of each node.
@@ -70,6 +72,7 @@ impl Coverage {
             _ => {}
         }
         let name = obs.kind();
+        self.activities.note(at, node, Activity::Observed(name));
         if self.counts.is_empty() {
             self.counts = vec![0; ObsKind::ALL.len()];
         }
@@ -128,11 +131,13 @@ impl Coverage {
     /// Notes that a fault strikes nodes: the role of each node in the partitions that it holds, and the state of these.
     pub(crate) fn fault(
         &mut self,
+        at: Time,
         kind: &'static str,
         nodes: &[NodeId],
         partitions: &BTreeMap<TopicIdPartition, PartitionState>,
     ) {
         self.fault = Some(kind);
+        self.activities.fault(at, kind);
         for node in nodes {
             let id = node.0 as i32;
             for state in partitions.values() {
@@ -155,10 +160,15 @@ impl Coverage {
         self.marks.insert(Mark { class, hash: stable_hash(what) });
     }
 
-    pub(crate) fn finish(mut self) -> (Marks, Option<AckLatency>) {
+    pub(crate) fn finish(mut self) -> (Marks, Option<AckLatency>, Activities) {
+        let activities = std::mem::take(&mut self.activities.found);
+        activities.pairs.iter().for_each(|pair| self.mark(MarkClass::Fault, pair));
+        for error in activities.occurrences.keys().filter(|activity| matches!(activity, Activity::Error(..))) {
+            self.mark(MarkClass::Observation, error);
+        }
         self.acks.sort_unstable();
         let acks = self.acks.last().map(|&max| AckLatency { median: self.acks[self.acks.len() / 2], max });
-        (self.marks, acks)
+        (self.marks, acks, activities)
     }
 }
 

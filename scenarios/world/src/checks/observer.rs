@@ -7,19 +7,22 @@ use std::rc::Rc;
 use tribunal_common::{ClientKind, ClientObs, Obs, PartitionState, SaferPath, TopicIdPartition};
 use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_core::partition_of;
-use tribunal_language::internal::{Action, Commit, Expect, Fault, From, Group, Plan, Topic, Workload};
+use tribunal_language::internal::{Action, Expect, Plan, Workload};
 use tribunal_model::{
-    Checks, Excuses, GroupPromise, Groups, Invariants, ListenerPromise, Listeners, ModelConfig, Objectives, Property,
-    Reached, Refinement, Truth, Violation,
+    Checks, Excuses, Groups, Invariants, Listeners, ModelConfig, Objectives, Property, Reached, Refinement, Truth,
+    Violation,
 };
 use tribunal_oracles::{Oracles, Schemas, View};
-use tribunal_protocol::{Message, Str, Uuid};
+use tribunal_protocol::{ApiKey, Message, Str, Uuid};
 use tribunal_sim::{Judge, Lifecycle, Machines, Step};
 
 use crate::app::Watch;
+use crate::checks::activities::{Activity, error_of};
 use crate::checks::app_clients::AppClients;
 use crate::checks::bounds::Counts;
+use crate::checks::calls::CallChecks;
 use crate::checks::coverage::{Coverage, Known};
+use crate::checks::promises::{least_retention, listeners, promises};
 use crate::checks::reported::Reported;
 use crate::checks::safer::SaferNotes;
 use crate::cluster::{Cluster, Simulated};
@@ -35,6 +38,7 @@ use crate::requests::{Armed, Gate};
 /// The checks, triggers and records of one run.
 pub(crate) struct Observer {
     pub(crate) checks: Checks<Oracles, Schemas>,
+    pub(crate) calls: CallChecks,
     /// How far clocks may differ, until a fault moves one.
     pub(crate) skew: Option<Span>,
     /// The generation that each group has reported last.
@@ -157,6 +161,7 @@ impl Observer {
         };
         Observer {
             checks,
+            calls: CallChecks::new(&plan.topics),
             skew: Some(plan.cluster.clock_skew.times(2)),
             generations: SortedMap::new(),
             clients: AppClients::default(),
@@ -349,66 +354,6 @@ impl Observer {
     }
 }
 
-/// The promises of the applications of the plan's groups. Of a compacted topic, one replica may have records that another
-/// one has compacted away, and a group reads from whichever leads: there, `poll-skip` judges what its members miss.
-pub(super) fn promises(plan: &Plan) -> Vec<GroupPromise> {
-    let is_kept = |name: &&String| !plan.topics.iter().any(|topic| topic.name == **name && topic.cleanup.compacts());
-    let promise = |workload: &Workload| match workload {
-        Workload::Group(group) => Some(GroupPromise {
-            group: Str::from(group.group.as_str()),
-            topics: group.topics.iter().filter(is_kept).map(|topic| Str::from(topic.as_str())).collect(),
-            at_least_once: matches!(group.commit, Commit::After | Commit::Auto) && group.from == From::Earliest,
-            at_most_once: group.commit == Commit::Before,
-        }),
-        _ => None,
-    };
-    plan.workloads.iter().filter_map(promise).collect()
-}
-
-/// The least time for which offsets are kept. One broker's clock stamps a commit, and another one's may let it expire.
-fn least_retention(plan: &Plan) -> Span {
-    // Stamps are whole milliseconds.
-    let mut off = (plan.cluster.clock_skew.times(2) + Span::from_millis(1)).as_nanos();
-    for fault in &plan.faults {
-        if let Action::Clock(clock) = &fault.action {
-            // A drift may last through the end of the run, which takes less than an hour.
-            let drifted =
-                (plan.duration + Span::from_secs(3_600)).as_millis() * u64::from(clock.drift_ppm.unsigned_abs());
-            off = off.saturating_add(clock.offset.0.unsigned_abs()).saturating_add(drifted);
-        }
-    }
-    Span::from_nanos(plan.cluster.offsets_retention.as_nanos().saturating_sub(off))
-}
-
-/// The promises of the plan's listeners. Where records may be lost or replaced, their offsets mean nothing at the end.
-pub(crate) fn listeners(plan: &Plan) -> Vec<ListenerPromise> {
-    let is_weak = |topic: &Topic| topic.unclean_election || topic.cleanup.compacts();
-    let loses_data = |fault: &Fault| match &fault.action {
-        Action::Crash { what, .. } => {
-            what.power == tribunal_language::Power::Lost || what.disk != tribunal_language::DiskLoss::Kept
-        }
-        Action::Corrupt(_) | Action::Disk(_) | Action::RestartLoop(_) | Action::RollingRestart(_) => true,
-        _ => false,
-    };
-    if !plan.cluster.fault_atlas && plan.faults.iter().any(loses_data) || plan.topics.iter().any(is_weak) {
-        return Vec::new();
-    }
-    // A key may move to a partition that is added.
-    let adds = |fault: &Fault| matches!(&fault.action, Action::AlterTopic(alter) if alter.partitions.is_some());
-    let stays = !plan.faults.iter().any(adds);
-    let promise = |workload: &Workload| match workload {
-        Workload::Group(Group { group, listener: Some(listener), .. }) => Some(ListenerPromise {
-            group: Str::from(group.as_str()),
-            in_order: stays
-                && listener.error_handler.as_ref().is_some_and(|handler| handler.in_order && !handler.replay),
-            waits: listener.recovery().retries().waits(),
-            in_topics: listener.retry_topics.is_some(),
-        }),
-        _ => None,
-    };
-    plan.workloads.iter().filter_map(promise).collect()
-}
-
 impl Judge<Node> for Observer {
     type Violation = Ended;
 
@@ -432,6 +377,9 @@ impl Judge<Node> for Observer {
             Some(client) => self.speaker(node, client, obs),
         };
         self.checks.observe(at, (node, speaker), obs, self.auditor);
+        if self.auditor.is_some_and(|last| node <= last) {
+            self.calls.observe(node, obs);
+        }
         if let Some(external) = self.external.as_ref().filter(|_| !self.checks.has_truth) {
             external.borrow_mut().see_client(at, speaker, obs, &self.checks.transactions);
         }
@@ -571,6 +519,9 @@ impl Judge<Node> for Observer {
 
     #[inline]
     fn before_step(&mut self, step: Step<'_, Node>, event: &Event<Packet, NodeInput>) {
+        if let (Node::Listener(_) | Node::Member(_), Event::Msg { msg: Packet(response), .. }) = (step.machine, event) {
+            return self.calls.message(step.at, step.node, response, self.checks.invariants.truth().names());
+        }
         let (Node::Broker(_), Some(oracles)) = (step.machine, &mut self.checks.oracles) else { return };
         match event {
             Event::Msg { conn, msg: Packet(message), .. } => {
@@ -589,6 +540,15 @@ impl Judge<Node> for Observer {
 
     #[inline]
     fn sent(&mut self, at: Time, conn: ConnId, packet: Option<&Packet>) {
+        match (packet.map(|packet| &*packet.0), &mut self.coverage) {
+            (Some(request @ Message::Request { body, .. }), _) if body.api_key() == ApiKey::OffsetCommit => {
+                self.calls.message(at, conn.initiator, request, self.checks.invariants.truth().names());
+            }
+            (Some(Message::Response { body, .. }), Some(coverage)) if let Some(code) = error_of(body) => {
+                coverage.activities.note(at, conn.acceptor, Activity::Error(body.api_key(), code));
+            }
+            _ => {}
+        }
         let Some(oracles) = &mut self.checks.oracles else { return };
         let Some(Packet(message)) = packet else { return oracles.closed(conn) };
         oracles.sent(conn, message);
@@ -597,7 +557,17 @@ impl Judge<Node> for Observer {
 
     #[inline]
     fn after_step(&mut self, step: Step<'_, Node>) -> bool {
-        self.consult(step, Oracles::stepped);
+        let mut check =
+            |calls: &[_]| self.calls.step(step.at, step.node, calls, self.checks.invariants.truth().names());
+        match (step.machine, &self.real) {
+            (Node::Consumer(app), _) => check(&app.calls),
+            (Node::Member(app), _) => check(&app.calls),
+            (Node::Producer(app), _) => check(&app.calls),
+            (Node::App(_) | Node::StandIn(..), Some(real)) => {
+                check(&std::mem::take(&mut real.facts().borrow_mut().calls))
+            }
+            _ => self.consult(step, Oracles::stepped),
+        }
         self.ended
     }
 
@@ -620,6 +590,7 @@ impl Judge<Node> for Observer {
             (Lifecycle::Halted(reason), Some(service)) => service.on_halt(at, node, reason),
             _ => {}
         }
+        self.calls.on_stop(node);
         self.eligible.stopped(node, &self.partitions);
         self.checks.on_stop(at, node, self.clients.ended(at, node), change == Lifecycle::PowerLost);
     }

@@ -11,7 +11,8 @@ use tribunal_language::internal::Plan;
 use tribunal_model::{Acknowledgements, Check, Groups, ModelConfig, Names, Promises, Property, Seen, Truth, Violation};
 use tribunal_sim::Judge;
 
-use super::observer::{Observer, promises};
+use super::observer::Observer;
+use super::promises::promises;
 use crate::real::{News, Serving};
 use crate::run::How;
 use crate::{Report, Scene};

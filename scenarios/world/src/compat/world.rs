@@ -50,6 +50,10 @@ impl<W: internal::World> World for W {
 pub struct Adapted<'w>(pub &'w dyn World);
 
 impl internal::World for Adapted<'_> {
+    fn can_branch(&self) -> bool {
+        self.0.as_working().is_some_and(internal::World::can_branch)
+    }
+
     fn run(&self, plan: &working::Plan, how: &How<'_>) -> Result<internal::Trial, ReportError> {
         if let Some(world) = self.0.as_working() {
             return world.run(plan, how);

@@ -21,8 +21,9 @@ impl Faults {
     pub(crate) fn act(&mut self, plan: &Plan, kernel: &mut SimKernel, index: usize, subject: Option<NodeId>) {
         self.renew_topics(kernel);
         let now = kernel.now();
-        let chance = stable_hash(&(self.seed, index as u64, "target"));
+        let chance = stable_hash(&(kernel.seed().0, index as u64, "target"));
         if let Action::Request(request) = &plan.faults[index].action {
+            self.cover(kernel, &plan.faults[index].action, &[]);
             return self.arm(kernel, index, request, (subject, chance));
         }
         self.count += 1;
@@ -254,9 +255,9 @@ impl Faults {
 
     /// Tells the coverage which nodes the fault strikes.
     fn cover(&self, kernel: &mut SimKernel, action: &Action, struck: &[Vec<NodeId>]) {
-        let observer = kernel.judge_mut();
+        let (now, observer) = (kernel.now(), kernel.judge_mut());
         if let Some(coverage) = &mut observer.coverage {
-            coverage.fault(action.name(), &struck.concat(), &observer.partitions);
+            coverage.fault(now, action.name(), &struck.concat(), &observer.partitions);
         }
     }
 

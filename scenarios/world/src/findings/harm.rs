@@ -84,8 +84,9 @@ impl Facts<'_> {
             return Some(self.waited(lead, missed));
         }
         let property = lead.told.property;
-        // Its detail names the library, which the usual sentence would hide.
-        if property == Property::NoProgress && self.libraries.has_stalled {
+        // Its detail names the client, which the usual sentence would hide.
+        let is_of_client = lead.found.node.is_some_and(|node| node.0 > self.plan.cluster.nodes());
+        if property == Property::NoProgress && (self.libraries.has_stalled || is_of_client) {
             return None;
         }
         let places: SortedSet<_> =

@@ -12,7 +12,7 @@ mod writes;
 use tribunal_common::{DynFx, Obs, timers};
 use tribunal_contract::{ConnId, Disk, Effects, Event, Lane, Machine, NodeId, SortedMap, Span, Time, TimerId};
 use tribunal_core::partition_of;
-use tribunal_language::internal::Plan;
+use tribunal_language::internal::{Branch, Plan};
 use tribunal_language::plan::Stream;
 use tribunal_protocol::messages::find_coordinator_request::FindCoordinatorRequest;
 use tribunal_protocol::messages::metadata_response::MetadataResponseTopic;
@@ -129,6 +129,9 @@ struct Client {
 pub(crate) struct Fuzzer {
     known: Known,
     clients: Vec<Client>,
+    /// The branches of the plan that are still to come, and the time from which they count.
+    branches: std::collections::VecDeque<Branch>,
+    zero: Option<Time>,
 }
 
 impl std::fmt::Debug for Fuzzer {
@@ -163,6 +166,8 @@ impl Fuzzer {
         }
         Fuzzer {
             known,
+            branches: plan.branches.iter().copied().collect(),
+            zero: None,
             clients: actors
                 .into_iter()
                 .map(|actor| Client { actor, connections: SortedMap::new(), call: None, recent: Vec::new() })
@@ -219,6 +224,10 @@ impl Machine for Fuzzer {
 
     fn step<D: Disk, F: Effects<Message, Obs>>(&mut self, now: Time, event: Event<Message, ()>, _: &mut D, fx: &mut F) {
         let fx = &mut fx.erased();
+        let zero = *self.zero.get_or_insert(now);
+        while let Some(branch) = self.branches.pop_front_if(|branch| zero + branch.at <= now) {
+            self.known.dice = Stream::new(branch.seed, "fuzzer", 1);
+        }
         self.known.now_ms = now.as_millis();
         match event {
             Event::Start => (0..self.clients.len()).for_each(|lane| self.rest(Lane(lane as u8), fx)),

@@ -203,6 +203,12 @@ impl<'p> Run<'p> {
                         cause,
                         subjects,
                     });
+                } else {
+                    let ends = Vec::from_iter(audited.iter().copied().zip(asked.into_iter().flatten()));
+                    self.await_clients(&ends, limit).await;
+                    if self.kernel.stop().is_some() || self.is_cut_short() {
+                        return;
+                    }
                 }
                 self.find_hanging_offsets();
                 self.audited = true;

@@ -11,7 +11,7 @@ use tribunal_patterns::{ListenerNode, NodeConfig};
 use tribunal_protocol::Str;
 
 use crate::apps::outbox::OutboxApp;
-use crate::apps::{AdminApp, ConsumerApp, MemberApp, ProducerApp, RecordOptions, RegistryApp, RegistryAppConfig};
+use crate::apps::{AdminApp, ClientOptions, ConsumerApp, MemberApp, ProducerApp, RegistryApp, RegistryAppConfig};
 use crate::build::{self, ADMIN, Client, ClientConfig};
 use crate::faults::Upgrades;
 use crate::real::{RealCluster, Representative};
@@ -98,7 +98,9 @@ impl Machines {
             ClientConfig::Producer(config) => self
                 .stand_in(options, || Part::Producer(Box::new(config.clone())), incarnation)
                 .unwrap_or_else(|| Node::Producer(Box::new(ProducerApp::new(config.clone()).with_options(options)))),
-            ClientConfig::Consumer(config) => Node::Consumer(Box::new(ConsumerApp::new(config.clone()))),
+            ClientConfig::Consumer(config) => {
+                Node::Consumer(Box::new(ConsumerApp::new(config.clone()).with_options(options)))
+            }
             ClientConfig::Registry(config) => {
                 let start_after = if incarnation > 0 { Span::ZERO } else { config.start_after };
                 let config = RegistryAppConfig { start_after, bugs, ..config.clone() };
@@ -137,9 +139,9 @@ impl Machines {
         Some(Node::StandIn(real.drive(node, incarnation, Some(duty.clone()))?, duty))
     }
 
-    fn stand_in(&self, options: RecordOptions, part: impl FnOnce() -> Part, incarnation: u32) -> Option<Node> {
+    fn stand_in(&self, options: ClientOptions, part: impl FnOnce() -> Part, incarnation: u32) -> Option<Node> {
         // A `Part` cannot tell a stand-in of these options.
-        let stand_in = self.extras.stand_in.as_ref().filter(|_| options == RecordOptions::default())?;
+        let stand_in = self.extras.stand_in.as_ref().filter(|_| options == ClientOptions::default())?;
         let duty = Rc::new(Duty::new(part(), incarnation, self.topics.clone()));
         Some(Node::StandIn(App::function(stand_in.start(&self.plan, duty.clone())?), duty))
     }

@@ -143,7 +143,7 @@ impl Run<'_> {
             Workload::Group(group) => Some(group),
             _ => None,
         });
-        let mut listeners = crate::checks::observer::listeners(plan).into_iter();
+        let mut listeners = crate::checks::promises::listeners(plan).into_iter();
         match property {
             Property::AbortedRead => seen(ObsKind::RecordFailed) || seen(ObsKind::TransactionAborted),
             Property::AtMost => plan.expect.at_most.iter().any(|bound| {

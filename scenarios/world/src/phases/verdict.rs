@@ -93,6 +93,7 @@ impl Run<'_> {
             &self.names,
             self.answer.as_ref().map(|_| self.prober),
         );
+        observer.calls.finish(&mut observer.checks.found.violations);
         // A deleted topic promises nothing about its records, and its successor nothing about their order.
         let is_void = |violation: &tribunal_model::Violation| {
             violation.property.kind() != PropertyKind::Invariant
@@ -225,7 +226,7 @@ impl Run<'_> {
             Vec::new()
         };
         let observer = self.kernel.judge_mut();
-        let (marks, acks) = observer.coverage.take().map(Coverage::finish).unwrap_or_default();
+        let (marks, acks, activities) = observer.coverage.take().map(Coverage::finish).unwrap_or_default();
         let observer = self.kernel.judge();
         Ok(Trial {
             violations: told,
@@ -241,6 +242,7 @@ impl Run<'_> {
             limit: self.limit.or(self.served.limit).or(unmeasured),
             notes,
             outcomes,
+            activities,
         })
     }
 

@@ -4,7 +4,7 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::NodeId;
 use tribunal_language::internal::{Action, Client, From, Plan, Workload};
 
-use crate::apps::{ConsumerAppConfig, MemberAppConfig, ProducerAppConfig, RecordOptions};
+use crate::apps::{ClientOptions, ConsumerAppConfig, MemberAppConfig, ProducerAppConfig};
 use crate::build::{self, ClientConfig};
 
 /// What a client does.
@@ -27,8 +27,8 @@ pub struct DrivenClient {
     pub client: Client,
     /// What it does.
     pub work: Work,
-    /// How its records are stamped and encoded.
-    pub options: RecordOptions,
+    /// Its further settings.
+    pub options: ClientOptions,
 }
 
 /// Where the reports of libraries differ from their requests and the brokers' responses.

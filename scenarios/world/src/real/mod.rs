@@ -26,6 +26,8 @@ use tribunal_sim::Fault;
 pub use self::drivers::{DrivenClient, LibraryEvidence, Work, driven_clients, driver_refusal};
 pub use self::program::{Program, Serving, Signal, aimed_at_app};
 pub(crate) use self::support::{is_checked, is_observed, notes};
+pub use crate::apps::calls::{ClientCall, Content};
+pub use crate::apps::seeks::Seeks;
 use crate::capabilities::Capabilities;
 pub use crate::checks::examination::running::RunningReplica;
 pub use crate::checks::external::{ExternalChecks, ProcessState};
@@ -139,6 +141,8 @@ pub struct Facts {
     pub clients: BTreeSet<NodeId>,
     /// The producers whose library promises no order.
     pub unordered: Vec<NodeId>,
+    /// The calls of the driven client whose step is under way.
+    pub calls: Vec<ClientCall>,
     /// Wakes the run.
     pub waker: Option<Waker>,
 }

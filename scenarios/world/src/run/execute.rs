@@ -38,6 +38,11 @@ pub trait World: Sync {
         None
     }
 
+    /// Whether it runs plans with branches.
+    fn can_branch(&self) -> bool {
+        false
+    }
+
     /// Whether its brokers are real processes. A run then takes wall-clock time, and another process may get another result.
     fn is_real(&self) -> bool {
         false
@@ -48,6 +53,10 @@ pub trait World: Sync {
 pub struct Refined<'w>(pub &'w dyn World);
 
 impl World for Refined<'_> {
+    fn can_branch(&self) -> bool {
+        self.0.can_branch()
+    }
+
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
         self.0.run(plan, &How { refinement: true, ..*how })
     }

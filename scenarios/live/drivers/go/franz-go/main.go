@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const supports = "assign auto-commit commit-outcome cooperative idempotence ordering pipeline shared-pipeline static subscribe transactions"
+const supports = "assign auto-commit commit-outcome cooperative idempotence ordering pipeline seek shared-pipeline static subscribe transactions"
 
 type driver struct {
 	client *kgo.Client
@@ -61,6 +61,10 @@ func (d *driver) perform(request *protocol.Request) protocol.Response {
 		return result(d.client.EndTransaction(background, kgo.TryAbort))
 	case "poll":
 		return d.poll()
+	case "seek":
+		to := request.Offsets[0]
+		d.client.SetOffsets(map[string]map[int32]kgo.EpochOffset{to.Topic: {to.Partition: {Epoch: -1, Offset: to.Offset}}})
+		return result(nil)
 	case "commit":
 		return result(d.client.CommitRecords(background, d.polled...))
 	default:
@@ -269,7 +273,13 @@ func (d *driver) poll() protocol.Response {
 	records := []protocol.Record{}
 	for _, one := range d.polled {
 		place := protocol.Place{Topic: one.Topic, Partition: one.Partition, Offset: one.Offset}
-		records = append(records, protocol.Record{Place: place, Timestamp: one.Timestamp.UnixMilli(), Key: one.Key, Value: one.Value})
+		headers := []protocol.Header{}
+		for _, header := range one.Headers {
+			headers = append(headers, protocol.Header{Key: header.Key, Value: header.Value})
+		}
+		records = append(records, protocol.Record{
+			Place: place, Timestamp: one.Timestamp.UnixMilli(), Key: one.Key, Value: one.Value, Headers: headers,
+		})
 	}
 	return protocol.Response{"records": records}
 }

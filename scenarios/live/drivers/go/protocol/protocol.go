@@ -45,9 +45,16 @@ type Place struct {
 // Record is a polled record.
 type Record struct {
 	Place
-	Timestamp int64 `json:"timestamp"`
-	Key       Bytes `json:"key"`
-	Value     Bytes `json:"value"`
+	Timestamp int64    `json:"timestamp"`
+	Key       Bytes    `json:"key"`
+	Value     Bytes    `json:"value"`
+	Headers   []Header `json:"headers"`
+}
+
+// Header is a header of a record.
+type Header struct {
+	Key   string `json:"key"`
+	Value Bytes  `json:"value"`
 }
 
 // Request has the fields of every operation.
@@ -60,10 +67,7 @@ type Request struct {
 	Partition          int32
 	Timestamp          *int64
 	Key, Value         Bytes
-	Headers            []struct {
-		Key   string
-		Value Bytes
-	}
+	Headers            []Header
 }
 
 // Time is the timestamp of a send, or zero if the library chooses it.

@@ -163,7 +163,13 @@ func (r *reader) poll() protocol.Response {
 	case r.current = <-r.batches:
 		for _, one := range r.current.messages {
 			place := protocol.Place{Topic: one.Topic, Partition: one.Partition, Offset: one.Offset}
-			records = append(records, protocol.Record{Place: place, Timestamp: one.Timestamp.UnixMilli(), Key: one.Key, Value: one.Value})
+			headers := []protocol.Header{}
+			for _, header := range one.Headers {
+				headers = append(headers, protocol.Header{Key: string(header.Key), Value: header.Value})
+			}
+			records = append(records, protocol.Record{
+				Place: place, Timestamp: one.Timestamp.UnixMilli(), Key: one.Key, Value: one.Value, Headers: headers,
+			})
 		}
 	case <-r.ctx.Done():
 		response := result(errors.New("a partition's consumer has ended"))

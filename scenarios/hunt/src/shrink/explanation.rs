@@ -1,0 +1,114 @@
+//! The run folder of a shrunk failure. Its explanation centres on the events after which reruns still fail.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use tribunal_common::Bug;
+use tribunal_reports::words::spell_brokers;
+use tribunal_reports::{Finding, ObservationRecord, Reruns, RunFolder, Step};
+use tribunal_world::internal::{RunError, World};
+
+use super::reruns::{self, jump};
+use super::shrunk::Shrunk;
+use crate::failure::run_into_folder;
+
+/// An explanation has this many jumps at most, and so many events of each.
+const MOST_JUMPS: usize = 2;
+const MOST_EVENTS: usize = 3;
+/// A latency is drawn when its message leaves, so the event that shows the decision may come this many seconds after a jump.
+const IN_FLIGHT_S: f64 = 0.025;
+
+impl Shrunk {
+    /// Reruns the failure with the runs that are left of `max_runs`, and writes its folder below `out`, without a report.
+    ///
+    /// # Errors
+    /// If runs cannot be executed, or the folder cannot be written.
+    pub fn explain(
+        &self,
+        bugs: &[Bug],
+        max_runs: u64,
+        out: &Path,
+        world: &dyn World,
+        is_stopped: &dyn Fn() -> bool,
+    ) -> Result<RunFolder, RunError> {
+        let folder = run_into_folder(&Arc::new(self.plan.clone()), bugs, out, false, world)?;
+        let mut answer = folder.read_answer()?;
+        answer.reruns = reruns::measure(self, bugs, max_runs.saturating_sub(self.runs), world, is_stopped)?;
+        let property = self.violation.property.name().to_owned();
+        if let Some(finding) = answer.findings.iter_mut().find(|one| one.properties.contains(&property))
+            && !answer.reruns.is_empty()
+        {
+            let topics = Vec::from_iter(self.plan.topics.iter().map(|topic| topic.name.as_str()));
+            add_jumps(finding, &answer.reruns, &folder.read_observations()?, &topics);
+        }
+        folder.write_answer(&answer)?;
+        folder.write_verdict(&folder.read_verdict()?)?;
+        Ok(folder)
+    }
+}
+
+fn add_jumps(finding: &mut Finding, reruns: &[Reruns], observations: &[ObservationRecord], topics: &[&str]) {
+    // A rise that later reruns take back was chance, or an effect of ending the faults.
+    let lasts = |place: usize| {
+        reruns[place + 1..].iter().filter_map(|later| jump(&reruns[place], later)).count() * 4
+            >= (reruns.len() - place - 1) * 3
+    };
+    let mut jumps = Vec::from_iter(
+        (0..reruns.len() - 1)
+            .filter(|place| lasts(*place))
+            .filter_map(|place| Some((jump(&reruns[place], &reruns[place + 1])?, place))),
+    );
+    jumps.sort_unstable();
+    for (_, place) in jumps.into_iter().rev().take(MOST_JUMPS) {
+        let (from, to) = (&reruns[place], &reruns[place + 1]);
+        let mut last_s = millisecond(to.time_s);
+        for one in deciding(finding, from.time_s, to.time_s, observations) {
+            let (time_s, text) =
+                (millisecond(one.time_s), spell_brokers(&format!("{} {}", one.name, one.text), topics));
+            let place = one
+                .partition
+                .as_ref()
+                .filter(|_| one.partition != finding.partition)
+                .map_or(String::new(), |name| format!(" ({name})"));
+            last_s = last_s.max(time_s);
+            if !finding.steps.iter().any(|step| step.time_s == time_s && step.text.starts_with(&text)) {
+                finding.steps.push(Step::new(time_s, text + &place, None));
+            }
+        }
+        let is_damage = to.failed_if_healed + from.failed >= to.failed + from.failed_if_healed;
+        let text = match is_damage {
+            true => format!(
+                "{} of {} reruns fail even if all faults end now; just before, {}",
+                to.failed_if_healed, to.runs, from.failed_if_healed
+            ),
+            false => {
+                format!("{} of {} reruns with other timing fail; just before, {}", to.failed, to.runs, from.failed)
+            }
+        };
+        finding.steps.push(Step::new(last_s, format!("→ from here, {text}"), None));
+    }
+    finding.steps.sort_by(|one, other| one.time_s.total_cmp(&other.time_s));
+}
+
+/// The observations of a jump in the order of time: those of the finding's partition and of the rarest kinds, one of each kind.
+fn deciding<'o>(finding: &Finding, from_s: f64, to_s: f64, all: &'o [ObservationRecord]) -> Vec<&'o ObservationRecord> {
+    let mut counts = BTreeMap::new();
+    all.iter().for_each(|one| *counts.entry(&one.observation).or_insert(0) += 1);
+    let later = || all.iter().filter(|one| one.time_s >= from_s);
+    // A fault is a step already, and no observation.
+    let has_step = finding.steps.iter().any(|step| (millisecond(from_s)..=to_s).contains(&step.time_s));
+    let next_s = later().next().map(|next| next.time_s).filter(|next_s| !has_step && *next_s <= to_s + IN_FLIGHT_S);
+    let mut within = Vec::from_iter(later().take_while(|one| one.time_s <= next_s.unwrap_or(to_s).max(to_s)));
+    within.sort_by_key(|one| (one.partition != finding.partition, counts[&one.observation]));
+    let mut kinds = BTreeSet::new();
+    within.retain(|one| kinds.insert(&one.observation));
+    within.truncate(MOST_EVENTS);
+    within.sort_by_key(|one| one.event);
+    within
+}
+
+/// Cut as the times of the other steps are.
+fn millisecond(seconds: f64) -> f64 {
+    (seconds * 1e3 + 1e-5).floor() / 1e3
+}

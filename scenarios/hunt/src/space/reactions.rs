@@ -1,0 +1,154 @@
+//! Faults and admin operations during or just after an activity that a run has shown.
+
+use tribunal_common::ObsKind;
+use tribunal_contract::Span;
+use tribunal_language::internal::{
+    Action, ClientKind, Condition, Direction, Fault, Pause, Reset, Scenario, ScenarioFault, Target, Trigger, Workload,
+};
+use tribunal_world::internal::{Activity, Occurrence};
+
+use super::actions::{KINDS, Kind, action};
+use super::commit_steps::stop;
+use super::dice::Dice;
+use super::unrest::{isolate, slow_link};
+use super::{Shape, requests};
+
+/// The time that a run goes on after an added fault.
+const AFTERWARDS: Span = Span::from_millis(1_500);
+/// How much more often than the rarest kinds a fault of requests, or of a client, is drawn.
+const OF_REQUESTS: u64 = 12;
+const OF_CLIENTS: u64 = 8;
+
+/// An occurrence of an activity.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Moment {
+    pub(crate) activity: Activity,
+    pub(crate) occurrence: Occurrence,
+    pub(crate) is_of_client: bool,
+}
+
+impl Moment {
+    pub(crate) fn just_after(self) -> Span {
+        self.occurrence.at + Span(1)
+    }
+
+    /// The trigger, and the target that means the active node. No condition names a response, so an error has its time.
+    fn trigger(self, scenario: &Scenario) -> (Trigger, Target) {
+        let observed = |event: ObsKind| Condition::Observed { event, of: None, count: self.occurrence.count };
+        match self.activity {
+            Activity::Observed(event) => (Trigger::When(observed(event)), Target::Subject),
+            Activity::Error(..) if self.is_of_client => (Trigger::At(self.just_after()), Target::Any),
+            Activity::Error(..) => (Trigger::At(self.just_after()), scenario.cluster.target_of(self.occurrence.node.0)),
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Reaction {
+    pub(crate) moment: Moment,
+    /// The runs that its pair is worth, because a crash has more variants and consequences than a slow disk.
+    pub(crate) weight: u64,
+    fault: Fault,
+}
+
+impl Reaction {
+    pub(crate) fn draw(scenario: &Scenario, moment: Moment, dice: &mut Dice) -> Reaction {
+        let (trigger, active) = moment.trigger(scenario);
+        let kinds = Vec::from_iter(KINDS.into_iter().flat_map(|kind| std::iter::repeat_n(kind, weight(kind) as usize)));
+        let of_clients = if moment.is_of_client { 4 * OF_CLIENTS } else { OF_CLIENTS };
+        let place = dice.below(kinds.len() as u64 + of_clients + OF_REQUESTS);
+        let (weight, action) = match kinds.get(place as usize) {
+            Some(&kind) => {
+                (weight(kind), of_cluster(scenario, kind, Some(active).filter(|_| !moment.is_of_client), dice))
+            }
+            None if place < kinds.len() as u64 + of_clients
+                && let Some(action) = of_client(scenario, Some(active).filter(|_| moment.is_of_client), dice) =>
+            {
+                (OF_CLIENTS, action)
+            }
+            None => (OF_REQUESTS, requests::any(scenario, dice)),
+        };
+        let most = dice.pick(&[1, 1, 3_000, 25_000]);
+        Reaction {
+            moment,
+            weight,
+            fault: Fault { trigger, after: Span::from_micros(dice.below(most)), action, line: 0 },
+        }
+    }
+
+    /// The same, at some time while the cluster recovers from a first fault.
+    pub(crate) fn later(mut self, dice: &mut Dice) -> Reaction {
+        let most = dice.pick(&[20, 400, 2_000]);
+        self.fault.after = Span::from_millis(dice.below(most));
+        self
+    }
+
+    pub(crate) fn pair(&self) -> (Activity, &'static str) {
+        (self.moment.activity, self.fault.action.name())
+    }
+
+    /// The fault comes last in the file, so that the others keep their numbers and with them their random targets.
+    pub(crate) fn add_to(self, scenario: &mut Scenario) {
+        let least =
+            scenario.duration.max(self.moment.occurrence.at.min(scenario.duration) + self.fault.after + AFTERWARDS);
+        scenario.faults.push(ScenarioFault::Once(self.fault));
+        super::make_right(scenario);
+        super::set_duration(scenario, scenario.duration.max(Span::from_millis(least.as_millis())));
+    }
+}
+
+fn weight(kind: Kind) -> u64 {
+    match kind {
+        Kind::Crash | Kind::Isolate | Kind::PowerLoss => 8,
+        Kind::Pause | Kind::Reassign | Kind::Shutdown | Kind::SlowLink => 5,
+        Kind::DeleteRecords | Kind::Disk | Kind::Elect | Kind::LostDisk | Kind::Reset | Kind::RestartLoop => 3,
+        _ => 1,
+    }
+}
+
+/// A fault of brokers, mostly of the active one or of a coordinator; or an admin operation.
+fn of_cluster(scenario: &Scenario, kind: Kind, active: Option<Target>, dice: &mut Dice) -> Action {
+    let mut action = dice.sample(action(&Shape::of(scenario), kind, false));
+    let coordinators = Vec::from_iter(scenario.workloads.iter().flat_map(|workload| match workload {
+        Workload::Group(group) => {
+            [group.group.clone()].into_iter().chain(group.to.as_ref().map(|_| group.transactional_id(0))).collect()
+        }
+        Workload::Producer(producer) => producer.transactional_ids(),
+        Workload::Consumer(_) | Workload::Registry(_) => Vec::new(),
+    }));
+    let coordinator = dice.one_of(&coordinators).cloned().map(Target::Coordinator).filter(|_| dice.percent(50));
+    if let Some(target) = active.filter(|_| dice.percent(60)).or(coordinator)
+        && !matches!(kind, Kind::Decommission | Kind::Join | Kind::Unregister)
+        && !action.targets().contains(&&target)
+        && let Some(first) = action.targets_mut().into_iter().next()
+    {
+        *first = target;
+    }
+    action
+}
+
+/// A fault of a producer or a member. Any active client can be paused or cut off.
+pub(super) fn of_client(scenario: &Scenario, active: Option<Target>, dice: &mut Dice) -> Option<Action> {
+    let all = Vec::from_iter(scenario.workloads.iter().flat_map(|workload| match workload {
+        Workload::Group(group) => {
+            let members = (0..group.members).map(|number| Target::Member(group.group.clone(), number));
+            members.chain([Target::Members(group.group.clone())]).collect()
+        }
+        Workload::Producer(producer) if producer.outbox.is_none() => vec![Target::Client(ClientKind::Producer, 0)],
+        _ => Vec::new(),
+    }));
+    let (named, lasts) = (dice.one_of(&all)?.clone(), Span::from_millis(dice.pick(&[50, 700, 2_500])));
+    let client = active.filter(|_| dice.percent(70)).unwrap_or(named.clone());
+    Some(match dice.below(7) {
+        0 | 1 => stop(named, lasts, dice),
+        2 | 3 => Action::Pause { what: Pause { broker: client }, lasts },
+        4 => isolate(client, dice.pick(&[Direction::Both, Direction::In, Direction::Out]), lasts),
+        5 => Action::Reset(Reset { between: [client, Target::All], half_open: dice.percent(30) }),
+        _ => slow_link(
+            [client, dice.pick(&[&Target::All, &Target::Any]).clone()],
+            20,
+            dice.pick(&[100, 900]),
+            lasts.as_millis(),
+        ),
+    })
+}

@@ -1,0 +1,80 @@
+//! Request faults in drawn scenarios.
+
+use tribunal_contract::Span;
+use tribunal_language::internal::{Action, RequestFault, Scenario, Target, Workload};
+use tribunal_protocol::{ApiKey, ErrorCode};
+
+use super::dice::Dice;
+
+/// Errors that a broker may send at any time, and after which a client tries again.
+const OF_LEADERS: &[ErrorCode] =
+    &[ErrorCode::NotLeaderOrFollower, ErrorCode::KafkaStorageError, ErrorCode::UnknownTopicOrPartition];
+const OF_COORDINATORS: &[ErrorCode] =
+    &[ErrorCode::NotCoordinator, ErrorCode::CoordinatorNotAvailable, ErrorCode::CoordinatorLoadInProgress];
+
+/// Whether a scenario has groups, and whether it has transactions.
+pub(super) fn coordinated(scenario: &Scenario) -> (bool, bool) {
+    let has_group = scenario.workloads.iter().any(|one| matches!(one, Workload::Group(_) | Workload::Registry(_)));
+    let has_transactions = scenario.workloads.iter().any(|one| match one {
+        Workload::Producer(producer) => producer.transactional_id.is_some(),
+        Workload::Group(group) => group.to.is_some(),
+        _ => false,
+    });
+    (has_group, has_transactions)
+}
+
+/// A fault of the next requests of a client or of a broker.
+pub(super) fn any(scenario: &Scenario, dice: &mut Dice) -> Action {
+    use ApiKey::*;
+    if dice.percent(60) {
+        return of_clients(scenario, dice);
+    }
+    let mut apis = vec![
+        AlterPartition,
+        AlterPartition,
+        AlterPartition,
+        BeginQuorumEpoch,
+        BrokerHeartbeat,
+        BrokerRegistration,
+        Fetch,
+        Vote,
+    ];
+    apis.extend(
+        [AddPartitionsToTxn, WriteTxnMarkers, WriteTxnMarkers, WriteTxnMarkers]
+            .iter()
+            .filter(|_| coordinated(scenario).1),
+    );
+    let (api, times, time) =
+        (dice.pick(&apis), dice.pick(&[1, 1, 3]), Some(Span::from_millis(dice.pick(&[100, 900, 2_500]))));
+    let request = RequestFault { api, times, from: Some(Target::All), ..RequestFault::default() };
+    Action::Request(match dice.below(3) {
+        0 => RequestFault { close: true, applied: dice.percent(70), ..request },
+        1 => RequestFault { delay: time, applied: dice.percent(60), ..request },
+        _ => RequestFault { late: time, ..request },
+    })
+}
+
+pub(super) fn of_clients(scenario: &Scenario, dice: &mut Dice) -> Action {
+    use ApiKey::*;
+    let (has_group, has_transactions) = coordinated(scenario);
+    let mut apis = vec![Produce, Fetch, ListOffsets, Metadata, InitProducerId];
+    apis.extend(
+        [JoinGroup, SyncGroup, Heartbeat, ConsumerGroupHeartbeat, OffsetCommit, OffsetFetch, FindCoordinator]
+            .iter()
+            .filter(|_| has_group),
+    );
+    apis.extend([EndTxn, EndTxn, AddOffsetsToTxn, TxnOffsetCommit].iter().filter(|_| has_transactions));
+    let api = dice.pick(&apis);
+    let request =
+        RequestFault { api, nth: 1 + dice.below(3) as u32, times: dice.pick(&[1, 1, 3]), ..RequestFault::default() };
+    Action::Request(match (dice.below(4), api) {
+        (0, _) | (_, FindCoordinator) => RequestFault { close: true, applied: dice.percent(60), ..request },
+        (1, _) | (_, Metadata) => RequestFault {
+            delay: Some(Span::from_millis(dice.pick(&[100, 2_500]))),
+            applied: dice.percent(50),
+            ..request
+        },
+        (_, Produce | Fetch | ListOffsets) => RequestFault { error: Some(dice.pick(OF_LEADERS)), ..request },
+        _ => RequestFault { error: Some(dice.pick(OF_COORDINATORS)), ..request },
+    })
+}
