@@ -276,6 +276,10 @@ impl Check for History {
             self.record(seen.at, seen.speaker, client);
         }
     }
+
+    fn on_stop(&mut self, _: Time, node: NodeId, _: bool) {
+        self.note_stop(node);
+    }
 }
 
 impl Check for Outboxes {

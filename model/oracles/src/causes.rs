@@ -4,6 +4,7 @@ use tribunal_common::TopicIdPartition;
 use tribunal_model::{Entity, Property};
 use tribunal_protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnResponse;
 use tribunal_protocol::{ErrorCode as E, RequestBody, ResponseBody};
+use tribunal_records::BatchHeader;
 
 use crate::exchange::{Exchange, Open};
 use crate::{About, Finding, Tally, View};
@@ -70,6 +71,8 @@ fn has_cause(view: &View<'_>, exchange: &Exchange, id: TopicIdPartition, error: 
     let is_verified = produce.is_some_and(|request| request.transactional_id.is_some());
     match error {
         E::UnknownTopicOrPartition if exchange.is_unknown => true,
+        // The partition needed no verification when the request arrived. The retry gets one.
+        E::NotLeaderOrFollower if exchange.marked.contains(&id) => true,
         E::NotLeaderOrFollower | E::UnknownTopicOrPartition | E::UnknownTopicId | E::InconsistentTopicId => {
             exchange.is_disturbed || view.led(id).is_none()
         }
@@ -143,6 +146,19 @@ pub(crate) fn note_unknown(response: &AddPartitionsToTxnResponse, open: &mut Ope
                     exchange.is_unknown |= request.transactional_id.as_ref() == Some(&transaction.transactional_id);
                 }
             }
+        }
+    }
+}
+
+/// Notes a marker in the waiting requests of its producer.
+pub(crate) fn note_marker(partition: TopicIdPartition, producer_id: i64, open: &mut Open) {
+    for exchange in open.all_mut() {
+        let RequestBody::Produce(request) = &exchange.request else { continue };
+        let first = request.topic_data.first().and_then(|topic| topic.partition_data.first()?.records.as_ref());
+        if first
+            .is_some_and(|records| BatchHeader::parse(records).is_ok_and(|header| header.producer_id == producer_id))
+        {
+            exchange.marked.push(partition);
         }
     }
 }

@@ -252,6 +252,9 @@ impl Check for Oracles {
         if let Obs::NotEnoughReplicas { partition } = seen.obs {
             process.refusing.push(*partition);
         }
+        if let Obs::TransactionMarked { partition, producer, .. } = seen.obs {
+            causes::note_marker(*partition, producer.0, &mut process.open);
+        }
         process.groups.observe(seen.obs);
         process.cleanings.observe(seen.obs);
         self.producers.observe(seen);

@@ -158,6 +158,8 @@ pub struct History {
     waiting_producers: SortedSet<NodeId>,
     /// The producers whose library promises no order, even with idempotence.
     unordered_producers: SortedSet<NodeId>,
+    /// Each process that has ended, with the number of operations before that.
+    stops: SortedSet<(NodeId, usize)>,
 }
 
 impl History {
@@ -176,6 +178,10 @@ impl History {
     #[doc(hidden)]
     pub fn note_unordered_producer(&mut self, node: NodeId) {
         self.unordered_producers.insert(node);
+    }
+
+    pub(crate) fn note_stop(&mut self, node: NodeId) {
+        self.stops.insert((node, self.ops.len()));
     }
 
     /// Notes one of [`Truth::taken_again`]. Only a run without ground truth needs this.

@@ -113,12 +113,13 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
 fn sent(analysis: &Analysis) -> Vec<Sent> {
     let values = analysis.history.values();
     let mut sent = vec![Sent::Never; values.len() + 1];
-    let mut lives: SortedMap<NodeId, (u64, u32)> = SortedMap::new();
-    for op in analysis.history.ops() {
+    let mut lives: SortedMap<NodeId, (u64, usize, u32)> = SortedMap::new();
+    for (index, op) in analysis.history.ops().iter().enumerate() {
         let OpKind::Send { id, value, .. } = op.kind else { continue };
-        let (last, incarnation) = lives.entry(op.node).or_insert((id, 0));
-        *incarnation += u32::from(id < *last);
-        *last = id;
+        let (last, next, incarnation) = lives.entry(op.node).or_insert((id, index, 0));
+        let has_stopped = analysis.history.stops.range((op.node, *next)..=(op.node, index)).next().is_some();
+        *incarnation += u32::from(id < *last || has_stopped);
+        (*last, *next) = (id, index + 1);
         let source = (op.node, *incarnation);
         let known = &mut sent[values.place(value)];
         match known {

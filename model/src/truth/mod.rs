@@ -216,6 +216,12 @@ impl Truth {
         batch.is_some_and(|batch| (batch.mark.base, batch.mark.epoch) == (base, epoch))
     }
 
+    /// The leader epoch of the record at this offset of `node`'s log.
+    #[doc(hidden)]
+    pub fn epoch_at(&self, partition: TopicIdPartition, node: NodeId, offset: i64) -> Option<i32> {
+        Some(self.get(partition)?.replica(node)?.log.batch_at(offset)?.mark.epoch)
+    }
+
     /// Whether committed records of a partition were lost, by an unclean election or by a reported violation.
     pub(crate) fn is_rebased(&self, partition: TopicIdPartition) -> bool {
         self.get(partition).is_some_and(|p| p.committed.has_void() || p.awaits_unclean_leader)
@@ -252,7 +258,10 @@ impl Truth {
     pub(crate) fn led_unaware_of(&self, node: NodeId, successor: NodeId) -> impl Iterator<Item = TopicIdPartition> {
         let has_followed =
             move |p: &Partition, epoch| p.reigns.iter().any(|next| next.node == successor && next.epoch > epoch);
-        self.partitions.iter().filter(move |p| p.leads(node).is_some_and(|epoch| has_followed(p, epoch))).map(|p| p.id)
+        self.partitions[QUORUM + 1..]
+            .iter()
+            .filter(move |p| p.leads(node).is_some_and(|epoch| has_followed(p, epoch)))
+            .map(|p| p.id)
     }
 
     /// Whether `node` reports itself as leader of a partition.

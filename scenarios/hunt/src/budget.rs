@@ -19,17 +19,17 @@ pub(super) enum Generator {
 
 /// Each generator with its usual share of the time, and the thousands of events that a run is taken to cost at first.
 const SHARES: [(Generator, u64, u64); 19] = [
-    (Generator::Branch, 22, 4),
-    (Generator::Catalog, 12, 10),
-    (Generator::Focus(Focus::Apis), 8, 6),
-    (Generator::Focus(Focus::Clients), 5, 3),
+    (Generator::Branch, 16, 4),
+    (Generator::Catalog, 20, 10),
+    (Generator::Focus(Focus::Apis), 10, 6),
+    (Generator::Focus(Focus::Clients), 7, 3),
     (Generator::Focus(Focus::Compaction), 5, 4),
     (Generator::Focus(Focus::Groups), 9, 4),
     (Generator::Focus(Focus::Listener), 4, 4),
     (Generator::Focus(Focus::Operations), 4, 3),
     (Generator::Focus(Focus::Outbox), 2, 3),
     (Generator::Focus(Focus::Pipeline), 4, 4),
-    (Generator::Focus(Focus::Quorum), 3, 3),
+    (Generator::Focus(Focus::Quorum), 5, 3),
     (Generator::Focus(Focus::Registry), 3, 4),
     (Generator::Focus(Focus::Replication), 4, 4),
     (Generator::Focus(Focus::Storage), 4, 4),

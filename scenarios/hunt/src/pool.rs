@@ -104,7 +104,7 @@ impl Pool {
             (0..dice.below(4)).for_each(|_| self.react_as_before(generator, &mut scenario, dice));
             scenario.into()
         };
-        let scenario = match generator {
+        let mut scenario = match generator {
             Generator::Branch => return self.branch(seed, name, dice),
             Generator::Catalog => self.catalog.of(seed),
             Generator::Focus(focus) => drawn(Some(focus), dice),
@@ -113,6 +113,9 @@ impl Pool {
             Generator::Neighbour => mutate::neighbour(&self.parents.pick(dice).draft.scenario, seed, name).into(),
             Generator::Whole => drawn(None, dice),
         };
+        if self.has_newer_keys {
+            Arc::make_mut(&mut scenario).expect.protocol_rules = Some(true);
+        }
         Draft { generator: Some(generator), ..Draft::new(scenario, seed) }
     }
 

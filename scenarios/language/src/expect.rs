@@ -31,6 +31,8 @@ pub struct Expect {
     pub at_most: Vec<AtMost>,
     /// The anomalies that are accepted where their cause is observed.
     pub excuses: Option<Vec<Excuse>>,
+    /// Whether each step is checked against the rules of its protocol.
+    pub protocol_rules: Option<bool>,
     /// The service objectives.
     pub objectives: Objectives,
 }
@@ -145,6 +147,7 @@ impl Default for Expect {
             sometimes: Vec::new(),
             at_most: Vec::new(),
             excuses: None,
+            protocol_rules: None,
             objectives: Objectives::default(),
         }
     }
@@ -190,6 +193,7 @@ impl Keys for Expect {
             &mut self.allow_on,
         );
         v.key("excuse", "Anomalies that Kafka has too, accepted only where their cause is observed, such as [\"unclean-election\"].", &mut self.excuses);
+        v.key("protocol_rules", "Also check each step of simulated brokers and clients against the rules of the quorum, the controller and replication, so that a bug shows before it does harm. Hunts set it in the scenarios that they draw.", &mut self.protocol_rules);
         v.key("eventually", "Progress that is required after healing.", &mut self.eventually);
         v.key("sometimes", "Observations that at least one run over the seeds must reach.", &mut self.sometimes);
         v.key(

@@ -22,7 +22,7 @@ features! {
     Repeatable = "The same seed gives the same run",
     Programs = "Under `serve`: a command, `[[app]]`, `[[delivery]]`, the schema registry server and the console",
     Internals = "Invariants and events of the brokers' internals",
-    BrokerState = "API specifications, `at_most` of requests and causal chains",
+    BrokerState = "API specifications, `protocol_rules`, `at_most` of requests and causal chains",
     FuzzClients = "`fuzz_clients`",
     RegistryWorkload = "Registry workloads, which `serve` leaves out with a note",
     ConsumerProtocol = "Group workloads with the consumer protocol of KIP-848",
@@ -148,6 +148,9 @@ impl Capabilities {
             [("app", live.apps.len()), ("delivery", live.deliveries.len()), ("registry_outage", live.outages.len())];
         for (table, _) in tables.into_iter().filter(|(_, count)| *count > 0 && !self.has(Programs)) {
             refuse(format!("`[[{table}]]`"), format!("{table}[0]"));
+        }
+        if plan.expect.protocol_rules == Some(true) && !self.has(BrokerState) {
+            refuse("`protocol_rules`".to_owned(), "expect.protocol_rules".to_owned());
         }
         if !plan.branches.is_empty() && !self.has(Branches) {
             refuse("`[[branch]]`".to_owned(), "branch[0]".to_owned());

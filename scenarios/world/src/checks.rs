@@ -12,5 +12,6 @@ pub(crate) mod images;
 pub(crate) mod observer;
 pub(crate) mod promises;
 pub(crate) mod reported;
+pub(crate) mod rules;
 pub(crate) mod safer;
 pub(crate) mod service;

@@ -312,7 +312,7 @@ impl<'p> Run<'p> {
         if let Some(real) = self.real() {
             self.examine_real(&*real).await;
         } else if self.audited {
-            self.extra.extend(examine(&mut self.kernel, self.plan, &self.faults.brokers, &self.names));
+            self.extra.extend(examine(&mut self.kernel, self.plan, &self.faults.brokers, None, &self.names));
         }
         self.judge(folder)
     }
@@ -548,6 +548,7 @@ impl<'p> Run<'p> {
         self.look_externally();
         self.take_findings();
         self.consult_oracles();
+        self.examine_rewritten();
         let Some(mut service) = self.kernel.judge_mut().checks.service.take() else { return };
         service::follow_settings(&mut service, self.plan, &self.faults.ids, &self.kernel);
         let truth = self.kernel.judge().checks.invariants.truth();

@@ -5,12 +5,13 @@ use proptest::prelude::*;
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
 use tribunal_language::internal::{
-    Acks, Action, Condition, Consumer, Corrupt, Corruption, DiskErrorKind, DiskFault, DiskOperation, Fault, Group,
-    Partition, Rate, Reassign, Scenario, ScenarioFault, Target, Trigger, Workload,
+    Acks, Action, Condition, Consumer, Corrupt, Corruption, Direction, DiskErrorKind, DiskFault, DiskOperation, Fault,
+    Group, Partition, Rate, Reassign, RecordKeys, Scenario, ScenarioFault, Target, Trigger, Workload,
 };
 
 use super::actions::Kind;
 use super::dice::Dice;
+use super::unrest::isolate;
 use super::{Shape, TOPICS, faults, reactions, requests, shape, whole};
 
 /// The seeds that are tried until one draws a part. The rarest part is drawn by one in twenty.
@@ -157,6 +158,9 @@ impl Focus {
             producer.batch_size = dice.pick(&[producer.batch_size, 400]);
             producer.linger = dice.pick(&[producer.linger, Span::from_millis(150)]);
             producer.headers = dice.pick(&[0, 0, 2]);
+            if self == Focus::Listener {
+                producer.record_keys = dice.pick(&[producer.record_keys, RecordKeys::Distinct(5)]);
+            }
             if self == Focus::Transactions || self == Focus::Compaction && dice.percent(50) {
                 (producer.acks, producer.idempotent) = (Acks::All, Some(true));
                 producer.max_in_flight = producer.max_in_flight.min(5);
@@ -192,6 +196,10 @@ impl Focus {
             (topics[0].retention_bytes, topics[0].retention_ms) =
                 dice.pick(&[(None, None), (None, None), (Some(4_096), None), (None, Some(1_000))]);
         }
+        if matches!(self, Focus::Operations | Focus::Quorum) {
+            // A node that has missed a few records then needs a snapshot.
+            cluster.snapshot_every = dice.pick(&[cluster.snapshot_every, 2]);
+        }
         let has_small_records = matches!(&workloads[0], Workload::Producer(first) if first.value_size.max <= 100);
         if matches!(self, Focus::Compaction | Focus::Storage | Focus::Transactions)
             && has_small_records
@@ -211,7 +219,7 @@ impl Focus {
                     } else {
                         producer.transaction_records
                     };
-                    if self == Focus::Clients && dice.percent(40) {
+                    if matches!(self, Focus::Clients | Focus::Transactions) && dice.percent(40) {
                         (producer.request_timeout, producer.delivery_timeout) =
                             (Span::from_millis(600), Span::from_secs(1));
                     }
@@ -222,8 +230,12 @@ impl Focus {
                 _ => {}
             }
         }
+        if requests::coordinated(scenario).1 && dice.percent(20) {
+            scenario.cluster.transaction_version = 0;
+        }
         let mut faults = Vec::new();
-        let early = |dice: &mut Dice| Trigger::At(Span::from_millis(dice.below(3_000)));
+        // A quarter begin with the run, because some requests are sent only then.
+        let early = |dice: &mut Dice| Trigger::At(Span::from_millis(dice.below(4_000).saturating_sub(1_000)));
         if matches!(self, Focus::Clients | Focus::Groups | Focus::Pipeline | Focus::Transactions) {
             for _ in 0..dice.below(4) {
                 let action = if dice.percent(70) {
@@ -233,6 +245,9 @@ impl Focus {
                 };
                 faults.extend(action.map(|action| (early(dice), Span::ZERO, action)));
             }
+        }
+        if matches!(self, Focus::Operations | Focus::Quorum | Focus::Replication) {
+            faults.extend((0..dice.below(3)).map(|_| (early(dice), Span::ZERO, requests::of_brokers(scenario, dice))));
         }
         if self == Focus::Operations && dice.percent(40) {
             // A reassignment of a few records is over at once, unless a new replica is away.
@@ -252,6 +267,24 @@ impl Focus {
         if self == Focus::Compaction && dice.percent(30) {
             let rot = Action::Corrupt(Corrupt { broker: Target::Subject, how: Corruption::Rot });
             faults.push((when(ObsKind::SegmentRolled, 1 + dice.below(9) as u32), Span::ZERO, rot));
+        }
+        if self == Focus::Quorum && dice.percent(50) {
+            // Leaders that are lost before their first commit leave logs that differ in epochs.
+            faults.push((early(dice), Span::ZERO, isolate(Target::Controller, Direction::Both, Span::from_secs(3))));
+            for count in 1..=3 {
+                let lasts = Span::from_millis(dice.pick(&[700, 2_000, 3_500]));
+                let action = if dice.percent(50) {
+                    isolate(Target::Subject, Direction::Both, lasts)
+                } else {
+                    super::commit_steps::stop(Target::Subject, lasts, dice)
+                };
+                faults.push((
+                    when(ObsKind::QuorumLeaderElected, count),
+                    Span::from_millis(dice.pick(&[0, 0, 3, 100])),
+                    action,
+                ));
+            }
+            scenario.duration = scenario.duration.max(Span::from_secs(9));
         }
         if matches!(self, Focus::Quorum | Focus::Storage) && dice.percent(20) {
             // The disk fails while its broker recovers.

@@ -6,12 +6,6 @@ use tribunal_protocol::{ApiKey, ErrorCode};
 
 use super::dice::Dice;
 
-/// Errors that a broker may send at any time, and after which a client tries again.
-const OF_LEADERS: &[ErrorCode] =
-    &[ErrorCode::NotLeaderOrFollower, ErrorCode::KafkaStorageError, ErrorCode::UnknownTopicOrPartition];
-const OF_COORDINATORS: &[ErrorCode] =
-    &[ErrorCode::NotCoordinator, ErrorCode::CoordinatorNotAvailable, ErrorCode::CoordinatorLoadInProgress];
-
 /// Whether a scenario has groups, and whether it has transactions.
 pub(super) fn coordinated(scenario: &Scenario) -> (bool, bool) {
     let has_group = scenario.workloads.iter().any(|one| matches!(one, Workload::Group(_) | Workload::Registry(_)));
@@ -25,10 +19,11 @@ pub(super) fn coordinated(scenario: &Scenario) -> (bool, bool) {
 
 /// A fault of the next requests of a client or of a broker.
 pub(super) fn any(scenario: &Scenario, dice: &mut Dice) -> Action {
+    if dice.percent(60) { of_clients(scenario, dice) } else { of_brokers(scenario, dice) }
+}
+
+pub(super) fn of_brokers(scenario: &Scenario, dice: &mut Dice) -> Action {
     use ApiKey::*;
-    if dice.percent(60) {
-        return of_clients(scenario, dice);
-    }
     let mut apis = vec![
         AlterPartition,
         AlterPartition,
@@ -36,11 +31,18 @@ pub(super) fn any(scenario: &Scenario, dice: &mut Dice) -> Action {
         BeginQuorumEpoch,
         BrokerHeartbeat,
         BrokerRegistration,
+        AllocateProducerIds,
+        CreateTopics,
+        EndQuorumEpoch,
         Fetch,
+        Fetch,
+        FetchSnapshot,
+        ListOffsets,
+        OffsetForLeaderEpoch,
         Vote,
     ];
     apis.extend(
-        [AddPartitionsToTxn, WriteTxnMarkers, WriteTxnMarkers, WriteTxnMarkers]
+        [AddPartitionsToTxn, AddPartitionsToTxn, AddPartitionsToTxn, WriteTxnMarkers, WriteTxnMarkers, WriteTxnMarkers]
             .iter()
             .filter(|_| coordinated(scenario).1),
     );
@@ -57,16 +59,23 @@ pub(super) fn any(scenario: &Scenario, dice: &mut Dice) -> Action {
 pub(super) fn of_clients(scenario: &Scenario, dice: &mut Dice) -> Action {
     use ApiKey::*;
     let (has_group, has_transactions) = coordinated(scenario);
-    let mut apis = vec![Produce, Fetch, ListOffsets, Metadata, InitProducerId];
+    let mut apis =
+        vec![Produce, Produce, Produce, Fetch, Fetch, ListOffsets, Metadata, InitProducerId, OffsetForLeaderEpoch];
     apis.extend(
         [JoinGroup, SyncGroup, Heartbeat, ConsumerGroupHeartbeat, OffsetCommit, OffsetFetch, FindCoordinator]
             .iter()
             .filter(|_| has_group),
     );
-    apis.extend([EndTxn, EndTxn, AddOffsetsToTxn, TxnOffsetCommit].iter().filter(|_| has_transactions));
+    apis.extend(
+        [EndTxn, EndTxn, AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit].iter().filter(|_| has_transactions),
+    );
     let api = dice.pick(&apis);
-    let request =
-        RequestFault { api, nth: 1 + dice.below(3) as u32, times: dice.pick(&[1, 1, 3]), ..RequestFault::default() };
+    let request = RequestFault {
+        api,
+        nth: dice.pick(&[1, 1, 1, 2, 3]),
+        times: dice.pick(&[1, 1, 3, 8]),
+        ..RequestFault::default()
+    };
     Action::Request(match (dice.below(4), api) {
         (0, _) | (_, FindCoordinator) => RequestFault { close: true, applied: dice.percent(60), ..request },
         (1, _) | (_, Metadata) => RequestFault {
@@ -74,7 +83,41 @@ pub(super) fn of_clients(scenario: &Scenario, dice: &mut Dice) -> Action {
             applied: dice.percent(50),
             ..request
         },
-        (_, Produce | Fetch | ListOffsets) => RequestFault { error: Some(dice.pick(OF_LEADERS)), ..request },
-        _ => RequestFault { error: Some(dice.pick(OF_COORDINATORS)), ..request },
+        _ => {
+            let error = dice.pick(retriable(api));
+            let applied = matches!(error, ErrorCode::RequestTimedOut | ErrorCode::NotEnoughReplicasAfterAppend);
+            RequestFault { error: Some(error), applied, ..request }
+        }
     })
+}
+
+/// Errors that a broker may send at any time, and after which a client tries again.
+fn retriable(api: ApiKey) -> &'static [ErrorCode] {
+    use ErrorCode::*;
+    match api {
+        ApiKey::Produce => &[
+            NotLeaderOrFollower,
+            KafkaStorageError,
+            UnknownTopicOrPartition,
+            NotEnoughReplicas,
+            NotEnoughReplicasAfterAppend,
+            RequestTimedOut,
+        ],
+        ApiKey::Fetch => &[
+            NotLeaderOrFollower,
+            KafkaStorageError,
+            UnknownTopicOrPartition,
+            FencedLeaderEpoch,
+            UnknownLeaderEpoch,
+            FetchSessionIdNotFound,
+        ],
+        ApiKey::ListOffsets => &[NotLeaderOrFollower, UnknownTopicOrPartition, UnknownLeaderEpoch, OffsetNotAvailable],
+        ApiKey::OffsetForLeaderEpoch => &[NotLeaderOrFollower, FencedLeaderEpoch, UnknownLeaderEpoch],
+        ApiKey::AddOffsetsToTxn | ApiKey::AddPartitionsToTxn | ApiKey::EndTxn => {
+            &[NotCoordinator, CoordinatorNotAvailable, CoordinatorLoadInProgress, ConcurrentTransactions]
+        }
+        ApiKey::Heartbeat | ApiKey::SyncGroup => &[NotCoordinator, CoordinatorNotAvailable, RebalanceInProgress],
+        ApiKey::OffsetFetch => &[NotCoordinator, CoordinatorLoadInProgress, UnstableOffsetCommit],
+        _ => &[NotCoordinator, CoordinatorNotAvailable, CoordinatorLoadInProgress],
+    }
 }

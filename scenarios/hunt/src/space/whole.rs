@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use tribunal_common::RarePath;
-use tribunal_language::internal::{Cluster, Diagnostics, Scenario, Source};
+use tribunal_language::internal::{Action, Cluster, Diagnostics, Fault, Scenario, ScenarioFault, Source};
 
 use super::focus::Focus;
 use super::shape::shape;
@@ -66,6 +66,15 @@ pub(crate) fn draw_with(focus: Option<Focus>, seed: u64, name: &str) -> Scenario
 pub(crate) fn add_newer_keys(seed: u64, scenario: &mut Scenario) {
     super::client_incidents::add(seed, scenario);
     super::topologies::draw(seed, scenario);
+    let dice = &mut dice::Dice::new(seed, "min.insync.replicas");
+    for fault in &mut scenario.faults {
+        if let ScenarioFault::Once(Fault { action: Action::AlterTopic(what), .. }) = fault
+            && let Some(topic) = scenario.topics.iter().find(|topic| topic.name == what.topic)
+            && topic.replication > 2
+        {
+            what.min_insync = dice.percent(40).then_some(if topic.min_insync == 2 { 1 } else { 2 });
+        }
+    }
 }
 
 /// Sends brokers down paths that a small cluster would not take.

@@ -1,5 +1,5 @@
 //! Copies the keys of the annex from and to the fields of a working form. The lists are those of c53790ad, and the keys
-//! that `new --from` and `calibrate --write` add to a file: a released program may load what these commands write.
+//! that `new --from`, `calibrate --write` and every hunt add to a file: a released program may load what these commands write.
 
 use std::collections::BTreeMap;
 
@@ -23,8 +23,16 @@ const OF_CLUSTER: Names = &[
     "settings",
     "start_time",
 ];
-const OF_EXPECT: Names =
-    &["availability", "consumer_lag", "delivery_latency", "excuse", "latency", "longest_outage", "rebalance_time"];
+const OF_EXPECT: Names = &[
+    "availability",
+    "consumer_lag",
+    "delivery_latency",
+    "excuse",
+    "latency",
+    "longest_outage",
+    "protocol_rules",
+    "rebalance_time",
+];
 const OF_CLIENT: Names = &["metadata_max_age", "settings"];
 const OF_GROUP: Names = &["settings", "transaction_timeout"];
 

@@ -34,6 +34,8 @@ impl Seeks {
 
     /// Notes a polled record.
     pub fn note(&mut self, partition: TopicIdPartition, offset: i64) {
+        // An offset of a deleted topic means nothing in its successor.
+        self.polled.retain(|(known, _)| known.topic == partition.topic);
         self.polled.truncate(REMEMBERED - 1);
         self.polled.push_front((partition, offset));
     }

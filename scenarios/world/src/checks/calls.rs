@@ -7,7 +7,7 @@ use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_language::internal::Topic;
 use tribunal_model::{Names, Property, Subject, Violation};
-use tribunal_protocol::{Message, RequestBody, ResponseBody};
+use tribunal_protocol::{Message, RequestBody, ResponseBody, Uuid};
 
 use crate::apps::calls::{ClientCall, Content};
 
@@ -21,6 +21,7 @@ pub(crate) struct CallChecks {
     /// have had none, which real brokers do not tell.
     had_duplicates: SortedSet<TopicIdPartition>,
     pub(crate) is_real: bool,
+    deleted: SortedSet<Uuid>,
     /// By node.
     clients: Vec<Client>,
     /// Each record as it was sent, or as it was first polled.
@@ -88,7 +89,14 @@ impl CallChecks {
     pub(crate) fn observe(&mut self, node: NodeId, obs: &Obs) {
         match *obs {
             Obs::DuplicateBatch { partition, .. } => _ = self.had_duplicates.insert(partition),
-            Obs::Client(ClientObs::Assigned { partition, .. }) => self.reading(node, partition).requested = 0,
+            Obs::TopicRemoved { topic, .. } => _ = self.deleted.insert(topic),
+            Obs::Client(ClientObs::Assigned { partition, .. }) => {
+                // While brokers disagree about a recreated topic, a client begins anew whenever the topic's id changes.
+                let mut reads = self.client(node).into_iter().flat_map(|client| client.reads.keys());
+                let may_begin_anew = reads.any(|id| self.deleted.contains(&id.topic));
+                let reading = self.reading(node, partition);
+                (reading.requested, reading.awaits_seek) = (0, reading.awaits_seek && !may_begin_anew);
+            }
             Obs::Client(ClientObs::Reset { partition, .. }) => {
                 let reading = self.reading(node, partition);
                 (reading.was_reset, reading.awaits_seek, reading.requested) = (true, false, 0);
@@ -175,6 +183,13 @@ impl CallChecks {
             ClientCall::Polled { partition, offset, content } => {
                 let changed = self.compare(node, "got", (partition, offset), content, names);
                 return self.polled(node, partition, offset, names).or(changed);
+            }
+            // A seek names its topic, and the client may already know the next topic of that name.
+            ClientCall::Seek { partition, .. } if self.deleted.contains(&partition.topic) => {
+                let reads = self.client_mut(node).reads.iter_mut();
+                for (_, reading) in reads.filter(|(id, _)| id.partition == partition.partition) {
+                    (reading.was_reset, reading.awaits_seek) = (true, false);
+                }
             }
             ClientCall::Seek { partition, offset } => {
                 let reading = self.reading(node, partition);

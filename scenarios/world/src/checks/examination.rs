@@ -6,22 +6,25 @@
 //! | property | what is compared | file |
 //! |---|---|---|
 //! | `files-agree` | indexes with the batches of their segments; sizes of batches; files and handles that should be gone | `files.rs` |
+//! | `files-agree` | with `protocol_rules`: the leader epochs and transactions in memory with the batches | `memory.rs` |
 //! | `offset-lookup` | ListOffsets by time with the records | `answers.rs` |
 //! | `answers-agree` | DescribeProducers and DescribeLogDirs with the batches | `answers.rs` |
 //! | `answers-agree` | DescribeConfigs with the plan, DescribeTopicPartitions and DescribeQuorum with ground truth | `descriptions.rs` |
 //!
+//! With `protocol_rules`, a replica is also examined soon after it was recovered, truncated or cleaned.
 //! `running.rs` makes these comparisons for brokers in other processes.
 
 mod answers;
 mod descriptions;
 mod files;
+mod memory;
 pub(crate) mod running;
 mod stored;
 #[cfg(test)]
 mod tests;
 
 use tribunal_common::{TopicIdPartition, lanes};
-use tribunal_contract::{ConnId, Event, NodeId, SortedMap};
+use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet};
 use tribunal_core::Broker;
 use tribunal_language::internal::{Action, Plan};
 use tribunal_model::{Names, Property, Violation};
@@ -43,8 +46,14 @@ type Finding = Result<(), String>;
 /// Asks a broker in a version of the request's API. Returns the answer, if it comes at once.
 type Ask<'a> = &'a mut dyn FnMut(i16, RequestBody) -> Option<ResponseBody>;
 
-/// Examines the brokers that serve. Returns the first violation of each property.
-pub(crate) fn examine(kernel: &mut SimKernel, plan: &Plan, brokers: &[NodeId], names: &Names) -> Vec<Violation> {
+/// Examines the brokers that serve, or `only` some of their replicas. Returns the first violation of each property.
+pub(crate) fn examine(
+    kernel: &mut SimKernel,
+    plan: &Plan,
+    brokers: &[NodeId],
+    only: Option<&SortedSet<(NodeId, TopicIdPartition)>>,
+    names: &Names,
+) -> Vec<Violation> {
     let (at, mut found) = (kernel.now(), SortedMap::new());
     let controller = kernel.judge().checks.invariants.truth().quorum_leader().map(|(_, node)| node);
     let clocks_hold = !plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)));
@@ -69,7 +78,7 @@ pub(crate) fn examine(kernel: &mut SimKernel, plan: &Plan, brokers: &[NodeId], n
             });
         };
         let interval = broker.config().log.index_interval_bytes;
-        let is_controller = controller == Some(node) && broker.is_active_controller();
+        let is_controller = only.is_none() && controller == Some(node) && broker.is_active_controller();
         let states = broker
             .image()
             .filter(|_| is_controller)
@@ -77,10 +86,11 @@ pub(crate) fn examine(kernel: &mut SimKernel, plan: &Plan, brokers: &[NodeId], n
         let remembered = RECENT.min(broker.config().producer_id_expiration.as_millis() as i64 - 1);
         let recent = clocks_hold.then(|| kernel.clock(node).as_millis() - remembered);
         // A harmed disk may hold anything.
-        let replicas = if kernel.is_harmed(node) { Vec::new() } else { sample(broker, plan.seed) };
+        let mut replicas = if kernel.is_harmed(node) { Vec::new() } else { sample(broker, plan.seed) };
+        replicas.retain(|replica| only.is_none_or(|only| only.contains(&(node, replica.id))));
         // A sync round closes its files when it is complete, also those that were removed meanwhile.
         let syncs = broker.replicas().is_some_and(|all| all.iter().any(|replica| replica.log.is_syncing()));
-        if !kernel.is_harmed(node) && !syncs {
+        if only.is_none() && !kernel.is_harmed(node) && !syncs {
             note(Property::FilesAgree, None, files::leftovers(kernel.disk(node), &replicas));
         }
         let conn = ConnId { initiator: ADMIN, acceptor: node, lane: lanes::CLIENT, attempt: u32::MAX };
@@ -92,6 +102,10 @@ pub(crate) fn examine(kernel: &mut SimKernel, plan: &Plan, brokers: &[NodeId], n
                 Err(wrong) => note(Property::FilesAgree, id, Err(wrong)),
                 Ok(None) => {}
                 Ok(Some(stored)) => {
+                    let own = serving(kernel, node).and_then(|broker| broker.replicas()?.get(replica.id));
+                    if let Some(own) = own.filter(|_| kernel.judge().rules.is_some()) {
+                        note(Property::FilesAgree, id, memory::compare(&own.log, &stored));
+                    }
                     let ask = &mut |version, body| ask(kernel, conn, version, body);
                     note(Property::FilesAgree, id, files::indexes(&folder, &stored, interval));
                     note(Property::FilesAgree, id, files::sizes(&stored, max_message_bytes(plan, &replica.topic)));

@@ -24,6 +24,7 @@ use crate::checks::calls::CallChecks;
 use crate::checks::coverage::{Coverage, Known};
 use crate::checks::promises::{least_retention, listeners, promises};
 use crate::checks::reported::Reported;
+use crate::checks::rules::Rules;
 use crate::checks::safer::SaferNotes;
 use crate::cluster::{Cluster, Simulated};
 use crate::faults::eligible::Eligible;
@@ -39,6 +40,7 @@ use crate::requests::{Armed, Gate};
 pub(crate) struct Observer {
     pub(crate) checks: Checks<Oracles, Schemas>,
     pub(crate) calls: CallChecks,
+    pub(crate) rules: Option<Box<Rules>>,
     /// How far clocks may differ, until a fault moves one.
     pub(crate) skew: Option<Span>,
     /// The generation that each group has reported last.
@@ -162,6 +164,7 @@ impl Observer {
         Observer {
             checks,
             calls: CallChecks::new(&plan.topics),
+            rules: (plan.expect.protocol_rules == Some(true)).then(|| Rules::new(plan.cluster.nodes()).into()),
             skew: Some(plan.cluster.clock_skew.times(2)),
             generations: SortedMap::new(),
             clients: AppClients::default(),
@@ -380,6 +383,7 @@ impl Judge<Node> for Observer {
         if self.auditor.is_some_and(|last| node <= last) {
             self.calls.observe(node, obs);
         }
+        self.rules.iter_mut().for_each(|rules| rules.observe(speaker, obs));
         if let Some(external) = self.external.as_ref().filter(|_| !self.checks.has_truth) {
             external.borrow_mut().see_client(at, speaker, obs, &self.checks.transactions);
         }
@@ -519,6 +523,7 @@ impl Judge<Node> for Observer {
 
     #[inline]
     fn before_step(&mut self, step: Step<'_, Node>, event: &Event<Packet, NodeInput>) {
+        self.rules.iter_mut().for_each(|rules| rules.begin_step(&step, event, self.checks.invariants.truth()));
         if let (Node::Listener(_) | Node::Member(_), Event::Msg { msg: Packet(response), .. }) = (step.machine, event) {
             return self.calls.message(step.at, step.node, response, self.checks.invariants.truth().names());
         }
@@ -552,11 +557,16 @@ impl Judge<Node> for Observer {
         let Some(oracles) = &mut self.checks.oracles else { return };
         let Some(Packet(message)) = packet else { return oracles.closed(conn) };
         oracles.sent(conn, message);
+        self.rules.iter_mut().for_each(|rules| rules.sent(conn, message));
         self.checks.excuses.sent(at, conn, message);
     }
 
     #[inline]
     fn after_step(&mut self, step: Step<'_, Node>) -> bool {
+        if let Some(broken) = self.rules.as_mut().and_then(|rules| rules.stepped(&step, self.checks.invariants.truth()))
+        {
+            self.found(broken);
+        }
         let mut check =
             |calls: &[_]| self.calls.step(step.at, step.node, calls, self.checks.invariants.truth().names());
         match (step.machine, &self.real) {
@@ -591,6 +601,7 @@ impl Judge<Node> for Observer {
             _ => {}
         }
         self.calls.on_stop(node);
+        self.rules.iter_mut().for_each(|rules| rules.on_stop(node));
         self.eligible.stopped(node, &self.partitions);
         self.checks.on_stop(at, node, self.clients.ended(at, node), change == Lifecycle::PowerLost);
     }

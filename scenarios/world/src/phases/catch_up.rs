@@ -10,7 +10,7 @@ use super::{Run, STEP};
 use crate::build;
 use crate::node::Node;
 
-/// A client that has not caught up.
+/// A client, or with `protocol_rules` a broker, that has not caught up.
 #[derive(PartialEq)]
 struct Behind {
     node: NodeId,
@@ -75,7 +75,26 @@ impl Run<'_> {
             }
             Workload::Producer(_) | Workload::Registry(_) => None,
         });
-        reader.or_else(|| self.producers.iter().find_map(|node| self.producer_behind(*node)))
+        reader.or_else(|| self.producers.iter().find_map(|node| self.producer_behind(*node))).or_else(|| {
+            self.kernel.judge().rules.as_ref()?;
+            self.faults.brokers.iter().find_map(|node| self.broker_behind(*node))
+        })
+    }
+
+    /// A cluster serves without one of its brokers, and the bounds of the ISR cover only the scenario's topics.
+    fn broker_behind(&self, node: NodeId) -> Option<Behind> {
+        let (Node::Broker(broker), newest) = (self.kernel.machine(node)?, self.newest_image()?) else { return None };
+        let (id, applied) = (node.0 as i32, broker.image()?.offset());
+        let (partition, state) = if applied < newest.offset() {
+            (None, format!("has applied the metadata only to offset {applied}"))
+        } else if !newest.broker(id)?.is_active() {
+            (None, "is fenced or shutting down".to_owned())
+        } else {
+            let mut own = newest.partitions().filter(|(_, known)| known.has_leader() && known.replicas.contains(&id));
+            let (partition, _) = own.find(|(_, known)| !known.isr.contains(&id))?;
+            (Some(partition), format!("is not in the ISR of {}", self.names.of_partition(partition)))
+        };
+        Some(Behind { node, partition, state, timeout: self.plan.expect.eventually.in_sync_within? })
     }
 
     fn consumer_behind(&self, node: NodeId, own: &Consumer, ends: &[(TopicIdPartition, i64)]) -> Option<Behind> {

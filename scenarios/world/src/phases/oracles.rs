@@ -1,15 +1,32 @@
 //! The specifications' part in a run: their regular look at each broker, and the fuzzer that exercises them.
 
-use tribunal_contract::NodeId;
+use tribunal_common::METADATA_LOG;
+use tribunal_contract::{NodeId, SortedSet};
 use tribunal_model::FUZZED;
 use tribunal_sim::Step;
 
 use super::Run;
+use crate::checks::examination::examine;
 use crate::checks::observer::with_view;
 
 impl Run<'_> {
     pub(super) fn fuzzer(&self) -> Option<NodeId> {
         self.faults.apps.last().filter(|(name, _)| name == FUZZED).map(|(_, node)| *node)
+    }
+
+    /// Later batches, or the next recovery, may hide what was left wrong.
+    pub(super) fn examine_rewritten(&mut self) {
+        let Some(rules) = &mut self.kernel.judge_mut().rules else { return };
+        let mut replicas = std::mem::take(&mut rules.rewritten);
+        replicas.retain(|(node, id)| {
+            self.kernel.judge().checks.invariants.truth().log_end(*id, *node) > 0 && *id != METADATA_LOG
+        });
+        let brokers = Vec::from_iter(SortedSet::from_iter(replicas.iter().map(|(node, _)| *node)));
+        if !brokers.is_empty() {
+            for violation in examine(&mut self.kernel, self.plan, &brokers, Some(&replicas), &self.names) {
+                self.kernel.judge_mut().found(violation);
+            }
+        }
     }
 
     pub(super) fn consult_oracles(&mut self) {

@@ -147,6 +147,9 @@ pub(super) fn pump(kernel: &mut SimKernel) {
     for (_, incarnation, conn, Packet(message)) in due {
         // A connection ends with its broker's process.
         if kernel.incarnation(conn.acceptor) == incarnation {
+            // The excuses know the request by the connection on which it was sent.
+            let now = kernel.now();
+            kernel.judge_mut().checks.excuses.arrived(now, conn, &message);
             deliver_alone(kernel, (conn.initiator, conn.acceptor, conn.lane), *message);
         }
     }

@@ -1,0 +1,102 @@
+//! The rules of clients: a transaction commits all of its records (KIP-98), and a position is
+//! validated with each new leader (KIP-320).
+
+use tribunal_common::{ClientObs, TopicIdPartition, TransactionOutcome};
+use tribunal_contract::{NodeId, SortedMap, SortedSet};
+use tribunal_model::Names;
+use tribunal_protocol::{RequestBody, ResponseBody};
+
+use super::Finding;
+
+#[derive(Default)]
+pub(super) struct Clients(SortedMap<NodeId, Client>);
+
+#[derive(Default)]
+struct Client {
+    /// The sends of its open transaction that are not acknowledged.
+    unacknowledged: Option<SortedSet<u64>>,
+    /// Whether it is a consumer whose responses are seen.
+    is_followed: bool,
+    positions: SortedMap<TopicIdPartition, Position>,
+}
+
+#[derive(Default)]
+struct Position {
+    /// The highest leader epoch of its fetches.
+    epoch: i32,
+    /// Whether it comes after a polled record, whose epoch the client knows.
+    follows_record: bool,
+    is_validated: bool,
+}
+
+impl Clients {
+    pub(super) fn on_stop(&mut self, node: NodeId) {
+        self.0.remove(&node);
+    }
+
+    pub(super) fn observe(&mut self, node: NodeId, obs: &ClientObs) -> Finding {
+        let client = self.0.entry(node).or_default();
+        match (obs, &mut client.unacknowledged) {
+            (ClientObs::TransactionBegun { .. }, open) => *open = Some(SortedSet::new()),
+            (ClientObs::Send { id, .. }, Some(open)) => _ = open.insert(*id),
+            (ClientObs::Acknowledged { id, .. }, Some(open)) => _ = open.remove(id),
+            (ClientObs::TransactionEnded { number, outcome }, open) => {
+                let is_whole = open.take().is_none_or(|open| open.is_empty());
+                require!(
+                    is_whole || *outcome == TransactionOutcome::Aborted,
+                    TransactionAtomicity,
+                    None,
+                    "commits transaction {number}, although a record of it was not acknowledged"
+                );
+            }
+            (ClientObs::Polled { partition, .. }, _) => {
+                client.positions.entry(*partition).or_default().follows_record = true
+            }
+            (ClientObs::Assigned { partition, .. } | ClientObs::Reset { partition, .. }, _) => {
+                client.positions.entry(*partition).or_default().follows_record = false;
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub(super) fn response(&mut self, node: NodeId, response: &ResponseBody, names: &Names) {
+        let client = self.0.entry(node).or_default();
+        client.is_followed = true;
+        let ResponseBody::OffsetForLeaderEpoch(response) = response else { return };
+        for (topic, answer) in
+            response.topics.iter().flat_map(|topic| topic.partitions.iter().map(|one| (&topic.topic, one)))
+        {
+            // A recreated topic may have no name yet.
+            let is_meant = |id: TopicIdPartition| {
+                id.partition == answer.partition && names.of_topic(id).is_none_or(|name| name == topic.as_str())
+            };
+            for (_, position) in client.positions.iter_mut().filter(|(id, _)| is_meant(**id)) {
+                position.is_validated |= answer.error_code == 0;
+            }
+        }
+    }
+
+    pub(super) fn request(&mut self, node: NodeId, request: &RequestBody) -> Finding {
+        let RequestBody::Fetch(request) = request else { return Ok(()) };
+        let Some(client) = self.0.get_mut(&node).filter(|client| client.is_followed) else { return Ok(()) };
+        for (topic, fetch) in
+            request.topics.iter().flat_map(|topic| topic.partitions.iter().map(|one| (topic.topic_id, one)))
+        {
+            let (id, epoch) = (TopicIdPartition { topic, partition: fetch.partition }, fetch.current_leader_epoch);
+            let position = client.positions.entry(id).or_default();
+            if epoch > position.epoch {
+                let is_safe = !position.follows_record || position.is_validated || fetch.last_fetched_epoch >= 0;
+                require!(
+                    is_safe,
+                    OffsetLookup,
+                    id,
+                    "fetches offset {} in leader epoch {epoch} without validating that position",
+                    fetch.fetch_offset
+                );
+                *position = Position { epoch, ..Position::default() };
+            }
+        }
+        Ok(())
+    }
+}
