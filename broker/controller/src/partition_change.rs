@@ -130,7 +130,8 @@ impl<'a, A: Fn(i32) -> bool> PartitionChange<'a, A> {
             self.complete();
             target_elr.retain(|id| self.target.replicas.contains(id));
         }
-        if unclean || !self.elr_enabled {
+        // A leader from the ELR commits alone if `min.insync.replicas` was lowered to 1.
+        if unclean || !self.elr_enabled || self.target_isr.len() >= self.min_isr.max(1) {
             target_elr.clear();
         }
         if target_elr != current.elr {

@@ -11,7 +11,7 @@ use tribunal_protocol::messages::incremental_alter_configs_request::{
 use tribunal_protocol::messages::incremental_alter_configs_response::{
     AlterConfigsResourceResponse, IncrementalAlterConfigsResponse,
 };
-use tribunal_protocol::messages::{AlterConfigsRequest, AlterConfigsResponse, ConfigRecord};
+use tribunal_protocol::messages::{AlterConfigsRequest, AlterConfigsResponse, ConfigRecord, PartitionChangeRecord};
 use tribunal_protocol::{ErrorCode, MetadataRecord, ResponseBody, Str};
 
 use super::Controller;
@@ -101,7 +101,35 @@ impl Controller {
         if request.validate_only {
             records.clear();
         }
+        records.extend(self.cleared_elrs(&records, cfg));
         (records, responses)
+    }
+
+    /// With a lower `min.insync.replicas` an ISR may commit again, and its ELR would then lack records (KIP-966).
+    fn cleared_elrs(&self, changes: &[MetadataRecord], cfg: &BrokerConfig) -> Vec<MetadataRecord> {
+        let mut next = self.image.clone();
+        for change in changes {
+            // The write reports a record that cannot be applied.
+            let _ = next.apply(next.offset() + 1, next.epoch(), change, &mut |_| {});
+        }
+        let mut records = Vec::new();
+        for topic in next.topics().filter(|_| !changes.is_empty()) {
+            for (&partition_id, partition) in topic.partitions.iter().filter(|(_, one)| !one.elr.is_empty()) {
+                if partition.isr.len() as i32 >= next.topic_config(&topic.name, cfg).min_insync_replicas {
+                    let (topic_id, eligible_leader_replicas) = (topic.id, Some(Vec::new()));
+                    records.push(
+                        PartitionChangeRecord {
+                            topic_id,
+                            partition_id,
+                            eligible_leader_replicas,
+                            ..Default::default()
+                        }
+                        .into(),
+                    );
+                }
+            }
+        }
+        records
     }
 
     fn altered(&self, resource: &AlterConfigsResource, cfg: &BrokerConfig) -> Result<Vec<MetadataRecord>, Refused> {

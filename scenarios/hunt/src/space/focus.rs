@@ -1,18 +1,15 @@
 //! Small scenarios about one part of the system. Most bugs need one feature and a few records, and a run that has no more costs a
 //! fraction of one from the whole space.
 
+mod sequences;
+
 use proptest::prelude::*;
-use tribunal_common::ObsKind;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
-    Acks, Action, Condition, Consumer, Corrupt, Corruption, Direction, DiskErrorKind, DiskFault, DiskOperation, Fault,
-    Group, Partition, Rate, Reassign, RecordKeys, Scenario, ScenarioFault, Target, Trigger, Workload,
-};
+use tribunal_language::internal::{Acks, Consumer, Group, Rate, RecordKeys, Scenario, Workload};
 
 use super::actions::Kind;
 use super::dice::Dice;
-use super::unrest::isolate;
-use super::{Shape, TOPICS, faults, reactions, requests, shape, whole};
+use super::{Shape, TOPICS, faults, requests, shape, whole};
 
 /// The seeds that are tried until one draws a part. The rarest part is drawn by one in twenty.
 const TRIES: usize = 200;
@@ -233,81 +230,9 @@ impl Focus {
         if requests::coordinated(scenario).1 && dice.percent(20) {
             scenario.cluster.transaction_version = 0;
         }
-        let mut faults = Vec::new();
-        // A quarter begin with the run, because some requests are sent only then.
-        let early = |dice: &mut Dice| Trigger::At(Span::from_millis(dice.below(4_000).saturating_sub(1_000)));
-        if matches!(self, Focus::Clients | Focus::Groups | Focus::Pipeline | Focus::Transactions) {
-            for _ in 0..dice.below(4) {
-                let action = if dice.percent(70) {
-                    Some(requests::any(scenario, dice))
-                } else {
-                    reactions::of_client(scenario, None, dice)
-                };
-                faults.extend(action.map(|action| (early(dice), Span::ZERO, action)));
-            }
+        if self == Focus::Registry {
+            scenario.cluster.cleaner_backoff = Span::from_millis(300);
         }
-        if matches!(self, Focus::Operations | Focus::Quorum | Focus::Replication) {
-            faults.extend((0..dice.below(3)).map(|_| (early(dice), Span::ZERO, requests::of_brokers(scenario, dice))));
-        }
-        if self == Focus::Operations && dice.percent(40) {
-            // A reassignment of a few records is over at once, unless a new replica is away.
-            let (partition, brokers) = (Partition { topic: TOPICS[0].to_owned(), index: 0 }, scenario.cluster.brokers);
-            let replicas = dice
-                .sample(prop::sample::subsequence(Vec::from_iter(1..=brokers), 2..=brokers as usize).prop_shuffle());
-            let (at, away) = (early(dice), Target::Broker(dice.pick(&replicas)));
-            let started =
-                Trigger::When(Condition::Observed { event: ObsKind::ReassignmentStarted, of: None, count: 1 });
-            let cancel =
-                Action::Reassign(Reassign { partition: partition.clone(), replicas: Vec::new(), cancel: true });
-            faults.push((at.clone(), Span::ZERO, super::commit_steps::stop(away, Span::from_secs(2), dice)));
-            faults.push((at, Span::ZERO, Action::Reassign(Reassign { partition, replicas, cancel: false })));
-            faults.push((started, Span::from_millis(dice.pick(&[0, 100, 1_200])), cancel));
-        }
-        let when = |event, count| Trigger::When(Condition::Observed { event, of: None, count });
-        if self == Focus::Compaction && dice.percent(30) {
-            let rot = Action::Corrupt(Corrupt { broker: Target::Subject, how: Corruption::Rot });
-            faults.push((when(ObsKind::SegmentRolled, 1 + dice.below(9) as u32), Span::ZERO, rot));
-        }
-        if self == Focus::Quorum && dice.percent(50) {
-            // Leaders that are lost before their first commit leave logs that differ in epochs.
-            faults.push((early(dice), Span::ZERO, isolate(Target::Controller, Direction::Both, Span::from_secs(3))));
-            for count in 1..=3 {
-                let lasts = Span::from_millis(dice.pick(&[700, 2_000, 3_500]));
-                let action = if dice.percent(50) {
-                    isolate(Target::Subject, Direction::Both, lasts)
-                } else {
-                    super::commit_steps::stop(Target::Subject, lasts, dice)
-                };
-                faults.push((
-                    when(ObsKind::QuorumLeaderElected, count),
-                    Span::from_millis(dice.pick(&[0, 0, 3, 100])),
-                    action,
-                ));
-            }
-            scenario.duration = scenario.duration.max(Span::from_secs(9));
-        }
-        if matches!(self, Focus::Quorum | Focus::Storage) && dice.percent(20) {
-            // The disk fails while its broker recovers.
-            let (at, broker) = (early(dice), Target::Broker(1 + dice.below(2) as u32));
-            let fail = dice.pick(&[DiskOperation::Open, DiskOperation::Read, DiskOperation::Truncate]);
-            faults.push((
-                at.clone(),
-                Span::ZERO,
-                super::commit_steps::stop(broker.clone(), Span::from_millis(700), dice),
-            ));
-            faults.push((
-                at,
-                Span::from_millis(600),
-                Action::Disk(DiskFault { broker, fail, error: DiskErrorKind::Io, once: true }),
-            ));
-        }
-        let duration = scenario.duration;
-        scenario.faults.extend(
-            faults
-                .into_iter()
-                .map(|(trigger, after, action)| ScenarioFault::Once(Fault { trigger, after, action, line: 0 })),
-        );
-        super::make_right(scenario);
-        scenario.duration = scenario.duration.max(duration);
+        sequences::add(self, scenario, dice);
     }
 }

@@ -94,7 +94,7 @@ pub(super) fn add(seed: u64, is_fuzzed: Option<bool>, scenario: &mut Scenario) {
     draw(&mut settings, OF_BROKERS, dice);
     let is_fuzzed = is_fuzzed.unwrap_or(dice.percent(FUZZED));
     if is_fuzzed {
-        scenario.cluster.fuzz_clients = Some(dice.pick(&[3, 4, 6]));
+        scenario.cluster.fuzz_clients = Some(dice.pick(&[3, 4, 6, 8, 8]));
         scenario.cluster.cleaner_backoff = scenario.cluster.cleaner_backoff.min(Span::from_millis(300));
         if !has_group {
             draw(&mut settings, OF_GROUPS, dice);

@@ -97,9 +97,9 @@ fn listener(may_keep_order: bool, dice: &mut Dice) -> Listener {
     };
     // Each failure stops its partition, unless there are retry topics. The group must get to the end within a minute.
     let retries = Retries {
-        count: dice.below(3) as u32,
+        count: dice.below(if in_topics { 4 } else { 3 }) as u32,
         backoff: Span::from_millis(if in_topics { dice.pick(&[20, 100, 500]) } else { 20 }),
-        multiplier: dice.pick(&[2, 2, 1]),
+        multiplier: dice.pick(&[2, 1]),
         backoff_max: Span::from_millis(if in_topics { dice.pick(&[500, 1_000]) } else { 40 }),
     };
     let handler = ErrorHandler { retries, in_order, replay: in_order && dice.percent(50), ..ErrorHandler::default() };
@@ -108,7 +108,7 @@ fn listener(may_keep_order: bool, dice: &mut Dice) -> Listener {
         fail_percent: if in_topics { dice.pick(&[2, 10, 30]) } else { dice.pick(&[2, 10]) },
         fail_every: dice.percent(20).then_some(50),
         fail_keys: Vec::new(),
-        failures: dice.pick(&[Failures::Always, Failures::Times(1), Failures::Times(2)]),
+        failures: dice.pick(&[Failures::Always, Failures::Always, Failures::Times(1), Failures::Times(2)]),
         fatal_percent: dice.pick(&[0, 20]),
         error_handler: (!in_topics).then_some(handler),
         retry_topics: in_topics.then_some(topics),

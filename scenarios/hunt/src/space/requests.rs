@@ -59,12 +59,31 @@ pub(super) fn of_brokers(scenario: &Scenario, dice: &mut Dice) -> Action {
 pub(super) fn of_clients(scenario: &Scenario, dice: &mut Dice) -> Action {
     use ApiKey::*;
     let (has_group, has_transactions) = coordinated(scenario);
-    let mut apis =
-        vec![Produce, Produce, Produce, Fetch, Fetch, ListOffsets, Metadata, InitProducerId, OffsetForLeaderEpoch];
+    let mut apis = vec![
+        Produce,
+        Produce,
+        Produce,
+        Fetch,
+        Fetch,
+        ListOffsets,
+        Metadata,
+        Metadata,
+        InitProducerId,
+        OffsetForLeaderEpoch,
+    ];
     apis.extend(
-        [JoinGroup, SyncGroup, Heartbeat, ConsumerGroupHeartbeat, OffsetCommit, OffsetFetch, FindCoordinator]
-            .iter()
-            .filter(|_| has_group),
+        [
+            OffsetCommit,
+            JoinGroup,
+            SyncGroup,
+            Heartbeat,
+            ConsumerGroupHeartbeat,
+            OffsetCommit,
+            OffsetFetch,
+            FindCoordinator,
+        ]
+        .iter()
+        .filter(|_| has_group),
     );
     apis.extend(
         [EndTxn, EndTxn, AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit].iter().filter(|_| has_transactions),
@@ -73,12 +92,12 @@ pub(super) fn of_clients(scenario: &Scenario, dice: &mut Dice) -> Action {
     let request = RequestFault {
         api,
         nth: dice.pick(&[1, 1, 1, 2, 3]),
-        times: dice.pick(&[1, 1, 3, 8]),
+        times: dice.pick(&[1, 1, 3, 12]),
         ..RequestFault::default()
     };
     Action::Request(match (dice.below(4), api) {
         (0, _) | (_, FindCoordinator) => RequestFault { close: true, applied: dice.percent(60), ..request },
-        (1, _) | (_, Metadata) => RequestFault {
+        (1, _) => RequestFault {
             delay: Some(Span::from_millis(dice.pick(&[100, 2_500]))),
             applied: dice.percent(50),
             ..request
@@ -92,7 +111,7 @@ pub(super) fn of_clients(scenario: &Scenario, dice: &mut Dice) -> Action {
 }
 
 /// Errors that a broker may send at any time, and after which a client tries again.
-fn retriable(api: ApiKey) -> &'static [ErrorCode] {
+pub(super) fn retriable(api: ApiKey) -> &'static [ErrorCode] {
     use ErrorCode::*;
     match api {
         ApiKey::Produce => &[
@@ -111,6 +130,7 @@ fn retriable(api: ApiKey) -> &'static [ErrorCode] {
             UnknownLeaderEpoch,
             FetchSessionIdNotFound,
         ],
+        ApiKey::Metadata => &[LeaderNotAvailable, UnknownTopicOrPartition],
         ApiKey::ListOffsets => &[NotLeaderOrFollower, UnknownTopicOrPartition, UnknownLeaderEpoch, OffsetNotAvailable],
         ApiKey::OffsetForLeaderEpoch => &[NotLeaderOrFollower, FencedLeaderEpoch, UnknownLeaderEpoch],
         ApiKey::AddOffsetsToTxn | ApiKey::AddPartitionsToTxn | ApiKey::EndTxn => {

@@ -152,9 +152,11 @@ impl Fuzzer {
             serial: 0,
         };
         known.mischief = known.pick(&[1, 3, 8]);
-        // Each seed concentrates on some kinds of actors, so that they meet each other.
-        let (kinds, ids) =
-            (known.pick(&["ccco", "nnno", "cnto", "ttto", "ttfi", "tiff", "cnotif"]), known.pick(&[1, 2, 3]));
+        // Each seed concentrates on some kinds of actors, so that they meet each other. Beyond six clients, groups meet transactions.
+        let (kinds, ids) = (
+            known.pick(&["cccocctt", "nnnonntt", "cntocntt", "tttottcn", "ttfittcc", "tifftinn", "cnotif"]),
+            known.pick(&[1, 2, 3]),
+        );
         let mut actors: Vec<Box<dyn Actor>> = vec![Box::new(admin::Admin::default())];
         for kind in kinds.chars().cycle().take(plan.cluster.fuzz_clients.unwrap_or(0) as usize) {
             let id = Str::from(known.pick(&IDS[..ids]));

@@ -154,9 +154,11 @@ fn check_high_watermark(state: &State<'_>, replica: &Partition) -> Finding {
         ));
     }
     let Some(leading) = replica.leading() else {
+        // Ground truth no longer follows a deleted topic.
+        let is_deleted = || state.truth.partitions().all(|known| known != id);
         let committed = state.truth.committed_end(id);
         require!(
-            mark <= committed || state.truth.has_lost_records(),
+            mark <= committed || state.truth.has_lost_records() || is_deleted(),
             ValidHighWatermark,
             id,
             "follows with high watermark {mark}, but leaders have committed only up to {committed}"
