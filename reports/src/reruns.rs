@@ -27,9 +27,9 @@ pub(crate) fn panel(all: &[Reruns], end_s: f64) -> Option<Panel> {
         Layer { name: name.to_owned(), colour, draw, points: points.collect() }
     };
     let layers = vec![
-        layer("faults and sends end at that time", 3, Draw::Line, |one| one.failed_if_healed),
+        layer("faults and sends end at that time", 2, Draw::Line, |one| one.failed_if_healed),
         layer("the plan goes on", 0, Draw::Dashes, |one| one.failed),
     ];
-    let (x, y) = (axis("simulated time (s)", 0.0, end_s), axis("still fail (%)", 0.0, 105.0));
+    let (x, y) = (axis("simulated time (s)", 0.0, end_s), axis("still fail (%)", 0.0, 115.0));
     Some(Panel { timed: true, ..Panel::of_layers("reruns", &title, x, y, layers) })
 }

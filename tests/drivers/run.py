@@ -54,7 +54,7 @@ def workloads():
     (FOLDER / "small.toml").write_text(SMALL)
     for client in CLIENTS:
         yield client, [HERE / "every-workload.toml", "--client", client], 0, "2 faults", "6 clients used"
-        expected = (2, "does not support `seek_every`") if client in ("kafkajs", "sarama") else (0, "3 clients used")
+        expected = (96, "does not support `seek_every`") if client in ("kafkajs", "sarama") else (0, "3 clients used")
         yield f"{client}-seeks", ["small.toml", "--client", client], *expected
 
 

@@ -190,3 +190,37 @@ impl Pool {
         new
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tribunal_language::Source;
+    use tribunal_world::KernelWorld;
+    use tribunal_world::internal::{How, run_caught};
+
+    use super::*;
+
+    #[test]
+    fn what_is_drawn_from_earlier_runs_is_valid_and_uses_every_generator() {
+        let mut pool = Pool { has_newer_keys: true, can_branch: true, ..Pool::default() };
+        for seed in 0..24 {
+            let draft = pool.next(seed, "drawn");
+            let mut trial = run_caught(&KernelWorld, &draft.plan(), &How { coverage: true, ..How::default() }).unwrap();
+            pool.take(draft, &mut trial);
+        }
+        assert!(pool.pairs.len() > 100, "{}", pool.pairs.len());
+        let mut generators = BTreeSet::new();
+        for seed in 100..600 {
+            let draft = pool.next(seed, "drawn");
+            generators.extend(draft.generator);
+            if draft.generator != Some(Generator::Catalog) {
+                let plan = Plan::parse(Source::new("plan.toml", draft.plan().to_toml()))
+                    .unwrap_or_else(|wrong| panic!("{seed}: {wrong}"));
+                assert_eq!(
+                    plan.branches.last().map(|last| last.seed),
+                    (draft.generator == Some(Generator::Branch)).then_some(seed)
+                );
+            }
+        }
+        assert_eq!(generators.len(), 19);
+    }
+}

@@ -162,6 +162,21 @@ fn a_find_with_many_bytes_shrinks_to_few_records() {
 }
 
 #[test]
+fn reruns_show_when_a_failure_became_inevitable() {
+    let folder = scratch("inevitable");
+    let shrink = ["shrink", "fast-failovers-lose-nothing-by-lookup-truncation", "--seed", "0", "--bug", BUG];
+    let output = tribunal(&folder, &[&shrink[..], &["--message-format", "json"]].concat());
+    let explained = &lines(&output, "explained")[0];
+    let reruns = explained["reruns"].as_array().unwrap_or_else(|| panic!("{explained}"));
+    let (first, last) = (&reruns[0], &reruns[reruns.len() - 1]);
+    assert!(first["failed_if_healed"] == 0 && last["failed_if_healed"] == last["runs"], "{reruns:?}");
+    assert!(explained["findings"].to_string().contains("→ from here"), "{explained}");
+    assert!(
+        fs::read_to_string(folder.join(explained["report"].as_str().unwrap())).unwrap().contains("became inevitable")
+    );
+}
+
+#[test]
 fn two_runs_are_compared_event_by_event() {
     let folder = scratch("diff");
     let run = a_run(&folder);

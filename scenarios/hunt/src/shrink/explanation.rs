@@ -1,5 +1,6 @@
 //! The run folder of a shrunk failure. Its explanation centres on the events after which reruns still fail.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -48,20 +49,37 @@ impl Shrunk {
     }
 }
 
+/// The greatest jumps that take no longer than a message, or else the shortest one. A jump may span several times.
+fn jumps(reruns: &[Reruns]) -> Vec<(&Reruns, &Reruns)> {
+    let (mut all, micros) = (Vec::new(), |seconds: f64| (seconds * 1e6) as u64);
+    for (place, to) in reruns.iter().enumerate() {
+        for from in &reruns[..place] {
+            // A rise that later reruns take back was chance, or an effect of ending the faults.
+            let lasts =
+                reruns[place..].iter().filter_map(|later| jump(from, later)).count() * 4 >= (reruns.len() - place) * 3;
+            all.extend(jump(from, to).filter(|_| lasts).map(|rise| (micros(to.time_s - from.time_s), rise, from, to)));
+        }
+    }
+    all.sort_by_key(|(length, rise, ..)| (micros(IN_FLIGHT_S).max(*length), Reverse(*rise), *length));
+    let mut chosen: Vec<(&Reruns, &Reruns)> = Vec::new();
+    for (length, _, from, to) in all {
+        let is_apart = |(begin, end): &(&Reruns, &Reruns)| to.time_s < begin.time_s || end.time_s < from.time_s;
+        if chosen.is_empty()
+            || chosen.len() < MOST_JUMPS && length <= micros(IN_FLIGHT_S) && chosen.iter().all(is_apart)
+        {
+            chosen.push((from, to));
+        }
+    }
+    chosen
+}
+
 fn add_jumps(finding: &mut Finding, reruns: &[Reruns], observations: &[ObservationRecord], topics: &[&str]) {
-    // A rise that later reruns take back was chance, or an effect of ending the faults.
-    let lasts = |place: usize| {
-        reruns[place + 1..].iter().filter_map(|later| jump(&reruns[place], later)).count() * 4
-            >= (reruns.len() - place - 1) * 3
-    };
-    let mut jumps = Vec::from_iter(
-        (0..reruns.len() - 1)
-            .filter(|place| lasts(*place))
-            .filter_map(|place| Some((jump(&reruns[place], &reruns[place + 1])?, place))),
-    );
-    jumps.sort_unstable();
-    for (_, place) in jumps.into_iter().rev().take(MOST_JUMPS) {
-        let (from, to) = (&reruns[place], &reruns[place + 1]);
+    for (from, to) in jumps(reruns) {
+        let before = if to.time_s - from.time_s <= IN_FLIGHT_S {
+            "just before".to_owned()
+        } else {
+            format!("from {:.3} s", from.time_s)
+        };
         let mut last_s = millisecond(to.time_s);
         for one in deciding(finding, from.time_s, to.time_s, observations) {
             let (time_s, text) =
@@ -79,11 +97,11 @@ fn add_jumps(finding: &mut Finding, reruns: &[Reruns], observations: &[Observati
         let is_damage = to.failed_if_healed + from.failed >= to.failed + from.failed_if_healed;
         let text = match is_damage {
             true => format!(
-                "{} of {} reruns fail even if all faults end now; just before, {}",
+                "{} of {} reruns fail even if all faults end now; {before}, {}",
                 to.failed_if_healed, to.runs, from.failed_if_healed
             ),
             false => {
-                format!("{} of {} reruns with other timing fail; just before, {}", to.failed, to.runs, from.failed)
+                format!("{} of {} reruns with other timing fail; {before}, {}", to.failed, to.runs, from.failed)
             }
         };
         finding.steps.push(Step::new(last_s, format!("→ from here, {text}"), None));
@@ -111,4 +129,25 @@ fn deciding<'o>(finding: &Finding, from_s: f64, to_s: f64, all: &'o [Observation
 /// Cut as the times of the other steps are.
 fn millisecond(seconds: f64) -> f64 {
     (seconds * 1e3 + 1e-5).floor() / 1e3
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(all: &[(f64, u32)]) -> Vec<(f64, f64)> {
+        let all = Vec::from_iter(all.iter().map(|&(time_s, failed)| {
+            let mut one = Reruns::default();
+            (one.time_s, one.runs, one.failed) = (time_s, 10, failed);
+            one
+        }));
+        Vec::from_iter(jumps(&all).into_iter().map(|(from, to)| (from.time_s, to.time_s)))
+    }
+
+    #[test]
+    fn a_rise_in_small_steps_is_one_jump_and_a_passing_one_is_none() {
+        assert_eq!(found(&[(0.0, 0), (1.0, 0), (1.002, 3), (1.004, 6), (1.006, 9), (2.0, 10)]), [(1.0, 1.006)]);
+        assert_eq!(found(&[(0.0, 0), (1.0, 3), (1.5, 6), (2.0, 9)]), [(1.0, 2.0)]);
+        assert_eq!(found(&[(0.0, 0), (0.001, 5), (1.0, 0), (2.0, 1)]), []);
+    }
 }

@@ -1,11 +1,13 @@
 //! Tests of what runs of plans in the kernel show.
 
 mod atlas;
+mod branches;
 mod checks;
 mod expectations;
 mod names;
 mod notes;
 mod only_voter;
+mod protocol_rules;
 mod rare_paths;
 mod released;
 mod requests;

@@ -100,3 +100,56 @@ impl Clients {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use tribunal_contract::Time;
+    use tribunal_protocol::Uuid;
+    use tribunal_protocol::messages::{fetch_request::*, offset_for_leader_epoch_response::*};
+
+    use super::*;
+
+    const ID: TopicIdPartition = TopicIdPartition { topic: Uuid(1), partition: 0 };
+    const NODE: NodeId = NodeId(5);
+
+    #[test]
+    fn a_transaction_with_a_failed_send_can_only_abort() {
+        let holds = |result: &ClientObs, outcome| {
+            let (mut clients, send) =
+                (Clients::default(), ClientObs::Send { id: 0, partition: ID, key: None, value: None });
+            let all = [
+                &ClientObs::TransactionBegun { number: 0 },
+                &send,
+                result,
+                &ClientObs::TransactionEnded { number: 0, outcome },
+            ];
+            all.into_iter().all(|obs| clients.observe(NODE, obs).is_ok())
+        };
+        let failed = ClientObs::Failed { id: 0, error: 7, definite: true };
+        assert!(holds(&ClientObs::Acknowledged { id: 0, partition: ID, offset: 0 }, TransactionOutcome::Committed));
+        assert!(holds(&failed, TransactionOutcome::Aborted) && !holds(&failed, TransactionOutcome::Committed));
+    }
+
+    #[test]
+    fn a_refused_validation_does_not_count() {
+        let holds = |error_code| {
+            let mut clients = Clients::default();
+            clients
+                .observe(NODE, &ClientObs::Polled { partition: ID, offset: 0, timestamp: 0, key: None, value: None })
+                .unwrap();
+            let topics = vec![OffsetForLeaderTopicResult {
+                topic: "t".into(),
+                partitions: vec![EpochEndOffset { error_code, ..Default::default() }],
+            }];
+            clients.response(
+                NODE,
+                &OffsetForLeaderEpochResponse { topics, ..Default::default() }.into(),
+                &Names::new(Time(0)),
+            );
+            let partitions = vec![FetchPartition { current_leader_epoch: 1, fetch_offset: 1, ..Default::default() }];
+            let topics = vec![FetchTopic { topic_id: ID.topic, partitions, ..Default::default() }];
+            clients.request(NODE, &FetchRequest { topics, ..Default::default() }.into()).is_ok()
+        };
+        assert_eq!([0, 75].map(holds), [true, false]);
+    }
+}

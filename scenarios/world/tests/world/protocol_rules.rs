@@ -1,0 +1,39 @@
+//! `protocol_rules` reports the wrong step of a planted bug, and changes no run.
+
+use tribunal_common::Bug;
+use tribunal_language::files;
+use tribunal_language::internal::{Plan, Scenario};
+use tribunal_world::KernelWorld;
+use tribunal_world::internal::{EndsAt, How, run_caught};
+
+fn plan(name: &str, seed: u64, rules: bool) -> Plan {
+    let source = files::catalog().find(|source| source.text().contains(&format!("name = \"{name}\""))).unwrap();
+    let mut plan = Plan::generate(&Scenario::parse(source).unwrap(), seed);
+    plan.expect.protocol_rules = Some(rules);
+    plan
+}
+
+#[test]
+fn the_wrong_step_is_the_first_violation() {
+    for (bug, name, step) in [
+        (Bug::Kip497, "fast-failovers-lose-nothing-by-lookup-truncation", "which may be in the ISR"),
+        (Bug::Kip903, "old-fetch-does-not-readmit-wiped-broker", "after a fetch of another process"),
+        (Bug::Kip966, "survivable-faults-lose-nothing", "eligible after an unclean shutdown"),
+        (Bug::Kip996, "returning-voter-does-not-depose-leader", "whose leader is alive"),
+        (Bug::VotePersistence, "voter-keeps-its-vote-across-power-loss", "before that vote is on its disk"),
+    ] {
+        let how = How { bugs: &[bug], ends_at: EndsAt::First, ..How::default() };
+        let first = (0..20).find_map(|seed| {
+            run_caught(&KernelWorld, &plan(name, seed, true), &how).unwrap().violations.into_iter().next()
+        });
+        assert!(first.as_ref().is_some_and(|first| first.detail.contains(step)), "{bug:?}: {first:?}");
+    }
+}
+
+#[test]
+fn correct_brokers_pass_with_the_same_trace() {
+    let [with, without] = [true, false].map(|rules| {
+        run_caught(&KernelWorld, &plan("voter-keeps-its-vote-across-power-loss", 0, rules), &How::default()).unwrap()
+    });
+    assert_eq!((with.violations, with.trace_hash), (Vec::new(), without.trace_hash));
+}
