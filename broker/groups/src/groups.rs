@@ -103,6 +103,12 @@ impl Groups {
         self.consumers.get(group).map(|group| &**group)
     }
 
+    /// Whether a group has left the consumer protocol, and waits for that write before it rebalances.
+    #[doc(hidden)]
+    pub fn is_downgrading(&self, group: &Str) -> bool {
+        self.downgrading.contains(group)
+    }
+
     /// The groups of the consumer protocol, ordered by id.
     pub fn consumer_groups(&self) -> impl Iterator<Item = (&Str, &ConsumerGroup)> {
         self.consumers.iter().map(|(id, group)| (id, &**group))

@@ -1,6 +1,7 @@
 //! The error that a group's coordinator owes each request.
 
 use tribunal_groups::{ConsumerGroup, Group, State as Phase};
+use tribunal_model::Entity;
 use tribunal_protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use tribunal_protocol::messages::join_group_request::JoinGroupRequest;
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, Str};
@@ -65,7 +66,12 @@ fn outcome(view: &View<'_>, state: &State, exchange: &Exchange) -> Outcome {
             )?;
             // A group that has just been downgraded has no leader, and is about to rebalance.
             group.leader.as_ref().ok_or(None)?;
-            unless(group.state != Phase::PreparingRebalance, E::RebalanceInProgress)
+            // A static member that returns meanwhile gives it a leader.
+            let log = view.log_of(&Entity::Group(request.group_id.clone()));
+            let all = view.broker.coordinator().and_then(|runtime| runtime.state(log.partition));
+            let is_downgrading =
+                group.state == Phase::Stable && all.is_some_and(|all| all.is_downgrading(&request.group_id));
+            unless(group.state != Phase::PreparingRebalance && !is_downgrading, E::RebalanceInProgress)
         }
         R::LeaveGroup(request) => match request
             .members

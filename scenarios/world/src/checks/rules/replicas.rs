@@ -17,6 +17,7 @@ pub(super) struct Replicas {
 #[derive(Clone, Copy, PartialEq)]
 enum Done {
     Advanced,
+    Emptied,
     Expanded,
     /// The replica is new, or its state was replaced.
     Renewed,
@@ -26,6 +27,7 @@ impl Replicas {
     pub(super) fn observe(&mut self, obs: &Obs) {
         self.done.push(match obs {
             Obs::HighWatermark { partition, .. } => (*partition, Done::Advanced),
+            Obs::LogStart { log, emptied: true, .. } => (*log, Done::Emptied),
             Obs::IsrProposed { partition, shrink: false, .. } => (*partition, Done::Expanded),
             Obs::LeaderStarted { partition, .. } | Obs::FollowerStarted { partition, .. } => {
                 (*partition, Done::Renewed)
@@ -49,6 +51,16 @@ impl Replicas {
         };
         for &(id, done) in &self.done {
             match replicas.get(id) {
+                Some(Partition { log, .. }) if done == Done::Emptied => {
+                    // Its marker may be among the records that were skipped.
+                    let mut open = log.producers().iter().filter_map(|(_, known)| known.first_offset_of_transaction);
+                    require!(
+                        open.all(|first| first >= log.start_offset()),
+                        LastStableOffset,
+                        id,
+                        "keeps a transaction open whose records it has discarded"
+                    );
+                }
                 Some(replica) if done == Done::Expanded => check_expansion(state, replica)?,
                 Some(replica) if done == Done::Advanced && !self.done.contains(&(id, Done::Renewed)) => {
                     check_high_watermark(state, replica)?
