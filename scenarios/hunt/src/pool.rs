@@ -95,7 +95,7 @@ pub(super) struct Pool {
 impl Pool {
     /// The run of a seed in a hunt without files.
     pub(super) fn next(&self, seed: u64, name: &str) -> Draft {
-        let (generator, dice) = (self.budget.choose(seed, !self.by_activity.is_empty()), &mut Dice::new(seed, "hunt"));
+        let (generator, dice) = (self.budget.choose(seed, !self.parents.0.is_empty()), &mut Dice::new(seed, "hunt"));
         let drawn = |focus, dice: &mut Dice| {
             let mut scenario = whole::draw_with(focus, seed, name);
             if self.has_newer_keys {
@@ -105,12 +105,15 @@ impl Pool {
             scenario.into()
         };
         let mut scenario = match generator {
-            Generator::Branch => return self.branch(seed, name, dice),
+            Generator::Branch if !self.by_activity.is_empty() => return self.branch(seed, name, dice),
             Generator::Catalog => self.catalog.of(seed),
             Generator::Focus(focus) => drawn(Some(focus), dice),
             Generator::Handovers => handovers::draw(seed, name).into(),
             Generator::Lasting => lasting::draw(seed, name).into(),
-            Generator::Neighbour => mutate::neighbour(&self.parents.pick(dice).draft.scenario, seed, name).into(),
+            // A user's own world reports no activities.
+            Generator::Branch | Generator::Neighbour => {
+                mutate::neighbour(&self.parents.pick(dice).draft.scenario, seed, name).into()
+            }
             Generator::Whole => drawn(None, dice),
         };
         if self.has_newer_keys {

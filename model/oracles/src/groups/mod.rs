@@ -252,7 +252,9 @@ impl Groups {
                     if !exchange.is_new
                         && exchange.predicted.error == Some(E::None)
                         && (has_changed
-                            || (*changed > exchange.asked || has_rival(exchange, &step.asked))
+                            || (*changed > exchange.asked
+                                || has_rival(exchange, &step.asked)
+                                || is_replaced(exchange, step.new))
                                 && exchange.error() == Some(E::FencedInstanceId)) =>
                 {
                     judge(
@@ -295,6 +297,16 @@ fn has_rival(own: &Exchange, asked: &[&Exchange]) -> bool {
         _ => None,
     };
     instance(own).is_some() && asked.iter().any(|other| other.conn != own.conn && instance(other) == instance(own))
+}
+
+/// Whether another member holds the instance id of a SyncGroup. Its JoinGroup may have been answered already.
+fn is_replaced(own: &Exchange, state: &State) -> bool {
+    let R::SyncGroup(request) = &own.request else { return false };
+    request
+        .group_instance_id
+        .as_ref()
+        .and_then(|id| state.holder(id))
+        .is_some_and(|holder| *holder != request.member_id)
 }
 
 #[cfg(test)]

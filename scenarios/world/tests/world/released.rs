@@ -31,7 +31,8 @@ fn a_users_world_gives_the_same_trial() {
     assert!(direct.outcomes.iter().any(|one| one.property == "lost-write" && one.cases > 0));
     assert_eq!(direct.notes, [""; 0]);
     assert_eq!(run(&Adapted(&KernelWorld), &plan()), direct);
-    // The released form has no details.
+    // The released form has no details and no activities.
+    direct.activities = Default::default();
     direct.outcomes.iter_mut().for_each(|one| one.detail.clear());
     assert_eq!(run(&Adapted(&UsersWorld), &plan()), direct);
 }

@@ -4,7 +4,7 @@ use tribunal_protocol::messages::offset_commit_request::*;
 use super::ClientCall::*;
 use super::*;
 
-const ID: TopicIdPartition = TopicIdPartition { topic: Uuid(1), partition: 0 };
+const ID: TopicIdPartition = TopicIdPartition { topic: Uuid(7), partition: 0 };
 const NODE: NodeId = NodeId(5);
 const CONTENT: Content = Content { key: 1, value: 2, headers: Some(3), timestamp: Some(4) };
 

@@ -49,7 +49,7 @@ impl Controller {
                 check_partition(image, id, now, least)?;
                 if let Some(old) = before.partition(id).filter(|old| old.partition_epoch + 1 == now.partition_epoch) {
                     let is_same = |broker: i32| {
-                        before.broker(broker).map(|old| old.epoch) == image.broker(broker).map(|new| new.epoch)
+                        before.broker(broker).zip(image.broker(broker)).is_some_and(|(old, new)| old.epoch == new.epoch)
                     };
                     check_change(id, old, now, |broker| {
                         image.is_elr_enabled() && least == least_before && now.isr.len() < least && is_same(broker)

@@ -17,7 +17,8 @@ pub(super) struct Replicas {
 #[derive(Clone, Copy, PartialEq)]
 enum Done {
     Advanced,
-    Emptied,
+    /// The log begins anew at this offset.
+    Emptied(i64),
     Expanded,
     /// The replica is new, or its state was replaced.
     Renewed,
@@ -27,7 +28,7 @@ impl Replicas {
     pub(super) fn observe(&mut self, obs: &Obs) {
         self.done.push(match obs {
             Obs::HighWatermark { partition, .. } => (*partition, Done::Advanced),
-            Obs::LogStart { log, emptied: true, .. } => (*log, Done::Emptied),
+            Obs::LogStart { log, start, emptied: true } => (*log, Done::Emptied(*start)),
             Obs::IsrProposed { partition, shrink: false, .. } => (*partition, Done::Expanded),
             Obs::LeaderStarted { partition, .. } | Obs::FollowerStarted { partition, .. } => {
                 (*partition, Done::Renewed)
@@ -51,11 +52,11 @@ impl Replicas {
         };
         for &(id, done) in &self.done {
             match replicas.get(id) {
-                Some(Partition { log, .. }) if done == Done::Emptied => {
+                Some(Partition { log, .. }) if let Done::Emptied(start) = done => {
                     // Its marker may be among the records that were skipped.
                     let mut open = log.producers().iter().filter_map(|(_, known)| known.first_offset_of_transaction);
                     require!(
-                        open.all(|first| first >= log.start_offset()),
+                        open.all(|first| first >= start),
                         LastStableOffset,
                         id,
                         "keeps a transaction open whose records it has discarded"
