@@ -134,8 +134,11 @@ fn shrink_all(hunted: &mut Hunted, options: &HuntOptions, args: &HuntArgs, world
             MessageFormat::Human => print(&hunt_text::shrunk(&record)),
             MessageFormat::Json => json::print(&json::Tagged { r#type: "shrunk", value: &record }),
         }
-        if world.can_branch() && !args.how.no_report {
-            explain(&shrunk, &options.bugs, shrink::MAX_RUNS, &options.out, world, output)?;
+        if world.can_branch()
+            && !args.how.no_report
+            && let Err(error) = explain(&shrunk, &options.bugs, shrink::MAX_RUNS, &options.out, world, output)
+        {
+            super::output::note(format!("no report: {error}"));
         }
         if let Some(known) = hunted.record.failures.get_mut(&failure.signature().to_string()) {
             known.first.shrunk = Some(record);
