@@ -93,7 +93,7 @@ impl CallChecks {
             Obs::Client(ClientObs::Assigned { partition, .. }) => {
                 // While brokers disagree about a recreated topic, a client begins anew whenever the topic's id changes.
                 let mut reads = self.client(node).into_iter().flat_map(|client| client.reads.keys());
-                let may_begin_anew = reads.any(|id| self.deleted.contains(&id.topic));
+                let may_begin_anew = !self.deleted.is_empty() && reads.any(|id| self.deleted.contains(&id.topic));
                 let reading = self.reading(node, partition);
                 (reading.requested, reading.awaits_seek) = (0, reading.awaits_seek && !may_begin_anew);
             }
