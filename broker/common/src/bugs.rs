@@ -85,21 +85,42 @@ impl Bug {
     }
 }
 
+crate::named! {
+    /// A bug that only the model checker plants. Released programs match [`Bug`] exhaustively, so that list cannot grow.
+    #[non_exhaustive]
+    pub enum CheckerBug
+    /// The id on the command line.
+    by id {
+        StaleEligibleLeader = "stale-eligible-leader", "replicas stay eligible to lead when a lower min.insync.replicas lets the ISR commit without them";
+    }
+}
+
 /// The bugs planted in one broker, and the guards that are switched off. They are part of its configuration, so that two
 /// runs in one process do not share them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Default)]
 pub struct Bugs {
     planted: u64,
     off: u64,
+    of_checker: u8,
 }
 
 impl Bugs {
     /// No bug: the correct broker.
-    pub const NONE: Bugs = Bugs { planted: 0, off: 0 };
+    pub const NONE: Bugs = Bugs { planted: 0, off: 0, of_checker: 0 };
 
     /// These bugs and one more.
     pub const fn with(self, bug: Bug) -> Bugs {
         Bugs { planted: self.planted | bug.bit(), ..self }
+    }
+
+    /// These bugs and one of the model checker's.
+    pub const fn with_checker_bug(self, bug: CheckerBug) -> Bugs {
+        Bugs { of_checker: self.of_checker | 1 << bug as u8, ..self }
+    }
+
+    /// Whether `bug` is planted. Always false without the feature `planted-bugs`.
+    pub const fn has_checker_bug(self, bug: CheckerBug) -> bool {
+        cfg!(feature = "planted-bugs") && self.of_checker & 1 << bug as u8 != 0
     }
 
     /// These bugs, and one guard less.

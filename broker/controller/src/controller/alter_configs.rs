@@ -101,7 +101,9 @@ impl Controller {
         if request.validate_only {
             records.clear();
         }
-        records.extend(self.cleared_elrs(&records, cfg));
+        if !cfg.bugs.has_checker_bug(tribunal_common::CheckerBug::StaleEligibleLeader) {
+            records.extend(self.cleared_elrs(&records, cfg));
+        }
         (records, responses)
     }
 
