@@ -100,6 +100,8 @@ impl Groups {
                 if member.waits() || member.is_new {
                     heard_of(&draft.id, member, out);
                 }
+                // If the upgrade is refused, that session must not end while its next JoinGroup waits.
+                member.is_new = false;
                 answer_join(member, ErrorCode::RebalanceInProgress, out);
                 answer_sync(member, ErrorCode::RebalanceInProgress, out);
             }

@@ -231,6 +231,24 @@ fn a_refused_upgrade_leaves_no_pending_member_to_wait_for() {
 }
 
 #[test]
+fn a_new_member_is_not_evicted_while_it_waits_again_after_a_refused_upgrade() {
+    let mut run = run(&[("t", 2)]);
+    settle(&mut run, &mut [Old::new(1)], &mut [], &["t"]);
+    let (first, mut new) = (run.group().members.keys().next().unwrap().clone(), Old::new(3));
+    let mut joins = |run: &mut Run| {
+        (0..3).for_each(|_| new.go_on(run, &["t"]));
+        run.group().members.values().find(|one| one.id != first && one.is_joining()).unwrap().id.clone()
+    };
+    let member = joins(&mut run);
+    run.refuses = Some(ErrorCode::CoordinatorNotAvailable);
+    assert_eq!(run.beat(&mut Consumer::new(2), &["t"]), ErrorCode::CoordinatorNotAvailable);
+    run.refuses = None;
+    assert_eq!(joins(&mut run), member);
+    run.ring(Alarm::Session { group: GROUP.into(), member: member.clone() });
+    assert!(run.group().members.contains_key(&member));
+}
+
+#[test]
 fn the_migration_policy_keeps_a_group_where_it_is() {
     let mut run = run(&[("t", 2)]);
     run.cfg.consumer.migration = MigrationPolicy::Disabled;
