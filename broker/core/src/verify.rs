@@ -46,6 +46,8 @@ pub struct Held {
     transactional_id: Str,
     producer: Beginner,
     partitions: Vec<(Str, Guarded)>,
+    /// The other partitions that this broker led on arrival, with their leader epochs. The transaction was open in them.
+    ongoing: Vec<(TopicIdPartition, i32)>,
     /// The number of times that the coordinator was asked again.
     tries: u8,
 }
@@ -98,6 +100,18 @@ impl Held {
             producer_epoch: self.producer.epoch,
             verify_only: !self.adds(),
             topics,
+        }
+    }
+
+    /// The error for a partition that needed no verification when the request arrived, and needs one now.
+    fn unverified(&self, replicas: &Replicas, id: TopicIdPartition) -> ErrorCode {
+        let Some(led) = replicas.get(id).filter(|led| self.ongoing.contains(&(id, led.leader_epoch))) else {
+            return ErrorCode::NotLeaderOrFollower;
+        };
+        // A marker has ended the transaction. These are the errors of Kafka's UnifiedLog.
+        match led.log.producers().get(self.producer.id) {
+            Some(known) if known.epoch > self.producer.epoch => ErrorCode::InvalidProducerEpoch,
+            _ => ErrorCode::InvalidTxnState,
         }
     }
 
@@ -156,8 +170,11 @@ pub trait Verifying: Member {
         match guarded {
             Some((producer, partitions)) if !partitions.is_empty() => {
                 let transactional_id = request.transactional_id.clone().unwrap_or_default();
+                let mut ongoing = led_partitions(replicas, &request);
+                ongoing.retain(|(id, _)| partitions.iter().all(|guarded| guarded.partition != *id));
                 let partitions = partitions.into_iter().map(|guarded| (name_of(replicas, guarded), guarded)).collect();
-                let held = Held { version, body: request.into(), transactional_id, producer, partitions, tries: 0 };
+                let held =
+                    Held { version, body: request.into(), transactional_id, producer, partitions, ongoing, tries: 0 };
                 self.hold(conn, held, io)
             }
             _ => replicas.produce(conn, version, request, &BTreeMap::new(), io),
@@ -187,7 +204,15 @@ pub trait Verifying: Member {
             Some(guarded) => {
                 let transactional_id = request.transactional_id.clone();
                 let partitions = vec![(Str::from_static(OFFSETS_TOPIC), guarded)];
-                let held = Held { version, body: request.into(), transactional_id, producer, partitions, tries: 0 };
+                let held = Held {
+                    version,
+                    body: request.into(),
+                    transactional_id,
+                    producer,
+                    partitions,
+                    ongoing: Vec::new(),
+                    tries: 0,
+                };
                 self.hold(conn, held, io)
             }
             None => coordinator.on_request(conn, version, request.into(), replicas, io),
@@ -337,9 +362,8 @@ pub trait Verifying: Member {
         if let RequestBody::Produce(request) = &held.body {
             let asked = held.partitions.iter().map(|(_, guarded)| guarded.partition).collect();
             let others = replicas.guard_others(held.version, request, held.adds(), &asked);
-            // The producer sends them again, and then the coordinator is asked.
             let unconfirmed = others.into_iter().flat_map(|(_, others)| others);
-            refused.extend(unconfirmed.map(|other| (other.partition, ErrorCode::NotLeaderOrFollower)));
+            refused.extend(unconfirmed.map(|other| (other.partition, held.unverified(replicas, other.partition))));
         }
         let answer = match (held.body, refused.first_key_value()) {
             (RequestBody::Produce(request), _) => replicas.produce(conn, held.version, request, &refused, io),
@@ -358,6 +382,15 @@ fn transaction_coordinator(image: &MetadataImage, id: &Str) -> Option<NodeId> {
     let topic = image.topic_by_name(&Str::from_static(TRANSACTIONS_TOPIC))?;
     let partition = topic.partitions.get(&partition_of(id, topic.partitions.len() as i32))?;
     (partition.leader != NO_LEADER).then_some(NodeId(partition.leader as u32))
+}
+
+/// The partitions of a request that this broker leads, with their leader epochs.
+fn led_partitions(replicas: &Replicas, request: &ProduceRequest) -> Vec<(TopicIdPartition, i32)> {
+    let named = request.topic_data.iter().flat_map(|data| {
+        let topic = replicas.topic_id(&data.name).unwrap_or(data.topic_id);
+        data.partition_data.iter().map(move |one| TopicIdPartition { topic, partition: one.index })
+    });
+    named.filter_map(|id| Some((id, replicas.get(id).filter(|own| own.leading().is_some())?.leader_epoch))).collect()
 }
 
 fn name_of(replicas: &Replicas, guarded: Guarded) -> Str {
