@@ -143,7 +143,7 @@ impl<A: Check, B: Check> Checks<A, B> {
     pub fn observe(&mut self, at: Time, (node, speaker): (NodeId, NodeId), obs: &Obs, auditor: Option<NodeId>) {
         match obs {
             _ if self.has_truth => self.found.note(self.invariants.observe(at, node, obs)),
-            Obs::LogStart { log, start, .. } => self.history.note_log_start(*log, *start),
+            Obs::LogStart { log, start, .. } => self.history.note_polled_start(at, node, *log, *start),
             _ => {}
         }
         let seen = Seen { at, node, speaker, obs, auditor, truth: self.invariants.truth() };
@@ -161,6 +161,11 @@ impl<A: Check, B: Check> Checks<A, B> {
         self.invariants.on_crash(at, node, power_lost);
         each!(self, |check| Check::on_stop(check, at, node, power_lost));
         clients.into_iter().for_each(|client| each!(self, |check| Check::on_stop(check, at, client, false)));
+    }
+
+    /// The cases that each excuse has covered so far.
+    pub fn excused(&self) -> Vec<crate::ExcuseUse> {
+        self.invariants.truth().excused().with(&self.found.excused)
     }
 
     /// Ends every check. Without `promises` the history is not analysed.

@@ -1,8 +1,9 @@
-//! The events after which a check cannot tell right from wrong in some of its cases.
+//! Released questions that the checks no longer ask. The rows of [`crate::Excuse`] have replaced them.
 
 use crate::Property::{self, *};
+use crate::{FUZZED, Truth};
 
-/// An observed event that makes checks leave out cases. The verdict names it.
+/// An observed event that makes checks leave out cases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Gap {
@@ -42,5 +43,24 @@ impl Gap {
             }
             _ => return None,
         })
+    }
+}
+
+impl Truth {
+    /// Whether the logs show this event.
+    pub fn shows(&self, gap: Gap) -> bool {
+        match gap {
+            Gap::LostRecords => self.has_lost_records(),
+            Gap::FuzzedTopics => self
+                .partitions
+                .iter()
+                .any(|one| self.names.of_topic(one.id).is_some_and(|name| name.starts_with(FUZZED))),
+            Gap::HarmedDisk | Gap::MovedClock => false,
+        }
+    }
+
+    /// Whether committed records of any partition were lost.
+    pub fn has_lost_records(&self) -> bool {
+        self.losses().next().is_some()
     }
 }

@@ -185,7 +185,7 @@ impl Groups {
                 node: Some(node),
                 detail,
                 cause: Vec::new(),
-                subjects: Vec::new(),
+                subjects: Vec::from_iter(group_of(obs).map(|group| Subject::of(crate::Entity::Group(group.clone())))),
             }))
         };
         if let Some(retention) = &mut self.retention {
@@ -557,6 +557,19 @@ impl Groups {
             }
         }
         violations
+    }
+}
+
+/// The group of an observation that can show a violation.
+fn group_of(obs: &Obs) -> Option<&Str> {
+    match obs {
+        Obs::GenerationStarted { group, .. }
+        | Obs::OffsetCommitted { group, .. }
+        | Obs::OffsetsExpired { group, .. }
+        | Obs::Client(ClientObs::OffsetFetched { group, .. } | ClientObs::PartitionsAssigned { group, .. }) => {
+            Some(group)
+        }
+        _ => None,
     }
 }
 

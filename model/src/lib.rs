@@ -10,6 +10,8 @@
 //! | an invariant: a file each | `invariants/replication`, `invariants/quorum` |
 //! | a validation of what clients saw: a file each | `history` |
 //! | the ground truth: logs, leaders and commits | `truth` |
+//! | every exemption, as a row with its event, scope and source | `excuses/rules.rs`, `excuses/cases.rs` |
+//! | the subjects of a violation, with their epochs | `identities.rs` |
 //! | consumer groups: owners, commits, what was processed | `groups.rs` |
 //! | transactions: markers, epochs, isolation | `transactions.rs`, `transactions/ledger.rs` |
 //! | applications whose records fail: listeners, and outboxes | `listeners.rs`, `outboxes.rs` |
@@ -24,11 +26,13 @@
 //! simulator, the checker and the server.
 
 mod check;
+mod compat;
 mod cycle;
 mod digest;
 mod excuses;
 mod groups;
 mod history;
+mod identities;
 mod invariants;
 mod listeners;
 mod names;
@@ -46,13 +50,15 @@ mod truth;
 mod violation;
 
 pub use check::{Check, Checks, End, Findings, Seen};
+pub use compat::Gap;
 pub use cycle::CycleStep;
-pub use excuses::{Excuse, Excused, Excuses, Gap};
+pub use excuses::{Basis, Case, Excuse, ExcuseUse, ExcuseUses, Excused, Excuses};
 pub use groups::{Deliveries, FUZZED, GroupPromise, Groups};
 pub use history::{
     Account, Acknowledgements, Begin, History, Judgement, LostRecords, Op, OpKind, PartitionRef, Pipeline, Promises,
     SendCounts, ValueRef, Values, processed,
 };
+pub use identities::{Identities, Identity};
 pub use invariants::{Invariants, ModelConfig, Sampled};
 pub use listeners::{ListenerPromise, Listeners};
 pub use names::Names;
@@ -66,5 +72,5 @@ pub use service::{Kept, Limits, PolledCluster, Scene, Service, TopicFacts};
 pub use static_members::StaticMembers;
 pub use transactions::Transactions;
 pub use tribunal_common::ObsKind as NameId;
-pub use truth::Truth;
+pub use truth::{RunEvent, Truth};
 pub use violation::{CauseStep, Entity, Subject, Violation};

@@ -10,7 +10,7 @@ use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionState};
 use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_protocol::Str;
 
-use crate::{Names, Property, Truth, Violation};
+use crate::{Case, Entity, Names, Property, Subject, Truth, Violation};
 use acknowledged::Acknowledged;
 use ledger::{Kind, Ledger, Written};
 use offsets::Offsets;
@@ -145,11 +145,24 @@ impl Transactions {
             }
             Obs::Client(client) => {
                 aborted = self.acknowledged.observe(node, client, &self.ledgers);
-                aborted.and_then(|(partition, offset)| taken_back(partition, offset, names, truth))
+                aborted.and_then(|(partition, offset)| taken_back(partition, offset, None, names, truth))
             }
             _ => None,
         };
         let Some((property, partition, detail)) = broken else { return Ok(()) };
+        let case = partition.map(|id| match obs {
+            Obs::Client(ClientObs::Polled { offset, .. }) => Case::Records(id, *offset),
+            _ => Case::TransactionsIn(id),
+        });
+        if case.is_some_and(|case| truth.excuses(property, case)) {
+            return Ok(());
+        }
+        let entity = match obs {
+            Obs::TransactionWritten { producer, .. }
+            | Obs::TransactionMarked { producer, .. }
+            | Obs::TransactionMoved { producer, .. } => self.name_of(producer.0).cloned().map(Entity::Transaction),
+            _ => None,
+        };
         let record = match obs {
             Obs::TransactionMarked { partition, offset, .. }
             | Obs::Client(ClientObs::Polled { partition, offset, .. }) => Some((*partition, *offset)),
@@ -158,8 +171,14 @@ impl Transactions {
             }
             _ => aborted,
         };
-        let subjects = Vec::from_iter(record.map(|(id, offset)| crate::Subject::between(id, offset, offset)));
+        let subject = Subject { records: record.map(|(id, offset)| (id, offset, offset)), entity };
+        let subjects = Vec::from_iter((subject != Subject::default()).then_some(subject));
         Err(Box::new(Violation { property, partition, at, node: Some(node), detail, cause: Vec::new(), subjects }))
+    }
+
+    /// The transactional id of a producer.
+    fn name_of(&self, producer_id: i64) -> Option<&Str> {
+        self.decisions.get(&producer_id).map(|decision| &decision.id)
     }
 
     /// A leader has appended records or a marker.
@@ -177,16 +196,10 @@ impl Transactions {
         if !ledger.add(node, leader_epoch, written) {
             return None;
         }
-        if truth.is_rebased(id) {
-            // Nothing new is judged after a loss, but a marker still ends what was open when its leader began.
-            if written.kind != Kind::Records {
-                ledger.apply(written);
-            }
-            return None;
-        }
         let (producer_id, epoch) = written.producer;
         let (called, offset) = (names.of_partition(id), written.offsets.0);
         let known = ledger.epochs(producer_id);
+        let ended = ledger.apply(written);
         if let Some(known) = known.filter(|known| known.0 > epoch) {
             let detail = format!(
                 "{called} offset {offset}: producer {producer_id} writes in epoch {epoch}, after epoch {}",
@@ -195,7 +208,6 @@ impl Transactions {
             return Some((Property::TransactionEpochs, Some(id), detail));
         }
         let Kind::Marker { coordinator_epoch, committed } = written.kind else {
-            ledger.apply(written);
             return self.fenced(id, written, names, truth);
         };
         if let Some(known) = known.filter(|known| known.1 > coordinator_epoch) {
@@ -206,9 +218,9 @@ impl Transactions {
             );
             return Some((Property::TransactionEpochs, Some(id), detail));
         }
-        let first = ledger.apply(written)?;
+        let first = ended?;
         if let Some(offset) = self.acknowledged.ended(id, ledger) {
-            return taken_back(id, offset, names, truth);
+            return taken_back(id, offset, self.name_of(producer_id), names, truth);
         }
         let ends = if committed { "commits" } else { "aborts" };
         let why = match self.decisions.get(&producer_id) {
@@ -236,7 +248,7 @@ impl Transactions {
     fn fenced(&self, id: TopicIdPartition, written: Written, names: &Names, truth: &Truth) -> Option<Broken> {
         let (producer_id, epoch) = written.producer;
         let decision = self.decisions.get(&producer_id).filter(|decision| decision.epoch > epoch)?;
-        if decision.is_ending() || truth.has_lost_records() {
+        if decision.is_ending() || truth.excuses(Property::TransactionEpochs, Case::DecisionOf(Some(&decision.id))) {
             return None;
         }
         let (called, offset) = (names.of_partition(id), written.offsets.0);
@@ -258,7 +270,7 @@ impl Transactions {
         truth: &Truth,
     ) -> Option<Broken> {
         let ledger = self.ledgers.get(&id)?;
-        let open = ledger.all_open().find(|(_, first)| (part.0..part.1).contains(first) && !truth.is_rebased(id));
+        let open = ledger.all_open().find(|(_, first)| (part.0..part.1).contains(first));
         if let Some((producer_id, first)) = open {
             let (called, replica, to) = (names.of_partition(id), names.of_node(node), part.1);
             let detail = format!(
@@ -277,7 +289,7 @@ impl Transactions {
 
     /// A member of a group was told the committed offset of a partition.
     fn told(&self, node: NodeId, place: offsets::Place, offset: i64, names: &Names) -> Option<Broken> {
-        let (producer_id, is_open) = self.offsets.is_void(&place, offset)?;
+        let (producer_id, is_open) = self.offsets.uncommitted_by(&place, offset)?;
         let (group, topic, partition) = place;
         let (member, state) = (names.of_node(node), if is_open { "open" } else { "aborted" });
         let detail = format!(
@@ -297,7 +309,7 @@ impl Transactions {
             self.offsets.end(producer_id, state == TransactionState::Committing);
         }
         let before = self.decisions.insert(producer_id, decision)?;
-        if before.epoch > epoch && !truth.has_lost_records() {
+        if before.epoch > epoch && !truth.excuses(Property::TransactionEpochs, Case::DecisionOf(Some(&before.id))) {
             let Decision { id, epoch: known, .. } = before;
             let detail =
                 format!("the coordinator of {id} takes producer {producer_id} back from epoch {known} to {epoch}");
@@ -312,7 +324,7 @@ impl Transactions {
             };
             let open = self.ledgers.get(&place).and_then(|ledger| ledger.open(producer_id));
             // Records of a later epoch belong to the next transaction.
-            if let Some((first, _)) = open.filter(|(_, opened)| *opened <= epoch && !truth.is_rebased(place)) {
+            if let Some((first, _)) = open.filter(|(_, opened)| *opened <= epoch) {
                 let (called, id) = (names.of_partition(place), &ended.id);
                 let detail = format!(
                     "{called}: the transaction of {id} is complete, but its records from offset {first} on have no marker"
@@ -353,7 +365,10 @@ impl Transactions {
         let high_watermark = committed.end;
         let (least, most) = self.ledgers.get(&id)?.stable(node, high_watermark)?;
         // Replicas differ in what they know of transactions that began in deleted records.
-        if (least..=most).contains(&stable) || stable.min(most) < committed.start || truth.is_rebased(id) {
+        if (least..=most).contains(&stable)
+            || stable.min(most) < committed.start
+            || truth.excuses(Property::LastStableOffset, Case::TransactionsIn(id))
+        {
             return None;
         }
         let why = match stable < least {
@@ -377,18 +392,40 @@ impl Transactions {
 
     /// A transaction that is open in one of these partitions though its coordinator has none, if there is one.
     pub fn hanging(&self, among: impl Fn(TopicIdPartition) -> bool, names: &Names) -> Option<String> {
-        for (id, ledger) in self.ledgers.iter().filter(|(id, _)| among(**id)) {
+        self.first_hanging(Time(0), |id, _| among(id), names).map(|violation| violation.detail)
+    }
+
+    /// The same as a violation. `counts` gets the partition and the transactional id of each hanging transaction.
+    pub fn first_hanging(
+        &self,
+        at: Time,
+        counts: impl Fn(TopicIdPartition, Option<&Str>) -> bool,
+        names: &Names,
+    ) -> Option<Violation> {
+        for (id, ledger) in self.ledgers.iter() {
             for (producer_id, first) in ledger.all_open() {
                 let decision = self.decisions.get(&producer_id);
                 let is_known = decision.is_some_and(|decision| {
                     !matches!(decision.state, TransactionState::Complete | TransactionState::Initialized)
                 });
-                if !is_known {
+                if !is_known && counts(*id, self.name_of(producer_id)) {
                     let called = names.of_partition(*id);
-                    return Some(format!(
+                    let detail = format!(
                         "{called}: the transaction of producer {producer_id} is open since offset {first}, and no \
                          coordinator will end it"
-                    ));
+                    );
+                    let entity = self.name_of(producer_id).cloned().map(Entity::Transaction);
+                    let subjects = vec![Subject { records: Some((*id, first, first)), entity }];
+                    let property = Property::HangingTransaction;
+                    return Some(Violation {
+                        property,
+                        partition: None,
+                        at,
+                        node: None,
+                        detail,
+                        cause: Vec::new(),
+                        subjects,
+                    });
                 }
             }
         }
@@ -396,11 +433,20 @@ impl Transactions {
     }
 }
 
-/// The violation by an aborted record whose producer was told that its transaction is committed. After a loss of committed
-/// records the decision may be among them.
-fn taken_back(id: TopicIdPartition, offset: i64, names: &Names, truth: &Truth) -> Option<Broken> {
+/// The violation by an aborted record whose producer was told that its transaction is committed.
+fn taken_back(
+    id: TopicIdPartition,
+    offset: i64,
+    producer: Option<&Str>,
+    names: &Names,
+    truth: &Truth,
+) -> Option<Broken> {
     let called = names.of_partition(id);
     let detail =
         format!("{called} offset {offset} is aborted, but its producer was told that the transaction is committed");
-    (!truth.has_lost_records()).then_some((Property::TransactionAtomicity, Some(id), detail))
+    (!truth.excuses(Property::TransactionAtomicity, Case::DecisionOf(producer))).then_some((
+        Property::TransactionAtomicity,
+        Some(id),
+        detail,
+    ))
 }

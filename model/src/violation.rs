@@ -102,6 +102,23 @@ pub enum Entity {
     Transaction(Str),
 }
 
+impl Entity {
+    /// The internal topic that stores it.
+    pub fn topic(&self) -> &'static str {
+        match self {
+            Entity::Group(_) => "__consumer_offsets",
+            Entity::Transaction(_) => "__transaction_state",
+        }
+    }
+
+    /// Its partition of that topic, by Java's hash of its name.
+    pub fn partition(&self, partitions: i32) -> i32 {
+        let (Entity::Group(name) | Entity::Transaction(name)) = self;
+        let hash = name.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
+        hash.checked_abs().unwrap_or(0) % partitions.max(1)
+    }
+}
+
 impl std::fmt::Display for Entity {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {

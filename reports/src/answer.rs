@@ -33,6 +33,12 @@ pub struct Answer {
     /// The errors that the workload's clients got.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub errors: Vec<crate::ClientError>,
+    /// The cases that excuses have covered.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub excused: Vec<crate::ExcuseRecord>,
+    /// What each violation is about.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub subjects: Vec<crate::SubjectRecord>,
     /// The topics that lost records, or on which a client waited for more than 3 s.
     #[serde(skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub topics: std::collections::BTreeMap<String, TopicFigures>,

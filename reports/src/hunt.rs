@@ -341,7 +341,15 @@ impl HuntRecord {
     /// # Errors
     /// If it cannot be written.
     pub fn write(&self, path: &Path) -> Result<(), ReportError> {
-        let text = serde_json::to_string_pretty(self)
+        self.write_with(&crate::HuntExcuses::default(), path)
+    }
+
+    /// Writes it with the uses of excuses.
+    ///
+    /// # Errors
+    /// If it cannot be written.
+    pub fn write_with(&self, excuses: &crate::HuntExcuses, path: &Path) -> Result<(), ReportError> {
+        let text = serde_json::to_string_pretty(&excuses.with(self))
             .map_err(|error| ReportError::Corrupt { path: path.to_owned(), why: error.to_string() })?;
         // The old record stays until the new one is complete, because a hunt may be interrupted.
         let fresh = path.with_extension("json.new");
@@ -354,16 +362,20 @@ impl HuntRecord {
     /// # Errors
     /// If it is missing, corrupt, or of another format.
     pub fn read(path: &Path) -> Result<HuntRecord, ReportError> {
-        let text = std::fs::read_to_string(path).map_err(ReportError::io(path))?;
-        let corrupt =
-            |error: serde_json::Error| ReportError::Corrupt { path: path.to_owned(), why: format!("no hunt: {error}") };
-        let value: serde_json::Value = serde_json::from_str(&text).map_err(corrupt)?;
-        let found = value.get("format").and_then(serde_json::Value::as_u64);
-        if let Some(found) = found.filter(|found| *found != u64::from(HUNT_FORMAT)) {
-            return Err(ReportError::Format { path: path.to_owned(), found, known: HUNT_FORMAT });
-        }
-        serde_json::from_value(value).map_err(corrupt)
+        read_part(path)
     }
+}
+
+pub(crate) fn read_part<T: serde::de::DeserializeOwned>(path: &Path) -> Result<T, ReportError> {
+    let text = std::fs::read_to_string(path).map_err(ReportError::io(path))?;
+    let corrupt =
+        |error: serde_json::Error| ReportError::Corrupt { path: path.to_owned(), why: format!("no hunt: {error}") };
+    let value: serde_json::Value = serde_json::from_str(&text).map_err(corrupt)?;
+    let found = value.get("format").and_then(serde_json::Value::as_u64);
+    if let Some(found) = found.filter(|found| *found != u64::from(HUNT_FORMAT)) {
+        return Err(ReportError::Format { path: path.to_owned(), found, known: HUNT_FORMAT });
+    }
+    serde_json::from_value(value).map_err(corrupt)
 }
 
 impl ShardRecord {

@@ -52,6 +52,8 @@ pub use io::ClientIo;
 pub use io::DynClientIo;
 pub use partitioner::{Partitioner, partition_for_key};
 pub use pattern::{PatternError, TopicPattern};
+#[doc(hidden)]
+pub use producer::transaction::verdict::is_fatal_for_producer;
 pub use producer::{
     Delivery, DeliveryError, GroupMetadata, Producer, RecordMetadata, SendError, TransactionError, TransactionEvent,
 };

@@ -8,7 +8,7 @@ mod identity;
 mod queue;
 mod sender;
 mod sequence;
-mod transaction;
+pub(crate) mod transaction;
 mod verdict;
 
 use std::collections::VecDeque;

@@ -4,7 +4,6 @@ use tribunal_common::TopicIdPartition;
 use tribunal_model::{Entity, Property};
 use tribunal_protocol::messages::add_partitions_to_txn_response::AddPartitionsToTxnResponse;
 use tribunal_protocol::{ErrorCode as E, RequestBody, ResponseBody};
-use tribunal_records::BatchHeader;
 
 use crate::exchange::{Exchange, Open};
 use crate::{About, Finding, Tally, View};
@@ -71,16 +70,16 @@ fn has_cause(view: &View<'_>, exchange: &Exchange, id: TopicIdPartition, error: 
     let is_verified = produce.is_some_and(|request| request.transactional_id.is_some());
     match error {
         E::UnknownTopicOrPartition if exchange.is_unknown => true,
-        // The partition needed no verification when the request arrived. The retry gets one.
-        E::NotLeaderOrFollower if exchange.marked.contains(&id) => true,
         E::NotLeaderOrFollower | E::UnknownTopicOrPartition | E::UnknownTopicId | E::InconsistentTopicId => {
             exchange.is_disturbed || view.led(id).is_none()
         }
-        E::KafkaStorageError => view.is_harmed || view.replica(id).is_none(),
+        E::KafkaStorageError => view.replica(id).is_none() || view.excuses_disk(Property::ErrorHasCause),
         E::NotEnoughReplicas | E::NotEnoughReplicasAfterAppend => {
             exchange.is_disturbed || !view.is_writable(id) || is_verified
         }
-        E::RequestTimedOut => produce.is_some_and(|request| view.has_passed(exchange.asked, request.timeout_ms)),
+        E::RequestTimedOut => produce.is_some_and(|request| {
+            view.has_passed(exchange.asked, request.timeout_ms) || view.excuses_timer(Property::ErrorHasCause)
+        }),
         E::ConcurrentTransactions | E::InvalidTxnState | E::InvalidProducerIdMapping | E::TransactionAbortable => {
             is_verified
         }
@@ -115,9 +114,11 @@ fn coordinator_has_cause(view: &View<'_>, exchange: &Exchange, entity: &Entity, 
             // Old clients would not retry the first error in OffsetFetch or Heartbeat.
             (_, E::CoordinatorNotAvailable)
             | (RequestBody::OffsetFetch(_) | RequestBody::Heartbeat(_), E::NotCoordinator) => {
-                !view.is_writable(log) || view.has_passed(exchange.asked, patience)
+                !view.is_writable(log)
+                    || view.has_passed(exchange.asked, patience)
+                    || view.excuses_timer(Property::ErrorHasCause)
             }
-            _ => view.is_harmed,
+            _ => view.excuses_disk(Property::ErrorHasCause),
         }
 }
 
@@ -146,19 +147,6 @@ pub(crate) fn note_unknown(response: &AddPartitionsToTxnResponse, open: &mut Ope
                     exchange.is_unknown |= request.transactional_id.as_ref() == Some(&transaction.transactional_id);
                 }
             }
-        }
-    }
-}
-
-/// Notes a marker in the waiting requests of its producer.
-pub(crate) fn note_marker(partition: TopicIdPartition, producer_id: i64, open: &mut Open) {
-    for exchange in open.all_mut() {
-        let RequestBody::Produce(request) = &exchange.request else { continue };
-        let first = request.topic_data.first().and_then(|topic| topic.partition_data.first()?.records.as_ref());
-        if first
-            .is_some_and(|records| BatchHeader::parse(records).is_ok_and(|header| header.producer_id == producer_id))
-        {
-            exchange.marked.push(partition);
         }
     }
 }

@@ -70,7 +70,7 @@ impl Cleanings {
             match (offsets, self.before.remove(&id)) {
                 (None, _) => self
                     .before
-                    .extend(view.segments(id).map(|segments| {
+                    .extend(view.segments(id, Property::CompactionSpec).map(|segments| {
                         (id, Before { segments, stable: replica.high_watermark, now_ms: view.now_ms })
                     })),
                 (Some(offsets), Some(before)) => {
@@ -112,7 +112,7 @@ fn compare(
     let newest: SortedMap<_, _> =
         all.values().filter(counts).map(|entry| (&entry.record.key, entry.record.offset)).collect();
     let horizon = |header: &BatchHeader| header.attributes.has_delete_horizon().then_some(header.base_timestamp);
-    let is_past = |millis: i64| view.skew.is_none() || millis <= view.now_ms;
+    let is_past = |millis: i64| millis <= view.now_ms || view.excuses_timestamps(Property::CompactionSpec);
     for (offset, Entry { header, record, is_committed }) in all.iter().filter(|(offset, _)| offsets.contains(offset)) {
         let key = String::from_utf8_lossy(record.key.as_deref().unwrap_or_default());
         let is_control = header.attributes.is_control();
@@ -136,31 +136,30 @@ fn compare(
                 (Some(old), Some(new)) => old == new,
                 // A cleaning reads the clock once, at its start.
                 (None, Some(new)) => {
-                    view.skew.is_none()
-                        || new
-                            >= record.timestamp.min(before.now_ms).saturating_add(retention_ms)
-                                - view.skew.unwrap_or_default().as_millis() as i64
+                    new >= record.timestamp.min(before.now_ms).saturating_add(retention_ms)
+                        - view.skew.unwrap_or_default().as_millis() as i64
+                        || view.excuses_timestamps(Property::CompactionSpec)
                 }
                 _ => true,
             };
             require!(is_fair, "gives key {key:?} at offset {offset} a wrong time for its removal");
             continue;
         }
-        let is_expired = (is_control || record.value.is_none()) && horizon(header).is_some_and(is_past);
-        let is_void = !is_control
+        let is_expired = || (is_control || record.value.is_none()) && horizon(header).is_some_and(is_past);
+        let is_obsolete = !is_control
             && (*is_committed == Some(false) || record.key.is_none() || newest.get(&record.key) > Some(offset));
         require!(
-            is_expired || is_void,
+            is_obsolete || is_expired(),
             "removes key {key:?} at offset {offset}, which is neither replaced, aborted nor an expired tombstone"
         );
         require!(
-            min_lag_ms == 0 || is_expired || is_past(record.timestamp.saturating_add(min_lag_ms)),
+            min_lag_ms == 0 || is_expired() || is_past(record.timestamp.saturating_add(min_lag_ms)),
             "removes key {key:?} at offset {offset} after {} ms, and min.compaction.lag.ms is {min_lag_ms}",
             view.now_ms - record.timestamp
         );
         let older = after
             .range(offsets.start..*offset)
-            .take_while(|_| !is_void && !is_control)
+            .take_while(|_| !is_obsolete && !is_control)
             .find(|(_, other)| other.record.key == record.key && other.is_committed == Some(true));
         require!(older.is_none(), "removes the tombstone of key {key:?} at offset {offset}, and keeps an older value");
     }

@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 
-use tribunal_common::TopicIdPartition;
 use tribunal_contract::{ConnId, SortedMap, Time};
 use tribunal_model::Entity;
 use tribunal_protocol::{ErrorCode, RequestBody, ResponseBody};
@@ -26,8 +25,6 @@ pub(crate) struct Exchange {
     pub(crate) is_disturbed: bool,
     /// Whether the coordinator of its transaction has said since that it does not know a partition.
     pub(crate) is_unknown: bool,
-    /// The partitions that have got a marker since it arrived, if it is a transactional Produce.
-    pub(crate) marked: Vec<TopicIdPartition>,
     /// The number of observations before the response.
     pub(crate) observed: u64,
     pub(crate) predicted: Predicted,
@@ -78,7 +75,6 @@ impl Open {
             is_last: false,
             is_disturbed: false,
             is_unknown: false,
-            marked: Vec::new(),
             observed: 0,
             predicted: Predicted::default(),
         })

@@ -3,19 +3,16 @@
 //!
 //! Checksums of snapshots show neither a field that all of them lack, nor a broker whose snapshots end elsewhere.
 
-use tribunal_contract::{NodeId, SortedMap};
+use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_core::MetadataImage;
 use tribunal_model::{CauseStep, Names, Property, Violation};
-
-use crate::faults::SimKernel;
-use crate::node::Node;
 
 /// A comparison costs as much as the metadata is large, so clusters with more partitions are left to the checksums.
 const MAX_PARTITIONS: usize = 256;
 
 /// The comparisons so far.
 #[derive(Debug, Default)]
-pub(crate) struct Images {
+pub struct Images {
     /// The newest image of any look, and its broker.
     newest: Option<(NodeId, MetadataImage)>,
     /// The offset of each broker's image at the last look.
@@ -25,16 +22,19 @@ pub(crate) struct Images {
 
 impl Images {
     /// Compares the images that have changed since the last look. Only the first difference of a run is reported.
-    pub(crate) fn look(&mut self, kernel: &SimKernel, names: &Names) -> Option<Violation> {
-        if self.has_failed || kernel.judge().partitions.len() > MAX_PARTITIONS {
+    pub fn look<'i>(
+        &mut self,
+        at: Time,
+        partitions: usize,
+        mut images: impl Iterator<Item = (NodeId, &'i MetadataImage)>,
+        names: &Names,
+    ) -> Option<Violation> {
+        if self.has_failed || partitions > MAX_PARTITIONS {
             return None;
         }
-        let (node, text) = kernel.machines().iter().find_map(|(node, machine)| match machine {
-            Node::Broker(broker) => Some((node, self.compare(node, broker.image()?, names)?)),
-            _ => None,
-        })?;
+        let (node, text) = images.find_map(|(node, image)| Some((node, self.compare(node, image, names)?)))?;
         self.has_failed = true;
-        let (at, detail) = (kernel.now(), format!("{} {text}", names.of_node(node)));
+        let detail = format!("{} {text}", names.of_node(node));
         let cause = vec![CauseStep { at, node, text }];
         Some(Violation {
             property: Property::QuorumStateMachineSafety,
@@ -83,15 +83,6 @@ fn difference<T: PartialEq + std::fmt::Debug>(ours: &T, theirs: &T) -> Option<[S
         let part = side.split(": ").nth(differing).unwrap_or_default();
         format!("{name}: {}", part.rsplit_once(' ').map_or(part, |(value, _)| value).trim_end_matches(','))
     }))
-}
-
-/// The metadata of the broker that knows most.
-pub(crate) fn newest(kernel: &SimKernel) -> Option<&MetadataImage> {
-    let images = kernel.machines().iter().filter_map(|(_, machine)| match machine {
-        Node::Broker(broker) => broker.image(),
-        _ => None,
-    });
-    images.max_by_key(|image| image.offset())
 }
 
 #[cfg(test)]

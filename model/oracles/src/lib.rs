@@ -14,6 +14,8 @@
 //! | compaction | `compaction.rs` |
 //! | errors that come from leadership, replication or disks | `causes.rs` |
 //! | a reloaded coordinator equals its writer | `reload.rs` |
+//! | a replica's files, memory and descriptions | `examination/mod.rs` |
+//! | the metadata of all brokers | `images.rs` |
 //! | schema registries | `schemas.rs` |
 
 /// Ends a check with this sentence unless the condition holds.
@@ -23,9 +25,12 @@ macro_rules! require {
 
 mod causes;
 mod compaction;
+#[doc(hidden)]
+pub mod examination;
 mod exchange;
 mod fetch;
 mod groups;
+mod images;
 mod producers;
 mod reload;
 mod schemas;
@@ -40,6 +45,8 @@ use tribunal_model::{CauseStep, Check, Entity, Findings, Property, Seen, Subject
 use tribunal_protocol::{ApiKey, Message, RequestBody, ResponseBody};
 
 use self::exchange::{Exchange, Open};
+#[doc(hidden)]
+pub use self::images::Images;
 pub use self::schemas::{DRAFTS, Schemas};
 pub use self::view::View;
 
@@ -251,9 +258,6 @@ impl Check for Oracles {
         }
         if let Obs::NotEnoughReplicas { partition } = seen.obs {
             process.refusing.push(*partition);
-        }
-        if let Obs::TransactionMarked { partition, producer, .. } = seen.obs {
-            causes::note_marker(*partition, producer.0, &mut process.open);
         }
         process.groups.observe(seen.obs);
         process.cleanings.observe(seen.obs);

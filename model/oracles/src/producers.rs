@@ -192,7 +192,7 @@ impl Producers {
             .now_ms
             .saturating_sub(*self.oldest.get(&batch.producer)?)
             .saturating_add(view.skew?.as_millis() as i64);
-        if age >= view.broker.config().producer_id_expiration.as_millis() as i64 || view.is_harmed {
+        if age >= view.broker.config().producer_id_expiration.as_millis() as i64 {
             return None;
         }
         let held = || self.held(view, id, batch.producer, 0, end).rev();
@@ -229,7 +229,7 @@ impl Producers {
     pub(crate) fn stepped(&mut self, view: &View<'_>, tally: &mut Tally) {
         while let Some((id, base, batch)) = self.appended.pop() {
             let Some(fate) = self.fate(view, id, batch, base) else { continue };
-            let finding = if fate == Fate::Appended {
+            let finding = if fate == Fate::Appended || is_excused(view) {
                 Ok(())
             } else {
                 Err(format!("appends {} at offset {base}, although {}", Named(batch), fate.text()))
@@ -307,7 +307,7 @@ impl Producers {
         let newest = || self.held(view, id, batch.producer, 0, i64::MAX).rev();
         let mut ends = newest().take_while(|one| one.at >= asked).map(|one| one.base).chain([i64::MAX]);
         require!(
-            ends.any(|end| self.fate(view, id, batch, end).is_none_or(|fate| fate == refusal)),
+            ends.any(|end| self.fate(view, id, batch, end).is_none_or(|fate| fate == refusal)) || is_excused(view),
             "responds {} to {named}, although {}",
             error.name(),
             self.fate(view, id, batch, i64::MAX).map_or_else(String::new, Fate::text)
@@ -316,10 +316,15 @@ impl Producers {
             && self.cleaned(id) == 0
             && self.logs.get(&(id, batch.producer)).is_none_or(|all| all.len() < KEPT);
         require!(
-            !is_unknown || header.attributes.is_transactional() || view.is_harmed,
+            !is_unknown || header.attributes.is_transactional() || view.excuses_disk(Property::ProducerSpec),
             "responds {} to {named}, but its log has nothing of that producer",
             error.name()
         );
         Ok(())
     }
+}
+
+/// Whether a fault may have made the leader forget a producer.
+fn is_excused(view: &View<'_>) -> bool {
+    view.excuses_disk(Property::ProducerSpec) || view.excuses_timestamps(Property::ProducerSpec)
 }

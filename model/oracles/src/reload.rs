@@ -39,7 +39,7 @@ impl Reloads {
                 ))
             } else if let Some(written) = runtime.state(id.partition).filter(|_| is_settled && end >= *due) {
                 *due = end + end / 2 + 1;
-                let Some(segments) = view.segments(id) else { continue };
+                let Some(segments) = view.segments(id, Property::CoordinatorReloads) else { continue };
                 runtime
                     .replayed(id.partition, &segments, view.broker.config().bugs)
                     .map_or(Err("has a log that cannot be loaded".to_owned()), |loaded| same(written, &loaded))

@@ -165,6 +165,7 @@ fn change<'e>(
     let (old, is_idle) = (&before.entry, |entry: &Entry| matches!(entry.state, Empty | CompleteCommit | CompleteAbort));
     let is_older = |since: i64, millis: i64| {
         view.skew.is_none_or(|skew| view.now_ms + skew.as_millis() as i64 + 1 - since >= millis)
+            || view.excuses_timestamps(Property::TransactionSpec)
     };
     let Some(Transaction { entry: new, pending, .. }) = after else {
         require!(
@@ -195,9 +196,9 @@ fn change<'e>(
     );
     require!(
         new.state == old.state
-            || view.skew.is_none()
             || is_older(new.updated_ms, 0)
-                && (new.state != Ongoing || is_fresh([old, new].map(|one| (one.started_ms, one.updated_ms)))),
+                && (new.state != Ongoing || is_fresh([old, new].map(|one| (one.started_ms, one.updated_ms))))
+            || view.excuses_timestamps(Property::TransactionSpec),
         "begins a transaction with the start time of an earlier one"
     );
     if old.state == Ongoing && !asked.any(|one| matches!(one.request, R::EndTxn(_) | R::InitProducerId(_))) {
@@ -284,7 +285,7 @@ impl Transactions {
                         cfg.id_expiration_ms + cfg.expiration_interval.as_millis() as i64 + skew,
                     ),
                 };
-                if is_overdue {
+                if is_overdue && !view.excuses_timestamps(Property::TransactionSpec) {
                     let text = format!(
                         "leaves it in state {:?} for {} ms, although its log can be written",
                         state.entry.state,

@@ -3,7 +3,7 @@
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_core::Broker;
-use tribunal_model::{Entity, Truth};
+use tribunal_model::{Case, Entity, Property, Truth};
 use tribunal_protocol::{Bytes, Str, Uuid};
 use tribunal_replica::Partition;
 
@@ -29,7 +29,7 @@ pub struct View<'a> {
     pub files: Files<'a>,
     /// Whether a fault has damaged that disk or made it fail.
     pub is_harmed: bool,
-    /// How far the clocks of the run may differ; none once a fault has moved one, after which no time is checked.
+    /// How far the clocks of the run may differ; none if that is not known, so that no time is checked.
     pub skew: Option<Span>,
     /// The logs and roles of all brokers.
     pub truth: &'a Truth,
@@ -56,12 +56,7 @@ impl<'a> View<'a> {
 
     /// The internal partition that stores a group or a transactional id.
     pub(crate) fn log_of(&self, entity: &Entity) -> TopicIdPartition {
-        let (topic, key) = match entity {
-            Entity::Group(id) => ("__consumer_offsets", id),
-            Entity::Transaction(id) => ("__transaction_state", id),
-        };
-        let hash = key.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(unit.into()));
-        self.id(&Str::from_static(topic), Uuid::ZERO, hash.checked_abs().unwrap_or(0) % self.partitions(topic).max(1))
+        self.id(&Str::from_static(entity.topic()), Uuid::ZERO, entity.partition(self.partitions(entity.topic())))
     }
 
     pub(crate) fn coordinates(&self, entity: &Entity) -> bool {
@@ -80,7 +75,10 @@ impl<'a> View<'a> {
     }
 
     /// The segments of a log, unless it is large, damaged or amid a swap.
-    pub(crate) fn segments(&self, id: TopicIdPartition) -> Option<Vec<Bytes>> {
+    pub(crate) fn segments(&self, id: TopicIdPartition, property: Property) -> Option<Vec<Bytes>> {
+        if self.is_harmed && self.excuses_disk(property) {
+            return None;
+        }
         self.read(id, ".swap").filter(Vec::is_empty)?;
         self.read(id, ".log")
     }
@@ -89,14 +87,29 @@ impl<'a> View<'a> {
         (self.files)(self.replica(id).filter(|_| !self.is_harmed)?.log.dir(), suffix, MAX_READ)
     }
 
+    /// Whether a fault of the broker's disk excuses an anomaly. A released caller notes no events in the truth.
+    pub(crate) fn excuses_disk(&self, property: Property) -> bool {
+        self.truth.excuses(property, Case::Disk(self.node)) || self.is_harmed
+    }
+
+    /// Whether a moved clock excuses a timer of the broker that has fired early.
+    pub(crate) fn excuses_timer(&self, property: Property) -> bool {
+        self.truth.excuses(property, Case::Timer(self.node)) || self.skew.is_none()
+    }
+
+    /// Whether a moved clock excuses an anomaly that depends on timestamps.
+    pub(crate) fn excuses_timestamps(&self, property: Property) -> bool {
+        self.truth.excuses(property, Case::Timestamps) || self.skew.is_none()
+    }
+
     /// Whether a timer of so many milliseconds that was set at `since` may have fired.
     pub(crate) fn has_passed(&self, since: Time, millis: i32) -> bool {
-        self.skew.is_none() || self.at.since(since).as_millis() as i64 + 1 >= millis.into()
+        self.at.since(since).as_millis() as i64 + 1 >= millis.into()
     }
 
     /// Whether it must have fired, at a broker that has been undisturbed for `calm`.
     pub(crate) fn is_overdue(&self, calm: Span, since: Time, millis: i64) -> bool {
-        self.skew.is_some() && (self.at.since(since).min(calm) - SLACK).as_millis() as i64 > millis.max(0)
+        (self.at.since(since).min(calm) - SLACK).as_millis() as i64 > millis.max(0)
     }
 }
 

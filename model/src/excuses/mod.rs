@@ -1,16 +1,18 @@
 //! Matches anomalies with the events that excuse them. Whatever no event covers stays a violation.
 
+mod cases;
 mod late;
 mod losses;
 mod members;
-mod preconditions;
 mod rules;
+mod uses;
 
 use tribunal_contract::{ConnId, NodeId, Time};
 use tribunal_protocol::Message;
 
-pub use self::preconditions::Gap;
-pub use self::rules::{Excuse, Excused};
+pub use self::cases::Case;
+pub use self::rules::{Basis, Excuse, Excused};
+pub use self::uses::{ExcuseUse, ExcuseUses};
 use crate::{Check, Findings, Seen, Subject, Truth, Violation};
 
 /// The events of a run for the excuses that its scenario accepts.
@@ -44,6 +46,15 @@ impl Excuses {
             self.late.served(at, conn);
             self.members.arrived(at, conn, message);
         }
+    }
+
+    /// Removes the anomalies of a finished history that a standing excuse covers, and counts their cases.
+    pub fn sift_history(anomalies: &mut Vec<Violation>, truth: &Truth) {
+        anomalies.retain(|one| {
+            let is_excused =
+                |id| (0..one.subjects.len().max(1)).all(|_| truth.excuses(one.property, Case::History(id, one.at)));
+            !one.partition.is_some_and(is_excused)
+        });
     }
 
     /// Moves the cases of a violation that an excuse covers to `excused`. Returns whether any case remains.

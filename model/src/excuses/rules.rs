@@ -1,9 +1,32 @@
-//! The excuses: anomalies that Kafka itself shows after a certain event.
+//! Every exemption from a property. `model/tests/properties/excuse_rows.rs` requires two tests of each row.
 
 use crate::Property::{self, *};
 
+/// Why an excuse exists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Basis {
+    /// Kafka shows the anomaly too.
+    Kafka,
+    /// Our broker or client differs from Kafka, as the manual says.
+    Difference,
+    /// The check cannot tell right from wrong after the event.
+    Limit,
+}
+
+impl Basis {
+    /// Its name in the manual.
+    pub fn text(self) -> &'static str {
+        match self {
+            Basis::Kafka => "Kafka's behaviour",
+            Basis::Difference => "a difference from Kafka",
+            Basis::Limit => "a limit of the check",
+        }
+    }
+}
+
 macro_rules! excuses {
-    ($($variant:ident = $name:literal, $standing:literal, $event:literal, $covers:literal, $source:literal, [$($property:ident),*];)*) => {
+    ($($variant:ident = $name:literal, $standing:literal, $basis:ident, $event:literal, $covers:literal, $source:literal, [$($property:ident),*];)*) => {
         /// A named rule from an observed event to the anomalies that it explains.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         #[non_exhaustive]
@@ -19,7 +42,10 @@ macro_rules! excuses {
             /// Whether it applies to every run. The others need `excuse` in `[expect]`.
             pub fn is_standing(self) -> bool { match self { $(Excuse::$variant => $standing),* } }
 
-            /// The event that it needs, what it covers, and where Kafka documents the behaviour.
+            /// The kind of its source.
+            pub fn basis(self) -> Basis { match self { $(Excuse::$variant => Basis::$basis),* } }
+
+            /// The event that it needs, what it covers, and its source.
             pub fn texts(self) -> [&'static str; 3] { match self { $(Excuse::$variant => [$event, $covers, $source]),* } }
 
             /// The properties that it can excuse.
@@ -29,66 +55,160 @@ macro_rules! excuses {
 }
 
 excuses! {
-    UnreplicatedWrite = "unreplicated-write", false,
+    UnreplicatedWrite = "unreplicated-write", false, Kafka,
         "A new leader lacks a record that was acknowledged with acks=1.",
         "That record.", "the producer setting acks",
         [InconsistentOffsets, LostWrite, Unseen];
-    UncleanElection = "unclean-election", false,
+    UncleanElection = "unclean-election", false, Kafka,
         "A replica outside the ISR is elected.",
         "The records that it lacks, and its partition's replicas until all are in sync again.",
         "unclean.leader.election.enable",
         [ConsistentRead, Duplicate, ElrHoldsHighWatermark, GroupRepeated, InconsistentOffsets, LeaderCompleteness, LogMatching,
             LostWrite, NoCommittedRecordLost, NonmonotonicPoll, PollSkip, SendOrder, StrongIsr, Unseen];
-    LateRequest = "late-request", false,
+    LateRequest = "late-request", false, Kafka,
         "A request or marker of the old transaction protocol arrives after its producer has opened another transaction.",
         "That producer's records and offsets, from the request's own transaction to the one after the one that it hits.",
         "KAFKA-17754, KIP-890",
         [AbortedRead, ExactlyOnce, GroupMissed, IntPollSkip, LostWrite, PollSkip, TransactionAtomicity, TransactionIsolation,
             TransactionalOffsets, Unseen];
-    MissedTombstone = "missed-tombstone", false,
+    MissedTombstone = "missed-tombstone", false, Kafka,
         "A log is compacted beyond the end of another replica, which later leads.",
         "The tombstones between that end and the end of the compaction.", "delete.retention.ms",
         [DeletedKeyReturns];
-    SupersededMemberId = "superseded-member-id", false,
+    SupersededMemberId = "superseded-member-id", false, Kafka,
         "A coordinator has an older id of a static member than its predecessor gave out, or serves a JoinGroup that the member had given up.",
         "The fencing of a member of that classic group.", "KIP-345",
         [StaticMemberFenced];
-    SkippedAssignment = "skipped-assignment", false,
+    SkippedAssignment = "skipped-assignment", false, Kafka,
         "A static leader returns without a rebalance.",
         "The partitions that the group's last generation leaves out.", "KIP-814",
         [GroupStuck];
-    OversizedDeadLetter = "oversized-dead-letter", false,
+    OversizedDeadLetter = "oversized-dead-letter", false, Kafka,
         "A broker refuses a dead letter for its size.",
         "That record's value, if the dead letter has everything else and the value's size.",
         "max.message.bytes", [DeadLetterIntact];
-    AbandonedCommit = "abandoned-commit", true,
+    AbandonedCommit = "abandoned-commit", true, Kafka,
         "A commit that its member had given up is written after a newer one.",
         "The offsets between the two, for that group.", "OffsetCommit has no sequence number",
         [CommittedOffsetsKept, GroupRepeated];
-    PositionReset = "position-reset", true,
+    PositionReset = "position-reset", true, Kafka,
         "A member's offset is out of range, or its log has been truncated.",
         "That group and partition, back to the new position.", "auto.offset.reset, KIP-320",
         [CommittedOffsetsKept, GroupRepeated];
-    ExpiredOffsets = "expired-offsets", true,
+    ExpiredOffsets = "expired-offsets", true, Kafka,
         "A group's offsets of a topic expire.",
         "That group and topic.", "offsets.retention.minutes, KIP-211",
         [CommittedOffsetsKept, GroupRepeated];
-    UnconfirmedCommit = "unconfirmed-commit", true,
+    UnconfirmedCommit = "unconfirmed-commit", true, Kafka,
         "A member does not learn that its transaction has committed.",
         "The records of that transaction. exactly-once checks their output.", "KafkaProducer.commitTransaction",
         [GroupSkipped];
-    ForgottenProducer = "forgotten-producer", true,
+    ForgottenProducer = "forgotten-producer", true, Kafka,
         "A batch is retried at a leader whose log no longer has its producer, or after producer.id.expiration.ms.",
         "That batch.", "KIP-360",
-        [Duplicate];
-    RecreatedTopic = "recreated-topic", true,
+        [Duplicate, NonmonotonicSend];
+    RecreatedTopic = "recreated-topic", true, Kafka,
         "A topic is deleted and created again.",
-        "The records that a producer sent before its first acknowledgement from the new topic.", "KIP-360",
-        [Duplicate];
-    TruncatedLog = "truncated-log", true,
+        "The records that a producer sent before its first acknowledgement from the new topic, and a consumer's first position in it.",
+        "KIP-360; ListOffsets names no topic id",
+        [Duplicate, NonmonotonicSend, OffsetLookup];
+    TruncatedLog = "truncated-log", true, Kafka,
         "On real brokers, whose logs are not observed, lost-write is violated.",
-        "The order of that partition, and the output of pipelines.", "KIP-320",
-        [ExactlyOnce, InconsistentOffsets, IntNonmonotonicSend, NonmonotonicPoll, NonmonotonicSend, PollSkip];
+        "The offsets that the partition's producers are told, and the timestamps of its records.", "KIP-320",
+        [InconsistentOffsets, IntNonmonotonicSend, NonmonotonicSend, RetainedAsSet];
+    LostRecords = "lost-records", true, Kafka,
+        "A partition loses committed records, and gives their offsets to others.",
+        "That partition, from the first lost offset on. lost-write reports the loss itself.", "unclean.leader.election.enable",
+        [CompactionBelowHighWatermark, IntNonmonotonicSend, NonmonotonicSend, OffsetLookup, RetainedAsSet, TransactionIsolation,
+            ValidHighWatermark];
+    LostTransactionRecords = "lost-transaction-records", true, Kafka,
+        "A partition loses committed records, which may be markers or records of transactions.",
+        "The transactions in that partition. A hanging one is covered only in __consumer_offsets.", "KIP-98, KIP-664",
+        [HangingTransaction, LastStableOffset, TransactionAtomicity, TransactionEpochs, TransactionMarkers];
+    LostDecision = "lost-decision", true, Kafka,
+        "A partition of __transaction_state loses committed records.",
+        "The outcomes and epochs of the transactional ids that it stores.", "transaction.state.log.min.isr",
+        [HangingTransaction, TransactionAtomicity, TransactionEpochs];
+    LostPipelineRecords = "lost-pipeline-records", true, Kafka,
+        "A pipeline's input, its output, its group's offsets or __transaction_state loses committed records.",
+        "The output of that pipeline.", "KIP-98",
+        [ExactlyOnce];
+    DeletedTopic = "deleted-topic", true, Kafka,
+        "A topic is deleted.",
+        "The history of its records. For a program, whose requests may name no topic id, also that of a later topic with its name.",
+        "DeleteTopics",
+        [AbortedRead, AttemptsBounded, DeadLetterIntact, DeletedKeyReturns, Duplicate, ExactlyOnce, FracturedRead, G0, G0Process,
+            G0Realtime, G1c, G1cProcess, G1cRealtime, G2Item, GSingle, GroupMissed, GroupRepeated, GroupSkipped, InconsistentOffsets,
+            IntNonmonotonicPoll, IntNonmonotonicSend, IntPollSkip, IntSendSkip, KeyOrder, LostWrite, MessageKept, NonmonotonicPoll,
+            NonmonotonicSend, OffsetLookup, OneSender, PollSkip, PrecommittedRead, ReaderSkipped, RetainedAsSet, RetryDelayed,
+            SendOrder, Unseen];
+    RecreatedTopicOrder = "recreated-topic-order", true, Kafka,
+        "A topic is deleted and created again, so that its leaders accept any first sequence number.",
+        "The order of the records in the new topic's logs. nonmonotonic-send still checks the acknowledgements.", "KIP-360",
+        [SendOrder];
+    SaturatedLink = "saturated-link", true, Kafka,
+        "A message waits 250 ms or more for bandwidth.",
+        "The time bounds that need both ends of that link. They begin anew when it is no longer saturated.",
+        "heartbeats share the network with replication",
+        [FollowerRejoins, HighWatermarkAdvances, IsolatedLeaderEnds, MajorityElects, NoNeedlessElection, NoNeedlessShrink,
+            ServedInTime, StalledFollowerLeaves, TransactionTimesOut];
+    EarlyShutdown = "early-shutdown", true, Kafka,
+        "A real broker is told to shut down while it is not registered or does not respond.",
+        "The duration of that shutdown: Kafka finishes its start first.", "initial.broker.registration.timeout.ms",
+        [NoProgress];
+    ProgramWeakAcks = "program-weak-acks", true, Kafka,
+        "A partition of a user's program has records that were written without acks=all.",
+        "The offsets of that partition, which a failover may give to other records.", "the producer setting acks",
+        [Duplicate, InconsistentOffsets, IntPollSkip, PollSkip];
+    RenumberedBatches = "renumbered-batches", true, Difference,
+        "A leader refuses a sequence number of a waiting producer.",
+        "Four more retry backoffs of that producer, each of at least 1 s.",
+        "our producer looks for a newer leader before it numbers its batches anew",
+        [ServedInTime];
+    EarlyReassignment = "early-reassignment", true, Difference,
+        "A real broker completes a reassignment when the added replicas are in sync.",
+        "The replicas that the partition had before, and that are out of sync.", "our controller also waits for those",
+        [ReplacedReplicasHeld];
+    HarmedDisk = "harmed-disk", true, Limit,
+        "A fault corrupts a broker's disk or makes it fail.",
+        "The files, log starts, storage errors and remembered producers of that broker.", "the disk may hold anything",
+        [CompactionSpec, CoordinatorReloads, DeletedAsAsked, ErrorHasCause, FilesAgree, ProducerSpec];
+    MovedClock = "moved-clock", true, Limit,
+        "A fault moves a clock.",
+        "Early timeouts of that node, and on every broker late timeouts and expiry by timestamps.",
+        "a timestamp does not say whose clock has set it",
+        [AnswersAgree, CompactionSpec, ErrorHasCause, MembershipSpec, OffsetsSpec, ProducerSpec, TransactionSpec];
+    FuzzedTopic = "fuzzed-topic", true, Limit,
+        "The API fuzzer writes to a topic of its own.",
+        "The producers that this topic's partitions remember. producer-spec checks them.", "old timestamps expire a producer early",
+        [AnswersAgree, SequencesContiguous];
+    PolledBound = "polled-bound", true, Limit,
+        "Real brokers miss a time bound of replication or of the quorum.",
+        "15 s more, and three times each timeout that was set outside the scenario.", "polls are late on a busy machine",
+        [FollowerRejoins, HighWatermarkAdvances, MajorityElects, NoNeedlessShrink, StalledFollowerLeaves];
+    PossibleLoss = "possible-loss", true, Limit,
+        "Real brokers have an unclean election, lose a disk without the fault atlas, or leave a metadata log that cannot be read.",
+        "The elected partition; in the other cases every partition.", "polls do not show which records were lost",
+        [ConsistentRead, LastStableOffset, LateCommitsRefused, LeaderCompleteness, TransactionAtomicity, TransactionEpochs,
+            TransactionIsolation, TransactionalOffsets];
+    AskedDeletion = "asked-deletion", true, Limit,
+        "Real brokers are sent DeleteRecords.",
+        "Later deletions in that partition.", "polls do not show why a log start has moved",
+        [RetainedAsSet];
+    ProgramSettings = "program-settings", true, Limit,
+        "A user's program runs beside real brokers.",
+        "Early deletions and large batches.", "the program can change topic settings and choose timestamps",
+        [FilesAgree, RetainedAsSet];
+    ProgramCompaction = "program-compaction", true, Limit,
+        "A partition of a user's program is compacted, or is not in the scenario.",
+        "The gaps in that partition.", "requests do not show what compaction has removed",
+        [IntPollSkip, PollSkip];
+    ProgramRecords = "program-records", true, Limit,
+        "A user's program writes to a partition.",
+        "The anomalies of that partition that a program can cause itself.", "requests do not show what a program intends",
+        [AttemptsBounded, DeadLetterIntact, ExactlyOnce, FracturedRead, G0, G0Process, G0Realtime, G1c, G1cProcess, G1cRealtime,
+            G2Item, GSingle, GroupMissed, GroupRepeated, GroupSkipped, IntNonmonotonicSend, IntSendSkip, KeyOrder, MessageKept,
+            NonmonotonicSend, OffsetLookup, OneSender, PrecommittedRead, ReaderSkipped, RetryDelayed, SendOrder, Unseen];
 }
 
 /// A case that an excuse has covered.

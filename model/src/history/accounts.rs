@@ -24,7 +24,14 @@ pub struct Account {
 impl Account {
     /// The records that it went past, although they were committed and neither lost nor compacted.
     pub fn skipped(&self) -> u64 {
-        [DELETED, BEGAN_LATER, RESET, POLLED_PAST].iter().filter_map(|cause| self.missed.get(cause)).sum()
+        self.skips().map(|(_, records)| records).sum()
+    }
+
+    /// The same by cause.
+    pub fn skips(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        [DELETED, BEGAN_LATER, RESET, POLLED_PAST]
+            .into_iter()
+            .filter_map(|cause| Some((cause, *self.missed.get(cause)?)))
     }
 }
 

@@ -9,8 +9,8 @@ use tribunal_protocol::Uuid;
 use super::by_id::ById;
 use super::compacted::Compacted;
 use super::{History, Op, OpKind, PartitionRef, ValueRef};
-use crate::truth::Leadership;
-use crate::{CauseStep, Names, Property, Truth, Violation};
+use crate::truth::{Leadership, Lost};
+use crate::{Case, CauseStep, Names, Property, Truth, Violation};
 
 /// An acknowledged send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -339,8 +339,7 @@ impl<'a> Analysis<'a> {
     /// The offset from which the only unclean election of a partition has taken records back. None if records were deleted by `at`,
     /// because a leader then may not know where old epochs end.
     pub(super) fn divergence(&self, partition: PartitionRef, at: Time) -> Option<i64> {
-        let truth = self.truth_of(partition).filter(|truth| truth.unclean_elections == 1)?;
-        truth.committed.first_void().filter(|_| self.log_start_by(partition, at) == Some(0))
+        self.truth_of(partition)?.only_divergence().filter(|_| self.log_start_by(partition, at) == Some(0))
     }
 
     /// The end of what was committed by `at`. None without ground truth.
@@ -348,16 +347,22 @@ impl<'a> Analysis<'a> {
         Some(self.truth_of(partition)?.committed.end_by(at))
     }
 
-    /// Whether acknowledged records of a partition may have been taken back.
-    pub(super) fn has_lost(&self, partition: PartitionRef) -> bool {
-        self.truth_of(partition).is_some_and(crate::truth::Partition::may_have_lost)
-            || self.history.lossy.contains(&self.history.partition(partition))
+    /// Whether this offset may have had two records. Without ground truth, only a `lost-write` shows that.
+    pub(super) fn was_taken_back(&self, partition: PartitionRef, offset: i64) -> bool {
+        self.lost(partition).is_some_and(|lost| lost.from <= offset) || self.has_lost_write(partition)
     }
 
-    /// Whether acknowledged records of any partition may have been taken back, those of internal topics included. Without
-    /// ground truth, none were.
-    pub(super) fn has_lost_any(&self) -> bool {
-        self.truth.is_some_and(|truth| truth.partitions.iter().any(crate::truth::Partition::may_have_lost))
+    pub(super) fn lost(&self, partition: PartitionRef) -> Option<Lost> {
+        self.truth_of(partition)?.lost()
+    }
+
+    /// Whether a history without ground truth has shown a loss in this partition.
+    pub(super) fn has_lost_write(&self, partition: PartitionRef) -> bool {
+        self.history.lossy.contains(&self.history.partition(partition))
+    }
+
+    pub(super) fn excuses(&self, property: Property, case: Case<'_>) -> bool {
+        self.truth.is_some_and(|truth| truth.excuses(property, case))
     }
 
     /// The end of what was committed by `asked` and known to every node that may have answered as leader until `at`. None
@@ -372,7 +377,7 @@ impl<'a> Analysis<'a> {
         let truth = self.truth_of(partition)?;
         let starts = &truth.starts;
         let first = starts.get(starts.partition_point(|start| start.start <= offset))?;
-        (offset >= truth.asked_start && !truth.may_have_lost()).then_some((first.at, first.node, first.start))
+        (offset >= truth.asked_start).then_some((first.at, first.node, first.start))
     }
 
     pub(super) fn called(&self, partition: PartitionRef) -> String {

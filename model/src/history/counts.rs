@@ -44,19 +44,19 @@ impl History {
         self.count(&Analysis::new(self, names, truth, &promises.compacted), promises, prober, true)
     }
 
-    /// `may_have_lost` is false if `lost-write` is known to hold.
+    /// `has_lost_write` is false if `lost-write` is known to hold.
     pub(super) fn count(
         &self,
         analysis: &Analysis,
         promises: &Promises,
         prober: NodeId,
-        may_have_lost: bool,
+        has_lost_write: bool,
     ) -> SendCounts {
         let audited = promises.auditor.map(|auditor| analysis.polled_by(auditor));
         let mut counts = SendCounts::default();
         for ack in analysis.without_offset.iter().chain(&analysis.acks).filter(|ack| ack.producer != prober) {
             counts.acknowledged += 1;
-            if may_have_lost && lost_write::is_lost(analysis, promises, audited.as_deref(), ack) {
+            if has_lost_write && lost_write::is_lost(analysis, promises, audited.as_deref(), ack) {
                 let first = LostRecords {
                     count: 0,
                     offsets: [ack.offset; 2],

@@ -5,7 +5,7 @@ use tribunal_contract::Span;
 
 use super::Promises;
 use super::analysis::{Analysis, Cases};
-use crate::{CauseStep, Kept, Property, Violation};
+use crate::{Case, CauseStep, Kept, Property, Violation};
 
 pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let mut cases = Cases::new();
@@ -22,10 +22,12 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             continue;
         }
         // A segment is as old as the newest record that compaction has left in it.
-        if analysis.is_compacted(ack.partition, ack.offset, at) {
+        if analysis.is_compacted(ack.partition, ack.offset, at)
+            || analysis.excuses(Property::RetainedAsSet, Case::Records(id, start))
+        {
             continue;
         }
-        cases.add(analysis, Property::RetainedAsSet, ack.partition, || {
+        cases.add_of(analysis, Property::RetainedAsSet, ack.partition, [ack.offset; 2], || {
             let (called, who) = (analysis.called(ack.partition), analysis.names.of_node(node));
             let lived = Span::from_millis(lived.as_millis());
             let detail = format!(

@@ -1,7 +1,6 @@
 //! exactly-once: the output of a pipeline has one record for each record of its input.
 //!
-//! Judged on what the auditor reads at the end. Values are counted, so an input that is there twice has two outputs. Nothing is
-//! judged if committed records were lost, such as by an unclean election: inputs, outputs or outcomes may be among them.
+//! Judged on what the auditor reads at the end. Values are counted, so an input that is there twice has two outputs.
 //!
 //! An input that retention or compaction may have deleted is left out. Where outputs may have been deleted, only a surplus counts.
 
@@ -11,7 +10,7 @@ use tribunal_protocol::Uuid;
 
 use super::analysis::Analysis;
 use super::{OpKind, PartitionRef, Promises};
-use crate::{Property, Violation};
+use crate::{Case, Property, Violation};
 
 /// An application that writes a record for each record that it reads, in the same transaction as the offset.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,9 +38,6 @@ type Gone<'a> = SortedSet<(Uuid, &'a [u8])>;
 
 pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
     let Some(auditor) = promises.auditor.filter(|_| !promises.pipelines.is_empty()) else { return };
-    if analysis.has_lost_any() {
-        return;
-    }
     let (mut read, mut seen) = (Read::new(), SortedSet::new());
     let mut at = Default::default();
     for op in analysis.history.ops().iter().filter(|op| op.node == auditor) {
@@ -62,6 +58,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         .collect();
     for pipeline in &promises.pipelines {
         let has_all_outputs = pipeline.reads_all && is_whole(analysis, promises, pipeline.to);
+        let is_excused = || analysis.excuses(Property::ExactlyOnce, Case::Pipeline(pipeline));
         let mut subjects = Vec::new();
         let mut first = None;
         for ((topic, value), (inputs, partition, offset)) in &read {
@@ -69,7 +66,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
                 continue;
             }
             let outputs = read.get(&(pipeline.to, processed(&pipeline.name, value))).map_or(0, |(count, ..)| *count);
-            if outputs > *inputs || outputs < *inputs && has_all_outputs {
+            if (outputs > *inputs || outputs < *inputs && has_all_outputs) && !is_excused() {
                 subjects.push(crate::Subject::read_by(
                     &pipeline.name.as_str().into(),
                     analysis.history.partition(*partition),
@@ -79,7 +76,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             }
         }
         let Some((partition, offset, inputs, outputs)) = first else {
-            violations.extend(invented(analysis, pipeline, &read, &gone, at));
+            violations.extend(invented(analysis, pipeline, &read, &gone, at).filter(|_| !is_excused()));
             continue;
         };
         let times = |count: u64| if count == 1 { "once".to_owned() } else { format!("{count} times") };

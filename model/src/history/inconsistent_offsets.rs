@@ -37,7 +37,7 @@ fn timestamps(analysis: &Analysis, promises: &Promises, cases: &mut Cases) {
             continue;
         }
         let before = *first.entry((partition, offset, value)).or_insert(timestamp);
-        if before != timestamp && !analysis.has_lost(partition) {
+        if before != timestamp && !analysis.was_taken_back(partition, offset) {
             cases.add(analysis, Property::InconsistentOffsets, partition, || {
                 let called = analysis.called(partition);
                 let detail = format!("{called} offset {offset} has the timestamp {before} and later {timestamp}");

@@ -20,6 +20,7 @@ mod nonmonotonic_poll;
 mod nonmonotonic_send;
 mod offset_lookup;
 mod poll_skip;
+mod polled_deletions;
 mod polls;
 mod send_order;
 mod transactions;
@@ -150,6 +151,8 @@ pub struct History {
     polled: Vec<(i64, Vec<(ValueRef, ValueRef)>)>,
     /// The log starts that brokers have reported, for a run without ground truth.
     log_starts: SortedMap<TopicIdPartition, i64>,
+    /// Each rise of those: its time, its broker and the new log start.
+    polled_starts: SortedMap<TopicIdPartition, Vec<(Time, NodeId, i64)>>,
     /// The partitions that are known to have lost records, in such a run.
     lossy: SortedSet<TopicIdPartition>,
     /// The records that a leader has appended again after their producer expired, in such a run.
@@ -193,6 +196,14 @@ impl History {
     pub fn note_log_start(&mut self, partition: TopicIdPartition, start: i64) {
         let known = self.log_starts.entry(partition).or_default();
         *known = start.max(*known);
+    }
+
+    /// A poll of `node` has shown this log start.
+    pub(crate) fn note_polled_start(&mut self, at: Time, node: NodeId, partition: TopicIdPartition, start: i64) {
+        if start > self.log_starts.get(&partition).copied().unwrap_or(0) {
+            self.polled_starts.entry(partition).or_default().push((at, node, start));
+            self.note_log_start(partition, start);
+        }
     }
 
     /// Adds an observation that client `node` reported at `at`.
@@ -344,9 +355,10 @@ impl History {
         inconsistent_offsets::check(&analysis, promises, violations);
         judgement.duplicates = duplicate::check(&analysis, promises, violations, &mut judgement.excused);
         send_order::check(&analysis, promises, violations);
-        nonmonotonic_send::check(&analysis, promises, violations);
-        offset_lookup::check(&analysis, promises, violations);
+        nonmonotonic_send::check(&analysis, promises, violations, &mut judgement.excused);
+        offset_lookup::check(&analysis, promises, violations, &mut judgement.excused);
         deleted_early::check(&analysis, promises, violations);
+        polled_deletions::check(&analysis, promises, violations);
         aborted_read::check(&analysis, promises, violations);
         lost_write::check(&analysis, promises, violations);
         if promises.final_polls {
@@ -362,7 +374,7 @@ impl History {
         if promises.final_polls {
             exactly_once::check(&analysis, promises, violations);
         }
-        let may_have_lost = violations.iter().any(|one| one.property == Property::LostWrite);
-        (judgement, prober.map(|prober| self.count(&analysis, promises, prober, may_have_lost)))
+        let has_lost_write = violations.iter().any(|one| one.property == Property::LostWrite);
+        (judgement, prober.map(|prober| self.count(&analysis, promises, prober, has_lost_write)))
     }
 }

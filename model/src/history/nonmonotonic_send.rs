@@ -1,7 +1,7 @@
 //! nonmonotonic-send, outside of transactions: the offsets that a producer is told go back or repeat.
 //!
-//! Judged for producers whose order is promised: with acks=all, and idempotent or with one request in flight. Offsets that
-//! an unclean election has taken back may be given out again, so partitions with such a loss are left out. Two records of
+//! Judged for producers whose order is promised: with acks=all, and idempotent or with one request in flight.
+//! Two records of
 //! one transaction make an int-nonmonotonic-send. The acknowledgements of transactions, in their order, are judged in
 //! `transactions/sends.rs`.
 //!
@@ -13,29 +13,44 @@ use tribunal_contract::{NodeId, SortedMap, Time};
 
 use super::analysis::{Ack, Analysis, Cases};
 use super::{PartitionRef, Promises};
-use crate::{Property, Violation};
+use crate::{Case, Excuse, Excused, Property, Violation};
 
-pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
+pub(super) fn check(
+    analysis: &Analysis,
+    promises: &Promises,
+    violations: &mut Vec<Violation>,
+    excused: &mut Vec<Excused>,
+) {
     let known = known(analysis, promises);
-    let judged = |ack: &&Ack| {
-        promises.ordered.contains(&ack.producer)
-            && !analysis.has_lost(ack.partition)
-            && !analysis.was_taken_again(ack.partition, ack.offset)
-            && known.get(&source(ack)).is_none_or(|known| ack.sent > *known)
+    let excuse_of = |ack: &Ack| match () {
+        () if analysis.was_taken_again(ack.partition, ack.offset) => Some(Excuse::ForgottenProducer),
+        () => known.get(&source(ack)).filter(|known| ack.sent <= **known).map(|_| Excuse::RecreatedTopic),
     };
-    let mut acks: Vec<&Ack> = analysis.acks.iter().filter(judged).collect();
+    let goes_back =
+        |before: &Ack, ack: &Ack| before.offset >= ack.offset && source(before) == source(ack) && before.id != ack.id;
+    let is_ordered = |ack: &&Ack| promises.ordered.contains(&ack.producer) && !analysis.has_lost_write(ack.partition);
+    let mut acks: Vec<&Ack> = analysis.acks.iter().filter(is_ordered).collect();
     acks.sort_by_key(|ack| (ack.partition, ack.producer, ack.incarnation, ack.id));
+    let mut anomalies = acks.windows(2).filter(|pair| goes_back(pair[0], pair[1])).peekable();
+    if anomalies.peek().is_none() {
+        return;
+    }
+    excused.extend(anomalies.filter_map(|pair| {
+        let event = format!("{} accepts a batch without knowing its producer", analysis.called(pair[0].partition));
+        Some(excuse_of(pair[0]).or(excuse_of(pair[1]))?.applies(Property::NonmonotonicSend, event))
+    }));
+    acks.retain(|ack| excuse_of(ack).is_none());
     let mut cases = Cases::new();
-    for pair in acks.windows(2) {
+    for pair in acks.windows(2).filter(|pair| goes_back(pair[0], pair[1])) {
         let (before, ack) = (pair[0], pair[1]);
-        if source(before) != source(ack) || before.id == ack.id || before.offset < ack.offset {
-            continue;
-        }
         let property = match ack.transaction.is_some() && ack.transaction == before.transaction {
             true => Property::IntNonmonotonicSend,
             false => Property::NonmonotonicSend,
         };
-        cases.add(analysis, property, ack.partition, || {
+        if analysis.excuses(property, Case::Records(analysis.history.partition(ack.partition), before.offset)) {
+            continue;
+        }
+        cases.add_of(analysis, property, ack.partition, [ack.offset, before.offset], || {
             let detail = format!(
                 "{}: {} sends {} and then {}, which are acknowledged at offsets {} and {}",
                 analysis.called(ack.partition),

@@ -18,7 +18,7 @@ use tribunal_contract::{SortedSet, Time};
 
 use super::analysis::{Analysis, Cases};
 use super::{Op, OpKind, PartitionRef, Promises};
-use crate::{Property, Violation};
+use crate::{Case, Excuse, Excused, Property, Violation};
 
 /// The position at which a consumer without committed offsets begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,7 +38,12 @@ pub enum Begin {
 /// A polled record: its partition, offset and timestamp, and whether compaction may remove it as an aborted one.
 type Polled = (PartitionRef, i64, i64, bool);
 
-pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
+pub(super) fn check(
+    analysis: &Analysis,
+    promises: &Promises,
+    violations: &mut Vec<Violation>,
+    excused: &mut Vec<Excused>,
+) {
     if promises.begins.is_empty() {
         return;
     }
@@ -65,11 +70,6 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         // A consumer that has read the deleted topic needs no lookup to find the beginning of the new one.
         let starts_over = !numbers.insert((node, id.partition)) && begin == Begin::Earliest;
         let is_renewed = promises.renewed.contains(&id.topic) && !starts_over;
-        if analysis.has_lost(partition) || is_renewed {
-            // On a topic that was made again, the consumer asks later, for a later time. And ListOffsets names no topic id, so
-            // a broker that lags behind answers for the deleted topic.
-            continue;
-        }
         let (Some(start), Some(known), Some(committed)) = (
             analysis.log_start_by(partition, at),
             analysis.known_to_leaders(partition, asked, at),
@@ -111,7 +111,17 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             }
         };
         let Some(wrong) = wrong else { continue };
-        cases.add(analysis, Property::OffsetLookup, partition, || {
+        if is_renewed {
+            // On a topic that was made again, the consumer asks later, for a later time. And ListOffsets names no topic id, so
+            // a broker that lags behind answers for the deleted topic.
+            let event = format!("{} was deleted and created again", analysis.called(partition));
+            excused.push(Excuse::RecreatedTopic.applies(Property::OffsetLookup, event));
+            continue;
+        }
+        if analysis.excuses(Property::OffsetLookup, Case::Records(id, offset.max(committed))) {
+            continue;
+        }
+        cases.add_of(analysis, Property::OffsetLookup, partition, [offset; 2], || {
             let place = match begin {
                 Begin::Earliest => "the earliest offset".to_owned(),
                 Begin::Latest => "the latest offset".to_owned(),

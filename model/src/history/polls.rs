@@ -63,7 +63,9 @@ pub(super) fn steps(analysis: &Analysis, promises: &Promises) -> Vec<Step> {
             }
             OpKind::Reset { partition, .. } => {
                 let Some((from, _, reset)) = last.get_mut(&(node, partition)) else { continue };
-                let start = analysis.log_start_by(partition, at).filter(|_| !analysis.has_lost(partition));
+                let start = analysis
+                    .log_start_by(partition, at)
+                    .filter(|_| analysis.lost(partition).is_none_or(|lost| at < lost.since));
                 let deleted = start.map(|start| start > *from + 1);
                 if deleted.is_none_or(|deleted| deleted && !promises.to_earliest.contains(&node)) {
                     last.remove(&(node, partition));

@@ -20,7 +20,7 @@ use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_protocol::Uuid;
 use tribunal_records::BatchHeader;
 
-use crate::{Names, Property, Truth, Violation};
+use crate::{Names, Property, RunEvent, Truth, Violation};
 use replication::consistent_read::Reads;
 pub use sampled::Sampled;
 
@@ -56,6 +56,12 @@ impl Hash for Invariants {
     }
 }
 
+impl Default for Invariants {
+    fn default() -> Invariants {
+        Invariants::new(ModelConfig::default())
+    }
+}
+
 impl Invariants {
     /// The state before the run: all nodes are up and all logs are empty.
     pub fn new(config: ModelConfig) -> Invariants {
@@ -72,7 +78,7 @@ impl Invariants {
     #[inline]
     pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs) -> Result<(), Box<Violation>> {
         self.now = at;
-        match self.judge(at, node, obs) {
+        match self.check(at, node, obs) {
             Ok(()) => Ok(()),
             Err(violation) => self.first(violation),
         }
@@ -98,6 +104,16 @@ impl Invariants {
     /// The world has taken the disk with the metadata log from `node`, which is down: it may have forgotten its epoch.
     pub fn on_metadata_lost(&mut self, node: NodeId) {
         self.truth.quorum.member(node).epoch = -1;
+    }
+
+    /// Notes an event that only the world sees. One that lasts is noted again with the time of its end.
+    pub fn note(&mut self, at: Time, event: RunEvent) {
+        self.truth.note(at, event);
+    }
+
+    /// Lets the property of an excused violation be reported again for its partition.
+    pub fn forget(&mut self, excused: &Violation) {
+        self.broken.remove(&(excused.property, excused.partition));
     }
 
     /// Sets the brokers' `producer.id.expiration.ms`. Without it no producer may expire.

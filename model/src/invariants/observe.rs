@@ -29,7 +29,7 @@ enum BrokerRecord {
 
 impl Invariants {
     #[inline]
-    pub(super) fn judge(&mut self, at: Time, node: NodeId, obs: &Obs) -> Verdict {
+    pub(super) fn check(&mut self, at: Time, node: NodeId, obs: &Obs) -> Verdict {
         match obs {
             Obs::Appended { log, batch, sequence } => {
                 let p = self.truth.index(*log);
@@ -104,13 +104,14 @@ impl Invariants {
         let epoch = partition.leads(node).unwrap_or(-1);
         let replica = partition.replica_mut(node);
         (replica.high_watermark, replica.exposed) = (value, value.max(replica.exposed));
-        if epoch < partition.void_below || partition.awaits_unclean_leader {
+        if !partition.is_in_office(epoch) || partition.awaits_unclean_leader() {
+            partition.expose_out_of_office(at, node, value);
             return within.and(monotonic);
         }
         let matching =
             log_matching::check(&self.truth, p, at, node, value.min(self.truth.partitions[p].committed.end()));
         if matching.is_err() {
-            self.truth.partitions[p].rebase(node);
+            self.truth.partitions[p].rebase(at, node);
         }
         self.truth.partitions[p].expose(node, value, epoch, at);
         within
@@ -242,13 +243,12 @@ impl Invariants {
             replica.exposed = -1;
         }
         replica.start(Role::Leader { epoch }, epoch);
-        if partition.removed || epoch < partition.void_below {
+        if partition.removed || !partition.is_in_office(epoch) {
             return alone.and(reported);
         }
         let mut complete = Ok(());
-        if partition.awaits_unclean_leader {
-            partition.awaits_unclean_leader = false;
-            partition.rebase(node);
+        if partition.awaits_unclean_leader() {
+            partition.rebase(at, node);
             // It serves what it had committed before another unclean election, and reports no new high watermark for that.
             let known = partition.replica_mut(node).high_watermark;
             if known > partition.committed.end() {
@@ -260,7 +260,7 @@ impl Invariants {
         self.truth.partitions[p].resigns(node, at);
         self.truth.partitions[p].begin_leadership(at, node, epoch, end);
         if complete.is_err() && epoch > self.truth.partitions[p].committed.epoch() {
-            self.truth.partitions[p].rebase(node);
+            self.truth.partitions[p].rebase(at, node);
         }
         alone.and(complete).and(reported)
     }
@@ -290,12 +290,11 @@ impl Invariants {
             partition.shrunk_at = at;
         }
         if state.unclean {
-            partition.unclean_elections += 1;
-            (partition.void_below, partition.awaits_unclean_leader) = (state.leader_epoch, true);
+            partition.elect_uncleanly(state.leader_epoch);
         }
         partition.state = Some((offset, state.clone()));
         partition.fewest_replicas = partition.fewest_replicas.min(state.replicas.len());
-        if partition.awaits_unclean_leader {
+        if partition.awaits_unclean_leader() {
             return sound;
         }
         let end = partition.committed.end();
@@ -355,7 +354,7 @@ impl Invariants {
     /// `node`'s replica is held to its promises from now on: checks those that were suspended while it was not.
     fn member(&self, at: Time, node: NodeId, p: usize) -> Verdict {
         let partition = &self.truth.partitions[p];
-        if partition.removed || partition.awaits_unclean_leader {
+        if partition.removed || partition.awaits_unclean_leader() {
             return Ok(());
         }
         let end = partition.committed.end();
@@ -372,7 +371,7 @@ impl Invariants {
         if p == QUORUM {
             return majority::check(&self.truth, at, node, self.truth.partitions[QUORUM].committed.end());
         }
-        if self.truth.partitions[p].awaits_unclean_leader {
+        if self.truth.partitions[p].awaits_unclean_leader() {
             return Ok(());
         }
         no_committed_record_lost::check_cut(&self.truth, p, at, node).and_then(|()| self.member(at, node, p))

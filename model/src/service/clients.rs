@@ -9,7 +9,7 @@ use tribunal_protocol::{ErrorCode, Uuid};
 
 use super::{Limits, Look, Scene, TopicFacts, ending, rounded, violation};
 use crate::truth::{Partition, QUORUM};
-use crate::{Property, Violation};
+use crate::{Case, Property, Violation};
 
 /// The records of one producer whose outcome is open.
 #[derive(Clone, Debug, Default)]
@@ -71,6 +71,9 @@ pub(super) struct Clients {
     /// The time after which a producer of an application sends again what was lost. The bound allows for the scenario's own
     /// producers already.
     resends_after: SortedMap<NodeId, Span>,
+    /// When a leader last refused a sequence number of each producer.
+    refused: SortedMap<NodeId, Time>,
+    pub(super) backoff: Span,
 }
 
 impl Clients {
@@ -78,6 +81,9 @@ impl Clients {
     pub(super) fn observe(&mut self, at: Time, node: NodeId, obs: &ClientObs) {
         match *obs {
             ClientObs::Send { id, partition, .. } => self.open.entry(node).or_default().send(at, id, partition),
+            ClientObs::Retried { error, .. } if error == ErrorCode::OutOfOrderSequenceNumber.code() => {
+                self.refused.insert(node, at);
+            }
             ClientObs::TransactionBegun { .. } => {
                 self.transactional.insert(node);
             }
@@ -124,8 +130,13 @@ impl Clients {
         found: &mut Vec<Violation>,
     ) {
         // A record may be lost several times, as the bound assumes of all producers.
-        let bound = |node: NodeId| {
-            limits.acknowledge + self.resends_after.get(&node).map_or(Span::ZERO, |after| after.times(5))
+        let is_late = |producer: NodeId, lasts: Span| {
+            let bound =
+                limits.acknowledge + self.resends_after.get(&producer).map_or(Span::ZERO, |after| after.times(5));
+            let was_refused = self.refused.get(&producer).is_some_and(|at| look.now.since(*at) <= lasts + limits.look);
+            let case =
+                Case::LateAcknowledgement { producer, was_refused, excess: lasts - bound, backoff: self.backoff };
+            lasts > bound && !look.truth.excuses(Property::ServedInTime, case)
         };
         let names = &look.truth.names;
         let mut blame = |partition: &Partition, producer: NodeId, lasts: Span, why: String| {
@@ -148,7 +159,7 @@ impl Clients {
                 let Some(since) = ready.map(|ready| ready.max(since)) else { continue };
                 if let Some((calm, who)) = writable(look, topics, partition, producer) {
                     let lasts = look.now.since(calm.max(since));
-                    if lasts > bound(producer) {
+                    if is_late(producer, lasts) {
                         blame(partition, producer, lasts, format!("and no fault has affected {who}"));
                     }
                 } else if let Some((calm, able)) = could_lead(look, partition, producer) {
@@ -170,7 +181,7 @@ impl Clients {
             let Some((_, who)) = writable(look, topics, partition, producer).filter(|(calm, _)| *calm <= first) else {
                 return false;
             };
-            if last.since(first) > bound(producer) {
+            if is_late(producer, last.since(first)) {
                 blame(
                     partition,
                     producer,
@@ -219,7 +230,7 @@ fn all_writable<S: Scene>(look: &Look<'_, S>, topics: &SortedMap<Uuid, TopicFact
 
 /// A replica that could lead a partition without a leader, and the time since which it could.
 fn could_lead<S: Scene>(look: &Look<'_, S>, partition: &Partition, producer: NodeId) -> Option<(Time, NodeId)> {
-    let waits = !partition.removed && !partition.awaits_unclean_leader && leader(partition).is_none();
+    let waits = !partition.removed && !partition.awaits_unclean_leader() && leader(partition).is_none();
     let (_, state) = partition.state.as_ref().filter(|_| waits)?;
     // Whoever is in the ISR or eligible can lead at once.
     let able = state.isr.iter().chain(&state.elr).map(|&id| NodeId(id as u32));

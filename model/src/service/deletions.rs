@@ -27,7 +27,7 @@ impl Deletions {
     ) -> Vec<NodeId> {
         let Some(state) = truth.state(id).filter(|state| state.leader_epoch == epoch) else { return Vec::new() };
         let promised = self.promised.entry(id).or_insert((start, epoch));
-        if start >= promised.0 || is_void(id, promised.1, truth) {
+        if start >= promised.0 || !is_in_office(id, promised.1, truth) {
             *promised = (start, epoch);
         }
         let members = state.isr.iter().map(|&broker| NodeId(broker as u32));
@@ -38,7 +38,7 @@ impl Deletions {
     pub(super) fn leads(&mut self, at: Time, node: NodeId, id: TopicIdPartition, epoch: i32, truth: &Truth) {
         let Some(&(start, since)) = self.promised.get(&id).filter(|(_, since)| *since < epoch) else { return };
         // The followers of a leader that has lost the log start cannot learn it.
-        if is_void(id, since, truth) || !self.has(at, (node, "leads"), id, start, truth) {
+        if !is_in_office(id, since, truth) || !self.has(at, (node, "leads"), id, start, truth) {
             self.promised.remove(&id);
         }
     }
@@ -58,11 +58,10 @@ impl Deletions {
     }
 
     pub(super) fn look<S: Scene>(&mut self, look: &Look<'_, S>, found: &mut Vec<Violation>) {
-        found.extend(self.suspected.drain(..).filter(|one| one.node.is_none_or(|node| !look.scene.is_harmed(node))));
+        found.extend(self.suspected.drain(..).filter(|one| one.node.is_none_or(|node| !look.excuses_disk(node))));
     }
 }
 
-/// Whether an unclean election has come after `epoch`.
-fn is_void(id: TopicIdPartition, epoch: i32, truth: &Truth) -> bool {
-    truth.partition(id).is_none_or(|partition| epoch < partition.void_below)
+fn is_in_office(id: TopicIdPartition, epoch: i32, truth: &Truth) -> bool {
+    truth.partition(id).is_some_and(|partition| partition.is_in_office(epoch))
 }

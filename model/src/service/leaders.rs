@@ -3,7 +3,7 @@
 use tribunal_common::{METADATA_LOG, PartitionState, QuorumRole, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
-use super::{Limits, Look, Scene, calm_majority, ending, rounded, violation, voters};
+use super::{Limits, Look, Scene, ending, rounded, violation, voters};
 use crate::truth::{Leadership, QUORUM};
 use crate::{CauseStep, Property, Truth, Violation};
 
@@ -135,7 +135,7 @@ impl Elections {
         let voters: Vec<NodeId> = self.electors(look.truth).collect();
         let (since, calm) = subsets(&voters, quorum.majority())
             .into_iter()
-            .filter_map(|voters| Some((look.scene.calm_since(&voters)?, voters)))
+            .filter_map(|voters| Some((look.calm_since(&voters)?, voters)))
             .min()?;
         let since = since.max(leaderless);
         if look.now.since(since) <= limits.elect {
@@ -155,7 +155,7 @@ impl Elections {
         let first = std::mem::replace(&mut self.seen, leaderships.len()).max(1);
         (first..leaderships.len()).find_map(|n| {
             let (before, new) = (leaderships[n - 1], leaderships[n]);
-            let since = calm_majority(look.truth, look.scene, before.node, self.electors(look.truth))?.max(before.at);
+            let since = look.calm_majority(before.node, self.electors(look.truth))?.max(before.at);
             if since + limits.settle_quorum >= new.at {
                 return None;
             }
@@ -193,7 +193,7 @@ fn isolated_quorum_leaders<S: Scene>(look: &Look<'_, S>, limits: &Limits) -> Opt
     let leaders = look.truth.quorum.members().filter(|(_, member)| member.role == QuorumRole::Leader);
     leaders.map(|(node, _)| node).find_map(|node| {
         let elected = look.truth.partitions[QUORUM].leaderships.iter().rfind(|leadership| leadership.node == node)?.at;
-        let since = isolated_since(look, node)?.max(look.scene.calm_since(&[node])?).max(elected);
+        let since = isolated_since(look, node)?.max(look.calm_since(&[node])?).max(elected);
         let lasts = rounded(look.now.since(since));
         (lasts > limits.resign).then(|| {
             let who = look.truth.names.of_node(node);

@@ -63,10 +63,12 @@ impl LogStarts {
         for (&(node, id), start) in
             self.0.iter_mut().filter(|(_, start)| start.now > start.written || start.recovered.is_some())
         {
-            let serves = !look.scene.is_harmed(node) && look.scene.high_watermark(node, id).is_some();
-            let Some(calm) = look.scene.calm_since(&[node]).filter(|_| serves) else { continue };
+            let serves = look.scene.high_watermark(node, id).is_some();
+            let Some(calm) = look.calm_since(&[node]).filter(|_| serves) else { continue };
             let written = start.written;
-            if let Some((now, at)) = start.recovered.take().filter(|(recovered, _)| *recovered < written) {
+            if let Some((now, at)) =
+                start.recovered.take().filter(|(recovered, _)| *recovered < written && !look.excuses_disk(node))
+            {
                 let (called, who) = (look.truth.names.of_partition(id), look.truth.names.of_node(node));
                 let detail = format!("{called}: the log start of {who} goes back from {written} to {now} at a restart");
                 let undone = violation(Property::DeletedAsAsked, Some(id), at, node, detail);

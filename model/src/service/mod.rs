@@ -26,7 +26,7 @@ use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::{Str, Uuid};
 
 use crate::truth::QUORUM;
-use crate::{CauseStep, Property, Truth, Violation};
+use crate::{Case, CauseStep, Property, Truth, Violation};
 use brokers::Brokers;
 use clients::Clients;
 use copies::Copies;
@@ -61,6 +61,10 @@ pub trait Scene {
     fn segments(&self, node: NodeId, partition: TopicIdPartition) -> Vec<(i64, u64)>;
     /// The partition of `__transaction_state` that has a transactional id, if the node runs and knows the topic.
     fn transaction_log(&self, node: NodeId, id: &Str) -> Option<TopicIdPartition>;
+    /// The process in which a client runs. An application has several clients.
+    fn process_of(&self, client: NodeId) -> NodeId {
+        client
+    }
 }
 
 /// The bounds, each counted from the time at which the last excuse ended.
@@ -123,6 +127,9 @@ pub struct Service {
     stops: Stops,
     timeouts: Timeouts,
     broken: SortedSet<(Property, Option<TopicIdPartition>)>,
+    excused: SortedSet<(Property, Option<TopicIdPartition>)>,
+    /// What the bounds of replication and of the quorum get in addition.
+    allowance: Span,
 }
 
 /// The input of a look: the time, the truth, the world, and the controller.
@@ -132,6 +139,8 @@ struct Look<'l, S> {
     scene: &'l S,
     /// The active controller, and the time since which it and a majority of the voters have been undisturbed.
     controller: Option<(NodeId, Time)>,
+    /// Whether the look leaves out the excuses of time bounds, to find the cases that need them.
+    is_strict: bool,
 }
 
 impl Service {
@@ -152,6 +161,8 @@ impl Service {
             stops: Stops::default(),
             timeouts: Timeouts::default(),
             broken: SortedSet::new(),
+            excused: SortedSet::new(),
+            allowance: Span::ZERO,
         }
     }
 
@@ -173,6 +184,16 @@ impl Service {
     /// Tells whether an administrator or the controller's timer may elect preferred replicas. At first they may.
     pub fn set_preferred_elections(&mut self, may: bool) {
         self.elections.never_preferred = !may;
+    }
+
+    /// Sets the longest retry backoff of any producer.
+    pub fn set_retry_backoff(&mut self, backoff: Span) {
+        self.clients.backoff = backoff;
+    }
+
+    /// Sets the time that the excuse `polled-bound` adds.
+    pub fn set_allowance(&mut self, allowance: Span) {
+        self.allowance = allowance;
     }
 
     /// Tells the `transaction.timeout.ms` of a transactional id. The timeouts of other ids are not judged.
@@ -263,44 +284,90 @@ impl Service {
 
     /// Judges what is due at `now`. Each promise is reported once per partition.
     pub fn look(&mut self, now: Time, truth: &Truth, scene: &impl Scene) -> Vec<Violation> {
-        let look = Look { now, truth, scene, controller: controller(truth, scene) };
+        let needs_excuse = match () {
+            () if self.allowance > Span::ZERO => Some(Case::BoundWithAllowance),
+            () if truth.saturations().any(|(.., end)| now < end + self.limits.settle_replica) => {
+                Some(Case::BoundWithSaturation)
+            }
+            () => None,
+        };
+        // A look changes the state, so the strict one gets a copy.
+        let strict = needs_excuse.map(|case| (case, self.clone().overdue(Look::new(now, truth, scene, true))));
+        let found = self.overdue(Look::new(now, truth, scene, false));
+        for (case, late) in strict.iter().flat_map(|(case, all)| all.iter().map(move |late| (*case, late))) {
+            let key = (late.property, late.partition);
+            if !self.broken.contains(&key) && self.excused.insert(key) {
+                truth.excuses(late.property, case);
+            }
+        }
+        found
+    }
+
+    fn overdue<S: Scene>(&mut self, look: Look<'_, S>) -> Vec<Violation> {
+        let (truth, mut limits) = (look.truth, self.limits);
+        if !look.is_strict {
+            for limit in
+                [&mut limits.elect, &mut limits.high_watermark, &mut limits.in_sync, &mut limits.settle_replica]
+            {
+                *limit = *limit + self.allowance;
+            }
+        }
         let mut found: Vec<Violation> = self.copies.scarce.values().cloned().collect();
         found.extend(self.racks.look(truth));
         self.stops.look(&look, &mut found);
-        self.elections.look(&look, &self.limits, &mut found);
-        found.extend(self.brokers.look(&look, &self.limits));
-        self.followers.look(&look, &self.limits, &self.topics, &mut found);
-        self.clients.look(&look, &self.limits, &self.topics, &mut found);
-        self.retention.look(&look, &self.limits, &self.topics, &mut found);
+        self.elections.look(&look, &limits, &mut found);
+        found.extend(self.brokers.look(&look, &limits));
+        self.followers.look(&look, &limits, &self.topics, &mut found);
+        self.clients.look(&look, &limits, &self.topics, &mut found);
+        self.retention.look(&look, &limits, &self.topics, &mut found);
         self.deletions.look(&look, &mut found);
-        self.log_starts.look(&look, &self.limits, &mut found);
-        self.timeouts.look(&look, &self.limits, &mut found);
+        self.log_starts.look(&look, &limits, &mut found);
+        self.timeouts.look(&look, &limits, &mut found);
         found.retain(|violation| self.broken.insert((violation.property, violation.partition)));
         found
     }
-}
-
-/// The active controller, and the time since which it could commit: it leads the quorum, and nothing has disturbed it
-/// and a majority of the voters.
-fn controller(truth: &Truth, scene: &impl Scene) -> Option<(NodeId, Time)> {
-    let (_, node) = truth.quorum.newest_leader()?;
-    let leads = truth.quorum.get(node).is_some_and(|member| member.role == QuorumRole::Leader);
-    let elected = truth.partitions[QUORUM].leaderships.last().filter(|_| leads)?;
-    Some((node, calm_majority(truth, scene, node, voters(truth))?.max(elected.at)))
 }
 
 fn voters(truth: &Truth) -> impl Iterator<Item = NodeId> + '_ {
     truth.quorum.voters.iter().map(|&voter| NodeId(voter as u32))
 }
 
-/// The time since which nothing has disturbed `node` and a majority of the voters, with it. Only the voters in `among` count.
-fn calm_majority(truth: &Truth, scene: &impl Scene, node: NodeId, among: impl Iterator<Item = NodeId>) -> Option<Time> {
-    let mut calm: Vec<Time> = among.filter_map(|voter| scene.calm_since(&[node, voter])).collect();
-    calm.sort_unstable();
-    calm.get(truth.quorum.majority() - 1).copied()
-}
+impl<'l, S: Scene> Look<'l, S> {
+    fn new(now: Time, truth: &'l Truth, scene: &'l S, is_strict: bool) -> Self {
+        let look = Look { now, truth, scene, controller: None, is_strict };
+        Look { controller: look.active_controller(), ..look }
+    }
 
-impl<S: Scene> Look<'_, S> {
+    /// The active controller, and the time since which it could commit: it leads the quorum, and nothing has disturbed it
+    /// and a majority of the voters.
+    fn active_controller(&self) -> Option<(NodeId, Time)> {
+        let (_, node) = self.truth.quorum.newest_leader()?;
+        let leads = self.truth.quorum.get(node).is_some_and(|member| member.role == QuorumRole::Leader);
+        let elected = self.truth.partitions[QUORUM].leaderships.last().filter(|_| leads)?;
+        Some((node, self.calm_majority(node, voters(self.truth))?.max(elected.at)))
+    }
+
+    /// The time since which nothing has disturbed these nodes and their links. `None` if something does now.
+    fn calm_since(&self, nodes: &[NodeId]) -> Option<Time> {
+        if self.is_strict {
+            self.scene.calm_since(nodes)
+        } else {
+            self.truth.undisturbed_since(self.scene, nodes, self.now)
+        }
+    }
+
+    /// The time since which nothing has disturbed `node` and a majority of the voters, with it. Only the voters in `among` count.
+    fn calm_majority(&self, node: NodeId, among: impl Iterator<Item = NodeId>) -> Option<Time> {
+        let mut calm: Vec<Time> = among.filter_map(|voter| self.calm_since(&[node, voter])).collect();
+        calm.sort_unstable();
+        calm.get(self.truth.quorum.majority() - 1).copied()
+    }
+
+    /// Whether a fault of the node's disk excuses a log start that goes back. A released scene notes no events in the truth.
+    fn excuses_disk(&self, node: NodeId) -> bool {
+        !self.is_strict && self.truth.excuses(Property::DeletedAsAsked, Case::Disk(node)) || self.scene.is_harmed(node)
+    }
+
     /// The `min.insync.replicas` of a partition that `leader` leads.
     fn min_insync(&self, topics: &SortedMap<Uuid, TopicFacts>, leader: NodeId, partition: TopicIdPartition) -> usize {
         match topics.get(&partition.topic) {
@@ -317,7 +384,7 @@ impl<S: Scene> Look<'_, S> {
         let mut all: Vec<NodeId> = nodes.into_iter().chain([controller]).collect();
         all.sort_unstable();
         all.dedup();
-        Some(self.scene.calm_since(&all)?.max(since))
+        Some(self.calm_since(&all)?.max(since))
     }
 }
 

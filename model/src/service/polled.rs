@@ -6,7 +6,7 @@ use tribunal_protocol::Str;
 
 use super::{Scene, Service};
 use crate::truth::{QUORUM, Role};
-use crate::{Names, Truth, Violation};
+use crate::{ExcuseUses, Names, RunEvent, Truth, Violation};
 
 /// A cluster as polls and the followers' fetches show it at one moment.
 pub struct PolledCluster<'a> {
@@ -17,7 +17,14 @@ pub struct PolledCluster<'a> {
 impl<'a> PolledCluster<'a> {
     /// A cluster without leaders. `undisturbed_since` is [`Scene::calm_since`].
     pub fn new(names: Names, voters: Vec<i32>, undisturbed_since: &'a dyn Fn(&[NodeId]) -> Option<Time>) -> Self {
-        PolledCluster { truth: Truth::new(names, voters), undisturbed_since }
+        let mut truth = Truth::new(names, voters);
+        truth.note(Time(0), RunEvent::PolledBrokers);
+        PolledCluster { truth, undisturbed_since }
+    }
+
+    /// The cases that looks at this cluster have excused.
+    pub fn excused(&self) -> &ExcuseUses {
+        self.truth.excused()
     }
 
     /// Sets the quorum's leader.

@@ -171,7 +171,7 @@ impl Followers {
             let rested = self.at_rest[index].take();
             let led = partition.state.as_ref().and_then(|(_, state)| {
                 let leader = NodeId(u32::try_from(state.leader).ok()?);
-                let judged = !partition.removed && !partition.awaits_unclean_leader;
+                let judged = !partition.removed && !partition.awaits_unclean_leader();
                 (judged && partition.leads(leader) == Some(state.leader_epoch)).then_some((leader, state))
             });
             let Some((leader, state)) = led else {

@@ -131,7 +131,7 @@ impl Retention {
         if (overdue.0, overdue.1) != (leader, base) {
             *overdue = (leader, base, look.now);
         }
-        let since = overdue.2.max(look.scene.calm_since(&[leader])?);
+        let since = overdue.2.max(look.calm_since(&[leader])?);
         let lasts = rounded(look.now.since(since));
         (lasts > limits.retention).then(|| {
             let (called, who) = (look.truth.names.of_partition(id), look.truth.names.of_node(leader));

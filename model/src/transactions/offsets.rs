@@ -50,7 +50,7 @@ impl Offsets {
 
     /// The producer id, and whether its transaction is open, if only that transaction has committed the offset and is not
     /// committed itself.
-    pub(super) fn is_void(&self, place: &Place, offset: i64) -> Option<(i64, bool)> {
+    pub(super) fn uncommitted_by(&self, place: &Place, offset: i64) -> Option<(i64, bool)> {
         let producer_id = *self.void.get(place)?.get(&offset)?;
         let is_open =
             self.open.get(&producer_id).is_some_and(|open| open.iter().any(|(of, at)| of == place && *at == offset));

@@ -100,17 +100,17 @@ impl Committed {
     }
 
     /// Whether a re-base has ever taken anything back.
-    pub(crate) fn has_void(&self) -> bool {
+    pub(super) fn has_void(&self) -> bool {
         !self.void.is_empty()
     }
 
     /// The lowest offset that a re-base has taken back.
-    pub(crate) fn first_void(&self) -> Option<i64> {
+    pub(super) fn first_void(&self) -> Option<i64> {
         self.void.iter().map(|range| range.start).min()
     }
 
     /// Whether a re-base has ever taken `offset` back.
-    pub(crate) fn is_void(&self, offset: i64) -> bool {
+    pub(super) fn is_void(&self, offset: i64) -> bool {
         self.void.iter().any(|range| range.contains(&offset))
     }
 

@@ -5,8 +5,10 @@
 mod cause;
 mod committed;
 mod compaction;
+mod events;
 mod expiry;
 mod log;
+mod losses;
 mod memory;
 mod metadata;
 mod partition;
@@ -14,13 +16,14 @@ mod quorum;
 mod sequences;
 
 use tribunal_common::{METADATA_LOG, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, SortedMap, Time};
 use tribunal_protocol::Uuid;
 
-use crate::{Names, Property, Violation};
+use crate::{Entity, ExcuseUses, Names, Property, Violation};
 
 pub(crate) use committed::Holding;
-
+pub use events::RunEvent;
+pub(crate) use losses::{Fate, Lost};
 pub(crate) use metadata::{Metadata, News};
 pub(crate) use partition::{Cut, Leadership, Partition, Replica, Role};
 pub(crate) use quorum::{Member, Quorum, Snapshot};
@@ -63,6 +66,8 @@ pub struct Truth {
     pub(crate) metadata: Metadata,
     pub(crate) quorum: Quorum,
     pub(crate) expiry: expiry::Expiry,
+    pub(crate) events: SortedMap<RunEvent, events::Period>,
+    pub(crate) uses: ExcuseUses,
 }
 
 impl Truth {
@@ -76,6 +81,8 @@ impl Truth {
             metadata: Metadata::default(),
             quorum: Quorum::new(voters),
             expiry: Default::default(),
+            events: SortedMap::new(),
+            uses: ExcuseUses::default(),
         }
     }
 
@@ -222,31 +229,20 @@ impl Truth {
         Some(self.get(partition)?.replica(node)?.log.batch_at(offset)?.mark.epoch)
     }
 
-    /// Whether committed records of a partition were lost, by an unclean election or by a reported violation.
-    pub(crate) fn is_rebased(&self, partition: TopicIdPartition) -> bool {
-        self.get(partition).is_some_and(|p| p.committed.has_void() || p.awaits_unclean_leader)
-    }
-
     /// The offsets of batches that a leader has appended again, because it had rightly forgotten their producer.
     pub fn taken_again(&self, partition: TopicIdPartition) -> &[i64] {
         self.get(partition).map_or(&[], |p| &p.taken_again)
     }
 
-    /// Whether the logs show this event.
-    pub fn shows(&self, gap: crate::Gap) -> bool {
-        match gap {
-            crate::Gap::LostRecords => self.has_lost_records() || self.partitions.iter().any(Partition::may_have_lost),
-            crate::Gap::FuzzedTopics => self
-                .ids
-                .iter()
-                .any(|(id, _)| self.names.of_topic(*id).is_some_and(|name| name.starts_with(crate::FUZZED))),
-            _ => false,
-        }
+    /// The cases that [`Truth::excuses`] has excused.
+    pub fn excused(&self) -> &ExcuseUses {
+        &self.uses
     }
 
-    /// Whether committed records of any partition were lost.
-    pub fn has_lost_records(&self) -> bool {
-        self.ids.iter().any(|(id, _)| self.is_rebased(*id))
+    /// The internal partition that stores a group or a transactional id, if its topic has a name.
+    pub(crate) fn log_of(&self, entity: &Entity) -> Option<TopicIdPartition> {
+        let topic = self.names.id_of(entity.topic())?;
+        Some(TopicIdPartition { topic, partition: entity.partition(self.topic_partitions(topic).count() as i32) })
     }
 
     /// The newest leader of a partition that has started, and its epoch.

@@ -109,10 +109,11 @@ pub(crate) struct Partition {
     pub(crate) committed: Committed,
     pub(crate) compaction: Compaction,
     /// Leaders below this epoch are no longer checked: an unclean election ended their epochs.
-    pub(crate) void_below: i32,
+    pub(super) void_below: i32,
     /// Whether an unclean election is committed and its leader has not started yet. Nothing is checked meanwhile.
-    pub(crate) awaits_unclean_leader: bool,
-    pub(crate) unclean_elections: u32,
+    pub(super) awaits_unclean_leader: bool,
+    pub(super) unclean_elections: u32,
+    pub(super) lost: Option<super::Lost>,
     pub(crate) leaderships: Vec<Leadership>,
     pub(crate) cuts: Vec<Cut>,
     /// Each rise of the highest log start of any replica.
@@ -151,6 +152,7 @@ impl Partition {
             void_below: i32::MIN,
             awaits_unclean_leader: false,
             unclean_elections: 0,
+            lost: None,
             leaderships: Vec::new(),
             cuts: Vec::new(),
             starts: Vec::new(),
@@ -160,12 +162,6 @@ impl Partition {
             fewest_replicas: usize::MAX,
             former_ends: Vec::new(),
         }
-    }
-
-    /// Whether acknowledged records may be lost: committed ones, or those that a leader has acknowledged after an unclean
-    /// election has replaced it.
-    pub(crate) fn may_have_lost(&self) -> bool {
-        self.committed.has_void() || self.void_below > i32::MIN
     }
 
     #[inline]
@@ -229,13 +225,6 @@ impl Partition {
     pub(crate) fn expose(&mut self, node: NodeId, end: i64, epoch: i32, at: Time) {
         if let Some(replica) = self.replicas.get(node.index()) {
             self.committed.expose(&replica.log, end, epoch, node, at);
-        }
-    }
-
-    /// Makes `node`'s log the reference for what is committed.
-    pub(crate) fn rebase(&mut self, node: NodeId) {
-        if let Some(replica) = self.replicas.get(node.index()) {
-            self.committed.rebase(&replica.log);
         }
     }
 

@@ -12,14 +12,40 @@ use tribunal_protocol::messages::{
 };
 
 use crate::common::*;
+use crate::excuse_rows::saw;
 
 const CONN: ConnId = ConnId { initiator: NodeId(PRODUCER), acceptor: NodeId(1), lane: Lane(0), attempt: 0 };
 
-struct Run(Checks<History, History>, Time);
+/// The tests of this file, for the guard in `excuse_rows.rs`.
+pub(crate) const ALL: &[fn()] = &[
+    a_dead_letter_may_lack_only_a_value_that_was_too_large,
+    an_unreplicated_write_is_one_of_a_weak_producer_that_the_new_leader_lacks,
+    an_unclean_election_covers_what_its_leader_lacks_until_all_are_in_sync,
+    a_tombstone_is_missed_only_by_a_later_leader_that_did_not_have_it,
+    a_late_request_covers_the_transactions_that_it_disturbs,
+    a_static_member_may_be_fenced_only_after_its_group_has_loaded_another_id,
+    a_skipped_assignment_covers_unassigned_partitions_of_its_generation,
+    a_committed_offset_goes_back_only_as_far_as_its_excuse,
+    an_unconfirmed_commit_covers_only_the_records_of_its_transaction,
+    a_recreated_topic_may_duplicate_only_until_its_first_acknowledgement,
+    a_producer_is_forgotten_only_by_a_log_that_began_after_its_batch,
+    offsets_of_real_brokers_go_back_only_after_a_lost_write,
+    a_second_member_id_supersedes_only_if_a_replaced_coordinator_gives_it,
+];
+
+pub(crate) struct Run(pub(crate) Checks<History, History>, pub(crate) Time, pub(crate) Excuse);
+
+impl Drop for Run {
+    fn drop(&mut self) {
+        if self.0.found.excused.iter().chain(&self.0.groups.excused(&names())).any(|one| one.rule == self.2) {
+            saw(self.2, true);
+        }
+    }
+}
 
 impl Run {
     /// Broker 1 leads with offsets 0 to 3, of which broker 2 has two.
-    fn new(rule: Excuse) -> Run {
+    pub(crate) fn new(rule: Excuse) -> Run {
         let mut checks =
             Checks::new(Invariants::new(ModelConfig { voters: vec![1], acks_all: Vec::new(), names: names() }));
         checks.excuses = Excuses::new(vec![rule], vec![NodeId(PRODUCER)]);
@@ -29,7 +55,7 @@ impl Run {
             at_least_once: false,
             at_most_once: false,
         }]);
-        let mut run = Run(checks, Time(0));
+        let mut run = Run(checks, Time(0), rule);
         run.tell(
             1,
             [
@@ -46,7 +72,7 @@ impl Run {
         run
     }
 
-    fn tell(&mut self, node: u32, all: impl IntoIterator<Item = Obs>) {
+    pub(crate) fn tell(&mut self, node: u32, all: impl IntoIterator<Item = Obs>) {
         for obs in all {
             self.1.0 += 1_000_000;
             self.0.observe(self.1, (NodeId(node), NodeId(node)), &obs, Some(NodeId(20)));
@@ -63,7 +89,14 @@ impl Run {
             cause: Vec::new(),
             subjects,
         };
-        !self.0.excuses.sift(&mut violation, self.0.invariants.truth(), &mut Vec::new())
+        let is_excused = !self.0.excuses.sift(&mut violation, self.0.invariants.truth(), &mut Vec::new());
+        saw(self.2, is_excused);
+        is_excused
+    }
+
+    /// The last violation of a property.
+    fn failure(&self, property: Property) -> Option<&Violation> {
+        self.0.found.violations.iter().rfind(|one| one.property == property).inspect(|_| saw(self.2, false))
     }
 
     fn excused_offsets(&self, property: Property) -> Vec<i64> {
@@ -265,7 +298,7 @@ fn a_committed_offset_goes_back_only_as_far_as_its_excuse() {
             run.tell(9, [assigned, answered].map(Obs::Client).into_iter().chain(events).chain([fetched(offset)]));
             (
                 run.0.groups.excused(&names()).pop().map(|one| one.rule),
-                run.0.found.violations.pop().map(|one| one.property),
+                run.failure(Property::CommittedOffsetsKept).map(|one| one.property),
             )
         });
         assert_eq!(results, [(Some(rule), None), (None, Some(Property::CommittedOffsetsKept))]);
@@ -281,7 +314,7 @@ fn an_unconfirmed_commit_covers_only_the_records_of_its_transaction() {
     run.0.groups.awaited([(ORDERS, 2)]);
     run.0.finish(run.1, true, None, &names());
     assert_eq!(Vec::from_iter(run.0.found.excused.iter().map(|one| one.rule)), [Excuse::UnconfirmedCommit]);
-    assert!(run.0.found.violations.pop().unwrap().detail.contains("never processed 1 record"));
+    assert!(run.failure(Property::GroupSkipped).unwrap().detail.contains("never processed 1 record"));
 }
 
 pub(crate) fn sent(id: u64, value: &'static str) -> Obs {
@@ -291,10 +324,7 @@ pub(crate) fn sent(id: u64, value: &'static str) -> Obs {
 /// How many cases of a property are excused, and whether it is violated.
 fn outcome(mut run: Run, promises: &Promises, property: Property) -> (usize, bool) {
     run.0.finish(run.1, false, Some(promises), &names());
-    (
-        run.0.found.excused.iter().filter(|one| one.property == property).count(),
-        run.0.found.violations.iter().any(|one| one.property == property),
-    )
+    (run.0.found.excused.iter().filter(|one| one.property == property).count(), run.failure(property).is_some())
 }
 
 #[test]
@@ -388,4 +418,12 @@ fn a_second_member_id_supersedes_only_if_a_replaced_coordinator_gives_it() {
         }
         assert_eq!(run.excuses(Property::StaticMemberFenced, vec![Subject::of(Entity::Group("g".into()))]), excused);
     }
+}
+
+/// The check of dead letters names a record only if the letter lacks nothing but the value.
+#[test]
+fn a_dead_letter_may_lack_only_a_value_that_was_too_large() {
+    let run = Run::new(Excuse::OversizedDeadLetter);
+    assert!(run.excuses(Property::DeadLetterIntact, vec![Subject::between(ORDERS, 1, 1)]));
+    assert!(!run.excuses(Property::DeadLetterIntact, vec![Subject::default()]));
 }

@@ -2,6 +2,7 @@
 
 mod common;
 mod compaction;
+mod excuse_rows;
 mod excuses;
 mod groups;
 mod history;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::{ClientObs, METADATA_LOG, Obs, QuorumRole, TopicIdPartition, TransactionState};
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_model::{Kept, Limits, Property, Scene, Service, TopicFacts, Violation};
+use tribunal_model::{Excuse, Kept, Limits, Property, RunEvent, Scene, Service, TopicFacts, Violation};
 use tribunal_protocol::{ErrorCode, Str};
 
 use crate::common::{ORDERS, PRODUCER, Trial, append, committed, follows, leads, role, votes};
@@ -654,4 +654,34 @@ fn a_record_of_a_transaction_is_due_while_every_partition_can_be_written_to() {
         cluster.looks(20).iter().any(|violation| violation.property == Property::ServedInTime)
     };
     assert_eq!((is_late(false), is_late(true)), (true, false));
+}
+
+/// The excuses of time bounds, for `excuse_rows.rs`. Each bound is 5 s, and each excuse adds about 4 s.
+pub(crate) fn excused_bounds(inside: bool) {
+    for rule in [Excuse::SaturatedLink, Excuse::PolledBound, Excuse::RenumberedBatches] {
+        let (mut cluster, mut property) = (Cluster::new(), Property::HighWatermarkAdvances);
+        appends_on_all(&mut cluster);
+        match rule {
+            Excuse::SaturatedLink => {
+                let link = RunEvent::SaturatedLink(NodeId(1), NodeId(if inside { 2 } else { 9 }));
+                cluster.trial.invariants.note(Time::from_millis(8_000), link);
+            }
+            Excuse::PolledBound => {
+                cluster.trial.invariants.note(Time(0), RunEvent::PolledBrokers);
+                cluster.service.set_allowance(Span::from_millis(if inside { 4_000 } else { 1 }));
+            }
+            _ => {
+                property = Property::ServedInTime;
+                cluster.service.set_retry_backoff(Span::from_secs(1));
+                cluster
+                    .tells(PRODUCER, Obs::Client(ClientObs::Send { id: 0, partition: ORDERS, key: None, value: None }));
+                let refused =
+                    ClientObs::Retried { partition: ORDERS, error: ErrorCode::OutOfOrderSequenceNumber.code() };
+                cluster.tells(if inside { PRODUCER } else { 9 }, Obs::Client(refused));
+            }
+        }
+        let found = cluster.looks(9);
+        crate::excuse_rows::expect(rule, inside, cluster.trial.invariants.truth(), property, &found);
+        assert!(!inside || cluster.looks(20).iter().any(|late| late.property == property), "{rule:?} has an end");
+    }
 }

@@ -32,16 +32,24 @@ pub fn write_hunt_page(record: &Path, options: ReportOptions) -> Result<PathBuf,
     let page = Some(record.with_extension("html"))
         .filter(|page| page != record)
         .unwrap_or_else(|| record.with_added_extension("html"));
-    std::fs::write(&page, hunt_page(&hunt, &panels)).map_err(ReportError::io(&page))?;
+    std::fs::write(&page, hunt_page(&hunt, &crate::HuntExcuses::read(record)?, &panels))
+        .map_err(ReportError::io(&page))?;
     Ok(page)
 }
 
-fn hunt_page(hunt: &HuntRecord, panels: &[Panel]) -> String {
+fn hunt_page(hunt: &HuntRecord, excuses: &crate::HuntExcuses, panels: &[Panel]) -> String {
+    let shares = excuses.shares(hunt).into_iter();
+    let excused: String =
+        shares.map(|(name, share)| format!("<p><code>{}</code> excused {share}.</p>", escaped(name))).collect();
     let ids: Vec<&str> = panels.iter().map(|panel| panel.id.as_str()).collect();
     let sections = [
         Section { id: "failures", title: "Failures", body: failures(hunt) },
         Section { id: "behaviour", title: "Behaviour and time", body: charts(&ids) },
-        Section { id: "checked", title: "What was checked", body: super::run::properties(&hunt.properties()) },
+        Section {
+            id: "checked",
+            title: "What was checked",
+            body: super::run::properties(&hunt.properties()) + &excused,
+        },
         Section { id: "never", title: "Never reached", body: never(hunt) },
         Section { id: "shards", title: "What was hunted", body: shards(hunt) },
     ];

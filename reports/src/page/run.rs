@@ -121,7 +121,13 @@ fn head(data: &Data, answer: &Answer) -> String {
         let harm = if nth == 0 { String::new() } else { format!("<p><strong>{}</strong></p>", escaped(&finding.harm)) };
         let _ = write!(out, "<div class=\"violation\">{harm}{cycles}{}</div>", answer::steps(finding, true));
     }
-    for note in answer.errors_line().iter().chain(&answer.cautions).chain(&verdict.notes) {
+    for note in answer
+        .errors_line()
+        .iter()
+        .chain(&crate::ExcuseRecord::line(&answer.excused))
+        .chain(&answer.cautions)
+        .chain(&verdict.notes)
+    {
         let _ = write!(out, "<p class=\"note\"><strong>Note</strong>: {}.</p>", escaped(note));
     }
     out += &facts;

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use tribunal_common::ObsKind;
 use tribunal_language::internal::{Scenario, Source};
+use tribunal_reports::HuntExcuses;
 use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
 use tribunal_sim::stable_hash;
@@ -22,6 +23,8 @@ use super::{HuntOptions, HuntReporter, ROUND, space};
 pub struct Hunted {
     /// The record, for keeping and merging.
     pub record: HuntRecord,
+    /// The cases that excuses have covered.
+    pub excuses: HuntExcuses,
     /// The first failure of each signature, in the order of the seeds.
     pub failures: Vec<Failure>,
     /// Seeds whose plan ran twice with different traces.
@@ -92,6 +95,7 @@ pub(crate) fn hunt_with(
     hunter.shard.wall_s = started.elapsed().as_secs_f64();
     Ok(Hunted {
         record: hunter.record(),
+        excuses: hunter.excuses,
         failures: hunter.failures,
         not_deterministic: hunter.not_deterministic,
         go_on_at,
@@ -105,6 +109,7 @@ struct Hunter<'h> {
     pool: Pool,
     record: HuntRecord,
     shard: ShardRecord,
+    excuses: HuntExcuses,
     failures: Vec<Failure>,
     not_deterministic: Vec<u64>,
 }
@@ -132,6 +137,7 @@ impl<'h> Hunter<'h> {
             options,
             world,
             pool: Pool::default(),
+            excuses: HuntExcuses::default(),
             record,
             shard: ShardRecord { from, until, part, parts, done_until: from, ..ShardRecord::default() },
             failures: Vec::new(),
@@ -253,6 +259,7 @@ impl<'h> Hunter<'h> {
             let sums = self.shard.properties.entry(one.property.clone()).or_default().entry(one.outcome).or_default();
             *sums = [sums[0] + 1, sums[1] + one.cases];
         }
+        self.excuses.add(&self.shard.name(), &trial.excused);
         self.shard.runs += 1;
         self.shard.cpu_s += cpu.as_secs_f64();
         self.shard.simulated_s += trial.simulated.as_secs_f64();

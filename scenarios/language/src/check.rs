@@ -293,8 +293,17 @@ fn expect(cx: &mut Context, setup: &Setup<'_>) {
     }
     for (index, bound) in expect.at_most.iter().enumerate() {
         let path = format!("expect.at_most[{index}]");
-        if cx.has(&format!("{path}.event")) == cx.has(&format!("{path}.request")) {
-            cx.error_at(&path, "a bound counts either an `event` or a `request`", "name one of the two");
+        let [event, request, error, records] =
+            ["event", "request", "error", "records"].map(|key| cx.has(&format!("{path}.{key}")));
+        if [event, request || error, records].into_iter().filter(|has| *has).count() != 1 {
+            cx.error_at(
+                &path,
+                "a bound counts one of `event`, `request`, `error` and `records`",
+                "only `error` and `request` go together",
+            );
+        }
+        if records && bound.from.or(bound.until).is_some() {
+            cx.error_at(&path, "`records` are counted over the whole run", "leave out `from` and `until`");
         }
         if bound.until.is_some_and(|until| until <= bound.from.unwrap_or_default()) {
             cx.error_at(&format!("{path}.until"), "nothing is counted", "`until` must be later than `from`");

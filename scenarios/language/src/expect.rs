@@ -5,7 +5,7 @@ use toml::de::DeValue;
 use tribunal_common::ObsKind;
 use tribunal_contract::Span;
 use tribunal_model::{Excuse, Property};
-use tribunal_protocol::ApiKey;
+use tribunal_protocol::{ApiKey, ErrorCode};
 
 use super::action::{defaults, tables};
 use super::keys::{Context, Keys, Value, Visitor, read_inline, write_inline};
@@ -17,6 +17,8 @@ use super::units::{quote, read_str, string_value, word_value};
 pub struct Expect {
     /// Anomalies of the history that fail a run.
     pub never: Vec<Property>,
+    /// The defaults of `never` that the file has also named, so that a run says if it cannot check them.
+    pub also_never: Option<Vec<Property>>,
     /// Properties that at least one run over the seeds must break. These violations are reported as expected.
     pub must: Vec<Property>,
     /// Properties that runs may break. The violations are counted.
@@ -53,12 +55,43 @@ pub struct AtMost {
     pub event: Option<ObsKind>,
     /// The API whose requests are counted when they reach a broker, from clients and from other brokers.
     pub request: Option<ApiKey>,
+    /// The error that is counted. With `request`, only the responses of that API count.
+    pub error: Option<CountedError>,
+    /// The key figure that is bounded.
+    pub records: Option<CountedRecords>,
     /// The maximum number of occurrences.
     pub count: u64,
     /// The time from which they count; none is the workload's zero.
     pub from: Option<Span>,
     /// The time from which they no longer count; none is the end of the run.
     pub until: Option<Span>,
+}
+
+/// The errors of clients that a bound counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum CountedError {
+    /// Those after which an application must replace its client.
+    Fatal,
+    /// One of Kafka's.
+    Named(ErrorCode),
+}
+
+/// A key figure that counts records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[allow(missing_docs, reason = "they have the names of the key figures")]
+pub enum CountedRecords {
+    Duplicated,
+    Failed,
+    Lost,
+    Redelivered,
+    Skipped,
+}
+
+impl CountedRecords {
+    /// Its name in a scenario and in the key figures.
+    pub fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
 }
 
 defaults! {
@@ -73,6 +106,8 @@ tables! {
     AtMost, "a table such as { event = \"quorum-leader-elected\", count = 0 }", |this, v| {
         v.key("event", "What happens; `tribunal list observations` has the names.", &mut this.event);
         v.key("request", "Or an API, such as \"Fetch\": its requests that reach a broker, also from other brokers.", &mut this.request);
+        v.key("error", "Or an error, such as \"NOT_ENOUGH_REPLICAS\": the responses to clients that have it, and the sends that fail with it. \"fatal\" is any error after which a client must be replaced. With `request`, only responses of that API count.", &mut this.error);
+        v.key("records", "Or a key figure of the whole run: \"redelivered\", \"duplicated\", \"skipped\", \"failed\" or \"lost\".", &mut this.records);
         v.required("count", "How often it may.", &mut this.count);
         v.key("from", "Time from which it is counted; the workload's zero if left out.", &mut this.from);
         v.key("until", "Time until which it is counted; the end of the run if left out.", &mut this.until);
@@ -140,6 +175,7 @@ impl Default for Expect {
     fn default() -> Expect {
         Expect {
             never: NEVER_BY_DEFAULT.into_iter().collect(),
+            also_never: None,
             must: Vec::new(),
             allow: Vec::new(),
             allow_on: Vec::new(),
@@ -172,13 +208,15 @@ impl Keys for Expect {
             "Anomalies of the history, and failures of service, that no run may show. A list replaces the default one. Invariants are always checked and need not be named.",
             &mut self.never,
         );
-        let mut also: Option<Vec<Property>> = None;
         v.key(
             "also_never",
             "Properties that no run may show, in addition to those of `never` or its default.",
-            &mut also,
+            &mut self.also_never,
         );
-        for property in also.unwrap_or_default() {
+        for property in self.also_never.take().unwrap_or_default() {
+            if NEVER_BY_DEFAULT.contains(&property) {
+                self.also_never.get_or_insert_default().push(property);
+            }
             self.never.extend((!self.never.contains(&property)).then_some(property));
         }
         v.key(
@@ -198,7 +236,7 @@ impl Keys for Expect {
         v.key("sometimes", "Observations that at least one run over the seeds must reach.", &mut self.sometimes);
         v.key(
             "at_most",
-            "How often an `event` or a `request` may occur in a run, or `from` one time `until` another: its `count`.",
+            "How often an `event`, a `request` or an `error` may occur in a run, or `from` one time `until` another, and how many `records` may be redelivered: its `count`.",
             &mut self.at_most,
         );
         self.objectives.keys(v);
@@ -243,6 +281,10 @@ impl Value for Eventually {
 
 word_value! {
     Milestone, "\"heal\"", { "heal" => Milestone::Heal };
+    CountedRecords, "\"redelivered\", \"duplicated\", \"skipped\", \"failed\" or \"lost\"", {
+        "duplicated" => CountedRecords::Duplicated, "failed" => CountedRecords::Failed, "lost" => CountedRecords::Lost,
+        "redelivered" => CountedRecords::Redelivered, "skipped" => CountedRecords::Skipped
+    };
 }
 
 impl Expect {
@@ -259,13 +301,36 @@ impl Expect {
 
     /// Removes the defaults that contradict what the file expects or allows.
     pub fn yield_defaults(&mut self) {
-        let Expect { never, must, allow, .. } = self;
+        let Expect { never, also_never, must, allow, .. } = self;
         never.retain(|name| !must.contains(name) && !allow.contains(name));
+        also_never.iter_mut().for_each(|named| named.retain(|name| never.contains(name)));
+        also_never.take_if(|named| named.is_empty());
     }
 }
 
 string_value! {
     Excuse, "the name of an excuse", parse_excuse, |rule: &Excuse| rule.name().to_owned();
+    CountedError, "\"fatal\", or an error such as \"NOT_ENOUGH_REPLICAS\"", parse_error, |error: &CountedError| error_name(*error);
+}
+
+fn error_name(error: CountedError) -> &'static str {
+    match error {
+        CountedError::Fatal => "fatal",
+        CountedError::Named(error) => error.name(),
+    }
+}
+
+fn parse_error(text: &str) -> Result<CountedError, String> {
+    let all = || {
+        ErrorCode::ALL
+            .into_iter()
+            .filter(|error| error.is_error())
+            .map(CountedError::Named)
+            .chain([CountedError::Fatal])
+    };
+    all()
+        .find(|error| error_name(*error) == text)
+        .ok_or_else(|| crate::nearest::suggestion(text, &Vec::from_iter(all().map(error_name))))
 }
 
 fn parse_excuse(text: &str) -> Result<Excuse, String> {

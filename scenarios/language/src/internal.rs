@@ -11,7 +11,7 @@ pub use crate::cluster::{Cluster, Topic};
 pub use crate::compat::{Released, Unreleased};
 pub use crate::deployment::{Aspect, Deployment};
 pub use crate::disk_action::{Corrupt, DiskFault, FullDisk, SlowDisk, StallDisk};
-pub use crate::expect::Expect;
+pub use crate::expect::{AtMost, CountedError, CountedRecords, Expect};
 pub use crate::fault::{ACTIONS, Fault, ScenarioFault};
 pub use crate::group::Group;
 pub use crate::kafka_action::{AlterBroker, FailLogDir, KafkaAction, Quota};

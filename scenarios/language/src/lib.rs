@@ -81,14 +81,14 @@ pub use cluster::MAX_BROKERS;
 #[doc(hidden)]
 pub use compat::annex;
 pub use compat::{
-    ACTIONS, Action, AlterTopic, Clock, Cluster, Condition, Consumer, Corrupt, Crash, Cut, Decommission, DiskFault,
-    Elect, Expect, Fault, FaultKind, FullDisk, Group, Join, Pause, Places, Producer, RandomFaults, Reassign,
+    ACTIONS, Action, AlterTopic, AtMost, Clock, Cluster, Condition, Consumer, Corrupt, Crash, Cut, Decommission,
+    DiskFault, Elect, Expect, Fault, FaultKind, FullDisk, Group, Join, Pause, Places, Producer, RandomFaults, Reassign,
     RequestFault, Reset, RestartLoop, RollingRestart, Scenario, ScenarioFault, Shutdown, SlowCpu, SlowDisk, SlowLink,
     StallDisk, Target, Topic, Trigger, Unregister, Workload, live, parse_target,
 };
 pub use diagnostic::{Diagnostic, DiagnosticRecord, Diagnostics};
 pub use disk_action::{Corruption, DiskErrorKind, DiskLoss, DiskOperation};
-pub use expect::{AllowOn, AtMost, Eventually, Milestone};
+pub use expect::{AllowOn, Eventually, Milestone};
 pub use group::{Assignor, Commit, Protocol};
 pub use listener::{Failures, Listener};
 pub use names::{OBSERVATIONS, Observation, parse_bug};

@@ -13,9 +13,11 @@ mod outcomes;
 mod processes;
 mod real;
 mod replication;
+mod run_events;
 mod served;
 mod start_faults;
 mod timer_phases;
+mod unchecked;
 mod verdict;
 
 use std::cell::{Cell, RefCell};
@@ -28,6 +30,7 @@ use tribunal_language::internal::{
     Acks, Action, Condition, Defaults, DiskLoss, Plan, Registries, SCHEMAS, Target, Trigger, Workload,
 };
 use tribunal_model::{FUZZED, ModelConfig, Names, Outboxes, Property, Transactions};
+use tribunal_oracles::Images;
 use tribunal_protocol::Str;
 use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_sim::{Fault, Kernel, Ran, Seed};
@@ -42,7 +45,7 @@ use crate::apps::outbox::OutboxApp;
 use crate::capabilities::{Capabilities, Feature};
 use crate::checks::bounds::Counts;
 use crate::checks::examination::examine;
-use crate::checks::images::Images;
+use crate::checks::images;
 use crate::checks::observer::Observer;
 use crate::checks::reported::{ACKS_ALL, ACKS_ONE};
 use crate::checks::service::{self, LOOK, World};
@@ -313,7 +316,7 @@ impl<'p> Run<'p> {
             limit: None,
             extra: Vec::new(),
         };
-        if how.folder.is_some() || is_embedded {
+        if how.folder.is_some() || is_embedded || Counts::needs_figures(&plan.expect) {
             run.answer_into(&Rc::default());
         }
         run
@@ -346,12 +349,14 @@ impl<'p> Run<'p> {
     }
 
     async fn conclude(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
+        self.note_disturbances();
         if let Some(real) = self.real() {
             self.examine_real(&*real).await;
         } else if self.audited {
             self.extra.extend(examine(&mut self.kernel, self.plan, &self.faults.brokers, None, &self.names));
         }
         self.finish_processes();
+        self.note_topic_events();
         self.judge(folder)
     }
 
@@ -611,6 +616,7 @@ impl<'p> Run<'p> {
     /// Judges the service of the cluster.
     fn look(&mut self) {
         self.name_internal_topics();
+        self.note_disturbances();
         self.look_externally();
         self.take_findings();
         self.consult_oracles();
@@ -619,7 +625,12 @@ impl<'p> Run<'p> {
         service::follow_settings(&mut service, self.plan, &self.faults.ids, &self.kernel);
         let truth = self.kernel.judge().checks.invariants.truth();
         let mut found = service.look(self.kernel.now(), truth, &World(&self.kernel));
-        found.extend(self.images.look(&self.kernel, &self.names));
+        found.extend(self.images.look(
+            self.kernel.now(),
+            self.kernel.judge().partitions.len(),
+            images::all(&self.kernel),
+            &self.names,
+        ));
         let observer = self.kernel.judge_mut();
         observer.checks.service = Some(service);
         found.into_iter().for_each(|violation| observer.found(violation));

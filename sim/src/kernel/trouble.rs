@@ -161,6 +161,13 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
     /// saturated, and no fault is in effect or delays a sync or a message.
     /// `None` if something disturbs them now. Clocks do not count, because no decision is by clocks.
     pub fn calm_since(&self, nodes: &[NodeId]) -> Option<Time> {
+        let links = nodes.iter().flat_map(|from| nodes.iter().map(|to| [*from, *to]));
+        let mut ends = links.filter_map(|link| self.world.net.saturations().end(link));
+        ends.try_fold(self.free_of_faults_since(nodes)?, |since, end| (end <= self.now()).then(|| since.max(end)))
+    }
+
+    /// The same, but a saturated link is no disturbance.
+    pub fn free_of_faults_since(&self, nodes: &[NodeId]) -> Option<Time> {
         let mut since = 0;
         for (n, &node) in nodes.iter().enumerate() {
             let trouble = self.troubles.nodes.get(node.index())?;
@@ -175,11 +182,6 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
             since = trouble.since.max(slow_until).max(since);
             for &other in &nodes[n + 1..] {
                 for direction in [(node, other), (other, node)] {
-                    match self.world.net.saturations().end(direction.into()) {
-                        Some(end) if end > self.now() => return None,
-                        Some(end) => since = since.max(end.0),
-                        None => {}
-                    }
                     let Some(link) = self.troubles.links.get(&direction) else { continue };
                     if link.faults != 0 || Time(link.slow_until) > self.now() {
                         return None;

@@ -12,7 +12,7 @@
 
 mod offsets;
 mod requests;
-mod verdict;
+pub(crate) mod verdict;
 
 use std::collections::{BTreeSet, VecDeque};
 

@@ -22,14 +22,14 @@ const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
 
 /// A replica that is examined.
-pub(super) struct Replica {
-    pub(super) id: TopicIdPartition,
-    pub(super) topic: Str,
-    pub(super) dir: String,
+pub struct Replica {
+    pub id: TopicIdPartition,
+    pub topic: Str,
+    pub dir: String,
     /// From the log start offset to the high watermark.
-    pub(super) readable: Range<i64>,
+    pub readable: Range<i64>,
     /// Whether it leads and knows what earlier leaders have committed (KIP-207).
-    pub(super) leads: bool,
+    pub leads: bool,
 }
 
 fn list_offset(replica: &Replica, timestamp: i64, ask: Ask<'_>) -> Option<ListOffsetsPartitionResponse> {
@@ -42,13 +42,13 @@ fn list_offset(replica: &Replica, timestamp: i64, ask: Ask<'_>) -> Option<ListOf
 }
 
 /// From the log start offset to the high watermark, as the broker gives them. `None` unless it leads.
-pub(super) fn readable(replica: &Replica, ask: Ask<'_>) -> Option<Range<i64>> {
+pub fn readable(replica: &Replica, ask: Ask<'_>) -> Option<Range<i64>> {
     let mut offset = |timestamp| Some(list_offset(replica, timestamp, ask).filter(|one| one.error_code == 0)?.offset);
     Some(offset(EARLIEST)?..offset(LATEST)?)
 }
 
 /// A leader finds the first readable record from a time on, and the newest one (KIP-79, KIP-734).
-pub(super) fn lookups(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Finding {
+pub fn lookups(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Finding {
     if !replica.leads {
         return Ok(());
     }
@@ -83,7 +83,7 @@ pub(super) fn lookups(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Findi
 }
 
 /// A replica knows the last batch of each producer (KIP-664). Only those that have written since `recent` cannot have expired.
-pub(super) fn producers(replica: &Replica, stored: &Stored, recent: Option<i64>, ask: Ask<'_>) -> Finding {
+pub fn producers(replica: &Replica, stored: &Stored, recent: Option<i64>, ask: Ask<'_>) -> Finding {
     let topics = vec![TopicRequest { name: replica.topic.clone(), partition_indexes: vec![replica.id.partition] }];
     let answer = match ask(0, DescribeProducersRequest { topics }.into()) {
         Some(ResponseBody::DescribeProducers(answer)) => {
@@ -121,7 +121,7 @@ pub(super) fn producers(replica: &Replica, stored: &Stored, recent: Option<i64>,
 }
 
 /// The size of a replica is that of its segments, and only a replica that moves between folders lags (KIP-113).
-pub(super) fn size(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Finding {
+pub fn size(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Finding {
     let topic = DescribableLogDirTopic { topic: replica.topic.clone(), partitions: vec![replica.id.partition] };
     let answer = match ask(4, DescribeLogDirsRequest { topics: Some(vec![topic]) }.into()) {
         Some(ResponseBody::DescribeLogDirs(answer)) => {

@@ -3,17 +3,12 @@
 use bytes::Buf;
 use tribunal_contract::SortedSet;
 use tribunal_records::ControlType;
-use tribunal_sim::NodeDisk;
 
 use super::Finding;
-use super::answers::Replica;
 use super::stored::{Folder, Segment, Stored};
 
-/// A quorum member keeps two snapshots, and removes the oldest once a third one is durable.
-const SNAPSHOTS: usize = 3;
-
 /// Compares the indexes of a log with its batches. `interval` is `index.interval.bytes`.
-pub(super) fn indexes(folder: &Folder, stored: &Stored, interval: u32) -> Finding {
+pub fn indexes(folder: &Folder, stored: &Stored, interval: u32) -> Finding {
     for suffix in [".index", ".timeindex", ".txnindex"] {
         let is_orphan = |(base, _): &(i64, _)| stored.0.binary_search_by_key(base, |segment| segment.base).is_err();
         if let Some((base, _)) = folder.of_kind(suffix).find(is_orphan) {
@@ -37,7 +32,7 @@ pub(super) fn indexes(folder: &Folder, stored: &Stored, interval: u32) -> Findin
 }
 
 /// Compares the indexes of aborted transactions with the batches.
-pub(super) fn transaction_indexes(folder: &Folder, stored: &Stored) -> Finding {
+pub fn transaction_indexes(folder: &Folder, stored: &Stored) -> Finding {
     let mut open = SortedSet::new();
     stored.0.iter().try_for_each(|segment| {
         let name = format!("{:020}.txnindex", segment.base);
@@ -109,26 +104,8 @@ fn aborted(segment: &Segment, bytes: &[u8], open: &mut SortedSet<i64>) -> Findin
     })
 }
 
-/// Looks for what takes space for ever: removed files that are still open, old snapshots, and truncated segments of these
-/// replicas. Other folders may not have been recovered yet.
-pub(super) fn leftovers(disk: &NodeDisk, replicas: &[Replica]) -> Finding {
-    if let count @ 1.. = disk.removed_and_open() {
-        return Err(format!("keeps removed files open: {count}"));
-    }
-    // A segment that is about to be removed is open.
-    let is_cut = |path: &&str| path.rsplit_once('.').is_some_and(|(_, suffix)| suffix.starts_with("cut"));
-    let paths = replicas.iter().flat_map(|replica| disk.paths_in(&replica.dir));
-    if let Some(path) = paths.filter(is_cut).find(|path| !disk.is_open(path)) {
-        return Err(format!("has left {path} behind"));
-    }
-    match disk.paths().filter(|path| path.ends_with(".checkpoint")).count() {
-        ..=SNAPSHOTS => Ok(()),
-        count => Err(format!("keeps {count} snapshots of the metadata")),
-    }
-}
-
 /// No batch of a producer is larger than `max.message.bytes`. One that compaction has given a delete horizon may have grown.
-pub(super) fn sizes(stored: &Stored, limit: Option<u64>) -> Finding {
+pub fn sizes(stored: &Stored, limit: Option<u64>) -> Finding {
     let Some(limit) = limit else { return Ok(()) };
     let headers = stored.batches().map(|(.., header)| header);
     let mut sent = headers.filter(|header| !header.attributes.is_control() && !header.attributes.has_delete_horizon());

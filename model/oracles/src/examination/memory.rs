@@ -7,7 +7,7 @@ use tribunal_records::ControlType;
 use super::Finding;
 use super::stored::Stored;
 
-pub(super) fn compare(log: &Log, stored: &Stored) -> Finding {
+pub fn compare(log: &Log, stored: &Stored) -> Finding {
     let (start, end) = (log.start_offset(), log.end_offset());
     if let Some(last) = log.epochs().latest().filter(|last| last.start_offset > end) {
         return Err(format!(

@@ -1,7 +1,6 @@
 //! The error that a group's coordinator owes each request.
 
 use tribunal_groups::{ConsumerGroup, Group, State as Phase};
-use tribunal_model::Entity;
 use tribunal_protocol::messages::consumer_group_heartbeat_request::ConsumerGroupHeartbeatRequest;
 use tribunal_protocol::messages::join_group_request::JoinGroupRequest;
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, Str};
@@ -27,11 +26,11 @@ fn unless(holds: bool, error: E) -> Outcome {
     if holds { Ok(()) } else { Err(Some(error)) }
 }
 
-pub(super) fn predict(view: &View<'_>, state: &State, exchange: &Exchange) -> Option<E> {
-    outcome(view, state, exchange).err().unwrap_or(Some(E::None))
+pub(super) fn predict(view: &View<'_>, state: &State, is_downgrading: bool, exchange: &Exchange) -> Option<E> {
+    outcome(view, state, is_downgrading, exchange).err().unwrap_or(Some(E::None))
 }
 
-fn outcome(view: &View<'_>, state: &State, exchange: &Exchange) -> Outcome {
+fn outcome(view: &View<'_>, state: &State, is_downgrading: bool, exchange: &Exchange) -> Outcome {
     let classic = state.classic.as_ref();
     let in_generation = |member, instance: &Option<Str>, generation| {
         state.identify(member, instance.as_ref())?;
@@ -67,10 +66,6 @@ fn outcome(view: &View<'_>, state: &State, exchange: &Exchange) -> Outcome {
             // A group that has just been downgraded has no leader, and is about to rebalance.
             group.leader.as_ref().ok_or(None)?;
             // A static member that returns meanwhile gives it a leader.
-            let log = view.log_of(&Entity::Group(request.group_id.clone()));
-            let all = view.broker.coordinator().and_then(|runtime| runtime.state(log.partition));
-            let is_downgrading =
-                group.state == Phase::Stable && all.is_some_and(|all| all.is_downgrading(&request.group_id));
             unless(group.state != Phase::PreparingRebalance && !is_downgrading, E::RebalanceInProgress)
         }
         R::LeaveGroup(request) => match request

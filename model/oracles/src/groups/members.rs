@@ -2,6 +2,7 @@
 
 use tribunal_contract::{SortedMap, Span, Time};
 use tribunal_groups::{Progress, State as Phase};
+use tribunal_model::Property;
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, Str};
 
 use super::{State, Step};
@@ -34,8 +35,8 @@ struct Clock {
 }
 
 impl Clock {
-    fn is_silent(&self, view: &View<'_>, waits: bool) -> bool {
-        view.has_passed(self.renewed.0, self.renewed.1) && (!waits || self.is_new && self.is_early)
+    fn is_silent(&self, has_passed: &dyn Fn(Time, i32) -> bool, waits: bool) -> bool {
+        has_passed(self.renewed.0, self.renewed.1) && (!waits || self.is_new && self.is_early)
     }
 }
 
@@ -114,18 +115,26 @@ impl Clocks {
                         instance.is_some() && of == instance || own == id && one.error() == Some(E::GroupMaxSizeReached)
                     })
             });
-            let is_silent = clock.is_silent(view, old.waits(id));
-            let is_slow = match old.consumer.as_ref().and_then(|group| group.members.get(id)) {
-                Some(member) if member.classic.is_some() => view.has_passed(self.phase.0, member.rebalance_timeout_ms),
-                Some(_) => clock.revoking.is_some_and(|(since, _)| view.has_passed(since, clock.patience.0)),
+            let is_slow = |has_passed: &dyn Fn(Time, i32) -> bool| match old
+                .consumer
+                .as_ref()
+                .and_then(|group| group.members.get(id))
+            {
+                Some(member) if member.classic.is_some() => has_passed(self.phase.0, member.rebalance_timeout_ms),
+                Some(_) => clock.revoking.is_some_and(|(since, _)| has_passed(since, clock.patience.0)),
                 None => {
                     let is_joining = old.classic.as_ref().is_some_and(|group| group.state == Phase::PreparingRebalance);
-                    view.has_passed(self.phase.0, self.phase.1)
+                    has_passed(self.phase.0, self.phase.1)
                         && if is_joining { instance.is_none() && !old.waits(id) } else { !clock.has_synced }
                 }
             };
+            let is_due = |has_passed: &dyn Fn(Time, i32) -> bool| {
+                clock.is_silent(has_passed, old.waits(id)) || is_slow(has_passed)
+            };
             require!(
-                is_asked || is_silent || is_slow,
+                is_asked
+                    || is_due(&|since, millis| view.has_passed(since, millis))
+                    || is_due(&|_, _| true) && view.excuses_timer(Property::MembershipSpec),
                 "evicts member {id} without a cause, {} ms into a session of {} ms",
                 view.at.since(clock.renewed.0).as_millis(),
                 clock.renewed.1
@@ -279,7 +288,8 @@ mod tests {
     fn a_waiting_member_expires_only_if_it_is_new_and_its_session_has_run() {
         crate::view::with_view(|view| {
             let expires = |session, is_new, is_early| {
-                Clock { renewed: (Time(0), session), is_new, is_early, ..Clock::default() }.is_silent(view, true)
+                Clock { renewed: (Time(0), session), is_new, is_early, ..Clock::default() }
+                    .is_silent(&|since, millis| view.has_passed(since, millis), true)
             };
             assert!(expires(1_000, true, true));
             assert!(!expires(1_002, true, true) && !expires(1_000, false, true) && !expires(1_000, true, false));

@@ -85,6 +85,8 @@ struct Known {
     clocks: members::Clocks,
     pending: classic::Pending,
     order: offsets::Order,
+    /// Whether the group has left the consumer protocol, and its first rebalance as a classic group has not begun.
+    is_downgrading: bool,
 }
 
 #[derive(Default)]
@@ -129,9 +131,12 @@ impl Groups {
         self.follow(view, id, open, &[], tally);
         self.touched.push(id.clone());
         let log = view.log_of(entity);
-        let Some(Known { state, .. }) = self.shards.get(&log.partition).and_then(|shard| shard.get(id)) else { return };
+        let Some(Known { state, is_downgrading, .. }) = self.shards.get(&log.partition).and_then(|shard| shard.get(id))
+        else {
+            return;
+        };
         exchange.predicted.log_end = view.led(log).map(|led| led.log.end_offset());
-        exchange.predicted.error = errors::predict(view, state, exchange);
+        exchange.predicted.error = errors::predict(view, state, *is_downgrading, exchange);
         offsets::predict(view, state, exchange);
     }
 
@@ -197,7 +202,7 @@ impl Groups {
         ) else {
             return;
         };
-        let Known { state, changed, clocks, pending, order } = shard.entry(id.clone()).or_default();
+        let Known { state, changed, clocks, pending, order, is_downgrading } = shard.entry(id.clone()).or_default();
         let new = (!state.is(all, id)).then(|| State::of(all, id));
         let is_own = |one: &&Exchange| {
             one.entity.as_ref() == Some(&entity)
@@ -270,6 +275,8 @@ impl Groups {
             }
         }
         if let Some(new) = new {
+            let is_stable = new.classic.as_ref().is_some_and(|group| group.state == tribunal_groups::State::Stable);
+            *is_downgrading = (*is_downgrading || state.consumer.is_some()) && new.consumer.is_none() && is_stable;
             *state = new;
         }
     }
@@ -284,6 +291,8 @@ impl Groups {
             for (property, finding) in
                 findings.into_iter().filter(|(_, finding)| finding.is_err() && view.is_writable(view.log_of(&entity)))
             {
+                let finding =
+                    finding.or_else(|late| if view.excuses_timestamps(property) { Ok(()) } else { Err(late) });
                 tally.judge(view, property, || About::Entity(entity.clone()), finding);
             }
         }

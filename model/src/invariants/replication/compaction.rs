@@ -7,7 +7,8 @@ use tribunal_common::BatchMark;
 use tribunal_contract::{NodeId, Time};
 
 use crate::invariants::Verdict;
-use crate::{Property, Truth};
+use crate::truth::Fate;
+use crate::{Case, Property, Truth};
 
 /// `node` has compacted the offsets from `from` to below `to`.
 pub(in crate::invariants) fn check_bound(
@@ -18,12 +19,14 @@ pub(in crate::invariants) fn check_bound(
     (from, to): (i64, i64),
 ) -> Verdict {
     let partition = &truth.partitions[p];
-    let void = partition.awaits_unclean_leader || partition.removed;
+    let void = partition.awaits_unclean_leader() || partition.removed;
     // A leader that an unclean election has replaced commits on its own until it learns of that, and keeps its high
     // watermark until it truncates.
-    let is_its_own =
-        partition.may_have_lost() && partition.replica(node).is_some_and(|replica| to <= replica.high_watermark);
-    if to <= partition.committed.end() || void || is_its_own || partition.committed.is_void(to - 1) {
+    let is_excused = || {
+        partition.replica(node).is_some_and(|replica| to <= replica.high_watermark)
+            && truth.excuses(Property::CompactionBelowHighWatermark, Case::Records(partition.id, to - 1))
+    };
+    if void || partition.fate(to - 1) != Fate::Uncommitted || is_excused() {
         return Ok(());
     }
     let detail = format!(

@@ -8,6 +8,7 @@ use tribunal_contract::{NodeId, Time};
 
 use crate::digest;
 use crate::invariants::Verdict;
+use crate::truth::Fate;
 use crate::{Property, Truth};
 
 /// Digests of the records read, by partition and offset. Zero means that nobody has read the offset yet.
@@ -46,7 +47,7 @@ impl Reads {
         }
         let digest = digest::optional(digest::optional(timestamp as u64, key), value) | 1;
         let first = core::mem::replace(&mut reads[index], digest);
-        if first == 0 || first == digest || truth.partitions[p].committed.is_void(offset) {
+        if first == 0 || first == digest || truth.partitions[p].fate(offset) == Fate::TakenBack {
             return Ok(());
         }
         let (called, reader) = (truth.called(p), truth.names.of_node(node));

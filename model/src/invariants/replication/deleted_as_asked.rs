@@ -7,6 +7,7 @@
 use tribunal_contract::{NodeId, Time};
 
 use crate::invariants::Verdict;
+use crate::truth::Fate;
 use crate::{Property, Truth};
 
 /// `node` has deleted the records below offset `before`, and its log now begins at `start`.
@@ -20,10 +21,10 @@ pub(in crate::invariants) fn check(
     let partition = &truth.partitions[p];
     // A second unclean election may bring back what the first one took, with the high watermark that its leader had kept.
     let kept = partition.replica(node).map(|replica| replica.high_watermark);
-    let kept = kept.filter(|end| partition.committed.is_void(end - 1));
+    let kept = kept.filter(|end| partition.fate(end - 1) == Fate::TakenBack);
     let committed = partition.committed.end().max(kept.unwrap_or(0));
     let void =
-        partition.awaits_unclean_leader || partition.leads(node).is_none_or(|epoch| epoch < partition.void_below);
+        partition.awaits_unclean_leader() || partition.leads(node).is_none_or(|epoch| !partition.is_in_office(epoch));
     let wrong = match () {
         () if start != before => format!("begins its log at {start}, asked to delete what is before {before}"),
         () if start > committed && !void => format!("deletes what is before {start}, and {committed} is committed"),

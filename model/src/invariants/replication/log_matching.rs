@@ -7,19 +7,19 @@
 use tribunal_contract::{NodeId, Time};
 
 use crate::invariants::Verdict;
-use crate::truth::Holding;
+use crate::truth::{Fate, Holding};
 use crate::{Property, Truth, Violation};
 
 #[inline]
 pub(in crate::invariants) fn check(truth: &Truth, p: usize, at: Time, node: NodeId, value: i64) -> Verdict {
     let partition = &truth.partitions[p];
-    if partition.awaits_unclean_leader || partition.holding(node, value) != Holding::Other {
+    if partition.awaits_unclean_leader() || partition.holding(node, value) != Holding::Other {
         return Ok(());
     }
     // A follower may learn late that an unclean election made its records invalid, or, after a crash, which records
     // were deleted.
     let late = partition.leads(node).is_none()
-        && (partition.committed.is_void(value - 1) || partition.holds_from_former_start(node, value));
+        && (partition.fate(value - 1) == Fate::TakenBack || partition.holds_from_former_start(node, value));
     if late { Ok(()) } else { Err(broken(truth, p, at, node, value)) }
 }
 

@@ -45,7 +45,7 @@ pub(in crate::invariants) fn check_cut(truth: &Truth, p: usize, at: Time, node: 
     let partition = &truth.partitions[p];
     let Some(epoch) = partition.leads(node) else { return Ok(()) };
     let end = partition.committed.end_before(epoch.saturating_add(1));
-    if epoch < partition.void_below || partition.holding(node, end) != Holding::Short {
+    if !partition.is_in_office(epoch) || partition.holding(node, end) != Holding::Short {
         return Ok(());
     }
     let log_end = partition.log_end(node);

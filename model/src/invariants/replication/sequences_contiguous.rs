@@ -10,7 +10,7 @@ use tribunal_contract::{NodeId, Time};
 
 use crate::invariants::Verdict;
 use crate::truth::Partition;
-use crate::{Property, Truth};
+use crate::{Case, Property, Truth};
 
 /// `node` has appended a numbered batch.
 #[inline]
@@ -45,7 +45,10 @@ pub(in crate::invariants) fn check(
             partition.taken_again.extend(batch.base..=batch.last);
             Ok(())
         }
-        Some(due) if !compacted && !truth.called(p).starts_with(crate::FUZZED) => {
+        Some(due)
+            if !compacted
+                && !truth.excuses(Property::SequencesContiguous, Case::ProducersIn(truth.partitions[p].id)) =>
+        {
             Err(Box::new(gap(truth, p, at, node, (batch, sequence), due)))
         }
         _ => Ok(()),

@@ -74,12 +74,12 @@ fn done(
     let mut hunted = tribunal_hunt::internal::hunt(files, &options, world, &INTERRUPTED, &mut progress)?;
     progress.bar.finish_and_clear();
     // The record is saved before anything else is done with the finds.
-    hunted.record.write(file)?;
+    hunted.record.write_with(&hunted.excuses, file)?;
     if !args.no_shrink && !hunted.failures.is_empty() {
         shrink_all(&mut hunted, &options, args, world)?;
-        hunted.record.write(file)?;
+        hunted.record.write_with(&hunted.excuses, file)?;
     }
-    report(&hunted.record, &args.machines, output)?;
+    report(&hunted.record, &hunted.excuses, &args.machines, output)?;
     let page = (!args.how.no_report).then(|| write_hunt_page(file, ReportOptions::default())).transpose()?;
     if output.message_format == MessageFormat::Human {
         page.iter().for_each(|page| print_line(format!("  report: {}", page.display())));
@@ -112,10 +112,15 @@ pub(super) fn exit_of(record: &HuntRecord) -> Exit {
 }
 
 /// Reports the result of a hunt to people and programs.
-pub(super) fn report(record: &HuntRecord, machines: &MachineArgs, output: OutputArgs) -> Result<(), RunError> {
+pub(super) fn report(
+    record: &HuntRecord,
+    excuses: &tribunal_reports::HuntExcuses,
+    machines: &MachineArgs,
+    output: OutputArgs,
+) -> Result<(), RunError> {
     match output.message_format {
-        MessageFormat::Human => print(&hunt_text::summary(record)),
-        MessageFormat::Json => json::print(&json::Tagged { r#type: "hunt", value: record }),
+        MessageFormat::Human => print(&(hunt_text::summary(record) + &hunt_text::excused(excuses.shares(record)))),
+        MessageFormat::Json => json::print(&json::Tagged { r#type: "hunt", value: &excuses.with(record) }),
     }
     machines.write(&machine::suite(record), &machine::step_summary(record)).map_err(RunError::new)
 }

@@ -101,6 +101,11 @@ pub(super) fn summary(record: &HuntRecord) -> String {
     text
 }
 
+/// A line for each excuse that the hunt has used, with its share of the cases.
+pub(super) fn excused(shares: Vec<(&str, String)>) -> String {
+    shares.into_iter().map(|(name, share)| line_of(format!("  excused by {name}: {share}"))).collect()
+}
+
 /// The label of the `nth` failure: A, B, …, Z, AA, AB, …
 fn letter(nth: usize) -> String {
     let last = char::from(b'A' + (nth % 26) as u8);

@@ -129,7 +129,7 @@ fn properties_page() -> String {
             event,
             covers,
             properties.join(", "),
-            source,
+            format!("{}: {source}", rule.basis().text()),
         ]
     });
     page + "\n## Excuses\n" + &table(["Excuse", "Applies", "Observed event", "Covers", "Properties", "Source"], rows)

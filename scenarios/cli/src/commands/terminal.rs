@@ -7,7 +7,7 @@ use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use tribunal_contract::Span;
 use tribunal_language::text::lines;
 use tribunal_reports::words::count;
-use tribunal_reports::{Answer, PropertyRecord, RunFolder, SeedFigures, thousands};
+use tribunal_reports::{Answer, ClientError, ExcuseRecord, PropertyRecord, RunFolder, SeedFigures, thousands};
 use tribunal_world::run::{Fate, Reporter, RunOutcome, ScenarioOutcome, Summary, Verdict, Violation, findings_text};
 
 use super::output::{line_of, one_line, print_raw};
@@ -31,6 +31,8 @@ struct Gathered {
     /// Of the runs that have no line of their own: the first one's properties, and the notes of all.
     properties: String,
     notes: super::seed_notes::SeedNotes,
+    excused: Vec<ExcuseRecord>,
+    errors: Vec<ClientError>,
     is_inconclusive: bool,
 }
 
@@ -87,6 +89,17 @@ impl Reporter for TerminalReporter {
             self.bar.set_message(one_line(&run.scenario));
             own.properties += &properties(run);
             own.notes.add(run);
+            own.excused.append(&mut answer.excused);
+            for error in answer.errors {
+                match own
+                    .errors
+                    .iter_mut()
+                    .find(|known| (&known.operation, &known.error) == (&error.operation, &error.error))
+                {
+                    Some(known) => known.count += error.count,
+                    None => own.errors.push(error),
+                }
+            }
             return;
         }
         self.say(&run_text(run, &answer, word(run.verdict)));
@@ -104,6 +117,9 @@ impl Reporter for TerminalReporter {
             );
             let what = counted(scenario.operations, scenario.faults, scenario.trace_hash);
             let (seeds, notes) = (count(scenario.runs, "seed"), notes(own.cautions.iter().chain(&own.notes.lines())));
+            let mut totals = Answer::default();
+            (totals.errors, totals.excused) = (own.errors, own.excused);
+            let notes = errors_and_excuses(&totals) + &notes;
             self.say(&format!("{head} {seeds}   {what}{}\n{figures}{notes}{}", shown(scenario), own.properties));
         } else if scenario.runs > 1 && !figures.is_empty() {
             self.say(&format!("{} {}", one_line(&scenario.scenario), figures.trim_start()));
@@ -150,14 +166,18 @@ pub(super) fn notes<'n>(all: impl IntoIterator<Item = &'n String>) -> String {
     all.into_iter().map(|note| line_of(format!("  note: {note}"))).collect()
 }
 
+fn errors_and_excuses(answer: &Answer) -> String {
+    let lines = answer.errors_line().into_iter().chain(ExcuseRecord::line(&answer.excused));
+    lines.map(|line| line_of(format!("  {line}"))).collect()
+}
+
 /// The text of a run.
 pub(super) fn run_text(run: &RunOutcome, answer: &Answer, word: &str) -> String {
     let head = format!("{} seed {:#x}", head(word, run.wall, run.simulated, &run.scenario), run.seed);
     let counted = counted(run.operations, run.faults, run.trace_hash);
     let identical = if run.identical { " · identical" } else { "" };
     let figures = answer.figures.as_ref().map_or(String::new(), |figures| format!("  {}\n", figures.line()));
-    let errors = answer.errors_line().map_or(String::new(), |line| line_of(format!("  {line}")));
-    let notes = figures + &errors + &notes(answer.cautions.iter().chain(&run.notes));
+    let notes = figures + &errors_and_excuses(answer) + &notes(answer.cautions.iter().chain(&run.notes));
     let mut text = match run.verdict {
         Verdict::Held => {
             let (expected, allowed) = (named("expected", &run.expected), named("allowed", &run.allowed));

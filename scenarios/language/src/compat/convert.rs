@@ -10,10 +10,10 @@ use tribunal_protocol::{ApiKey, ErrorCode};
 
 use crate::plan::Found;
 use crate::{
-    Acks, After, AllowOn, Assignor, AtMost, ClientKind, Commit, Corruption, DeleteRecords, Direction, DiskErrorKind,
-    DiskLoss, DiskOperation, Election, Eventually, FileRecord, From, Isolation, Listener, Offset, Outbox, Partition,
-    Partitioner, Partitions, Power, Protocol, Rate, RecordKeys, RecreateTopic, Registries, Seeds, Serializer, Shape,
-    SizeRange, SpanRange, Stop, Sweep,
+    Acks, After, AllowOn, Assignor, ClientKind, Commit, Corruption, DeleteRecords, Direction, DiskErrorKind, DiskLoss,
+    DiskOperation, Election, Eventually, FileRecord, From, Isolation, Listener, Offset, Outbox, Partition, Partitioner,
+    Partitions, Power, Protocol, Rate, RecordKeys, RecreateTopic, Registries, Seeds, Serializer, Shape, SizeRange,
+    SpanRange, Stop, Sweep,
 };
 
 /// A type as it was released.
@@ -117,7 +117,7 @@ macro_rules! shared {
 }
 
 shared! {
-    Acks, After, AllowOn, ApiKey, Arc<[FileRecord]>, Assignor, AtMost, CleanupPolicy, ClientKind, Commit, Corruption,
+    Acks, After, AllowOn, ApiKey, Arc<[FileRecord]>, Assignor, CleanupPolicy, ClientKind, Commit, Corruption,
     DeleteRecords, Direction, DiskErrorKind, DiskLoss, DiskOperation, Election, ErrorCode, Eventually, FlushPolicy,
     Found, From, Isolation, Listener, ObsKind, Offset, Outbox, Partition, Partitioner, Partitions, Power, Property,
     Protocol, RarePath, Rate, RecordKeys, RecreateTopic, Registries, Seeds, Serializer, Shape, SizeRange,

@@ -1,10 +1,12 @@
 //! The released form of `[expect]`.
 
 use tribunal_common::ObsKind;
+use tribunal_contract::Span;
 use tribunal_model::Property;
+use tribunal_protocol::ApiKey;
 
 use super::convert::{Released, Unreleased, fields};
-use crate::{AllowOn, AtMost, Eventually};
+use crate::{AllowOn, Eventually};
 
 /// The expectations of a scenario. Invariants are always judged, unless they are expected or allowed to break.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -26,6 +28,23 @@ pub struct Expect {
 }
 
 fields!(Expect: never, must, allow, allow_on, eventually, sometimes, at_most);
+
+/// `{ event = "quorum-leader-elected", count = 0 }` or `{ request = "Fetch", count = 100, from = "5s", until = "10s" }`
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct AtMost {
+    /// The observation that is counted, unless requests are.
+    pub event: Option<ObsKind>,
+    /// The API whose requests are counted when they reach a broker, from clients and from other brokers.
+    pub request: Option<ApiKey>,
+    /// The maximum number of occurrences.
+    pub count: u64,
+    /// The time from which they count; none is the workload's zero.
+    pub from: Option<Span>,
+    /// The time from which they no longer count; none is the end of the run.
+    pub until: Option<Span>,
+}
+
+fields!(AtMost: event, request, count, from, until);
 
 impl Expect {
     /// Whether a property may break, everywhere or on the partitions of this topic.

@@ -46,8 +46,9 @@ pub(super) fn of<T: Released<Working: PartialEq>>(
     }
     let (whole, rest) = (write(working), write(&back));
     let kept = values(&rest);
+    // `never` has the properties of `also_never` too.
     let is_lost = |(path, range): &(String, Range<usize>)| {
-        kept.get(path).is_none_or(|kept| rest[kept.clone()] != whole[range.clone()])
+        path != "expect.also_never" && kept.get(path).is_none_or(|kept| rest[kept.clone()] != whole[range.clone()])
     };
     values(&whole).into_iter().filter(is_lost).map(|(path, _)| path).collect()
 }

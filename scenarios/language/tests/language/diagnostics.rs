@@ -393,9 +393,11 @@ fn groups_are_checked() {
 #[test]
 fn a_bound_counts_one_thing_for_some_time() {
     for (keys, wrong) in [
-        ("from = \"1s\"", "either an `event` or a `request`"),
-        ("event = \"appended\", request = \"Fetch\"", "either an `event` or a `request`"),
+        ("from = \"1s\"", "counts one of `event`"),
+        ("event = \"appended\", request = \"Fetch\"", "counts one of `event`"),
         ("request = \"Fech\"", "`Fetch`"),
+        ("error = \"NOT_ENOUGH_REPLICA\"", "`NOT_ENOUGH_REPLICAS`"),
+        ("records = \"lost\", from = \"1s\"", "over the whole run"),
         ("request = \"Fetch\", from = \"2s\", until = \"2s\"", "`until` must be later than `from`"),
     ] {
         let said = one("[expect]", &format!("[expect]\nat_most = [{{ count = 1, {keys} }}]"));

@@ -11,6 +11,7 @@ use tribunal_model::Property;
 use tribunal_reports::words::count;
 use tribunal_world::Duty;
 use tribunal_world::apps::{CommitMode, MemberAppConfig, ProducerAppConfig};
+use tribunal_world::real::SeenError;
 use tribunal_world::real::{ClientCall, Seeks, Work};
 
 use super::pipe::Pipe;
@@ -251,7 +252,10 @@ impl Workload {
             _ if self.is_waiting => {}
             (Stage::Closed, Work::Producer(own)) if own.source.count() == 0 => self.finish(),
             (Stage::Closed, _) => self.open(work, fx)?,
-            (Stage::Idle, _) if let Some(error) = self.sends.fatal.take() => self.replace(error, fx),
+            (Stage::Idle, _) if let Some(error) = self.sends.fatal.take() => {
+                self.driver.cluster().facts().borrow_mut().errors.push(SeenError::of_fatal_send());
+                self.replace(error, fx)
+            }
             (_, Work::Producer(own)) => self.produce(now, own, fx)?,
             (Stage::Processing, Work::Member(own)) if own.output.is_some() => self.call(Call::BeginTransaction),
             (Stage::Processing, Work::Member(own)) => {
@@ -375,6 +379,13 @@ impl Workload {
         let number = self.transactions.saturating_sub(1);
         let ended = |outcome| Obs::Client(ClientObs::TransactionEnded { number, outcome });
         (self.stage, driver.wire.borrow_mut().calling) = (Stage::Idle, None);
+        if response.outcome != Outcome::Ok {
+            driver.cluster().facts().borrow_mut().errors.push(SeenError::of_call(
+                call.name(),
+                response.code,
+                response.fatal,
+            ));
+        }
         match (call, response.outcome) {
             (Call::Close, _) => self.stage = Stage::Closed,
             (Call::Open, Outcome::Ok) => driver.ignored.borrow_mut().extend(response.ignored),

@@ -2,9 +2,10 @@
 
 use tribunal_common::{ObsKind, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
-use tribunal_language::internal::{AtMost, Eventually, Expect};
+use tribunal_language::internal::{AtMost, CountedError, CountedRecords, Eventually, Expect};
 use tribunal_model::{Names, Property, Violation};
 use tribunal_protocol::ApiKey;
+use tribunal_reports::{KeyFigures, words};
 
 use crate::checks::observer::Observer;
 
@@ -70,17 +71,46 @@ impl Counts {
         }
     }
 
+    /// Whether a bound is on a key figure.
+    pub(crate) fn needs_figures(expect: &Expect) -> bool {
+        expect.at_most.iter().any(|bound| bound.records.is_some())
+    }
+
+    /// Takes the key figures, and returns a note for each bound whose figure the run lacks.
+    pub(crate) fn note_figures(&mut self, figures: Option<&KeyFigures>) -> Vec<String> {
+        Vec::from_iter(self.bounds.iter_mut().filter_map(|(bound, count)| {
+            let kind = bound.records?;
+            let figure = figures.and_then(|figures| match kind {
+                CountedRecords::Duplicated => figures.duplicated,
+                CountedRecords::Failed => Some(figures.failed),
+                CountedRecords::Lost => figures.lost,
+                CountedRecords::Redelivered => figures.skipped.and(Some(figures.redelivered)),
+                CountedRecords::Skipped => figures.skipped,
+            });
+            *count = figure.unwrap_or(0);
+            figure
+                .is_none()
+                .then(|| format!("not checked: `at_most` of {} records (the run has no such figure)", kind.name()))
+        }))
+    }
+
     /// The violations for what happened more often than the scenario allows.
     pub(crate) fn exceeded(&self, at: Time) -> impl Iterator<Item = Violation> {
         self.bounds.iter().filter(|(bound, count)| *count > bound.count).map(move |(bound, count)| {
-            let what = bound.event.map(ObsKind::name).or(bound.request.map(ApiKey::name)).unwrap_or_default();
+            let api = bound.request.map(ApiKey::name);
+            let what = match bound.error {
+                Some(CountedError::Fatal) => "a fatal error",
+                Some(CountedError::Named(error)) => error.name(),
+                None => bound.event.map(ObsKind::name).or(api).unwrap_or_default(),
+            };
+            let place = bound.error.and(api).map_or(String::new(), |api| format!(" in {api}"));
             let edges = [("from", bound.from), ("until", bound.until)].into_iter();
             let when: String = edges.filter_map(|(word, time)| Some(format!(" {word} {:?}", time?))).collect();
-            let detail = format!(
-                "{what} occurs {}{when}, and the scenario allows {}",
-                tribunal_reports::words::count(*count, "time"),
-                bound.count
-            );
+            let seen = match bound.records {
+                Some(kind) => format!("the run has {}", words::count(*count, &format!("{} record", kind.name()))),
+                None => format!("{what}{place} occurs {}{when}", words::count(*count, "time")),
+            };
+            let detail = format!("{seen}, and the scenario allows {}", bound.count);
             Violation {
                 property: Property::AtMost,
                 partition: None,

@@ -1,32 +1,93 @@
 //! Counts the errors that clients get.
 
 use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_language::internal::{AtMost, CountedError};
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody};
 use tribunal_reports::ClientError;
 
-/// The counts by API and error code. A failed send has no API, because it may fail without a request.
-#[derive(Default)]
-pub(crate) struct ClientErrors(SortedMap<(Option<ApiKey>, i16), u64>);
+/// An error that a client has got.
+#[derive(Clone, Copy, Debug)]
+pub struct SeenError {
+    operation: Operation,
+    code: i16,
+    /// Whether the application must replace its client.
+    is_fatal: bool,
+}
 
-impl ClientErrors {
-    pub(crate) fn note_failed_send(&mut self, code: i16) {
-        *self.0.entry((None, code)).or_default() += 1;
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Operation {
+    /// A send may fail without a request, so it has no API.
+    Send,
+    /// Another call of a client library.
+    Call(&'static str),
+    Response(ApiKey),
+    /// The end of a library's producer after a failed send, whose error is counted already.
+    Closing,
+}
+
+impl SeenError {
+    pub(crate) fn of_send(code: i16) -> SeenError {
+        SeenError { operation: Operation::Send, code, is_fatal: false }
     }
 
-    /// Counts each error of a response once.
-    pub(crate) fn note_response(&mut self, response: &ResponseBody) {
-        let mut codes = SortedSet::new();
+    /// A client library has failed a call, with Kafka's error code if it has one.
+    pub fn of_call(call: &'static str, code: Option<i16>, is_fatal: bool) -> SeenError {
+        SeenError {
+            operation: Operation::Call(call),
+            code: code.unwrap_or(ErrorCode::UnknownServerError.code()),
+            is_fatal,
+        }
+    }
+
+    /// A client library has said that it cannot go on after a failed send.
+    pub fn of_fatal_send() -> SeenError {
+        SeenError { operation: Operation::Closing, code: 0, is_fatal: true }
+    }
+
+    /// Each error of a response, once.
+    pub(crate) fn of_response(response: &ResponseBody) -> impl Iterator<Item = SeenError> {
+        let (api, mut codes) = (response.api_key(), SortedSet::new());
         response.for_each_error(&mut |code| _ = codes.insert(code));
-        codes.into_iter().for_each(|code| *self.0.entry((Some(response.api_key()), code)).or_default() += 1);
+        let operation = Operation::Response(api);
+        codes.into_iter().map(move |code| SeenError {
+            operation,
+            code,
+            is_fatal: is_fatal(api, ErrorCode::from_code(code)),
+        })
+    }
+
+    pub(crate) fn is_bounded_by(self, bound: &AtMost) -> bool {
+        let is_meant = |error| match error {
+            CountedError::Fatal => self.is_fatal,
+            CountedError::Named(named) => named.code() == self.code,
+        };
+        bound.error.is_some_and(is_meant) && bound.request.is_none_or(|api| self.operation == Operation::Response(api))
+    }
+}
+
+/// The counts by operation and error code.
+#[derive(Default)]
+pub(crate) struct ClientErrors(SortedMap<(Operation, i16), u64>);
+
+impl ClientErrors {
+    pub(crate) fn note(&mut self, error: SeenError) {
+        *self.0.entry((error.operation, error.code)).or_default() += 1;
     }
 
     pub(crate) fn records(&self) -> Vec<ClientError> {
-        Vec::from_iter(self.0.iter().map(|(&(api, code), &count)| {
+        Vec::from_iter(self.0.iter().filter_map(|(&(operation, code), &count)| {
             let (mut record, error) = (ClientError::default(), ErrorCode::from_code(code));
-            record.operation = api.map_or("send", ApiKey::name).to_owned();
+            let (name, failed) = match operation {
+                Operation::Send => ("send", true),
+                Operation::Call(call) => (call, true),
+                Operation::Response(api) => {
+                    (api.name(), is_call_of_application(api) && !error.is_retriable() || is_fatal(api, error))
+                }
+                Operation::Closing => return None,
+            };
+            (record.operation, record.failed) = (name.to_owned(), failed);
             (record.error, record.count) = (error.name().to_owned(), count);
-            record.failed = api.is_none_or(|api| is_call_of_application(api) && !error.is_retriable());
-            record
+            Some(record)
         }))
     }
 }
@@ -35,4 +96,23 @@ impl ClientErrors {
 fn is_call_of_application(api: ApiKey) -> bool {
     use ApiKey::*;
     matches!(api, AddOffsetsToTxn | EndTxn | InitProducerId | OffsetCommit | TxnOffsetCommit)
+}
+
+/// Whether a producer or a member of a group cannot go on after this response.
+fn is_fatal(api: ApiKey, error: ErrorCode) -> bool {
+    use ApiKey::*;
+    match api {
+        AddOffsetsToTxn | AddPartitionsToTxn | EndTxn | InitProducerId | Produce | TxnOffsetCommit => {
+            tribunal_client::is_fatal_for_producer(api, error)
+        }
+        _ => matches!(
+            error,
+            ErrorCode::FencedInstanceId
+                | ErrorCode::GroupMaxSizeReached
+                | ErrorCode::InconsistentGroupProtocol
+                | ErrorCode::InvalidSessionTimeout
+                | ErrorCode::UnreleasedInstanceId
+                | ErrorCode::UnsupportedAssignor
+        ),
+    }
 }

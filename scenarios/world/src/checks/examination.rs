@@ -11,15 +11,13 @@
 //! | `answers-agree` | DescribeProducers and DescribeLogDirs with the batches | `answers.rs` |
 //! | `answers-agree` | DescribeConfigs with the plan, DescribeTopicPartitions and DescribeQuorum with ground truth | `descriptions.rs` |
 //!
+//! `answers.rs`, `files.rs` and `memory.rs` are in `model/oracles/src/examination`.
 //! With `protocol_rules`, a replica is also examined soon after it was recovered, truncated or cleaned.
 //! `running.rs` makes these comparisons for brokers in other processes.
 
-mod answers;
 mod descriptions;
-mod files;
-mod memory;
+mod disk;
 pub(crate) mod running;
-mod stored;
 #[cfg(test)]
 mod tests;
 
@@ -27,7 +25,8 @@ use tribunal_common::{TopicIdPartition, lanes};
 use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet};
 use tribunal_core::Broker;
 use tribunal_language::internal::{Action, Plan};
-use tribunal_model::{Names, Property, Violation};
+use tribunal_model::{Case, Names, Property, Violation};
+use tribunal_oracles::examination::{Ask, Finding, answers, files, memory, stored};
 use tribunal_protocol::{Message, RequestBody, ResponseBody};
 
 use self::answers::Replica;
@@ -41,11 +40,6 @@ const SAMPLE: usize = 32;
 /// Producers that have written within this time must be known, unless `producer.id.expiration.ms` is shorter. In milliseconds.
 const RECENT: i64 = 3_600_000;
 
-/// What is wrong, as the rest of a sentence whose subject is the broker.
-type Finding = Result<(), String>;
-/// Asks a broker in a version of the request's API. Returns the answer, if it comes at once.
-type Ask<'a> = &'a mut dyn FnMut(i16, RequestBody) -> Option<ResponseBody>;
-
 /// Examines the brokers that serve, or `only` some of their replicas. Returns the first violation of each property.
 pub(crate) fn examine(
     kernel: &mut SimKernel,
@@ -56,7 +50,6 @@ pub(crate) fn examine(
 ) -> Vec<Violation> {
     let (at, mut found) = (kernel.now(), SortedMap::new());
     let controller = kernel.judge().checks.invariants.truth().quorum_leader().map(|(_, node)| node);
-    let clocks_hold = !plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)));
     let altered = match kernel.machine(ADMIN) {
         Some(Node::Admin(admin)) => admin.altered().cloned(),
         _ => None,
@@ -84,19 +77,19 @@ pub(crate) fn examine(
             .filter(|_| is_controller)
             .map(|image| descriptions::states(image, &kernel.judge().partitions));
         let remembered = RECENT.min(broker.config().producer_id_expiration.as_millis() as i64 - 1);
-        let recent = clocks_hold.then(|| kernel.clock(node).as_millis() - remembered);
-        // A harmed disk may hold anything.
-        let mut replicas = if kernel.is_harmed(node) { Vec::new() } else { sample(broker, plan.seed) };
+        let recent = kernel.clock(node).as_millis() - remembered;
+        let mut replicas = sample(broker, plan.seed);
         replicas.retain(|replica| only.is_none_or(|only| only.contains(&(node, replica.id))));
+        replicas.retain(|_| !excuses(kernel, Property::FilesAgree, Case::Disk(node)));
         // A sync round closes its files when it is complete, also those that were removed meanwhile.
         let syncs = broker.replicas().is_some_and(|all| all.iter().any(|replica| replica.log.is_syncing()));
         if only.is_none() && !kernel.is_harmed(node) && !syncs {
-            note(Property::FilesAgree, None, files::leftovers(kernel.disk(node), &replicas));
+            note(Property::FilesAgree, None, disk::leftovers(kernel.disk(node), &replicas));
         }
         let conn = ConnId { initiator: ADMIN, acceptor: node, lane: lanes::CLIENT, attempt: u32::MAX };
         kernel.ask(conn, Event::Up { conn, peer: ADMIN, inbound: true });
         for replica in replicas {
-            let folder = Folder::read(kernel.disk(node), &replica.dir);
+            let folder = disk::read(kernel.disk(node), &replica.dir);
             let id = Some(replica.id);
             match Stored::of(&folder) {
                 Err(wrong) => note(Property::FilesAgree, id, Err(wrong)),
@@ -110,10 +103,15 @@ pub(crate) fn examine(
                     note(Property::FilesAgree, id, files::indexes(&folder, &stored, interval));
                     note(Property::FilesAgree, id, files::sizes(&stored, max_message_bytes(plan, &replica.topic)));
                     note(Property::OffsetLookup, id, answers::lookups(&replica, &stored, ask));
-                    // The fuzzer may expire a producer by an old batch, which compaction then removes.
-                    let recent = recent.filter(|_| !replica.topic.starts_with(tribunal_model::FUZZED));
-                    note(Property::AnswersAgree, id, answers::producers(&replica, &stored, recent, ask));
                     note(Property::AnswersAgree, id, answers::size(&replica, &stored, ask));
+                    if let Err(wrong) = answers::producers(&replica, &stored, Some(recent), ask) {
+                        // Without a time, only the producers that the broker still knows are compared.
+                        let is_forgotten = answers::producers(&replica, &stored, None, ask).is_ok();
+                        let mut cases = [Case::ProducersIn(replica.id), Case::Timestamps].into_iter();
+                        if !is_forgotten || !cases.any(|case| excuses(kernel, Property::AnswersAgree, case)) {
+                            note(Property::AnswersAgree, id, Err(wrong));
+                        }
+                    }
                 }
             }
         }
@@ -125,6 +123,10 @@ pub(crate) fn examine(
         }
     }
     found.into_values().collect()
+}
+
+fn excuses(kernel: &SimKernel, property: Property, case: Case<'_>) -> bool {
+    kernel.judge().checks.invariants.truth().excuses(property, case)
 }
 
 /// The highest `max.message.bytes` that the plan gives a topic, if it has one from the start.

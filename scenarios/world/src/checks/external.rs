@@ -25,7 +25,7 @@ mod traffic;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_language::internal::Plan;
-use tribunal_model::{Invariants, ModelConfig, Names, Property, Sampled, Violation};
+use tribunal_model::{Case, Invariants, ModelConfig, Names, Property, RunEvent, Sampled, Violation};
 
 pub use self::bounds::ProcessState;
 
@@ -43,6 +43,8 @@ pub(crate) struct Results {
     pub(crate) checked: SortedMap<Property, (u64, &'static str)>,
     /// The offsets that a leader has appended again after their producer expired.
     pub(crate) taken_again: Vec<(TopicIdPartition, i64)>,
+    /// The events that excuses need, and the excused cases that the run has not taken yet.
+    pub(crate) events: Invariants,
     reported: SortedSet<(Property, Option<TopicIdPartition>)>,
 }
 
@@ -61,6 +63,10 @@ impl Results {
 
     /// Reports a property once per partition. The steps of a cause would have the times of samples, so they are dropped.
     pub(crate) fn report(&mut self, violation: Violation) {
+        let excuses = |partition| self.events.truth().excuses(violation.property, Case::Polled(partition));
+        if excuses(violation.partition) || violation.property == Property::TransactionAtomicity && excuses(None) {
+            return;
+        }
         if self.reported.insert((violation.property, violation.partition)) {
             self.violations.push(Violation { cause: Vec::new(), ..violation });
         }
@@ -69,7 +75,7 @@ impl Results {
 
 /// The checks of one cluster. The cluster passes in what it sees, and the run takes the results.
 pub struct ExternalChecks {
-    plan: Plan,
+    pub(super) plan: Plan,
     pub(crate) results: Results,
     names: Names,
     /// The run's time at its last look.
@@ -81,8 +87,6 @@ pub struct ExternalChecks {
     bounds: bounds::Bounds,
     clients: logs::ClientReports,
     producer_expiration: Span,
-    /// Whether committed records may be gone by no fault of the brokers. `lost-write` reports the loss itself.
-    may_have_lost: bool,
 }
 
 impl ExternalChecks {
@@ -109,13 +113,18 @@ impl ExternalChecks {
             bounds: bounds::Bounds::new(plan, &times),
             clients: Default::default(),
             producer_expiration: times.get(PRODUCER_EXPIRATION).copied().unwrap_or(planned),
-            may_have_lost: false,
         }
     }
 
     /// A fault has removed records from a broker's disk.
     pub fn see_disk_loss(&mut self) {
-        self.may_have_lost |= !self.plan.cluster.fault_atlas;
+        if !self.plan.cluster.fault_atlas {
+            self.note(RunEvent::PossibleLoss(None));
+        }
+    }
+
+    pub(crate) fn note(&mut self, event: RunEvent) {
+        self.results.events.note(self.now, event);
     }
 
     /// These offsets were acknowledged to a user's program, and the leader's final log lacks their records.

@@ -9,8 +9,8 @@ use tribunal_contract::{Caller, ConnId, Event, NodeId, SortedMap, SortedSet, Spa
 use tribunal_core::partition_of;
 use tribunal_language::internal::{Action, Expect, Plan, Workload};
 use tribunal_model::{
-    Checks, Excuses, Groups, Invariants, Listeners, ModelConfig, Objectives, Property, Reached, Refinement, Truth,
-    Violation,
+    Checks, Excuses, Groups, Identities, Invariants, Listeners, ModelConfig, Objectives, Property, Reached, Refinement,
+    RunEvent, Truth, Violation,
 };
 use tribunal_oracles::{Oracles, Schemas, View};
 use tribunal_protocol::{ApiKey, Message, Str, Uuid};
@@ -21,7 +21,7 @@ use crate::checks::activities::{Activity, error_of};
 use crate::checks::app_clients::AppClients;
 use crate::checks::bounds::Counts;
 use crate::checks::calls::CallChecks;
-use crate::checks::client_errors::ClientErrors;
+use crate::checks::client_errors::{ClientErrors, SeenError};
 use crate::checks::coverage::{Coverage, Known};
 use crate::checks::promises::{least_retention, listeners, promises};
 use crate::checks::reported::Reported;
@@ -42,7 +42,7 @@ pub(crate) struct Observer {
     pub(crate) checks: Checks<Oracles, Schemas>,
     pub(crate) calls: CallChecks,
     pub(crate) rules: Option<Box<Rules>>,
-    /// How far clocks may differ, until a fault moves one.
+    /// How far clocks may differ without a fault.
     pub(crate) skew: Option<Span>,
     /// The generation that each group has reported last.
     generations: SortedMap<Str, i32>,
@@ -65,6 +65,7 @@ pub(crate) struct Observer {
     pub(crate) warm_up: Reached,
     pub(crate) counts: Counts,
     pub(crate) errors: ClientErrors,
+    pub(crate) identities: Identities,
     pub(crate) safer: SaferNotes,
     pub(crate) triggers: Triggers,
     /// The newest committed state of each partition that any broker has applied.
@@ -145,6 +146,9 @@ impl Observer {
     #[inline]
     fn consult(&mut self, step: Step<'_, Node>, ask: impl FnOnce(&mut Oracles, &View<'_>)) {
         let Some(oracles) = &mut self.checks.oracles else { return };
+        if step.is_harmed {
+            self.checks.invariants.note(step.at, RunEvent::HarmedDisk(step.node));
+        }
         with_view(step, self.checks.invariants.truth(), self.skew, |view| ask(oracles, view));
         while let Some(violation) = self.checks.oracles.as_mut().and_then(Oracles::take) {
             self.found(violation);
@@ -188,6 +192,7 @@ impl Observer {
             warm_up: Reached::new(),
             counts: Counts::default(),
             errors: ClientErrors::default(),
+            identities: Identities::default(),
             safer: SaferNotes::default(),
 
             triggers: Triggers::of(plan),
@@ -223,7 +228,13 @@ impl Observer {
     /// Whether somebody wants the errors of this client. The prober, which precedes the auditor, and the auditor are no workload.
     #[inline]
     fn counts_errors(&self, node: NodeId) -> bool {
-        self.events.is_some() && self.auditor.is_none_or(|auditor| node != auditor && node.0 + 1 != auditor.0)
+        (self.events.is_some() || !self.expect.at_most.is_empty())
+            && self.auditor.is_none_or(|auditor| node != auditor && node.0 + 1 != auditor.0)
+    }
+
+    pub(super) fn note_error(&mut self, at: Time, error: SeenError) {
+        self.counts.note(at, |bound| error.is_bounded_by(bound));
+        self.errors.note(error);
     }
 
     /// Whether simulated processes must run before the next event.
@@ -472,7 +483,7 @@ impl Judge<Node> for Observer {
                 None
             }
             Obs::Client(ClientObs::Failed { error, .. }) if self.counts_errors(node) => {
-                self.errors.note_failed_send(*error);
+                self.note_error(at, SeenError::of_send(*error));
                 None
             }
             Obs::DeletionAcknowledged { .. } => {
@@ -515,6 +526,7 @@ impl Judge<Node> for Observer {
             self.warm_up.note(obs);
         }
         if let Some(events) = self.events.as_mut().filter(|_| !is_again) {
+            self.identities.observe(at, obs);
             events.observe(at, node, obs, before.as_ref());
         }
         if let Some(series) = &mut self.series {
@@ -524,8 +536,11 @@ impl Judge<Node> for Observer {
 
     #[inline]
     fn delivered(&mut self, at: Time, Packet(message): &Packet) {
-        self.counts
-            .note(at, |bound| matches!(**message, Message::Request { .. }) && bound.request == Some(message.api_key()));
+        self.counts.note(at, |bound| {
+            matches!(**message, Message::Request { .. })
+                && bound.error.is_none()
+                && bound.request == Some(message.api_key())
+        });
     }
 
     #[inline]
@@ -577,7 +592,7 @@ impl Judge<Node> for Observer {
             && let Event::Msg { msg: Packet(message), .. } = event
             && let Message::Response { body, .. } = &**message
         {
-            self.errors.note_response(body);
+            SeenError::of_response(body).for_each(|error| self.note_error(step.at, error));
         }
         if let (Node::Listener(_) | Node::Member(_), Event::Msg { msg: Packet(response), .. }) = (step.machine, event) {
             return self.calls.message(step.at, step.node, response, self.checks.invariants.truth().names());
@@ -637,7 +652,9 @@ impl Judge<Node> for Observer {
             (Node::Member(app), _) => check(&app.calls),
             (Node::Producer(app), _) => check(&app.calls),
             (Node::App(_) | Node::StandIn(..), Some(attached)) => {
-                check(&std::mem::take(&mut attached.facts().borrow_mut().calls))
+                check(&std::mem::take(&mut attached.facts().borrow_mut().calls));
+                let errors = std::mem::take(&mut attached.facts().borrow_mut().errors);
+                errors.into_iter().for_each(|error| self.note_error(step.at, error));
             }
             _ => self.consult(step, Oracles::stepped),
         }

@@ -36,9 +36,19 @@ pub(super) fn least_retention(plan: &Plan) -> Span {
     Span::from_nanos(plan.cluster.offsets_retention.as_nanos().saturating_sub(off))
 }
 
-/// The promises of the plan's listeners. Where records may be lost or replaced, their offsets mean nothing at the end.
-pub(crate) fn listeners(plan: &Plan) -> Vec<ListenerPromise> {
-    let is_weak = |topic: &Topic| topic.unclean_election || topic.cleanup.compacts();
+/// Where records may be lost or replaced, the offsets that a listener has reported mean nothing at the end.
+pub(crate) fn why_listener_is_unchecked(plan: &Plan, group: &Group) -> Option<String> {
+    // Retry topics and dead letters have the name of their source, and a suffix.
+    let is_own = |topic: &&Topic| group.topics.iter().any(|source| topic.name.starts_with(source));
+    if let Some(weak) =
+        plan.topics.iter().filter(is_own).find(|topic| topic.unclean_election || topic.cleanup.compacts())
+    {
+        return Some(format!(
+            "{} {}",
+            weak.name,
+            if weak.unclean_election { "has unclean elections" } else { "is compacted" }
+        ));
+    }
     let loses_data = |fault: &Fault| match &fault.action {
         Action::Crash { what, .. } => {
             what.power == tribunal_language::Power::Lost || what.disk != tribunal_language::DiskLoss::Kept
@@ -46,20 +56,27 @@ pub(crate) fn listeners(plan: &Plan) -> Vec<ListenerPromise> {
         Action::Corrupt(_) | Action::Disk(_) | Action::RestartLoop(_) | Action::RollingRestart(_) => true,
         _ => false,
     };
-    if !plan.cluster.fault_atlas && plan.faults.iter().any(loses_data) || plan.topics.iter().any(is_weak) {
-        return Vec::new();
-    }
+    (!plan.cluster.fault_atlas && plan.faults.iter().any(loses_data))
+        .then(|| "a fault may lose records without the fault atlas".to_owned())
+}
+
+/// The promises of the plan's listeners.
+pub(crate) fn listeners(plan: &Plan) -> Vec<ListenerPromise> {
     // A key may move to a partition that is added.
     let adds = |fault: &Fault| matches!(&fault.action, Action::AlterTopic(alter) if alter.partitions.is_some());
     let stays = !plan.faults.iter().any(adds);
     let promise = |workload: &Workload| match workload {
-        Workload::Group(Group { group, listener: Some(listener), .. }) => Some(ListenerPromise {
-            group: Str::from(group.as_str()),
-            in_order: stays
-                && listener.error_handler.as_ref().is_some_and(|handler| handler.in_order && !handler.replay),
-            waits: listener.recovery().retries().waits(),
-            in_topics: listener.retry_topics.is_some(),
-        }),
+        Workload::Group(own @ Group { group, listener: Some(listener), .. })
+            if why_listener_is_unchecked(plan, own).is_none() =>
+        {
+            Some(ListenerPromise {
+                group: Str::from(group.as_str()),
+                in_order: stays
+                    && listener.error_handler.as_ref().is_some_and(|handler| handler.in_order && !handler.replay),
+                waits: listener.recovery().retries().waits(),
+                in_topics: listener.retry_topics.is_some(),
+            })
+        }
         _ => None,
     };
     plan.workloads.iter().filter_map(promise).collect()

@@ -7,8 +7,10 @@ use std::ops::RangeInclusive;
 
 use tribunal_common::{ClientObs, Obs, ObsKind, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
-use tribunal_language::internal::Plan;
-use tribunal_model::{Acknowledgements, Check, Groups, ModelConfig, Names, Promises, Property, Seen, Truth, Violation};
+use tribunal_language::internal::{Acks, Plan, Workload};
+use tribunal_model::{
+    Acknowledgements, Check, Groups, ModelConfig, Names, Promises, Property, RunEvent, Seen, Truth, Violation,
+};
 use tribunal_sim::Judge;
 
 use super::observer::Observer;
@@ -185,6 +187,9 @@ impl Observer {
             reported.deleted_from.extend(value.is_none().then_some(*partition));
         }
         self.operations += u64::from(matches!(obs, ClientObs::Send { .. } | ClientObs::Polled { .. }));
+        if let ClientObs::Failed { error, .. } = obs {
+            self.note_error(at, super::client_errors::SeenError::of_send(error));
+        }
         self.checks.history.record(at, client, &obs);
         let obs = Obs::Client(obs);
         if obs.kind() != ObsKind::RecordAcknowledged {
@@ -199,6 +204,30 @@ impl Observer {
             .iter()
             .flat_map(|reported| reported.acknowledgements.lost(self.checks.invariants.truth()))
             .collect()
+    }
+
+    /// Whether only workloads have written to a partition, so that the final reads decide about its records.
+    pub(crate) fn is_of_workloads(&self, id: TopicIdPartition) -> bool {
+        self.reported.as_ref().is_none_or(|reported| reported.serving.probes && !reported.written.contains(&id))
+    }
+
+    /// What a program has done that may explain an anomaly of the history.
+    pub(crate) fn program_events(&self, plan: &Plan) -> Vec<RunEvent> {
+        let Some(Reported { clients, .. }) = self.reported.as_deref() else { return Vec::new() };
+        let names = self.checks.invariants.truth().names();
+        let has_weak =
+            plan.workloads.iter().any(|workload| matches!(workload, Workload::Producer(own) if own.acks != Acks::All));
+        let mut events = Vec::from_iter((!self.checks.has_truth).then_some(RunEvent::ProgramRuns));
+        let known = self.partitions.keys().chain(&clients.weak).chain(&clients.compacted);
+        for id in known.copied().filter(|id| !self.is_of_workloads(*id)) {
+            let is_kept =
+                plan.topics.iter().any(|topic| Some(&*topic.name) == names.of_topic(id) && !topic.cleanup.compacts());
+            events.push(RunEvent::ProgramWrites(id));
+            events.extend((has_weak || clients.weak.contains(&id)).then_some(RunEvent::ProgramWritesWeakly(id)));
+            events.extend((!is_kept || clients.compacted.contains(&id)).then_some(RunEvent::ProgramMayCompact(id)));
+            events.extend(self.is_of_deleted_name(id).then_some(RunEvent::DeletedTopic(id.topic)));
+        }
+        events
     }
 
     /// Whether a topic of this partition's name was deleted. A request that names its topic may have reached the successor.

@@ -25,12 +25,16 @@ impl Scene for World<'_> {
     fn calm_since(&self, nodes: &[NodeId]) -> Option<Time> {
         let clients = &self.0.judge().clients;
         if nodes.iter().all(|node| clients.process(*node) == *node) {
-            return self.0.calm_since(nodes);
+            return self.0.free_of_faults_since(nodes);
         }
         let mut nodes: Vec<NodeId> = nodes.iter().map(|node| clients.process(*node)).collect();
         nodes.sort_unstable();
         nodes.dedup();
-        self.0.calm_since(&nodes)
+        self.0.free_of_faults_since(&nodes)
+    }
+
+    fn process_of(&self, client: NodeId) -> NodeId {
+        self.0.judge().clients.process(client)
     }
 
     fn silent_since(&self, from: NodeId, to: NodeId) -> Option<Time> {
@@ -89,6 +93,7 @@ pub(crate) fn has_preferred_elections(plan: &Plan) -> bool {
 pub(crate) fn judge(plan: &Plan) -> Service {
     let mut service = Service::new(limits(plan));
     service.set_preferred_elections(has_preferred_elections(plan));
+    service.set_retry_backoff(greatest_backoff(plan));
     service.set_racks(plan.cluster.broker_ids().map(NodeId).zip(plan.cluster.racks.iter().cloned()));
     // The limit of the check allows for a sweep every second.
     let sweep = build::broker_settings(plan).transactions.abort_interval - Span::from_secs(1);
@@ -116,23 +121,14 @@ pub(crate) fn limits(plan: &Plan) -> Limits {
     let messages = Span::from_secs(1) + message.times(20) + sync.times(10);
     // `messages` allows for a backoff of a second.
     let fetch = brokers.replica_socket_timeout() + (brokers.replica_fetch_backoff - Span::from_secs(1)).times(3);
-    let backoffs =
-        plan.workloads.iter().flat_map(|one| one.client_settings().0).filter(|(name, _)| name.contains("backoff"));
-    let backoff = Span::from_millis(backoffs.filter_map(|(_, millis)| millis.parse().ok()).max().unwrap_or(0));
+    let backoff = given_backoff(plan);
     let client =
         producers(plan).map(|producer| producer.request_timeout + producer.retry_backoff + producer.linger + backoff);
-    // The leader of an unclean election refuses the next sequence number. Our producer then looks for a newer leader until its
-    // backoff has doubled up to retry.backoff.max.ms, and only then numbers its batches anew.
-    let is_unclean = |name: &String| plan.topics.iter().any(|topic| topic.name == *name && topic.unclean_election);
-    let may_renumber =
-        producers(plan).any(|own| own.is_idempotent() && own.transactional_id.is_none() && is_unclean(&own.topic));
-    let renumbering = if may_renumber { backoff.max(Span::from_secs(1)).times(4) } else { Span::ZERO };
     let in_sync = request_timeout + fetch + heartbeat_interval.times(2) + messages.times(3);
     Limits {
         look: LOOK,
         // A leader that restarts serves nothing until the session of its former incarnation has ended.
         acknowledge: (client.max().unwrap_or_default().times(5) + request_timeout.times(2)).max(session_timeout)
-            + renumbering
             + messages.times(2),
         elect: fetch_timeout.times(2) + election_timeout.times(10) + request_timeout + messages,
         fence: session_timeout.times(2) + request_timeout + messages,
@@ -150,6 +146,18 @@ pub(crate) fn limits(plan: &Plan) -> Limits {
         // The session of the broker's former incarnation may have to end first.
         unfence: session_timeout.times(2) + request_timeout.times(3) + heartbeat_interval.times(3) + messages.times(2),
     }
+}
+
+/// The longest backoff in the settings of any client.
+fn given_backoff(plan: &Plan) -> Span {
+    let backoffs =
+        plan.workloads.iter().flat_map(|one| one.client_settings().0).filter(|(name, _)| name.contains("backoff"));
+    Span::from_millis(backoffs.filter_map(|(_, millis)| millis.parse().ok()).max().unwrap_or(0))
+}
+
+/// The same, or the default of `retry.backoff.max.ms`.
+pub(crate) fn greatest_backoff(plan: &Plan) -> Span {
+    given_backoff(plan).max(Span::from_secs(1))
 }
 
 fn producers(plan: &Plan) -> impl Iterator<Item = &Producer> {
@@ -297,27 +305,4 @@ pub(crate) fn promise(promises: &mut Promises, plan: &Plan, nodes: &ClientNodes<
         }
     }
     promises.to_earliest.extend(promises.auditor);
-}
-
-#[cfg(test)]
-mod tests {
-    use tribunal_language::internal::{Scenario, Source};
-
-    use super::*;
-
-    #[test]
-    fn only_idempotence_with_unclean_elections_gets_time_to_renumber() {
-        let bound = |unclean: bool, idempotent: bool| {
-            let text = format!(
-                "name='s'\ntopic=[{{name='t',unclean_election={unclean}}}]\n\
-                 workload=[{{kind='producer',topic='t',idempotent={idempotent}}}]"
-            );
-            limits(&Plan::generate(&Scenario::parse(Source::new("s", text)).unwrap(), 0)).acknowledge
-        };
-        let usual = bound(false, false);
-        assert_eq!(
-            [bound(false, true), bound(true, false), bound(true, true)],
-            [usual, usual, usual + Span::from_secs(4)]
-        );
-    }
 }

@@ -98,6 +98,7 @@ impl From<Trial> for internal::Trial {
         });
         internal::Trial {
             outcomes: outcomes.collect(),
+            excused: Vec::new(),
             activities: Default::default(),
             notes: trial.notes.into_iter().filter(|note| !note.starts_with(OUTCOMES)).collect(),
             violations: trial.violations,

@@ -67,7 +67,8 @@ impl Faults {
             }
             Action::Clock(clock) => {
                 for node in scene(self, &clock.broker) {
-                    kernel.judge_mut().skew = None;
+                    let now = kernel.now();
+                    kernel.judge_mut().checks.invariants.note(now, tribunal_model::RunEvent::MovedClock(node));
                     kernel.judge_mut().checks.outboxes.on_clock_fault(node);
                     if clock.offset.0 != 0 {
                         self.move_clock(kernel, node, clock.offset.0);

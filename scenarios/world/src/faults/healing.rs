@@ -22,7 +22,8 @@ impl Faults {
         // Two clocks may be wrong in opposite directions.
         let is_far = |(_, nanos): &(NodeId, i64)| nanos.unsigned_abs() / 1_000_000 > limit / 2;
         for (node, nanos) in Vec::from_iter(self.clocks.iter().map(|(node, nanos)| (*node, *nanos)).filter(is_far)) {
-            kernel.judge_mut().skew = None;
+            let now = kernel.now();
+            kernel.judge_mut().checks.invariants.note(now, tribunal_model::RunEvent::MovedClock(node));
             self.move_clock(kernel, node, nanos.saturating_neg());
         }
     }

@@ -2,7 +2,7 @@
 
 use tribunal_contract::{SortedMap, SortedSet, Span};
 use tribunal_language::internal::{Acks, Action, Cluster, Commit, Defaults, Group, Plan, Producer, Protocol, Workload};
-use tribunal_model::{Excused, History, OpKind, PropertyKind};
+use tribunal_model::{Basis, ExcuseUse, History, OpKind, PropertyKind};
 use tribunal_reports::KeyFigures;
 use tribunal_reports::series::UNAVAILABLE_AFTER_S;
 use tribunal_reports::words::{duration, list};
@@ -91,8 +91,10 @@ pub fn longer_stalls_of_java(workloads: &[Workload]) -> Option<String> {
 }
 
 /// The anomalies that clients saw and that Kafka allows.
-pub(crate) fn of_excuses(excused: &[Excused]) -> Vec<String> {
-    let seen = excused.iter().filter(|one| one.property.kind() == PropertyKind::Validation);
+pub(crate) fn of_excuses(excused: &[ExcuseUse]) -> Vec<String> {
+    let seen = excused
+        .iter()
+        .filter(|one| one.property.kind() == PropertyKind::Validation && one.rule.basis() != Basis::Limit);
     let seen: SortedSet<_> = seen.map(|one| (one.rule.name(), one.rule.texts()[0], one.property.name())).collect();
     let seen = Vec::from_iter(seen);
     let rules = seen.chunk_by(|a, b| a.0 == b.0).map(|same| {

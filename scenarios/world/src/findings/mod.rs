@@ -13,6 +13,7 @@ mod log_steps;
 pub(crate) mod remedy;
 mod stall_causes;
 mod steps;
+pub(crate) mod subjects;
 mod topics;
 mod wait_steps;
 

@@ -102,7 +102,7 @@ impl<'p> Run<'p> {
         if answer.findings.is_empty() && figures.as_ref().is_some_and(|figures| figures.lost == Some(0)) {
             answer.cautions.extend(cautions::of_settings(plan));
         }
-        answer.cautions.extend(cautions::of_excuses(&observer.checks.found.excused));
+        answer.cautions.extend(cautions::of_excuses(&observer.checks.excused()));
         answer.cautions.extend(cautions::of_topology(plan));
         answer.cautions.extend(cautions::of_blocked_producers(&facts, &observer.checks.history));
         answer.cautions.extend(measures.waits.as_ref().and_then(|waits| self.start_caution(waits.outage?)));

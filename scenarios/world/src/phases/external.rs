@@ -2,6 +2,7 @@
 
 use tribunal_contract::{NodeId, SortedSet, Span};
 use tribunal_language::internal::Action;
+use tribunal_model::RunEvent;
 use tribunal_reports::words::list;
 
 use super::{Run, STEP};
@@ -20,6 +21,9 @@ impl Run<'_> {
                 observer.partitions.values(),
                 &real.facts().borrow(),
             );
+        }
+        if self.serving().is_some() {
+            checks.borrow_mut().note(RunEvent::ProgramRuns);
         }
         self.disturbed_processes().into_iter().for_each(|node| self.kernel.disturb(node));
         checks.borrow_mut().look(self.kernel.now(), &self.names, &|nodes| self.kernel.calm_since(nodes));
@@ -72,6 +76,7 @@ impl Run<'_> {
         let Some((checks, real)) = self.kernel.judge().external.clone().zip(self.real()) else { return };
         let (results, observer) = (&mut checks.borrow_mut().results, self.kernel.judge_mut());
         real.facts().borrow_mut().checked.extend(results.checked.clone());
+        observer.checks.invariants.truth().excused().take_from(results.events.truth().excused());
         results.taken_again.drain(..).for_each(|(id, offset)| observer.checks.history.note_taken_again(id, offset));
         results.violations.drain(..).for_each(|violation| observer.found(violation));
     }

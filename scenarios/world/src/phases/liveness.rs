@@ -4,7 +4,7 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::{SortedSet, Span, Time};
 use tribunal_core::MetadataImage;
 use tribunal_language::internal::{Group, SCHEMAS, Workload};
-use tribunal_model::{Entity, Progress, Property, Subject, Violation};
+use tribunal_model::{Case, Entity, Progress, Property, Subject, Violation};
 use tribunal_patterns::ListenerNode;
 use tribunal_protocol::{ErrorCode, Str};
 use tribunal_sim::Fault;
@@ -240,27 +240,21 @@ impl<'p> Run<'p> {
     /// Reports a transaction that hangs in one of these partitions.
     fn find_hanging(&mut self, among: impl Fn(TopicIdPartition) -> bool) {
         let observer = self.kernel.judge();
-        if let Some(detail) =
-            observer.checks.transactions.hanging(|id| among(id) && !observer.gone.contains(&id.topic), &self.names)
-        {
-            let (property, at) = (Property::HangingTransaction, self.kernel.now());
-            self.extra.push(Violation {
-                property,
-                partition: None,
-                at,
-                node: None,
-                detail,
-                cause: Vec::new(),
-                subjects: Vec::new(),
-            });
-        }
+        let excuses = |case: Case<'_>| observer.checks.invariants.truth().excuses(Property::HangingTransaction, case);
+        // In any other topic it stops consumers, which is reported whatever has caused it.
+        let is_excused = |id, name: Option<&Str>| {
+            self.names.of_topic(id) == Some("__consumer_offsets")
+                && (excuses(Case::TransactionsIn(id)) || excuses(Case::DecisionOf(name)))
+        };
+        let counts = |id, name: Option<&Str>| among(id) && !observer.gone.contains(&id.topic) && !is_excused(id, name);
+        self.extra.extend(observer.checks.transactions.first_hanging(self.kernel.now(), counts, &self.names));
     }
 
     /// No auditor reads the offsets of groups, so a transaction that hangs there would keep nobody waiting.
     fn find_hanging_offsets(&mut self) {
         let name = Str::from_static("__consumer_offsets");
         let topic = self.newest_image().and_then(|image| image.topic_id(&name));
-        if let Some(topic) = topic.filter(|_| !self.kernel.judge().checks.invariants.truth().has_lost_records()) {
+        if let Some(topic) = topic {
             self.names.topic(topic, &name);
             self.find_hanging(|id| id.topic == topic);
         }

@@ -1,9 +1,8 @@
 //! The outcome of each property in a run.
 
 use tribunal_common::ObsKind;
-use tribunal_contract::SortedMap;
-use tribunal_language::internal::{Commit, Expect, From, Workload};
-use tribunal_model::{Check, Gap, Measured, Promises, Property, PropertyKind};
+use tribunal_language::internal::{AtMost, Commit, Expect, From, Workload};
+use tribunal_model::{Basis, Check, ExcuseUse, Measured, Promises, Property, PropertyKind};
 use tribunal_reports::{Outcome, PropertyRecord, thousands};
 
 use super::Run;
@@ -14,6 +13,8 @@ use crate::real;
 /// The other properties whose checks read a broker's memory or disk.
 const NEED_STATE: [Property; 4] =
     [Property::AnswersAgree, Property::FilesAgree, Property::LastStableOffset, Property::OffsetLookup];
+
+const ORDERED: &str = "a producer that promises order: acks=all, with idempotence or one request in flight";
 
 impl Run<'_> {
     /// A record for each property, the violated ones first.
@@ -26,7 +27,7 @@ impl Run<'_> {
         let (expect, observer) = (&self.plan.expect, self.kernel.judge());
         let mut seen = observer.warm_up.clone();
         seen.add(&observer.reached);
-        let gaps = self.gaps();
+        let excused = observer.checks.excused();
         let record = |&property: &Property| {
             let (mut subject, mut cases) = property.cases(&seen);
             let by_cluster = self.real().and_then(|real| real.facts().borrow().checked.get(&property).copied());
@@ -36,10 +37,14 @@ impl Run<'_> {
                 by_cluster.or(property.name().ends_with("-objective").then(|| (samples.unwrap_or(0), "sample")));
             let by_cluster =
                 by_cluster.or_else(|| Some((observer.checks.oracles.as_ref()?.cases(property)?, "comparison")));
-            let mut excuses = SortedMap::new();
-            for one in observer.checks.found.excused.iter().filter(|one| one.property == property) {
-                excuses.entry(one.rule.name()).or_insert((0, &one.event)).0 += 1;
-            }
+            let uses = |of_limits: bool| {
+                let own = excused
+                    .iter()
+                    .filter(|one| one.property == property && (one.rule.basis() == Basis::Limit) == of_limits);
+                let text = |one: &ExcuseUse| format!("{} × `{}`: {}", thousands(one.cases), one.rule.name(), one.event);
+                Vec::from_iter(own.map(text)).join("; ")
+            };
+            let (excuses, left_out) = (uses(false), uses(true));
             if !self.can().observes(subject) {
                 subject = match property {
                     Property::HangingTransaction => ObsKind::TransactionBegun,
@@ -48,7 +53,8 @@ impl Run<'_> {
                 };
                 cases = seen.count(subject);
             }
-            let cases = by_cluster.map_or(if self.applies(property, promises) { cases } else { 0 }, |(cases, _)| cases);
+            let cases =
+                by_cluster.map_or(if self.lacks(property, promises).is_none() { cases } else { 0 }, |(cases, _)| cases);
             let own = || found.iter().filter(|violation| violation.property == property);
             let failing = own().find(|violation| counts(expect, property, violation.topic.as_deref()));
             let (outcome, mut detail) = match (failing, own().next(), self.why_off(property)) {
@@ -56,11 +62,7 @@ impl Run<'_> {
                 (_, Some(violation), rule) => {
                     (Outcome::Excused, format!("{}: {}", rule.unwrap_or("in `allow_on`"), violation.detail))
                 }
-                _ if !excuses.is_empty() => (
-                    Outcome::Excused,
-                    Vec::from_iter(excuses.iter().map(|(rule, (count, event))| format!("{count} × `{rule}`: {event}")))
-                        .join("; "),
-                ),
+                _ if !excuses.is_empty() => (Outcome::Excused, excuses),
                 _ if by_cluster.is_none()
                     && let Some(why) = self.why_not_checked(property) =>
                 {
@@ -77,18 +79,13 @@ impl Run<'_> {
                     (Outcome::NotExercised, "the run did not finish its final reads".to_owned())
                 }
                 _ if cases == 0 => (Outcome::NotExercised, String::new()),
-                _ if property == Property::ExactlyOnce && gaps.contains(&Gap::LostRecords) => {
-                    (Outcome::NotChecked, "committed records were lost".to_owned())
-                }
                 _ if matches!(property, Property::AtMost | Property::OwnProperty | Property::Panic) => {
                     (Outcome::Held, "throughout the run".to_owned())
                 }
                 _ => (Outcome::Held, format!("{} × {}", thousands(cases), subject.name())),
             };
-            for cases in gaps.iter().filter_map(|gap| gap.leaves_out(property)) {
-                if matches!(outcome, Outcome::Held | Outcome::Excused) {
-                    detail += &format!("; left out: {cases}");
-                }
+            if !left_out.is_empty() && matches!(outcome, Outcome::Held | Outcome::Excused) {
+                detail += &format!("; left out: {left_out}");
             }
             PropertyRecord { property: property.name().to_owned(), outcome, cases, detail }
         };
@@ -100,7 +97,7 @@ impl Run<'_> {
     /// What a property's check needs and this run lacks.
     fn why_not_checked(&self, property: Property) -> Option<&'static str> {
         let (can, kind) = (self.can(), property.kind());
-        let needs_state = kind == PropertyKind::Service
+        let needs_state = kind == PropertyKind::Service && property != Property::RetainedAsSet
             || tribunal_oracles::SPECIFICATIONS.contains(&property)
             || NEED_STATE.contains(&property);
         match self.serving() {
@@ -113,16 +110,7 @@ impl Run<'_> {
         }
     }
 
-    fn gaps(&self) -> Vec<Gap> {
-        let observer = self.kernel.judge();
-        let mut gaps = vec![Gap::LostRecords, Gap::FuzzedTopics];
-        gaps.retain(|gap| observer.checks.invariants.truth().shows(*gap));
-        gaps.extend(self.faults.brokers.iter().any(|node| self.kernel.is_harmed(*node)).then_some(Gap::HarmedDisk));
-        gaps.extend(observer.skew.is_none().then_some(Gap::MovedClock));
-        gaps
-    }
-
-    fn why_off(&self, property: Property) -> Option<&'static str> {
+    pub(super) fn why_off(&self, property: Property) -> Option<&'static str> {
         let (expect, observer) = (&self.plan.expect, self.kernel.judge());
         Some(match property {
             _ if expect.must.contains(&property) => "in `must`",
@@ -136,38 +124,60 @@ impl Run<'_> {
         })
     }
 
-    /// Whether the run has the clients and settings of which a property speaks.
-    fn applies(&self, property: Property, promises: &Promises) -> bool {
+    /// The clients or settings of which a property speaks, if the run lacks them.
+    pub(super) fn lacks(&self, property: Property, promises: &Promises) -> Option<&'static str> {
         let (plan, seen) = (self.plan, |kind| self.kernel.judge().reached.count(kind) > 0);
         let mut groups = plan.workloads.iter().filter_map(|workload| match workload {
             Workload::Group(group) => Some(group),
             _ => None,
         });
         let mut listeners = crate::checks::promises::listeners(plan).into_iter();
-        match property {
-            Property::AbortedRead => seen(ObsKind::RecordFailed) || seen(ObsKind::TransactionAborted),
-            Property::AtMost => plan.expect.at_most.iter().any(|bound| {
-                bound.event.map_or(self.can().has(Feature::BrokerState), |kind| self.can().observes(kind))
-            }),
-            Property::AttemptsBounded | Property::DeadLetterIntact | Property::RetryDelayed => listeners.len() > 0,
-            Property::DeletedKeyReturns => !promises.compacted.is_empty(),
-            Property::Duplicate | Property::SequencesContiguous => !promises.idempotent.is_empty(),
-            Property::ExactlyOnce => !promises.pipelines.is_empty(),
-            Property::GroupMissed => {
-                groups.any(|group| matches!(group.commit, Commit::After | Commit::Auto) && group.from == From::Earliest)
+        let is_counted = |bound: &AtMost| match bound.event {
+            Some(kind) => self.can().observes(kind),
+            None => bound.error.is_some() || bound.records.is_some() || self.can().has(Feature::BrokerState),
+        };
+        let (has, needed) = match property {
+            Property::AbortedRead => (
+                seen(ObsKind::RecordFailed) || seen(ObsKind::TransactionAborted),
+                "a failed send or an aborted transaction",
+            ),
+            Property::AtMost => (plan.expect.at_most.iter().any(is_counted), "a bound in `at_most`"),
+            Property::AttemptsBounded | Property::DeadLetterIntact | Property::RetryDelayed => {
+                (listeners.len() > 0, "a listener")
             }
-            Property::GroupRepeated => groups.any(|group| group.commit == Commit::Before),
-            Property::GroupStuck => groups.next().is_some(),
-            Property::KeyOrder => listeners.any(|listener| listener.in_order) || !self.outboxes.is_empty(),
-            Property::NonmonotonicSend => !promises.ordered.is_empty() || seen(ObsKind::TransactionBegun),
-            Property::OwnProperty => self.has_watches,
-            Property::ReplicasSpread => !plan.cluster.racks.is_empty(),
-            Property::RetainedAsSet => promises.kept.values().any(|kept| kept.age.is_some() || kept.bytes.is_some()),
-            Property::SendOrder => !promises.ordered.is_empty(),
-            Property::StaticMemberFenced | Property::StaticMemberKept => groups.any(|group| group.fixed),
-            Property::TransactionIsolation => !promises.read_committed.is_empty(),
-            _ => true,
-        }
+            Property::DeletedKeyReturns => (!promises.compacted.is_empty(), "a compacted topic"),
+            Property::Duplicate | Property::SequencesContiguous => {
+                (!promises.idempotent.is_empty(), "an idempotent producer")
+            }
+            Property::ExactlyOnce => (!promises.pipelines.is_empty(), "a group with `to`"),
+            Property::GroupMissed => (
+                groups
+                    .any(|group| matches!(group.commit, Commit::After | Commit::Auto) && group.from == From::Earliest),
+                "a group that begins at the earliest offsets and commits after processing",
+            ),
+            Property::GroupRepeated => {
+                (groups.any(|group| group.commit == Commit::Before), "a group that commits before processing")
+            }
+            Property::GroupStuck => (groups.next().is_some(), "a group"),
+            Property::KeyOrder => (
+                listeners.any(|listener| listener.in_order) || !self.outboxes.is_empty(),
+                "an outbox, or a listener with `in_order`",
+            ),
+            Property::NonmonotonicSend => (!promises.ordered.is_empty() || seen(ObsKind::TransactionBegun), ORDERED),
+            Property::OwnProperty => (self.has_watches, "a property of a Rust test"),
+            Property::ReplicasSpread => (!plan.cluster.racks.is_empty(), "racks"),
+            Property::RetainedAsSet => (
+                promises.kept.values().any(|kept| kept.age.is_some() || kept.bytes.is_some()),
+                "a topic with a retention",
+            ),
+            Property::SendOrder => (!promises.ordered.is_empty(), ORDERED),
+            Property::StaticMemberFenced | Property::StaticMemberKept => {
+                (groups.any(|group| group.fixed), "static members")
+            }
+            Property::TransactionIsolation => (!promises.read_committed.is_empty(), "a read_committed consumer"),
+            _ => return None,
+        };
+        (!has).then_some(needed)
     }
 }
 

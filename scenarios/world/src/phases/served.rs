@@ -5,7 +5,7 @@ mod lines;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{SortedMap, SortedSet, Span, Time};
-use tribunal_language::internal::{Acks, Plan, Target, Workload};
+use tribunal_language::internal::{Plan, Target};
 use tribunal_model::{Property, PropertyKind, Violation};
 
 pub use self::control::Control;
@@ -192,27 +192,20 @@ impl Run<'_> {
 }
 
 impl Served {
-    /// Of the anomalies at the end, keeps those that the program cannot have caused itself, and adds its lost records.
-    pub(super) fn sift(&mut self, plan: &Plan, observer: &Observer, found: &mut Vec<Violation>) {
+    /// Removes the anomalies of properties that need a workload. A program's losses are found in the brokers' logs instead.
+    pub(super) fn keep_checked(observer: &Observer, found: &mut Vec<Violation>) {
         let Some(reported) = &observer.reported else { return };
-        let (mut clients, names) = (reported.clients.clone(), observer.checks.invariants.truth().names());
-        let has_weak =
-            plan.workloads.iter().any(|workload| matches!(workload, Workload::Producer(own) if own.acks != Acks::All));
-        for &id in observer.partitions.keys() {
-            let is_kept =
-                plan.topics.iter().any(|topic| Some(&*topic.name) == names.of_topic(id) && !topic.cleanup.compacts());
-            clients.compacted.extend((!is_kept).then_some(id));
-            clients.weak.extend(has_weak.then_some(id));
-        }
-        let is_of_workloads = |one: &Violation| {
-            reported.serving.probes && !one.partition.is_some_and(|id| reported.written.contains(&id))
-        };
-        found.retain(|one| {
-            one.property.kind() != PropertyKind::Validation
-                || is_of_workloads(one)
-                || clients.blames_brokers(one) && !one.partition.is_some_and(|id| observer.is_of_deleted_name(id))
+        found.retain(|one| match one.property {
+            Property::LostWrite => one.partition.is_none_or(|id| observer.is_of_workloads(id)),
+            property => property.kind() != PropertyKind::Validation || reported.serving.checks(property),
         });
-        for lost in observer.lost_acknowledgements().into_iter().filter(|one| !is_of_workloads(one)) {
+    }
+
+    /// Adds the records that were acknowledged to a program, and that the last leaders lack.
+    pub(super) fn add_losses(&mut self, observer: &Observer, found: &mut Vec<Violation>) {
+        let Some(reported) = &observer.reported else { return };
+        let is_of_program = |one: &Violation| !one.partition.is_some_and(|id| observer.is_of_workloads(id));
+        for lost in observer.lost_acknowledgements().into_iter().filter(is_of_program) {
             match reported.serving.names_lost_write || reported.serving.probes {
                 true => found.push(lost),
                 false => self.notes.push(format!(

@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::internal::{Action, Plan, Topic, Workload};
-use tribunal_model::{CycleStep, Names, Pipeline, Promises, Property, PropertyKind};
+use tribunal_model::{CycleStep, Excuses, Names, Pipeline, Promises, Property, PropertyKind};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_reports::{
-    Conditions, CycleRecord, NodeRecord, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord, thousands,
+    Conditions, CycleRecord, NodeRecord, Outcome, RUN_FORMAT, ReportError, Role, RunFolder, RunRecord, TopicRecord,
+    thousands,
 };
 use tribunal_sim::Stop;
 
@@ -16,6 +17,7 @@ use super::{FolderOf, Run};
 use crate::build::{self, ADMIN};
 use crate::checks::coverage::Coverage;
 use crate::checks::service::{self, ClientNodes};
+use crate::findings::subjects::{excuse_records, subject_record};
 use crate::findings::{Measures, saturation_note};
 use crate::internal::{Trial, Violation};
 use crate::node::Node;
@@ -94,17 +96,10 @@ impl Run<'_> {
             self.answer.as_ref().map(|_| self.prober),
         );
         observer.calls.finish(&mut observer.checks.found.violations);
-        // A deleted topic promises nothing about its records, and its successor nothing about their order.
-        let is_void = |violation: &tribunal_model::Violation| {
-            violation.property.kind() != PropertyKind::Invariant
-                && violation.partition.is_some_and(|id| {
-                    observer.gone.contains(&id.topic)
-                        || violation.property == Property::SendOrder && self.faults.renewed.contains(&id.topic)
-                })
-        };
-        let mut late: Vec<_> =
-            observer.checks.found.violations.drain(..).filter(|violation| !is_void(violation)).collect();
-        self.served.sift(self.plan, observer, &mut late);
+        let mut late = std::mem::take(&mut observer.checks.found.violations);
+        super::served::Served::keep_checked(observer, &mut late);
+        Excuses::sift_history(&mut late, observer.checks.invariants.truth());
+        self.served.add_losses(observer, &mut late);
         for all in [&mut late, &mut self.extra] {
             all.retain_mut(|one| {
                 observer.checks.excuses.sift(
@@ -133,6 +128,9 @@ impl Run<'_> {
             snapshots::compare(violation, &self.kernel, &self.faults.brokers, &self.names);
         }
         let mut notes: Vec<String> = unread_note(&judgement.deleted_unread, &self.names).into_iter().collect();
+        if skipped.is_empty() && violations.is_empty() {
+            notes.extend(super::unchecked::skipped_notes(&judgement.accounts));
+        }
         notes.extend(skipped.into_iter().map(|skipped| skipped.detail));
         notes.extend(super::outcomes::narrowed(&self.plan.expect));
         if self.embedded().is_some() {
@@ -145,7 +143,6 @@ impl Run<'_> {
             let on_the_way = [PropertyKind::Invariant, PropertyKind::Service];
             violations.retain(|violation| on_the_way.contains(&violation.property.kind()));
         }
-        violations.extend(self.kernel.judge().counts.exceeded(now));
         notes.extend(self.real_notes());
         notes.append(&mut self.faults.operations.notes);
         notes.extend(self.kernel.judge().external.iter().flat_map(|checks| checks.borrow().traffic_notes()));
@@ -164,6 +161,8 @@ impl Run<'_> {
         }
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
         let figures = self.key_figures(&promises, sends, &judgement.accounts, &mut measures);
+        notes.extend(self.kernel.judge_mut().counts.note_figures(figures.as_ref()));
+        violations.extend(self.kernel.judge().counts.exceeded(now));
         let objectives = self.kernel.judge_mut().checks.objectives.take().filter(|_| !self.is_cut_short());
         measures.missed = objectives.map_or(Vec::new(), |objectives| objectives.finish_with_onsets(now, &self.names));
         let measured = Vec::from_iter(measures.missed.iter().map(|(one, _)| one.clone()));
@@ -184,6 +183,15 @@ impl Run<'_> {
         let mut told: Vec<Violation> =
             violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
         let folder = folder(&told)?;
+        let is_hunted = self.kernel.judge().coverage.is_some();
+        let is_wanted = is_hunted || self.answer.is_some() || folder.is_some();
+        let outcomes = if is_wanted { self.outcomes(&told, &promises, &measured) } else { Vec::new() };
+        if self.answer.is_some() && !self.is_cut_short() && outcomes.iter().all(|one| one.outcome != Outcome::Violated)
+        {
+            notes.extend(figures.iter().flat_map(|figures| self.allowed_harm(figures, &told)));
+            notes.extend(self.unchecked_notes(&outcomes, &promises));
+        }
+        let excused = excuse_records(self.kernel.judge().checks.excused());
         if let Some(folder) = &folder {
             let spool = self.spool.take().unwrap_or_else(|| Spool::new(folder))?.add(
                 Contents::of(&self.kernel),
@@ -201,7 +209,7 @@ impl Run<'_> {
             })?;
             spool.finish(Contents::of(&self.kernel), &self.names, self.zero)?;
             self.write_scene(folder, &promises.read_committed)?;
-            folder.write_properties(&self.outcomes(&told, &promises, &measured))?;
+            folder.write_properties(&outcomes)?;
         }
         // The trace knows processes only.
         for violation in &mut violations {
@@ -219,7 +227,11 @@ impl Run<'_> {
         }
         if let Some((mut answer, cell)) = self.answer(figures, &measures, &violations, &told).zip(self.answer.as_ref())
         {
-            answer.errors = self.kernel.judge().errors.records();
+            let observer = self.kernel.judge();
+            (answer.errors, answer.excused) = (observer.errors.records(), excused.clone());
+            let identities = |one| observer.identities.of(one, observer.checks.invariants.truth());
+            answer.subjects =
+                violations.iter().map(|one| subject_record(one.property, identities(one), &self.names)).collect();
             // The answer of a failure is stored again later, with its causes and remedies.
             if folder.is_some() || !told.is_empty() {
                 answer.nodes = self.nodes();
@@ -231,11 +243,6 @@ impl Run<'_> {
         }
         // A specification fails first, but the harm that follows says more to a user.
         told.sort_by_key(|one| tribunal_oracles::SPECIFICATIONS.contains(&one.property));
-        let outcomes = if self.kernel.judge().coverage.is_some() {
-            self.outcomes(&told, &promises, &measured)
-        } else {
-            Vec::new()
-        };
         let observer = self.kernel.judge_mut();
         let (marks, acks, activities) = observer.coverage.take().map(Coverage::finish).unwrap_or_default();
         let observer = self.kernel.judge();
@@ -252,7 +259,8 @@ impl Run<'_> {
             reached: observer.reached.iter().filter(|(_, count)| *count > 0).map(|(kind, _)| kind).collect(),
             limit: self.limit.or(self.served.limit).or(refused).or(unmeasured),
             notes,
-            outcomes,
+            outcomes: if is_hunted { outcomes } else { Vec::new() },
+            excused,
             activities,
         })
     }

@@ -32,6 +32,7 @@ pub(crate) use self::support::{is_checked, is_observed, notes};
 pub use crate::apps::calls::{ClientCall, Content};
 pub use crate::apps::seeks::Seeks;
 use crate::capabilities::Capabilities;
+pub use crate::checks::client_errors::SeenError;
 pub use crate::checks::examination::running::RunningReplica;
 pub use crate::checks::external::{ExternalChecks, ProcessState};
 pub use crate::checks::reported::{OF_ANY_PROGRAM, RecordedChecks, WireClients};
@@ -157,6 +158,8 @@ pub struct Facts {
     pub unordered: Vec<NodeId>,
     /// The calls of the driven client whose step is under way.
     pub calls: Vec<ClientCall>,
+    /// The errors that its library has reported in that step.
+    pub errors: Vec<SeenError>,
     /// Wakes the run.
     pub waker: Option<Waker>,
 }

@@ -63,7 +63,7 @@ pub(crate) fn is_checked(property: Property) -> bool {
     match property {
         OffsetLookup | QuorumConsistentCommittedData => false,
         AtMost | CommittedOffsetsKept | GroupStuck | HangingTransaction | NoProgress | OutboxStuck | Panic
-        | StaticMemberFenced => true,
+        | RetainedAsSet | StaticMemberFenced => true,
         _ => property.kind() == PropertyKind::Validation,
     }
 }
@@ -82,7 +82,11 @@ pub(crate) fn notes(plan: &Plan, can: crate::capabilities::Capabilities) -> impl
         (!plan.cluster.offsets_retention.as_millis().is_multiple_of(60_000)).then_some("offsets_retention"),
         (plan.cluster.offsets_segment_bytes < 1 << 20).then_some("offsets_segment_bytes"),
     ];
-    let bounds = plan.expect.at_most.iter().filter(|bound| !bound.event.is_some_and(|kind| can.observes(kind)));
+    let bounds = plan
+        .expect
+        .at_most
+        .iter()
+        .filter(|bound| bound.error.is_none() && !bound.event.is_some_and(|kind| can.observes(kind)));
     let bounds = bounds.filter_map(|bound| bound.event.map(ObsKind::name).or(bound.request.map(|api| api.name())));
     let lists: [(_, SortedSet<_>); 2] = [
         (

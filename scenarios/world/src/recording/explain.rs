@@ -14,6 +14,12 @@ use tribunal_sim::trace::{Trace, TraceKind};
 use crate::faults::SimKernel;
 use crate::run::Violation;
 
+/// Their violations name a group or a producer, but the elections and faults before them say more than its life does.
+const WITH_CAUSAL_CHAIN: [tribunal_model::Property; 5] = {
+    use tribunal_model::Property::*;
+    [CommittedOffsetsKept, HangingTransaction, LateCommitsRefused, OneOwnerPerGeneration, TransactionEpochs]
+};
+
 /// The kind of a step that only its violation makes worth telling.
 const EVIDENCE: &str = "evidence";
 
@@ -120,7 +126,7 @@ impl<'r> Observations<'r> {
                 .subjects
                 .first()
                 .and_then(|subject| subject.entity.as_ref())
-                .filter(|_| violation.partition.is_none())
+                .filter(|_| violation.partition.is_none() && !WITH_CAUSAL_CHAIN.contains(&violation.property))
             {
                 (told.event, told.chain) = (event, self.life_of(entity, violation));
                 // No elections tell these failures apart, so the first words of what the broker did must.

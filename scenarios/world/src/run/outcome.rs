@@ -89,6 +89,8 @@ pub struct Trial {
     pub acks: Option<AckLatency>,
     /// What became of each property, if marks were asked for.
     pub outcomes: Vec<PropertyRecord>,
+    /// The cases that excuses have covered.
+    pub excused: Vec<tribunal_reports::ExcuseRecord>,
     /// What the cluster did, if marks were asked for.
     pub activities: crate::internal::Activities,
 }

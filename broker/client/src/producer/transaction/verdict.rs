@@ -1,6 +1,6 @@
 //! The consequences of errors for a transaction, as Kafka's clients sort them.
 
-use tribunal_protocol::ErrorCode;
+use tribunal_protocol::{ApiKey, ErrorCode};
 
 /// The consequence of a batch that has failed for good.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +50,14 @@ pub(crate) fn of_request(error: ErrorCode) -> Verdict {
         | ErrorCode::UnknownMemberId
         | ErrorCode::IllegalGeneration => Verdict::Abortable,
         _ => Verdict::Fatal,
+    }
+}
+
+/// Whether a transactional producer cannot continue after a response with this error.
+pub fn is_fatal_for_producer(api: ApiKey, error: ErrorCode) -> bool {
+    match api {
+        ApiKey::Produce => of_batch(error) == Severity::Fatal,
+        _ => of_request(error) == Verdict::Fatal,
     }
 }
 

@@ -14,7 +14,7 @@ use tribunal_language::files::{catalog, regressions, sweeps};
 use tribunal_language::internal::{Plan, Scenario};
 use tribunal_language::nearest::nearest;
 use tribunal_language::{faults, reference};
-use tribunal_model::Property;
+use tribunal_model::{Excuse, Property};
 
 use super::args::MessageFormat;
 use super::lookup_args::ExplainArgs;
@@ -68,6 +68,12 @@ fn explanations(name: &str) -> Vec<Explanation> {
     let property = Property::from_name(&plain(name)).or_else(|| Property::ALL.iter().copied().find(|p| same(p.name())));
     all.extend(property.map(|property| explanation("property", property.name(), properties::text(property))));
     all.extend(Bug::from_id(name).map(|bug| explanation("planted bug", bug.id(), bugs::text(bug))));
+    all.extend(Excuse::ALL.iter().filter(|rule| same(rule.name())).map(|rule| {
+        let ([event, covers, source], basis) = (rule.texts(), rule.basis().text());
+        let applies = if rule.is_standing() { "always" } else { "if `excuse` in [expect] names it" };
+        let text = format!("Event: {event}\nCovers: {covers}\nSource: {basis}; {source}\nApplies: {applies}\n");
+        explanation("excuse", rule.name(), text)
+    }));
     all.extend(name.parse().ok().and_then(exits::text).map(|text| explanation("exit code", name, text)));
     for (fault, about) in faults().into_iter().filter(|(fault, _)| same(fault)) {
         let keys = section(&format!("{fault} = {{ … }}"));
@@ -123,6 +129,7 @@ fn explanations(name: &str) -> Vec<Explanation> {
 pub(super) fn names() -> Vec<String> {
     let mut names: Vec<String> = Property::ALL.iter().map(|property| property.name().to_owned()).collect();
     names.extend(Bug::ALL.iter().map(|bug| bug.id().to_owned()));
+    names.extend(Excuse::ALL.iter().map(|rule| rule.name().to_owned()));
     names.extend(faults().into_iter().map(|(name, _)| name.to_owned()));
     names.extend(ObsKind::ALL.iter().map(|kind| kind.name().to_owned()));
     names.extend(RarePath::ALL.iter().map(|path| path.name().to_owned()));

@@ -8,6 +8,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap};
+use tribunal_model::Case;
 use tribunal_model::Property::{AnswersAgree, FilesAgree, OffsetLookup};
 use tribunal_protocol::{RequestBody, ResponseBody, Str};
 
@@ -41,6 +42,13 @@ impl ExternalChecks {
     pub fn examine(&mut self, node: NodeId, (topic, id): (&Str, TopicIdPartition), running: &mut dyn RunningReplica) {
         [FILES, LOOKUPS, DESCRIPTIONS].iter().for_each(|input| self.results.count(input, 0));
         let Some(first) = examine((topic, id), running) else { return };
+        let limit = super::max_message_bytes(&self.plan, topic);
+        if let Some(wrong) =
+            Stored::of(&first.folder).ok().flatten().and_then(|stored| files::sizes(&stored, limit).err())
+            && !self.results.events.truth().excuses(FilesAgree, Case::TopicSettings)
+        {
+            self.report(FilesAgree, Some(id), node, &wrong);
+        }
         let mut again = None;
         if first.findings.iter().any(|(_, finding)| finding.is_err()) {
             running.wait();
@@ -64,7 +72,6 @@ fn examine((topic, id): (&Str, TopicIdPartition), running: &mut dyn RunningRepli
         Err(wrong) => return Some(Examined { folder, readable: None, findings: vec![(FILES, Err(wrong))] }),
     };
     // Kafka's releases differ in which batches get entries in the indexes of offsets and times.
-    // A user's program may change max.message.bytes, so sizes are left out too.
     let mut findings = vec![(FILES, files::transaction_indexes(&folder, &stored))];
     let mut replica = Replica { id, topic: topic.clone(), dir: String::new(), readable: 0..0, leads: true };
     let readable = answers::readable(&replica, &mut |version, body| running.ask(version, body));

@@ -95,19 +95,19 @@ fn an_index_that_differs_from_its_segment_is_named() {
 fn files_and_handles_that_should_be_gone_are_named() {
     let mut disk = NodeDisk::new(Seed(0), DiskConfig::default());
     let file = disk.create("orders-0/0.log.cut0").unwrap();
-    assert_eq!(files::leftovers(&disk, &[replica()]), Ok(()));
+    assert_eq!(disk::leftovers(&disk, &[replica()]), Ok(()));
     disk.close(file);
-    says(files::leftovers(&disk, &[replica()]), "has left orders-0/0.log.cut0 behind");
-    assert_eq!(files::leftovers(&disk, &[]), Ok(()), "the broker has not opened that log yet");
+    says(disk::leftovers(&disk, &[replica()]), "has left orders-0/0.log.cut0 behind");
+    assert_eq!(disk::leftovers(&disk, &[]), Ok(()), "the broker has not opened that log yet");
     let file = disk.open("orders-0/0.log.cut0").unwrap();
     disk.remove("orders-0").unwrap();
-    says(files::leftovers(&disk, &[replica()]), "keeps removed files open: 1");
+    says(disk::leftovers(&disk, &[replica()]), "keeps removed files open: 1");
     disk.close(file);
     for n in 0..4 {
-        assert_eq!(files::leftovers(&disk, &[replica()]), Ok(()));
+        assert_eq!(disk::leftovers(&disk, &[replica()]), Ok(()));
         disk.create(&format!("{n}.checkpoint")).unwrap();
     }
-    says(files::leftovers(&disk, &[replica()]), "keeps 4 snapshots");
+    says(disk::leftovers(&disk, &[replica()]), "keeps 4 snapshots");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_language::internal::Plan;
 use tribunal_model::Property::*;
-use tribunal_model::{Invariants, Names, PolledCluster, Service};
+use tribunal_model::{Case, Invariants, Names, PolledCluster, RunEvent, Service};
 
 use super::{ExternalChecks, Input};
 
@@ -42,6 +42,9 @@ pub enum ProcessState {
 
 #[derive(Default)]
 pub(super) struct Broker {
+    /// The state that the cluster has reported last.
+    reported: ProcessState,
+    /// The same, but a broker whose shutdown has no bound is unready.
     state: ProcessState,
     /// The last poll in which it listed itself as unfenced.
     pub(super) responded: Time,
@@ -70,12 +73,19 @@ impl Bounds {
         let matters = |name: &str| ["broker.", "controller.", "replica."].iter().any(|area| name.starts_with(area));
         let given = times.iter().filter(|(name, _)| matters(name));
         let more = given.fold(ALLOWANCE, |sum, (_, time)| sum + time.times(3));
-        let mut limits = crate::checks::service::limits(plan);
-        for limit in [&mut limits.elect, &mut limits.high_watermark, &mut limits.in_sync, &mut limits.settle_replica] {
-            *limit = *limit + more;
+        let limits = crate::checks::service::limits(plan);
+        let (mut service, (brokers, fetched)) = (Service::new(limits), Default::default());
+        service.set_allowance(more);
+        service.set_retry_backoff(crate::checks::service::greatest_backoff(plan));
+        Bounds {
+            service,
+            rejoins_within: limits.in_sync + more,
+            brokers,
+            fetched,
+            rejoined: 0,
+            fetches: 0,
+            blank: None,
         }
-        let (service, (brokers, fetched)) = (Service::new(limits), Default::default());
-        Bounds { service, rejoins_within: limits.in_sync, brokers, fetched, rejoined: 0, fetches: 0, blank: None }
     }
 
     pub(super) fn broker(&mut self, node: NodeId) -> &mut Broker {
@@ -118,9 +128,14 @@ impl ExternalChecks {
     /// Takes the present state of a broker's process.
     pub fn see_process(&mut self, node: NodeId, state: ProcessState) {
         let broker = self.bounds.broker(node);
-        // Kafka finishes its start before it shuts down, and waits for minutes if the controller does not know it.
-        let is_bounded = broker.state == ProcessState::Stopping || broker.responsive_since.is_some();
-        broker.state = if state == ProcessState::Stopping && !is_bounded { ProcessState::Unready } else { state };
+        let begins_to_stop = std::mem::replace(&mut broker.reported, state) != state && state == ProcessState::Stopping;
+        if begins_to_stop && broker.responsive_since.is_none() {
+            self.note(RunEvent::EarlyShutdown(node));
+            let is_excused = self.results.events.truth().excuses(NoProgress, Case::Shutdown(node));
+            self.bounds.broker(node).state = if is_excused { ProcessState::Unready } else { state };
+        } else if begins_to_stop || state != ProcessState::Stopping {
+            broker.state = state;
+        }
     }
 
     /// A follower fetches from this offset.
@@ -152,6 +167,7 @@ impl ExternalChecks {
     /// Checks what is due at `now`. The run calls it at the interval of its own service checks.
     pub(crate) fn look(&mut self, now: Time, names: &Names, undisturbed: Undisturbed<'_>) {
         (self.now, self.names) = (now, names.clone());
+        self.results.events.set_names(names.clone());
         self.sampled.set_names(names.clone());
         // Without a quorum that describes itself, nothing says whether the controller could act.
         let Some(controller) = self.polls.controller else { return };
@@ -178,6 +194,7 @@ impl ExternalChecks {
             cluster.add_partition(&led.state, led.since, offsets.high_watermark, fetched);
         }
         service.look_polled(now, &cluster).into_iter().for_each(|violation| self.results.report(violation));
+        self.results.events.truth().excused().take_from(cluster.excused());
         self.results.count(&REJOINS, std::mem::take(rejoined));
         self.results.count(&FETCHES, std::mem::take(fetches));
         self.results.count(&VOTERS, 1);

@@ -102,8 +102,7 @@ impl ExternalChecks {
     }
 
     fn see_commit(&mut self, broker: NodeId, number: i64, commit: &OffsetCommitRequest) {
-        // A coordinator that has lost its log is back in an older generation.
-        if self.may_have_lost || !self.frames.of_consumers.contains(&commit.group_id) {
+        if !self.frames.of_consumers.contains(&commit.group_id) {
             return;
         }
         let first = commit.topics.iter().find_map(|topic| Some((topic, topic.partitions.first()?)));

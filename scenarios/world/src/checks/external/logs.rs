@@ -159,8 +159,6 @@ impl ExternalChecks {
         self.results.note(&ENDS, verdict.clone());
         if is_complete {
             self.results.note(&CONTENTS, verdict);
-        }
-        if is_complete && !self.may_have_lost {
             let last = Some(offsets).filter(|offsets| is_steady && offsets.high_watermark == end);
             self.see_transactions((id, leader), &logs[&leader], last, clock);
         }
@@ -195,9 +193,6 @@ impl ExternalChecks {
         let ClientReports { polled, changed_reads, of_transactions, mut transactions, commits, .. } =
             std::mem::take(&mut self.clients);
         [READS, COMMITTED_READS, FETCHED, OUTCOMES].iter().for_each(|input| self.results.count(input, 0));
-        if self.may_have_lost {
-            return;
-        }
         self.results.count(&READS, polled);
         changed_reads.into_iter().for_each(|violation| self.results.report(violation));
         let has_offsets = commits.iter().any(|(_, obs)| matches!(obs, Obs::TransactionalOffset { .. }));

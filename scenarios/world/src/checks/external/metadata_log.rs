@@ -5,7 +5,7 @@ use tribunal_common::{METADATA_LOG, Obs, PartitionState, QuorumRole, TopicIdPart
 use tribunal_contract::{NodeId, SortedMap, Span};
 use tribunal_core::{MetadataImage, observation_of};
 use tribunal_model::Property::*;
-use tribunal_model::Truth;
+use tribunal_model::{Case, RunEvent, Truth};
 use tribunal_protocol::{DecodeErrorKind, MetadataRecord};
 use tribunal_records::Batch;
 
@@ -15,11 +15,13 @@ use super::{ExternalChecks, Input, PRODUCER_EXPIRATION};
 const BATCHES: Input = Input("batch in a metadata log", &[QuorumLogMatching]);
 const COMMITTED: Input = Input("final metadata high watermark", &[QuorumMajorityReachedHighWatermark]);
 const REPLICAS: Input = Input("voter's final metadata log", &[QuorumConsistentCommittedData]);
-const CHANGES: Input = Input("change in the metadata log", &[IsrJoinedByActive, IsrWithinReplicas]);
+const CHANGES: Input =
+    Input("change in the metadata log", &[IsrJoinedByActive, IsrWithinReplicas, ReplacedReplicasHeld]);
 
 impl ExternalChecks {
     /// Checks the metadata logs of all brokers, once their processes have ended.
     pub fn see_metadata_logs(&mut self, logs: &SortedMap<NodeId, Vec<Batch>>) {
+        self.note(RunEvent::PolledBrokers);
         let is_whole = |log: &Vec<Batch>| log.first().is_none_or(|first| first.header.base_offset == 0);
         let mut invariants = self.invariants();
         for (node, log) in logs.iter().filter(|(_, log)| is_whole(log)) {
@@ -43,7 +45,9 @@ impl ExternalChecks {
             self.replay(node, &log[..log.partition_point(|batch| batch.header.base_offset < value)])
         });
         // What was not replayed may have an unclean election.
-        self.may_have_lost |= replayed.is_none();
+        if replayed.is_none() {
+            self.note(RunEvent::PossibleLoss(None));
+        }
         self.compare_leaders();
     }
 
@@ -60,6 +64,7 @@ impl ExternalChecks {
                     Err(_) => return None,
                 };
                 self.note_expiration(&decoded);
+                let adding = adding_replicas(&image, &decoded);
                 let (mut changes, epoch) = (Vec::new(), batch.header.partition_leader_epoch);
                 if image.apply(record.offset, epoch, &decoded, &mut |change| changes.push(change)).is_err() {
                     let state = refused_state(decoded, invariants.truth())?;
@@ -68,8 +73,25 @@ impl ExternalChecks {
                     return None;
                 }
                 for obs in changes.into_iter().filter_map(|change| observation_of(&image, record.offset, change)) {
-                    self.may_have_lost |= matches!(&obs, Obs::PartitionCommitted { state, .. } if state.unclean);
-                    self.results.note(&CHANGES, invariants.observe(self.now, node, &obs));
+                    let mut verdict = invariants.observe(self.now, node, &obs);
+                    if let Obs::PartitionCommitted { state, .. } = &obs {
+                        if state.unclean {
+                            self.note(RunEvent::PossibleLoss(Some(state.partition)));
+                        }
+                        // A cancellation removes the replicas that were being added.
+                        let added = &Vec::from_iter(adding.iter().copied().filter(|id| state.replicas.contains(id)));
+                        if let Err(early) = &verdict
+                            && self
+                                .results
+                                .events
+                                .truth()
+                                .excuses(early.property, Case::Reassignment { added, isr: &state.isr })
+                        {
+                            invariants.forget(early);
+                            verdict = Ok(());
+                        }
+                    }
+                    self.results.note(&CHANGES, verdict);
                 }
             }
         }
@@ -85,6 +107,13 @@ impl ExternalChecks {
             self.producer_expiration = self.producer_expiration.min(Span::from_millis(millis.into()));
         }
     }
+}
+
+/// The replicas that a reassignment is adding to the partition that a record changes.
+fn adding_replicas(image: &MetadataImage, record: &MetadataRecord) -> Vec<i32> {
+    let MetadataRecord::PartitionChange(change) = record else { return Vec::new() };
+    let id = TopicIdPartition { topic: change.topic_id, partition: change.partition_id };
+    image.partition(id).map_or(Vec::new(), |partition| partition.adding_replicas.clone())
 }
 
 /// The state after a record that the image refuses, as it does every one that violates `isr-within-replicas`.

@@ -175,7 +175,7 @@ impl ExternalChecks {
     /// a shorter log. Only the metadata log says whether the election was unclean.
     pub(super) fn compare_leaders(&mut self) {
         self.results.count(&ELECTIONS, 0);
-        for (&partition, epochs) in self.polls.epochs.iter().filter(|_| !self.may_have_lost) {
+        for (&partition, epochs) in self.polls.epochs.iter() {
             for ((&old, &(before, _, value)), (&new, &(node, first, _))) in epochs.iter().zip(epochs.iter().skip(1)) {
                 let (mut invariants, end) = (self.invariants(), first.min(value));
                 let append = |base, end: i64| {

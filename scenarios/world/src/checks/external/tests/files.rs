@@ -70,7 +70,9 @@ fn clients_and_offsets_agree_with_an_aborted_transaction() {
             for report in reports {
                 checks.see_client(Time(0), client, &Obs::Client(report.clone()), &Transactions::new([client].into()));
             }
-            checks.may_have_lost = may_have_lost;
+            if may_have_lost {
+                checks.note(RunEvent::PossibleLoss(Some(ID)));
+            }
             poll(checks, 1, &[1], [2, stable, 0]);
             checks.see_logs(ID, &on_brokers(&[vec![batch(records(), b""), batch(marker, &[0; 6])]]), Time(0));
             checks.compare_client_reports();

@@ -168,7 +168,7 @@ fn only_an_unclean_leader_begins_below_its_predecessor() {
         violated(|checks| {
             poll(checks, 1, &[1], [5, 0, 0]);
             poll(checks, 2, &[1], [high_watermark, 0, 0]);
-            checks.may_have_lost = is_unclean;
+            checks.note(RunEvent::PossibleLoss(Some(TopicIdPartition { partition: i32::from(!is_unclean), ..ID })));
             checks.compare_leaders();
         })
     };

@@ -1,0 +1,95 @@
+//! The events that no broker reports, and whether a node was disturbed.
+
+use tribunal_common::TopicIdPartition;
+use tribunal_contract::{NodeId, Time};
+use tribunal_protocol::Uuid;
+
+use super::Truth;
+use crate::{Names, Scene};
+
+/// An event that an excuse can need. The world notes it with [`crate::Invariants::note`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum RunEvent {
+    /// A fault has corrupted the node's disk or made it fail.
+    HarmedDisk(NodeId),
+    /// A fault has moved the node's clock or changed its speed.
+    MovedClock(NodeId),
+    /// Messages from the first node to the second wait for bandwidth.
+    SaturatedLink(NodeId, NodeId),
+    /// A topic was deleted, or an earlier topic of its name for which a request could be meant.
+    DeletedTopic(Uuid),
+    /// A topic was created in place of a deleted one.
+    RecreatedTopic(Uuid),
+    /// The brokers report nothing themselves, and are polled.
+    PolledBrokers,
+    /// Polled brokers may have lost committed records of this partition, or of any.
+    PossibleLoss(Option<TopicIdPartition>),
+    /// Polled brokers were asked to delete records of a partition.
+    AskedDeletion(TopicIdPartition),
+    /// A broker was told to shut down while it was not registered or did not respond.
+    EarlyShutdown(NodeId),
+    /// A user's program runs beside polled brokers.
+    ProgramRuns,
+    /// A user's program has written to a partition.
+    ProgramWrites(TopicIdPartition),
+    /// It has done so without `acks=all`.
+    ProgramWritesWeakly(TopicIdPartition),
+    /// Its partition is compacted, or has settings that the scenario does not give.
+    ProgramMayCompact(TopicIdPartition),
+}
+
+impl RunEvent {
+    pub(crate) fn text(self, names: &Names) -> String {
+        let topic = |topic| names.of_topic(TopicIdPartition { topic, partition: 0 }).unwrap_or("a topic");
+        let (node, partition) = (|id| names.of_node(id), |id| names.of_partition(id));
+        match self {
+            RunEvent::HarmedDisk(id) => format!("a fault has harmed the disk of {}", node(id)),
+            RunEvent::MovedClock(id) => format!("a fault has moved the clock of {}", node(id)),
+            RunEvent::SaturatedLink(from, to) => format!("the link from {} to {} was saturated", node(from), node(to)),
+            RunEvent::DeletedTopic(id) => format!("{} was deleted", topic(id)),
+            RunEvent::RecreatedTopic(id) => format!("{} was deleted and created again", topic(id)),
+            RunEvent::PolledBrokers => "the brokers were seen only through polls".to_owned(),
+            RunEvent::PossibleLoss(Some(id)) => format!("{} had an unclean election", partition(id)),
+            RunEvent::PossibleLoss(None) => "a disk has lost data, or the metadata log could not be read".to_owned(),
+            RunEvent::AskedDeletion(id) => format!("DeleteRecords was sent for {}", partition(id)),
+            RunEvent::EarlyShutdown(id) => {
+                format!("{} was told to shut down while it was not registered or did not respond", node(id))
+            }
+            RunEvent::ProgramRuns => "a program ran, which can change the settings of topics".to_owned(),
+            RunEvent::ProgramWrites(id) => format!("the program has written to {}", partition(id)),
+            RunEvent::ProgramWritesWeakly(id) => format!("{} has records without acks=all", partition(id)),
+            RunEvent::ProgramMayCompact(id) => format!("{} may be compacted", partition(id)),
+        }
+    }
+}
+
+/// The first and the last time at which an event was noted.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Period {
+    pub(crate) first: Time,
+    pub(crate) last: Time,
+}
+
+impl Truth {
+    pub(crate) fn note(&mut self, at: Time, event: RunEvent) {
+        let period = self.events.entry(event).or_insert(Period { first: at, last: at });
+        *period = Period { first: period.first.min(at), last: period.last.max(at) };
+    }
+
+    /// The time since which neither a fault nor a saturated link has disturbed these nodes. `None` if one does `now`.
+    pub(crate) fn undisturbed_since(&self, scene: &impl Scene, nodes: &[NodeId], now: Time) -> Option<Time> {
+        let of_faults = scene.calm_since(nodes)?;
+        let is_among = |process| nodes.iter().any(|node| scene.process_of(*node) == process);
+        let own = self.saturations().filter(|(from, to, _)| is_among(*from) && is_among(*to));
+        own.map(|(.., end)| end).try_fold(of_faults, |since, end| (end <= now).then(|| since.max(end)))
+    }
+
+    /// Each link that has been saturated, and until when.
+    pub(crate) fn saturations(&self) -> impl Iterator<Item = (NodeId, NodeId, Time)> {
+        self.events.iter().filter_map(|(event, period)| match *event {
+            RunEvent::SaturatedLink(from, to) => Some((from, to, period.last)),
+            _ => None,
+        })
+    }
+}
