@@ -339,6 +339,7 @@ impl<'p> Run<'p> {
             }
             self.safety().await;
             self.liveness().await;
+            self.await_retention().await;
         }
         self.conclude(folder).await
     }

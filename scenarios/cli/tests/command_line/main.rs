@@ -46,6 +46,7 @@ mod stall_causes;
 mod support;
 mod topologies;
 mod usage;
+mod verdict_notes;
 mod verdicts;
 mod workloads;
 mod worlds;

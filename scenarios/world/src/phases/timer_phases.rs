@@ -74,6 +74,18 @@ impl Run<'_> {
         }
     }
 
+    /// A run of under two periods may have its only retention check at the start. It goes on to the second one, so that every seed
+    /// has a check at least one period into the workload.
+    pub(super) async fn await_retention(&mut self) {
+        let (plan, period) = (self.plan, self.plan.cluster.retention_check);
+        let has_retention = plan.topics.iter().any(|topic| topic.retention_ms.or(topic.retention_bytes).is_some());
+        let is_due = period <= plan.duration && self.kernel.now() < self.zero + period.times(2);
+        if has_retention && is_due && self.audited && plan.cluster.is_settled() && self.can().has(Feature::BrokerState)
+        {
+            self.run_to(self.zero + period.times(2)).await;
+        }
+    }
+
     fn phase_seed(&self) -> Seed {
         self.kernel.seed().fork("timer phases")
     }
