@@ -1,6 +1,13 @@
 //! The paths on which this broker is safer than Kafka, as `docs/kafka-compatibility.md` lists them.
 //!
 //! A broker tells its world when it takes one ([`tribunal_contract::Effects::mark`]), and the run gets a note.
+//!
+//! Some paths are reported in only a part of their situation:
+//!
+//! - A deposed coordinator is noticed when it learns that it has lost its partition, so not if it crashes first.
+//! - An `OffsetFetch` counts if it names the partition. A request for all offsets of a group does not.
+//! - A crash counts within a minute of `DeleteRecords`, if the broker restarts and restores a log start from its checkpoint.
+//! - A voter that has lost its disk counts when it refuses a vote that Kafka would grant.
 
 use core::hash::{Hash, Hasher};
 

@@ -20,6 +20,10 @@
 //! | the time in which hunts find each planted bug | `zoo.rs` |
 //!
 //! The crate knows what is measured. It does not know how a figure is shown.
+//!
+//! Idle brokers spend their time on heartbeats and metadata fetches. A start with many partitions spends it on opening files,
+//! and a start after a kill on reading each log that has no recovery point. Shrinking is slow if a failure needs many records,
+//! because each candidate runs from the start.
 
 mod check;
 mod compat;

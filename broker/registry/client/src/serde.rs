@@ -1,4 +1,7 @@
 //! What the formats have in common: how a schema is had, and where a record has its id.
+//!
+//! Protobuf message indexes count the messages of the registry's text, as Java's do. The deserializer also accepts indexes
+//! that count map entries.
 
 use std::marker::PhantomData;
 use std::rc::Rc;

@@ -2,6 +2,9 @@
 //! differently can still check a recording.
 //!
 //! Fetch responses repeat batches that the recording already has. Such a batch is stored as its header and a hash of its body.
+//!
+//! A batch is stored again if a client resends it, if a broker rewrites it or fetches it from another process, or if it is
+//! fetched in a later part or more than 200,000 batches later.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};

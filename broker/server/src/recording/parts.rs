@@ -3,6 +3,9 @@
 //! A replay can begin only where a process does, because the state of a machine is in no file. So a part has whole
 //! processes, and the brokers are restarted one after another when a new part begins. At the limit the oldest part is removed.
 //! A process of it that still runs is not recorded any further, and its broker is missing until its restart.
+//!
+//! If no broker could be restarted, the recording ends at its limit. A fault ends a restart: a broker that is still shutting
+//! down is killed and started again.
 
 use std::collections::VecDeque;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Groups nodes into clusters, and chooses one.
+//! Groups nodes into clusters, and chooses one. Nodes that share controllers, or an ensemble and its path, form a cluster.
 
 use std::collections::BTreeSet;
 

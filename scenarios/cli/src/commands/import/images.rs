@@ -1,4 +1,14 @@
 //! How each Kafka image turns variables and mounted files into settings.
+//!
+//! | Image | Variables | Mounted `server.properties` |
+//! |---|---|---|
+//! | Apache | `KAFKA_*` | In `/mnt/shared/config` |
+//! | Confluent | `KAFKA_*` | Only if the command names it |
+//! | Bitnami | `KAFKA_CFG_*` and its `KAFKA_*` aliases | In `/bitnami/kafka/config` or `/opt/bitnami/kafka/config`; variables are then ignored |
+//! | Wurstmeister, Debezium | `KAFKA_*`, and names such as `BROKER_ID` | By that name, or in a mounted `config` folder |
+//! | Others | `KAFKA_*` and `KAFKA_CFG_*` | The same |
+//!
+//! Settings come from the mounted file, `env_file`, `environment` and `--override` in the command. A later one wins.
 
 use tribunal_common::settings::{self, items};
 

@@ -1,4 +1,6 @@
 //! Matches the voters that a cluster's settings name with its nodes.
+//!
+//! A voter without a service adds no broker, unless the file has one node and names the others by remote addresses.
 
 use std::collections::BTreeSet;
 
