@@ -170,7 +170,7 @@ impl Run<'_> {
                 promises.kept.values().any(|kept| kept.age.is_some() || kept.bytes.is_some()),
                 "a topic with a retention",
             ),
-            Property::SendOrder => (!promises.ordered.is_empty(), ORDERED),
+            Property::SendOrder => (!promises.ordered.is_empty() || !promises.idempotent.is_empty(), ORDERED),
             Property::StaticMemberFenced | Property::StaticMemberKept => {
                 (groups.any(|group| group.fixed), "static members")
             }

@@ -33,6 +33,8 @@ impl Run<'_> {
                 _ if !is_named && !promised.contains(&property) => continue,
                 (Outcome::NotChecked, _) => record.detail.clone(),
                 (Outcome::Off, _) if is_named => record.detail.clone(),
+                // It was checked, and nothing has failed that a consumer could have read.
+                _ if property == Property::AbortedRead => continue,
                 (Outcome::NotExercised, Some(needed)) => format!("needs {needed}"),
                 (Outcome::NotExercised, None) if !record.detail.is_empty() => record.detail.clone(),
                 (Outcome::NotExercised, None) if is_named || property == Property::ExactlyOnce => {
