@@ -1,6 +1,8 @@
 //! Configuration files: what to check, and within which budgets.
 
+mod bugs;
 mod choices;
+mod operations;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,7 +10,7 @@ use std::ops::Range;
 
 use serde::Deserialize;
 use toml::Spanned;
-use tribunal_common::{BrokerConfig, Bug, Bugs, FlushPolicy, Guard, ObsKind, TruncationMode, timers};
+use tribunal_common::{BrokerConfig, Bug, Bugs, CheckerBug, FlushPolicy, Guard, ObsKind, TruncationMode, timers};
 use tribunal_contract::{NodeId, Span};
 use tribunal_model::{GroupPromise, Groups, Invariants, ModelConfig, Transactions};
 use tribunal_protocol::Str;
@@ -16,9 +18,12 @@ use tribunal_protocol::Str;
 use crate::judge::Truth;
 use crate::node::{Kind, Rules};
 use crate::parts::{GROUP, TOPIC};
-use crate::world::{Budget, Budgets, UNLIMITED};
+use crate::world::{Budget, Budgets, UNLIMITED, World};
 
+pub use bugs::PlantedBug;
 pub use choices::{Clients, Machines, Replication, Syncs, Until};
+use operations::StartStep;
+pub use operations::{Brokers, Operation};
 
 /// A configuration.
 #[derive(Clone, Debug)]
@@ -46,6 +51,9 @@ pub struct CheckConfig {
     /// Bit `n`: timers of class `n` may fire, and are part of the state.
     classes: u64,
     cluster: Cluster,
+    pub(crate) start: Vec<StartStep>,
+    /// Those of `start`, and then those of `sequence`.
+    pub(crate) operations: Vec<Operation>,
     /// The number of distinct states; none if no search has been exhaustive yet.
     pub states: Option<u64>,
     /// The default number of generated states after which a search gives up.
@@ -56,8 +64,9 @@ pub struct CheckConfig {
     pub liveness_every: u64,
     /// Whether the configuration is too large for every run of CI.
     pub nightly: bool,
-    /// The planted bugs.
+    /// The planted bugs that scenarios can have too. [`CheckConfig::planted`] has all.
     pub bugs: Vec<Bug>,
+    checker_bugs: Vec<CheckerBug>,
     /// The guard that is switched off in every machine.
     pub without: Option<Guard>,
 }
@@ -134,6 +143,10 @@ struct File {
     nightly: bool,
     #[serde(default)]
     without: Option<Spanned<String>>,
+    #[serde(default)]
+    start: Vec<Spanned<StartStep>>,
+    #[serde(default)]
+    sequence: Vec<Spanned<Operation>>,
     budgets: BTreeMap<Spanned<String>, Spanned<Allowed>>,
     #[serde(default)]
     cluster: Cluster,
@@ -154,6 +167,9 @@ struct Expect {
 /// The allowed number of nodes. A pair of nodes must fit into a bit of a word, and larger configurations cannot be
 /// exhausted.
 const NODES: std::ops::RangeInclusive<u8> = 1..=7;
+
+/// A state counts its operations in a byte, which also numbers their records.
+const MOST_OPERATIONS: usize = 100;
 
 /// The budget that timers of a class use; none if such timers never fire.
 fn budget_of(class: u8) -> Option<Budget> {
@@ -229,6 +245,22 @@ impl CheckConfig {
         if let Some(replication) = file.replication.as_ref().filter(|_| file.machines != Machines::Replicas) {
             return Err(error(replication.span(), "only replicas replicate".to_owned(), Vec::new()));
         }
+        let start = file.start.iter().map(|one| (one.span(), one.get_ref().operation, one.get_ref().mistake(nodes)));
+        let sequence = file.sequence.iter().map(|one| (one.span(), *one.get_ref(), one.get_ref().mistake(nodes)));
+        let has_clients = file.clients.as_ref().is_some_and(|clients| *clients.get_ref() != Clients::None);
+        let mut operations = Vec::new();
+        for (span, operation, mut mistake) in start.chain(sequence) {
+            if file.machines != Machines::Replicas || has_clients {
+                mistake = Some("`start` and `sequence` need machines = \"replicas\" without clients".to_owned());
+            } else if operations.len() == MOST_OPERATIONS {
+                mistake = Some(format!("at most {MOST_OPERATIONS} operations are possible"));
+            }
+            if let Some(mistake) = mistake {
+                return Err(error(span, mistake, Vec::new()));
+            }
+            named.extend(matches!(operation, Operation::Fence(_)).then_some(Budget::Fences));
+            operations.push(operation);
+        }
         if !named.contains(&Budget::Returns) {
             budgets[Budget::Returns as usize] = UNLIMITED;
         }
@@ -245,7 +277,7 @@ impl CheckConfig {
             })
         };
         let classes = (0..64).filter(|class| budget_of(*class).is_some_and(|budget| named.contains(&budget)));
-        Ok(CheckConfig {
+        let config = CheckConfig {
             name: std::path::Path::new(name).file_stem().unwrap_or_default().to_string_lossy().into_owned(),
             promise: promise(text),
             machines: file.machines,
@@ -258,14 +290,54 @@ impl CheckConfig {
             free,
             classes: classes.fold(0, |bits, class| bits | 1 << class),
             cluster: file.cluster,
+            start: file.start.iter().map(|step| *step.get_ref()).collect(),
+            operations,
             states: file.expect.states,
             limit: file.expect.limit,
             sometimes: file.expect.sometimes.iter().map(sometimes).collect::<Result<_, _>>()?,
             liveness_every: file.expect.liveness_every,
             nightly: file.nightly,
             bugs: Vec::new(),
+            checker_bugs: Vec::new(),
             without: file.without.as_ref().map(guard).transpose()?,
+        };
+        if !config.start.is_empty()
+            && let (_, Some(index)) = World::new(config.clone()).start_actions()
+        {
+            let message = format!("this is not possible after the steps before it: {}", config.operations[index]);
+            return Err(error(file.start[index].span(), message, Vec::new()));
+        }
+        Ok(config)
+    }
+
+    /// The same configuration with these bugs planted too.
+    pub fn with_planted(mut self, bugs: &[PlantedBug]) -> CheckConfig {
+        for bug in bugs {
+            match *bug {
+                PlantedBug::Checker(bug) => self.checker_bugs.push(bug),
+                PlantedBug::Scenario(bug) => self.bugs.push(bug),
+            }
+        }
+        self
+    }
+
+    /// The planted bugs.
+    pub fn planted(&self) -> impl Iterator<Item = PlantedBug> {
+        let own = self.checker_bugs.iter().copied().map(PlantedBug::Checker);
+        self.bugs.iter().copied().map(PlantedBug::Scenario).chain(own)
+    }
+
+    /// The steps before the search.
+    pub fn start_in_words(&self) -> impl Iterator<Item = String> {
+        self.start.iter().map(|step| match step.delayed.ids() {
+            [] => step.operation.to_string(),
+            delayed => format!("{}; nothing reaches {delayed:?}", step.operation),
         })
+    }
+
+    /// Whether any bug is planted.
+    pub fn has_bugs(&self) -> bool {
+        self.planted().next().is_some()
     }
 
     /// The same configuration with bugs planted in every machine.
@@ -345,7 +417,7 @@ impl CheckConfig {
 
     fn broker(&self, id: i32, voters: &[i32]) -> BrokerConfig {
         let mut cfg = BrokerConfig::new(id, voters.to_vec());
-        cfg.bugs = self.bugs.iter().fold(Bugs::NONE, |bugs, bug| bugs.with(*bug));
+        cfg.bugs = self.planted().fold(Bugs::NONE, |bugs, bug| bug.add_to(bugs));
         cfg.bugs = self.without.map_or(cfg.bugs, |guard| cfg.bugs.without(guard));
         // The rebalance timer would only add states. `ElectPreferred` starts the same elections.
         cfg.rebalance_interval = Span::ZERO;
@@ -400,6 +472,13 @@ shipped![
     "replica-reset",
     "replica-power-loss",
     "replica-failed-sync",
+    "replica-alternating-leaders",
+    "replica-late-leader",
+    "replica-late-follower",
+    "reassignment",
+    "reassignment-new-epoch",
+    "min-insync-change",
+    "delete-records",
     "producer",
     "group-classic",
     "group-848",

@@ -14,6 +14,7 @@
 //! | progress of a state after its faults have ended | `world/progress.rs` |
 //! | questions about nodes, in the checker and in the kernel | `cluster.rs` |
 //! | configurations | `config.rs` |
+//! | operations in a fixed order | `config/operations.rs`, `world/operations.rs` |
 //! | searches and their results | `search.rs`, `estimate.rs`, `explore.rs` |
 //! | counterexamples as steps for another world | `script.rs` |
 //!
@@ -34,7 +35,7 @@ pub mod script;
 pub mod search;
 pub mod world;
 
-pub use config::{CheckConfig, ConfigError, SHIPPED, shipped};
+pub use config::{CheckConfig, ConfigError, PlantedBug, SHIPPED, shipped};
 pub use estimate::Estimate;
 pub use explore::explore;
 pub use judge::Truth;

@@ -4,14 +4,23 @@
 //! connections of a lane by age, so a step gives a connection's position in that order.
 
 use serde::{Deserialize, Serialize};
+use tribunal_common::timers;
 use tribunal_contract::ConnId;
 
+use crate::config::Operation;
 use crate::world::{Action, Budget, State, World};
 
 /// A step. It corresponds to an [`Action`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Step {
+    /// The request of an administrator arrives.
+    Admin {
+        /// The controller or the broker that gets it.
+        node: u32,
+        /// What it asks for.
+        operation: Operation,
+    },
     /// The response at the head of a connection arrives at the initiator.
     Answer {
         /// The initiator of the connection.
@@ -223,6 +232,17 @@ fn step(state: &State, ages: &Ages, action: Action) -> Step {
         Action::Heal(a, b) => Step::Heal { a: a.0, b: b.0 },
         Action::Heartbeat(node) => Step::Heartbeat { node: node.0 },
         Action::Metadata(node) => Step::Metadata { node: node.0 },
+        Action::Operate(operation) => {
+            // Its node follows those of the brokers.
+            let controller = state.feeds.len() as u32;
+            match operation {
+                Operation::DeleteRecords(id) => Step::Admin { node: id.into(), operation },
+                Operation::Fence(id) => Step::Timer { node: controller, class: timers::SESSION, index: id.into() },
+                Operation::Produce(id) => Step::Produce { node: id.into(), record: state.ordered_record() },
+                Operation::Unfence(id) => Step::Heartbeat { node: id.into() },
+                _ => Step::Admin { node: controller, operation },
+            }
+        }
         Action::PowerLoss(node) => Step::PowerLoss { node: node.0 },
         Action::Produce(node) => Step::Produce { node: node.0, record },
         Action::Reset(conn, requests_lost) => {

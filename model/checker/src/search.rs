@@ -218,7 +218,7 @@ impl World {
             depth: checker.max_depth() as u64,
             took,
             steps: self.steps.remembered() as u64,
-            never: never.collect(),
+            never: never.chain((!self.has_finished_operations()).then_some("the end of `sequence`")).collect(),
             estimate,
         }
     }

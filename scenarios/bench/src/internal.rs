@@ -2,6 +2,7 @@
 
 use tribunal_world::internal::World;
 
+pub use crate::check::find_with_checker;
 #[cfg(target_os = "linux")]
 use crate::io;
 pub use crate::worlds::compare_worlds;

@@ -15,7 +15,7 @@ use tribunal_protocol::{RequestBody, ResponseBody};
 use tribunal_replica::Replicas;
 
 use super::client::MEMBER_METADATA;
-use super::{MetadataBatch, Open, PartInput, batch};
+use super::{MetadataBatch, Open, PartInput, admin, batch};
 
 /// The partition replicas of a broker, its coordinators, and the metadata that it has applied.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -219,6 +219,12 @@ impl Member for Replica {
 
     fn on_input<D: Disk, F: Fx>(&mut self, input: PartInput, io: &mut Io<'_, D, F>) {
         match input {
+            PartInput::Admin(operation) if let Some((version, body)) = admin::request(operation) => {
+                // The table does not know this connection, so the response is dropped.
+                let (initiator, acceptor) = (NodeId(controller_of(io.cfg) as u32), io.cfg.node());
+                let conn = ConnId { initiator, acceptor, lane: lanes::CLIENT, attempt: 0 };
+                let _ = self.on_request(conn, version, body, io);
+            }
             PartInput::Metadata(records) => self.apply(&records, io),
             PartInput::Produce(number) => self.produce(number, io),
             PartInput::Registered(epoch, image) => {

@@ -12,12 +12,11 @@ use tribunal_controller::{Controller, MetadataImage, MetadataWriter, SUPPORTED_F
 use tribunal_core::observe_change;
 use tribunal_protocol::messages::broker_registration_request::{Feature, Listener};
 use tribunal_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
-use tribunal_protocol::messages::{
-    BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateTopicsRequest, ElectLeadersRequest,
-};
+use tribunal_protocol::messages::{BrokerHeartbeatRequest, BrokerRegistrationRequest, CreateTopicsRequest};
 use tribunal_protocol::{MetadataRecord, RequestBody, ResponseBody, Str, Uuid};
 
-use super::{MetadataBatch, Open, PartInput};
+use super::{MetadataBatch, Open, PartInput, admin};
+use crate::config::Operation;
 
 /// The active controller.
 #[derive(Clone, Debug)]
@@ -234,10 +233,10 @@ impl Member for Active {
                     self.register(broker, STRANGER, -1, io);
                 }
             }
-            PartInput::ElectPreferred => {
-                let everything = ElectLeadersRequest { election_type: 0, topic_partitions: None, timeout_ms: 0 };
-                self.ask(2, everything, io);
+            PartInput::Admin(operation) if let Some((version, body)) = admin::request(operation) => {
+                self.ask(version, body, io)
             }
+            PartInput::ElectPreferred => self.on_input(PartInput::Admin(Operation::ElectPreferred), io),
             PartInput::Create(name, leader) => self.create(name, leader, io),
             _ => {}
         }

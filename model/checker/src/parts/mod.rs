@@ -2,6 +2,7 @@
 //!
 //! A part is a [`Machine`] of the contract, so the kernel can run it too. Replays of counterexamples rely on that.
 
+mod admin;
 mod broker;
 mod client;
 mod controller;
@@ -17,6 +18,7 @@ use tribunal_controller::MetadataImage;
 use tribunal_protocol::{Message, MetadataRecord};
 use tribunal_records::{BatchBuilder, BatchOptions};
 
+use crate::config::Operation;
 use crate::hash::Fingerprint;
 use crate::remembered::Once;
 
@@ -32,6 +34,8 @@ pub type MetadataBatch = Arc<Vec<(i64, MetadataRecord)>>;
 /// An input: a client's operation, or what a part outside the configuration would do.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum PartInput {
+    /// To the controller or a replica: the request of an administrator.
+    Admin(Operation),
     /// To a voter: append the record of this number if it leads.
     Append(u8),
     /// To a member of a group: commit this offset of every partition that it owns.

@@ -5,6 +5,8 @@ use core::fmt;
 use tribunal_common::timers;
 use tribunal_contract::{ConnId, NodeId, TimerId};
 
+use crate::config::Operation;
+
 /// An action. `Deliver` and `Timer` also encode the answers to the machine's `choose` calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
@@ -28,6 +30,8 @@ pub enum Action {
     Heal(NodeId, NodeId),
     /// A broker applies the next committed metadata.
     Metadata(NodeId),
+    /// The next operation of `start` or `sequence` happens.
+    Operate(Operation),
     /// The host of a node loses power.
     PowerLoss(NodeId),
     /// A client produces a record to this broker, which believes to be the leader; or this producer sends one.
@@ -63,6 +67,7 @@ impl fmt::Display for Action {
             Action::Heartbeat(node) => write!(f, "the controller hears from b{}", node.0),
             Action::Heal(a, b) => write!(f, "b{} and b{} reach each other again", a.0, b.0),
             Action::Metadata(node) => write!(f, "b{} applies the next metadata", node.0),
+            Action::Operate(operation) => operation.fmt(f),
             Action::PowerLoss(node) => write!(f, "b{} loses power", node.0),
             Action::Produce(node) => write!(f, "a client produces to b{}", node.0),
             Action::Reset(on, lost) => {

@@ -20,7 +20,15 @@ impl World {
     }
 
     fn over(config: CheckConfig, rules: Rules, steps: Arc<Steps>) -> World {
-        World { config, rules, steps, bench: Bench::default(), healed: OnceLock::new(), prelude: OnceLock::new() }
+        World {
+            config,
+            rules,
+            steps,
+            bench: Bench::default(),
+            healed: OnceLock::new(),
+            prelude: OnceLock::new(),
+            most_operations: 0.into(),
+        }
     }
 
     /// A world with the same remembered steps, and without counts of observations.
@@ -39,6 +47,7 @@ impl World {
 
     /// The initial state. Every process runs. Brokers are registered, unfenced and know the topic, and the followers'
     /// first fetches are in flight. Clients are at rest: members have their assignments, a producer has sent a record.
+    /// The steps of `start` have happened.
     pub fn init(&self) -> State {
         let mut state = self.begin();
         for action in self.prelude() {
@@ -52,11 +61,15 @@ impl World {
     /// The actions from [`World::begin`] to the initial state.
     pub(crate) fn prelude(&self) -> &[Action] {
         self.prelude.get_or_init(|| {
+            if !self.config.start.is_empty() {
+                // If a planted bug makes a step impossible, the search begins there.
+                return self.start_actions().0;
+            }
             let (mut state, mut path) = (self.begin(), Vec::new());
             while !self.is_at_rest(&state) {
                 let Some(action) = self.welcome(&state) else {
                     // A planted bug may leave a client without hope, which is where the search begins then.
-                    assert!(!self.config.bugs.is_empty(), "clients find their brokers");
+                    assert!(self.config.has_bugs(), "clients find their brokers");
                     break;
                 };
                 state = self.after(&state, action).expect("it is possible");
@@ -111,6 +124,7 @@ impl World {
             wires: Vec::new(),
             feeds: vec![Vec::new(); self.config.nodes.into()],
             cuts: 0,
+            operations: 0,
             budgets: self.config.budgets,
             truth: Hashed::new(self.config.truth()),
             violation: None,

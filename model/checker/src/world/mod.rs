@@ -15,11 +15,13 @@ mod action;
 mod display;
 mod eager;
 mod init;
+mod operations;
 mod possible;
 mod progress;
 mod state;
 
 use std::collections::VecDeque;
+use std::sync::atomic::AtomicU8;
 use std::sync::{Arc, OnceLock};
 
 use tribunal_contract::{ConnId, Lane, NodeId};
@@ -52,6 +54,8 @@ pub struct World {
     healed: OnceLock<Box<World>>,
     /// The actions before the initial state.
     prelude: OnceLock<Vec<Action>>,
+    /// The greatest number of operations on any path so far.
+    most_operations: AtomicU8,
 }
 
 /// A state as a [`Cluster`].
@@ -134,9 +138,8 @@ impl World {
                 if state.left(Budget::Returns) < UNLIMITED {
                     spend(state, Budget::Returns)?;
                 }
-                let applied = state.nodes[node.index()].part.as_ref()?.as_replica()?.applied();
-                let beat = PartInput::Heartbeat(node.0 as i32, applied);
-                self.happen(state, self.controller()?, Happening::Input(beat), 0);
+                let beat = heartbeat(state, node)?;
+                self.happen(state, self.controller()?, beat, 0);
             }
             Action::Heal(a, b) => state.set_cut(a, b, false),
             Action::Metadata(node) => {
@@ -147,6 +150,7 @@ impl World {
                 let batch = feed.remove(0);
                 self.happen(state, node, Happening::Input(PartInput::Metadata(batch)), 0);
             }
+            Action::Operate(operation) => self.operate(state, operation)?,
             Action::PowerLoss(node) => {
                 spend(state, Budget::PowerLosses)?;
                 self.end_process(state, node, Some(true));
@@ -363,6 +367,11 @@ impl World {
         state.feeds[node.index()].clear();
         self.happen(state, node, Happening::Input(PartInput::Registered(epoch, image)), 0);
     }
+}
+
+fn heartbeat(state: &State, broker: NodeId) -> Option<Happening> {
+    let applied = state.nodes[broker.index()].part.as_ref()?.as_replica()?.applied();
+    Some(Happening::Input(PartInput::Heartbeat(broker.0 as i32, applied)))
 }
 
 fn judge(state: &mut State, judged: Judged) {

@@ -164,5 +164,6 @@ impl World {
         if state.left(Budget::PreferredElections) > 0 {
             actions.push(Action::ElectPreferred);
         }
+        actions.extend(self.next_operation(state));
     }
 }

@@ -99,6 +99,8 @@ pub struct State {
     pub cuts: u64,
     /// The remaining budgets.
     pub budgets: Budgets,
+    /// How many operations of `start` and `sequence` have happened.
+    pub(crate) operations: u8,
     /// The state of the properties.
     pub truth: Hashed<Truth>,
     /// The first violation. Nothing happens after it.
@@ -154,7 +156,7 @@ impl Hash for State {
         hasher.write_u64(self.cuts);
         self.budgets.hash(hasher);
         self.truth.hash(hasher);
-        hasher.write_u8(self.violation.is_some().into());
+        hasher.write_u8(self.operations << 1 | u8::from(self.violation.is_some()));
     }
 }
 
@@ -163,7 +165,7 @@ impl PartialEq for State {
         self.nodes == other.nodes
             && self.wires == other.wires
             && self.feeds == other.feeds
-            && (self.cuts, self.budgets) == (other.cuts, other.budgets)
+            && (self.cuts, self.budgets, self.operations) == (other.cuts, other.budgets, other.operations)
             && self.truth == other.truth
             && self.violation.is_some() == other.violation.is_some()
     }

@@ -4,6 +4,7 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, ValueEnum};
+use tribunal_checker::PlantedBug;
 use tribunal_common::Bug;
 use tribunal_contract::Span;
 use tribunal_language::{Seeds, parse_bug, parse_seed, parse_seeds, parse_span};
@@ -244,8 +245,8 @@ pub(crate) struct CheckArgs {
     #[arg(long, conflicts_with = "configurations", help_heading = "Selection")]
     pub(crate) nightly: bool,
     /// Plant a historical bug in every state machine; may be given several times (see `list bugs`)
-    #[arg(long = "bug", value_name = "ID", value_parser = parse_bug, help_heading = "Checking")]
-    pub(crate) bugs: Vec<Bug>,
+    #[arg(long = "bug", value_name = "ID", value_parser = parse_any_bug, help_heading = "Checking")]
+    pub(crate) bugs: Vec<PlantedBug>,
     /// Order in which states are visited [default: depth; breadth with --bug]
     #[arg(long, value_enum, help_heading = "Checking")]
     pub(crate) order: Option<CheckOrder>,
@@ -373,8 +374,8 @@ pub(crate) struct BenchArgs {
     #[arg(long, help_heading = "Running")]
     pub(crate) no_references: bool,
     /// With `check` and `zoo`: these bugs only
-    #[arg(long = "bug", value_name = "ID", value_parser = parse_bug, help_heading = "Running")]
-    pub(crate) bugs: Vec<Bug>,
+    #[arg(long = "bug", value_name = "ID", value_parser = parse_any_bug, help_heading = "Running")]
+    pub(crate) bugs: Vec<PlantedBug>,
     #[command(flatten)]
     pub(crate) output: OutputArgs,
 }
@@ -475,8 +476,12 @@ impl ReplayArgs {
     }
 }
 
+fn parse_any_bug(id: &str) -> Result<PlantedBug, String> {
+    PlantedBug::from_id(id).map_or_else(|| parse_bug(id).map(PlantedBug::Scenario), Ok)
+}
+
 /// The bugs without duplicates, because a bug cannot be planted twice.
-pub(crate) fn distinct(bugs: &[Bug]) -> Vec<Bug> {
+pub(crate) fn distinct<B: Copy + PartialEq>(bugs: &[B]) -> Vec<B> {
     bugs.iter().enumerate().filter(|(at, bug)| !bugs[..*at].contains(bug)).map(|(_, bug)| *bug).collect()
 }
 

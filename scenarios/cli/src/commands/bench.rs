@@ -57,6 +57,9 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
     };
     // The standard scenario runs first, because later the peak memory of the process would include other benches.
     let benches: &[Bench] = match args.what {
+        Benched::Check if !bugs.is_empty() => {
+            return tribunal_bench::internal::find_with_checker(&bugs, tell).map_or_else(failed, |()| Exit::AllHeld);
+        }
         Benched::Check => &[Bench::Check],
         Benched::Groups => &[Bench::Groups],
         Benched::Live => &[Bench::Dock],
@@ -79,10 +82,18 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
             return compare_worlds(args.rounds.get(), &worlds.all(), tell).map_or_else(failed, |()| Exit::AllHeld);
         }
         Benched::Proxy => return proxy(args.rounds.get(), tell).map_or_else(failed, |()| Exit::AllHeld),
-        Benched::Zoo => return zoo_of(args, &bugs, world),
+        Benched::Zoo => {
+            match bugs.iter().map(|bug| tribunal_language::parse_bug(bug.id())).collect::<Result<Vec<_>, _>>() {
+                Ok(bugs) => return zoo_of(args, &bugs, world),
+                Err(error) => {
+                    say_error(error, args.output);
+                    return Exit::Usage;
+                }
+            }
+        }
         Benched::All => &[Bench::Scenario, Bench::Groups, Bench::Idle, Bench::Kernel, Bench::History, Bench::Check],
     };
-    let options = BenchOptions { rounds: args.rounds, references: !args.no_references, bugs: &bugs };
+    let options = BenchOptions { rounds: args.rounds, references: !args.no_references, bugs: &[] };
     for &bench in benches {
         if std::io::stderr().is_terminal() {
             eprintln!("measuring: {bench:?}, {} rounds …", args.rounds);

@@ -127,7 +127,7 @@ fn announce(world: &World, limit: u64, human: bool) {
         return;
     }
     let config = &world.config;
-    let (states, how) = match config.states.filter(|_| config.bugs.is_empty()) {
+    let (states, how) = match config.states.filter(|_| !config.has_bugs()) {
         Some(states) => (states, ""),
         None => match world.estimate() {
             Some(guess) => (guess.states as u64, "about, by a guess, "),
@@ -178,7 +178,7 @@ fn report(world: &World, found: &Found, plan: Option<&Path>, output: OutputArgs)
             (Exit::Violation, format!("FAIL {name}: {covered}\n  never reached: {never}\n"))
         }
         Stopped::Exhausted => {
-            let other = config.states.filter(|states| *states != found.unique && config.bugs.is_empty());
+            let other = config.states.filter(|states| *states != found.unique && !config.has_bugs());
             let note = other.map_or_else(String::new, |states| {
                 format!(
                     "\n  its file says {} states: the configuration or the machines have changed",
@@ -198,7 +198,7 @@ fn report(world: &World, found: &Found, plan: Option<&Path>, output: OutputArgs)
                 // The estimate is at least the number of states that were seen.
                 (guess.states.max(found.unique as f64), share)
             });
-            let known = config.states.filter(|_| config.bugs.is_empty());
+            let known = config.states.filter(|_| !config.has_bugs());
             let (states, how) = known.map_or(guess, |states| (states as f64, "known".to_owned()));
             record.estimated_states = Some(states as u64);
             let rate = found.unique as f64 / seconds.max(0.001);
@@ -229,6 +229,9 @@ fn counterexample(world: &World, found: &Found, plan: Option<&Path>, covered: &s
     let Stopped::Violation { violation, path } = &found.stopped else { return String::new() };
     let name = &world.config.name;
     let mut text = format!("FAIL {name}: {covered}\n  {}: {}\n", violation.property, one_line(&violation.detail));
+    for step in world.config.start_in_words() {
+        text += &line_of(format!("  start: {step}"));
+    }
     for (index, action) in path.iter().enumerate() {
         text += &line_of(format!("  {:>3}  {action}", index + 1));
     }

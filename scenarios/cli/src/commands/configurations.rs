@@ -33,7 +33,7 @@ pub(super) fn selected(args: &CheckArgs) -> Result<Vec<(CheckConfig, String)>, W
         };
         configs.push((parse(&name, &text)?, text));
     }
-    Ok(configs.into_iter().map(|(config, text)| (config.with_bugs(&args.bugs), text)).collect())
+    Ok(configs.into_iter().map(|(config, text)| (config.with_planted(&args.bugs), text)).collect())
 }
 
 fn parse(name: &str, text: &str) -> Result<CheckConfig, Wrong> {

@@ -1,7 +1,7 @@
 //! `tribunal list`.
 
 use serde::Serialize;
-use tribunal_common::{Bug, ObsKind, RarePath};
+use tribunal_common::{Bug, CheckerBug, ObsKind, RarePath};
 use tribunal_language::files::{catalog, regressions};
 use tribunal_language::internal::{Plan, Scenario};
 use tribunal_language::{faults, reference};
@@ -88,7 +88,11 @@ fn title(what: Listed) -> &'static str {
 pub(super) fn items(what: Listed) -> Vec<Item> {
     let item = |r#type, name: &str, about: &str| Item { r#type, name: name.to_owned(), about: about.to_owned() };
     match what {
-        Listed::Bugs => Bug::ALL.iter().map(|bug| item("bug", bug.id(), bug.about())).collect(),
+        Listed::Bugs => {
+            let of_checker = |bug: &CheckerBug| item("bug", bug.id(), &format!("{} (only with `check`)", bug.about()));
+            let of_all = Bug::ALL.iter().map(|bug| item("bug", bug.id(), bug.about()));
+            of_all.chain(CheckerBug::ALL.iter().map(of_checker)).collect()
+        }
         Listed::Checks => tribunal_checker::shipped()
             .into_iter()
             .flatten()

@@ -2,8 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use toml::de::DeTable;
-use tribunal_checker::{Action, CheckConfig, Step, World};
-use tribunal_common::Bug;
+use tribunal_checker::{Action, CheckConfig, PlantedBug, Step, World};
 use tribunal_language::Source;
 use tribunal_language::plan::FORMAT;
 use tribunal_model::{Property, Violation};
@@ -44,7 +43,7 @@ impl Script {
             format: FORMAT,
             tribunal: tribunal_language::build::id().to_owned(),
             check: world.config.name.clone(),
-            bugs: world.config.bugs.iter().map(|bug| bug.id().to_owned()).collect(),
+            bugs: world.config.planted().map(|bug| bug.id().to_owned()).collect(),
             property: violation.property.name().to_owned(),
             detail: violation.detail.clone(),
             configuration: text.to_owned(),
@@ -95,10 +94,10 @@ impl Script {
     ///
     /// If the configuration cannot be read, or a bug is unknown.
     pub fn config(&self) -> Result<CheckConfig, String> {
-        let bugs = self.bugs.iter().map(|id| Bug::from_id(id).ok_or_else(|| format!("`{id}` is no bug")));
-        let bugs: Vec<Bug> = bugs.collect::<Result<_, _>>()?;
+        let bugs = self.bugs.iter().map(|id| PlantedBug::from_id(id).ok_or_else(|| format!("`{id}` is no bug")));
+        let bugs: Vec<PlantedBug> = bugs.collect::<Result<_, _>>()?;
         let config = CheckConfig::parse(&self.check, &self.configuration).map_err(|wrong| wrong.to_string())?;
-        Ok(config.with_bugs(&bugs))
+        Ok(config.with_planted(&bugs))
     }
 
     /// The script as a file.

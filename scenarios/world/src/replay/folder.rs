@@ -117,7 +117,7 @@ impl ReplayedRun<'_> {
             limit: None,
             notes: Vec::new(),
             reached: recorded.observations.reached().into_keys().collect(),
-            bugs: self.config.bugs.iter().map(|bug| bug.id().to_owned()).collect(),
+            bugs: self.config.planted().map(|bug| bug.id().to_owned()).collect(),
             replay: CommandLine::new("replay").word(path).finish(),
             folder: Some(folder.path().display().to_string()),
         })

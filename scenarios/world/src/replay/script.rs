@@ -273,6 +273,10 @@ impl Stage {
             older,
         };
         let done = match step {
+            Step::Admin { node, operation } => {
+                self.kernel.input(NodeId(*node), PartInput::Admin(*operation));
+                true
+            }
             Step::Answer { from, to, lane, older } => self.kernel.deliver_at(place(*from, *to, *lane, *older), false),
             Step::Append { node, record } => {
                 self.kernel.input(NodeId(*node), PartInput::Append(*record));

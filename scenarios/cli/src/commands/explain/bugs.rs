@@ -1,6 +1,6 @@
 //! Explains planted bugs: the properties that they break, and the scenarios that find them.
 
-use tribunal_common::Bug;
+use tribunal_common::{Bug, CheckerBug};
 use tribunal_model::Property;
 use tribunal_model::Property as P;
 
@@ -129,6 +129,17 @@ pub(super) fn text(bug: Bug) -> String {
         bug.about(),
         breaks.join(", "),
         bug.id()
+    )
+}
+
+/// The model checker's own bugs, each with the property that it breaks and a configuration that shows it.
+pub(super) const OF_CHECKER: [(CheckerBug, Property, &str); CheckerBug::ALL.len()] =
+    [(CheckerBug::StaleEligibleLeader, Property::ElrHoldsHighWatermark, "min-insync-change")];
+
+pub(super) fn checker_text((bug, breaks, configuration): &(CheckerBug, Property, &str)) -> String {
+    let (about, id) = (bug.about(), bug.id());
+    format!(
+        "With it, {about}.\nOnly the model checker plants it.\nBreaks: {breaks}\nNext: tribunal check {configuration} --bug {id}\n"
     )
 }
 

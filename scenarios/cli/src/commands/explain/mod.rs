@@ -68,6 +68,8 @@ fn explanations(name: &str) -> Vec<Explanation> {
     let property = Property::from_name(&plain(name)).or_else(|| Property::ALL.iter().copied().find(|p| same(p.name())));
     all.extend(property.map(|property| explanation("property", property.name(), properties::text(property))));
     all.extend(Bug::from_id(name).map(|bug| explanation("planted bug", bug.id(), bugs::text(bug))));
+    let of_checker = bugs::OF_CHECKER.iter().filter(|(bug, ..)| bug.id().eq_ignore_ascii_case(name));
+    all.extend(of_checker.map(|known| explanation("planted bug", known.0.id(), bugs::checker_text(known))));
     all.extend(name.parse().ok().and_then(exits::text).map(|text| explanation("exit code", name, text)));
     for (fault, about) in faults().into_iter().filter(|(fault, _)| same(fault)) {
         let keys = section(&format!("{fault} = {{ … }}"));
@@ -122,7 +124,7 @@ fn explanations(name: &str) -> Vec<Explanation> {
 /// Every name that can be explained.
 pub(super) fn names() -> Vec<String> {
     let mut names: Vec<String> = Property::ALL.iter().map(|property| property.name().to_owned()).collect();
-    names.extend(Bug::ALL.iter().map(|bug| bug.id().to_owned()));
+    names.extend(tribunal_checker::PlantedBug::all().map(|bug| bug.id().to_owned()));
     names.extend(faults().into_iter().map(|(name, _)| name.to_owned()));
     names.extend(ObsKind::ALL.iter().map(|kind| kind.name().to_owned()));
     names.extend(RarePath::ALL.iter().map(|path| path.name().to_owned()));

@@ -23,7 +23,9 @@ pub(super) fn text(property: Property) -> String {
         format!("if [expect] names it: `never = [\"{name}\"]`")
     };
     let broke = Bug::ALL.iter().filter(|bug| bugs::known(**bug).0.contains(&property));
-    let broke: String = broke.map(|bug| format!("  {:<20} {}\n", bug.id(), bug.about())).collect();
+    let of_checker = bugs::OF_CHECKER.iter().filter(|(_, breaks, _)| *breaks == property);
+    let broke = broke.map(|bug| (bug.id(), bug.about())).chain(of_checker.map(|(bug, ..)| (bug.id(), bug.about())));
+    let broke: String = broke.map(|(id, about)| format!("  {id:<20} {about}\n")).collect();
     let broke = match broke.is_empty() {
         true => "No planted bug is known to break it.\n".to_owned(),
         false => format!("Planted bugs that break it (`--bug ID`):\n{broke}"),
