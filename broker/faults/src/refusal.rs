@@ -56,11 +56,23 @@ refusals! { |version, error, error_code, message|
             results_by_topic_v3_and_below: topics(&r.v3_and_below_topics),
         })
     },
+    AllocateProducerIds(_) => with!(AllocateProducerIdsResponse { error_code }),
     AlterConfigs(r) => with!(AlterConfigsResponse {
         responses: each!(c in &r.resources => alter_configs_response::AlterConfigsResourceResponse {
             resource_type: c.resource_type, resource_name: c.resource_name.clone(), error_code, error_message: message(),
         }),
     }),
+    AlterPartition(r) => match is_controller_error(error) {
+        true => with!(AlterPartitionResponse { error_code }),
+        false => with!(AlterPartitionResponse {
+            topics: each!(t in &r.topics => alter_partition_response::TopicData {
+                topic_id: t.topic_id,
+                partitions: each!(p in &t.partitions => alter_partition_response::PartitionData {
+                    partition_index: p.partition_index, error_code,
+                }),
+            }),
+        }),
+    },
     AlterPartitionReassignments(r) => with!(AlterPartitionReassignmentsResponse {
         error_code,
         error_message: message(),
@@ -71,6 +83,9 @@ refusals! { |version, error, error_code, message|
             }),
         }),
     }),
+    BeginQuorumEpoch(_) => with!(BeginQuorumEpochResponse { error_code }),
+    BrokerHeartbeat(_) => with!(BrokerHeartbeatResponse { error_code }),
+    BrokerRegistration(_) => with!(BrokerRegistrationResponse { error_code }),
     ConsumerGroupDescribe(r) => with!(ConsumerGroupDescribeResponse {
         groups: each!(id in &r.group_ids => consumer_group_describe_response::ConsumerGroupDescribeResponseGroup {
             group_id: id.clone(), error_code,
@@ -145,6 +160,7 @@ refusals! { |version, error, error_code, message|
             }),
         }),
     }),
+    EndQuorumEpoch(_) => with!(EndQuorumEpochResponse { error_code }),
     EndTxn(_) => with!(EndTxnResponse { error_code }),
     Fetch(r) => match version {
         7.. if is_session_error(error) || r.topics.is_empty() => with!(FetchResponse { error_code }),
@@ -165,6 +181,7 @@ refusals! { |version, error, error_code, message|
             }),
         }),
     },
+    FetchSnapshot(_) => with!(FetchSnapshotResponse { error_code }),
     FindCoordinator(r) => match version {
         ..4 => with!(FindCoordinatorResponse { node_id: -1, port: -1, error_code, error_message: message() }),
         _ => with!(FindCoordinatorResponse {
@@ -254,6 +271,27 @@ refusals! { |version, error, error_code, message|
             }),
         }),
     }),
+    Vote(_) => with!(VoteResponse { error_code }),
+    WriteTxnMarkers(r) => with!(WriteTxnMarkersResponse {
+        markers: each!(m in &r.markers => write_txn_markers_response::WritableTxnMarkerResult {
+            producer_id: m.producer_id,
+            topics: each!(t in &m.topics => write_txn_markers_response::WritableTxnMarkerTopicResult {
+                name: t.name.clone(),
+                partitions: each!(&partition_index in &t.partition_indexes => write_txn_markers_response::WritableTxnMarkerPartitionResult {
+                    partition_index, error_code,
+                }),
+            }),
+        }),
+    }),
+}
+
+/// Whether a controller gives this error for a request as a whole.
+fn is_controller_error(error: ErrorCode) -> bool {
+    use ErrorCode::*;
+    matches!(
+        error,
+        ClusterAuthorizationFailed | NotController | RequestTimedOut | StaleBrokerEpoch | UnknownServerError
+    )
 }
 
 /// Clients expect some errors at each partition, and the others at the group. Version 1 has only the former place.

@@ -16,6 +16,11 @@ impl Draws {
         Draws { seed, purpose, drawn: 0 }
     }
 
+    /// Numbers for another purpose, which leave the later ones of this purpose as they are.
+    pub(crate) fn fork(&self, purpose: &'static str) -> Draws {
+        Draws::new(self.clone().below(u64::MAX), purpose)
+    }
+
     /// A number below `n`, which is not 0.
     pub(crate) fn below(&mut self, n: u64) -> u64 {
         self.drawn += 1;

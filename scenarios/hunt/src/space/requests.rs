@@ -49,11 +49,55 @@ pub(super) fn of_brokers(scenario: &Scenario, draws: &mut Draws) -> Action {
     let (api, times, time) =
         (draws.pick(&apis), draws.pick(&[1, 1, 3]), Some(Span::from_millis(draws.pick(&[100, 900, 2_500]))));
     let request = RequestFault { api, times, from: Some(Target::All), ..RequestFault::default() };
-    Action::Request(match draws.below(3) {
+    let refused = refused_by_broker(&request, scenario, &mut draws.fork("errors between brokers"));
+    let disturbed = match draws.below(3) {
         0 => RequestFault { close: true, applied: draws.percent(70), ..request },
         1 => RequestFault { delay: time, applied: draws.percent(60), ..request },
         _ => RequestFault { late: time, ..request },
-    })
+    };
+    Action::Request(refused.unwrap_or(disturbed))
+}
+
+/// In half of the cases, an error for a request of another broker.
+fn refused_by_broker(request: &RequestFault, scenario: &Scenario, draws: &mut Draws) -> Option<RequestFault> {
+    let error = draws.pick(between_brokers(request.api));
+    let applied = match error {
+        ErrorCode::NotEnoughReplicasAfterAppend => true,
+        // A controller or leader may lose its office, or run out of time, after it has appended.
+        ErrorCode::NotController | ErrorCode::RequestTimedOut => {
+            request.api != ApiKey::CreateTopics && draws.percent(50)
+        }
+        _ => false,
+    };
+    // Voters fetch the metadata log with the same API, and get other errors.
+    let topic = match request.api {
+        ApiKey::Fetch => Some(draws.one_of(&scenario.topics)?.name.clone()),
+        _ => None,
+    };
+    draws.percent(50).then(|| RequestFault { error: Some(error), applied, topic, ..request.clone() })
+}
+
+/// Errors that a broker may get from another one at any time, and after which it tries again. Those that assert a fact, such as
+/// FENCED_LEADER_EPOCH or INELIGIBLE_REPLICA, are left out: a correct broker relies on that fact.
+fn between_brokers(api: ApiKey) -> &'static [ErrorCode] {
+    use ErrorCode::*;
+    match api {
+        ApiKey::AddPartitionsToTxn => retriable(api),
+        ApiKey::AllocateProducerIds | ApiKey::AlterPartition | ApiKey::BrokerHeartbeat => {
+            &[NotController, RequestTimedOut]
+        }
+        ApiKey::BrokerRegistration => &[NotController, RequestTimedOut, DuplicateBrokerRegistration],
+        ApiKey::CreateTopics => &[NotController],
+        ApiKey::Fetch => {
+            &[NotLeaderOrFollower, KafkaStorageError, UnknownLeaderEpoch, UnknownTopicId, FetchSessionIdNotFound]
+        }
+        ApiKey::ListOffsets | ApiKey::OffsetForLeaderEpoch => {
+            &[NotLeaderOrFollower, KafkaStorageError, UnknownLeaderEpoch, UnknownTopicOrPartition]
+        }
+        ApiKey::WriteTxnMarkers => retriable(ApiKey::Produce),
+        // The other errors of the quorum name a leader and its epoch.
+        _ => &[UnknownServerError],
+    }
 }
 
 pub(super) fn of_clients(scenario: &Scenario, draws: &mut Draws) -> Action {
@@ -139,5 +183,32 @@ pub(super) fn retriable(api: ApiKey) -> &'static [ErrorCode] {
         ApiKey::Heartbeat | ApiKey::SyncGroup => &[NotCoordinator, CoordinatorNotAvailable, RebalanceInProgress],
         ApiKey::OffsetFetch => &[NotCoordinator, CoordinatorLoadInProgress, UnstableOffsetCommit],
         _ => &[NotCoordinator, CoordinatorNotAvailable, CoordinatorLoadInProgress],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tribunal_language::internal::{Fault, ScenarioFault};
+
+    use super::*;
+    use crate::space::whole::{draw, written};
+
+    #[test]
+    fn every_request_between_brokers_gets_errors_in_a_valid_file() {
+        let has_fault = |scenario: &Scenario| matches!(scenario.faults.first(), Some(ScenarioFault::Once(_)));
+        let mut scenario =
+            (0..).map(|seed| draw(seed, "drawn")).find(|one| coordinated(one).1 && has_fault(one)).unwrap();
+        let mut refused = std::collections::BTreeSet::new();
+        for seed in 0..500 {
+            let drawn = of_brokers(&scenario, &mut Draws::new(seed, "test"));
+            if let Action::Request(RequestFault { api, error: Some(_), .. }) = drawn
+                && refused.insert(api)
+                && let ScenarioFault::Once(Fault { action, .. }) = &mut scenario.faults[0]
+            {
+                *action = drawn;
+                written(&scenario, "drawn.toml").unwrap_or_else(|wrong| panic!("{wrong}"));
+            }
+        }
+        assert_eq!(refused.len(), 14, "{refused:?}");
     }
 }
