@@ -126,7 +126,7 @@ found() {
 # Calls a function for each planted bug, also after a failure.
 for_each_bug() {
     local bugs bug status=0
-    bugs=$("$release" list bugs --message-format json | field name)
+    bugs=$("$release" list bugs --message-format json | grep -v '"checker-bug"' | field name)
     [[ -n $bugs ]] || { echo "this build lists no planted bugs" && return 1; }
     for bug in $bugs; do
         "$1" "$bug" || status=1

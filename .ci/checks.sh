@@ -39,5 +39,11 @@ producer lost-producers
 group-848 KIP-447
 group-classic KIP-447
 transaction KAFKA-9144
+replica-alternating-leaders KIP-279
+replica-late-leader KIP-320-truncation
+replica-late-follower KIP-320-isr
+reassignment-new-epoch KAFKA-7164
+delete-records KAFKA-9491
+min-insync-change stale-eligible-leader
 END
 }

@@ -194,6 +194,8 @@ impl World {
             }
         }
         let checker = checker.join();
+        // The path to a violation is rebuilt from the possible actions, which a stopped model does not give.
+        stop.store(false, Ordering::Relaxed);
         let took = began.elapsed();
         let (unique, generated) = (checker.unique_state_count() as u64, checker.state_count() as u64);
         // stateright keeps its discoveries in a map, whose order differs between processes.

@@ -169,3 +169,30 @@ fn a_search_reports_required_observations_that_never_occur() {
     assert!(matches!(found.stopped, Stopped::Exhausted), "{:?}", found.stopped);
     assert_eq!(found.never.first(), Some(&"quorum-leader-elected"));
 }
+
+fn with_operations(keys: &str) -> Result<CheckConfig, tribunal_checker::ConfigError> {
+    let text =
+        format!("machines = 'replicas'\nnodes = 2\nsyncs = 'eager'\n{keys}\n[budgets]\n[expect]\nlimit = 100_000\n");
+    CheckConfig::parse("mine.toml", &text)
+}
+
+#[test]
+fn an_impossible_operation_is_refused_with_its_place() {
+    for (keys, message) in [
+        ("sequence = [{ fence = 2 }]", "there is no broker 2"),
+        ("sequence = [{ reassign = [1, 1] }]", "a broker is named twice"),
+        ("sequence = [{ min-insync = 0 }]", "at least 1"),
+        ("sequence = [{ fence = 0 }]\nclients = 'producer'", "without clients"),
+        ("start = [{ do = { produce = 1 } }]", "not possible after the steps before it"),
+    ] {
+        let error = with_operations(keys).expect_err(keys);
+        assert!(error.line == 4 && error.message.contains(message), "{error}");
+    }
+}
+
+#[test]
+fn a_sequence_that_no_path_finishes_is_reported() {
+    let never = |keys| search(with_operations(keys).unwrap(), Order::Depth).never;
+    assert_eq!(never("sequence = [{ produce = 1 }]"), ["the end of `sequence`"]);
+    assert!(never("sequence = [{ fence = 0 }, { produce = 1 }, { unfence = 0 }]").is_empty());
+}

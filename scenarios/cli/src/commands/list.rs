@@ -89,7 +89,8 @@ pub(super) fn items(what: Listed) -> Vec<Item> {
     let item = |r#type, name: &str, about: &str| Item { r#type, name: name.to_owned(), about: about.to_owned() };
     match what {
         Listed::Bugs => {
-            let of_checker = |bug: &CheckerBug| item("bug", bug.id(), &format!("{} (only with `check`)", bug.about()));
+            let of_checker =
+                |bug: &CheckerBug| item("checker-bug", bug.id(), &format!("{} (only with `check`)", bug.about()));
             let of_all = Bug::ALL.iter().map(|bug| item("bug", bug.id(), bug.about()));
             of_all.chain(CheckerBug::ALL.iter().map(of_checker)).collect()
         }
