@@ -27,7 +27,7 @@ pub(crate) fn bytes(mut state: u64, data: &[u8]) -> u64 {
 
 /// Folds bytes that may be absent; absent and empty differ.
 #[inline]
-pub(crate) fn optional(state: u64, data: Option<&[u8]>) -> u64 {
+pub fn optional(state: u64, data: Option<&[u8]>) -> u64 {
     match data {
         Some(data) => bytes(state, data),
         None => mix(state, u64::MAX),

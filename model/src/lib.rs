@@ -47,6 +47,7 @@ mod violation;
 
 pub use check::{Check, Checks, End, Findings, Seen};
 pub use cycle::CycleStep;
+pub use digest::optional as digest_bytes;
 pub use excuses::{Excuse, Excused, Excuses, Gap};
 pub use groups::{Deliveries, FUZZED, GroupPromise, Groups};
 pub use history::{

@@ -114,14 +114,17 @@ impl Step {
     pub fn new(time_s: f64, text: String, line: Option<u32>) -> Step {
         Step { time_s, text, line }
     }
+
+    /// Cuts a time in seconds to the millisecond, as checks do, so that a step shows the same time as its violation.
+    pub fn cut_time(seconds: f64) -> f64 {
+        (seconds * 1e3 + 1e-5).floor() / 1e3
+    }
 }
 
 impl Finding {
     /// The finding of one violation, for runs that have no answer: recordings, counterexamples and folders of earlier releases.
     pub fn of_violation(property: &str, detail: &str, chain: &[ChainStep]) -> Finding {
-        let step = |step: &ChainStep| {
-            Step::new(step.time_s, spell_brokers(&format!("{} {}", step.node, step.text), &[]), None)
-        };
+        let step = |step: &ChainStep| Step::new(step.time_s, spell_brokers(&step.sentence(), &[]), None);
         Finding {
             harm: format!("{property}: {detail}"),
             steps: chain.iter().map(step).collect(),

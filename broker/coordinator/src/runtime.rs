@@ -39,6 +39,16 @@ impl<T: Tenant> Runtime<T> {
         self.shards.values().map(|shard| (shard.id, shard.epoch, shard.parked.is_empty()))
     }
 
+    /// The high watermark that a partition waits for: to commit its oldest write, or to begin serving.
+    pub fn awaited_offset(&self, partition: i32) -> Option<i64> {
+        let shard = self.shards.get(&partition)?;
+        match shard.phase {
+            Phase::Catching => Some(shard.end),
+            Phase::Serving => Some(shard.parked.front()?.required),
+            _ => None,
+        }
+    }
+
     /// The state that a successor would load from these segments of a partition.
     pub fn replayed(&self, partition: i32, segments: &[Bytes], bugs: tribunal_common::Bugs) -> Option<T> {
         let mut shard = Shard::<T>::new(self.shards.get(&partition)?.id, 0, 0, 0);

@@ -40,6 +40,10 @@ impl<T> ByConn<T> {
         self.0.iter().map(|(conn, _)| conn)
     }
 
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (ConnId, &T)> {
+        self.0.iter().map(|(conn, waiting)| (*conn, &**waiting))
+    }
+
     /// The oldest connection with the same ends and the same lane as `conn`.
     pub(crate) fn on_lane(&self, conn: ConnId) -> Option<ConnId> {
         let lane = ConnId { attempt: 0, ..conn };

@@ -25,6 +25,13 @@ pub(crate) struct ParkedDeletion {
     is_late: bool,
 }
 
+impl ParkedDeletion {
+    /// The dense index and the requested offset of each partition without a result.
+    pub(crate) fn offsets(&self) -> impl Iterator<Item = (u32, i64)> {
+        self.waits.iter().map(|wait| (wait.at, wait.offset))
+    }
+}
+
 /// A partition whose low watermark must reach `offset`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Wait {

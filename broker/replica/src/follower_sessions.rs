@@ -57,6 +57,11 @@ impl FollowerSession {
         self.waits
     }
 
+    /// What the follower asks of each partition, by dense index.
+    pub(crate) fn fetches(&self) -> impl Iterator<Item = (u32, &FetchPartition)> {
+        self.partitions.iter().map(|(at, followed)| (*at, &followed.wanted))
+    }
+
     fn fetcher(&self) -> Fetcher {
         Fetcher::Follower { broker: self.broker, broker_epoch: self.broker_epoch }
     }

@@ -16,6 +16,7 @@
 //! | creating, leading, following and deleting partitions | `metadata.rs` |
 //! | a coordinator's access to its partition | `internal.rs` |
 //! | DeleteRecords, and the condition for its answer | `deletion.rs` |
+//! | parked requests, as checks see them | `parked_view.rs` |
 //! | DescribeProducers | `producers.rs` |
 //! | `flush.messages` and `flush.ms` | `flush.rs` |
 //! | compaction | `cleaning.rs` |
@@ -48,6 +49,7 @@ mod merge;
 mod metadata;
 mod offsets;
 mod parked_fetch;
+mod parked_view;
 mod partition;
 mod produce;
 mod producers;
@@ -60,6 +62,7 @@ mod waiting;
 pub use guard::{Beginner, Guard, Guarded};
 pub use internal::{Notices, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, is_internal};
 pub use markers::WrittenMarker;
+pub use parked_view::{Awaited, ParkedPart};
 pub use partition::{Partition, Role, TopicSettings};
 pub use replicas::{BrokerLiveness, Replicas};
 

@@ -59,6 +59,10 @@ impl Open {
         self.connections.insert(conn, VecDeque::new());
     }
 
+    pub(crate) fn has(&self, conn: ConnId) -> bool {
+        self.connections.contains_key(&conn)
+    }
+
     pub(crate) fn close(&mut self, conn: ConnId) {
         let first = self.connections.remove(&conn).and_then(|mut queue| queue.pop_front());
         self.orphans.extend(first.filter(|first| matches!(first.request, RequestBody::TxnOffsetCommit(_))));

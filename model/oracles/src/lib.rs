@@ -15,12 +15,15 @@
 //! | errors that come from leadership, replication or disks | `causes.rs` |
 //! | a reloaded coordinator equals its writer | `reload.rs` |
 //! | schema registries | `schemas.rs` |
+//! | `protocol_rules`: single steps, and requests that wait without need | `rules.rs` |
+//! | what applications hand to their clients, and get back | `calls.rs` |
 
 /// Ends a check with this sentence unless the condition holds.
 macro_rules! require {
     ($holds:expr, $($sentence:tt)+) => { match $holds { true => {} false => return Err(format!($($sentence)+)) } };
 }
 
+mod calls;
 mod causes;
 mod compaction;
 mod exchange;
@@ -28,6 +31,8 @@ mod fetch;
 mod groups;
 mod producers;
 mod reload;
+mod responses;
+mod rules;
 mod schemas;
 mod transactions;
 mod view;
@@ -39,7 +44,10 @@ use tribunal_contract::{ConnId, NodeId, Span, Time};
 use tribunal_model::{CauseStep, Check, Entity, Findings, Property, Seen, Subject, Violation};
 use tribunal_protocol::{ApiKey, Message, RequestBody, ResponseBody};
 
+pub use self::calls::{AutoCommitCall, CallChecks, ClientCall, Content};
 use self::exchange::{Exchange, Open};
+pub use self::responses::error_of;
+pub use self::rules::{NodeView, Rules};
 pub use self::schemas::{DRAFTS, Schemas};
 pub use self::view::View;
 

@@ -1,7 +1,9 @@
 //! The few steps of a violation's cone that explain it.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, Time};
 use tribunal_sim::trace::{Trace, TraceKind};
 
 use super::graph::{CausalGraph, index_of};
@@ -22,6 +24,13 @@ pub struct ChainStep {
     pub text: String,
     /// Whether the previous step of the chain happens before this one. Otherwise the two are concurrent.
     pub follows: bool,
+}
+
+impl ChainStep {
+    /// The step with its node as the subject.
+    pub fn sentence(&self) -> String {
+        format!("{} {}", self.node, self.text)
+    }
 }
 
 /// A violation to explain.
@@ -108,10 +117,6 @@ impl<'t> Story<'t> {
     /// and last steps.
     pub fn chain(&self, question: &Question<'_>) -> Vec<ChainStep> {
         let mut steps = self.steps(question);
-        // The trace may tell the same at greater length.
-        let tells = |step: &ChainStep, given: &ChainStep| {
-            (step.time_s, &step.node) == (given.time_s, &given.node) && step.text.starts_with(&given.text)
-        };
         if let Some(first) = question
             .evidence
             .iter()
@@ -146,11 +151,38 @@ impl<'t> Story<'t> {
             surplus -= usize::from(goes);
             !goes
         });
+        self.connect(&mut steps);
+        steps
+    }
+
+    /// Adds steps to a chain. One that says more about a step of the chain replaces it.
+    pub fn insert(&self, chain: &mut Vec<ChainStep>, steps: impl IntoIterator<Item = ChainStep>) {
+        for step in steps {
+            chain.retain(|known| !tells(&step, known));
+            chain.insert(chain.partition_point(|known| known.time_s < step.time_s), step);
+        }
+        self.connect(chain);
+    }
+
+    /// For each node, the time of its last event that happens before this one.
+    pub fn last_causes(&self, event: u64) -> BTreeMap<NodeId, Time> {
+        let cone = self.index_of(event).into_iter().flat_map(|index| self.graph.cone(index));
+        let mut last = BTreeMap::new();
+        last.extend(cone.map(|index| (self.trace.events[index].node, self.trace.events[index].at)));
+        last
+    }
+
+    /// The number of the first event of a node from a time on.
+    pub fn step_at(&self, at: Time, node: NodeId) -> Option<u64> {
+        let later = &self.trace.events[self.trace.events.partition_point(|event| event.at < at)..];
+        later.iter().find(|event| event.node == node && event.kind.is_event()).map(|event| event.seq)
+    }
+
+    fn connect(&self, steps: &mut [ChainStep]) {
         let places: Vec<Option<usize>> = steps.iter().map(|step| self.index_of(step.event)).collect();
         for (n, step) in steps.iter_mut().enumerate().skip(1) {
             step.follows = matches!((places[n - 1], places[n]), (Some(a), Some(b)) if self.graph.happens_before(a, b));
         }
-        steps
     }
 
     /// The last changes of the log before the violation, on the node at which it was seen or, without a node, on any:
@@ -233,6 +265,11 @@ impl<'t> Story<'t> {
     }
 }
 
+/// Whether `step` says the same as `given`, perhaps at greater length.
+fn tells(step: &ChainStep, given: &ChainStep) -> bool {
+    (step.time_s, &step.node) == (given.time_s, &given.node) && step.text.starts_with(&given.text)
+}
+
 /// The chain on one line: `6.102 b1 acknowledges → 6.103 b1 loses power · 6.911 b3 becomes leader with log end offset 515`. An arrow
 /// joins steps of which one happens before the other, and a dot joins concurrent ones.
 pub fn chain_line(chain: &[ChainStep]) -> String {
@@ -241,7 +278,7 @@ pub fn chain_line(chain: &[ChainStep]) -> String {
         if n > 0 {
             line += if step.follows { " → " } else { " · " };
         }
-        line += &format!("{:.3} {} {}", step.time_s, step.node, step.text);
+        line += &format!("{:.3} {}", step.time_s, step.sentence());
     }
     line
 }

@@ -3,16 +3,15 @@
 pub(crate) mod activities;
 pub(crate) mod app_clients;
 pub(crate) mod bounds;
-pub(crate) mod calls;
 pub(crate) mod client_errors;
 pub(crate) mod coverage;
 pub(crate) mod examination;
 pub(crate) mod expiry;
 pub(crate) mod external;
+mod feed;
 pub(crate) mod images;
 pub(crate) mod observer;
 pub(crate) mod promises;
 pub(crate) mod reported;
-pub(crate) mod rules;
 pub(crate) mod safer;
 pub(crate) mod service;

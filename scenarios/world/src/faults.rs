@@ -326,6 +326,7 @@ impl Faults {
                 match fault {
                     None => self.shut_down(kernel, node),
                     Some(fault) => {
+                        crate::recording::explain::LostFiles::before_stop(kernel, node);
                         kernel.apply(fault);
                     }
                 }

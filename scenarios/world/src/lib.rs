@@ -21,7 +21,7 @@
 //! | broker settings, quotas, throttles and log directories on Kafka | `faults/operations.rs`, `apps/admin/configs.rs` |
 //! | the damage that Kafka does not promise to survive | `faults/atlas.rs`, `faults/eligible.rs` |
 //! | passing observations to the properties | `checks/observer.rs` |
-//! | what applications hand to their clients, and get back | `apps/calls.rs`, `checks/calls.rs`, `phases/catch_up.rs` |
+//! | what applications hand to their clients, and get back | `apps/calls.rs`, `checks/feed.rs`, `phases/catch_up.rs` |
 //! | the coverage that guides hunts | `checks/coverage.rs`, `checks/activities.rs` |
 //! | the files and the answers of brokers at the end | `checks/examination.rs` |
 //! | clients that fuzz every API | `fuzz/mod.rs` |

@@ -66,6 +66,11 @@ impl Commits {
 }
 
 impl GroupConsumer {
+    /// The id that the next commit gets. It also shows when an automatic commit has begun.
+    pub fn next_commit_id(&self) -> CommitId {
+        self.commits.next
+    }
+
     /// The next offsets to be polled of the partitions whose position is known.
     pub(super) fn positions(&self) -> Offsets {
         let place = |(partition, source): (&TopicPartition, &Option<u32>)| {

@@ -80,10 +80,10 @@ fn add_jumps(finding: &mut Finding, reruns: &[Reruns], observations: &[Observati
         } else {
             format!("from {:.3} s", from.time_s)
         };
-        let mut last_s = millisecond(to.time_s);
+        let mut last_s = Step::cut_time(to.time_s);
         for one in deciding(finding, from.time_s, to.time_s, observations) {
             let (time_s, text) =
-                (millisecond(one.time_s), spell_brokers(&format!("{} {}", one.name, one.text), topics));
+                (Step::cut_time(one.time_s), spell_brokers(&format!("{} {}", one.name, one.text), topics));
             let place = one
                 .partition
                 .as_ref()
@@ -115,7 +115,7 @@ fn deciding<'o>(finding: &Finding, from_s: f64, to_s: f64, all: &'o [Observation
     all.iter().for_each(|one| *counts.entry(&one.observation).or_insert(0) += 1);
     let later = || all.iter().filter(|one| one.time_s >= from_s);
     // A fault is a step already, and no observation.
-    let has_step = finding.steps.iter().any(|step| (millisecond(from_s)..=to_s).contains(&step.time_s));
+    let has_step = finding.steps.iter().any(|step| (Step::cut_time(from_s)..=to_s).contains(&step.time_s));
     let next_s = later().next().map(|next| next.time_s).filter(|next_s| !has_step && *next_s <= to_s + IN_FLIGHT_S);
     let mut within = Vec::from_iter(later().take_while(|one| one.time_s <= next_s.unwrap_or(to_s).max(to_s)));
     within.sort_by_key(|one| (one.partition != finding.partition, counts[&one.observation]));
@@ -124,11 +124,6 @@ fn deciding<'o>(finding: &Finding, from_s: f64, to_s: f64, all: &'o [Observation
     within.truncate(MOST_EVENTS);
     within.sort_by_key(|one| one.event);
     within
-}
-
-/// Cut as the times of the other steps are.
-fn millisecond(seconds: f64) -> f64 {
-    (seconds * 1e3 + 1e-5).floor() / 1e3
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use tribunal_common::{ClientObs, Obs, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_protocol::{Message, Str};
 
-use super::calls::ClientCall;
+use super::calls::{self, ClientCall};
 use super::seeks::Seeks;
 
 /// The settings of a consumer application.
@@ -140,7 +140,7 @@ impl ConsumerApp {
         for _ in 0..self.config.max_poll_records.max(1) {
             let Some(record) = self.consumer.poll(io) else { return };
             self.polled[record.source as usize] += 1;
-            self.calls.push(ClientCall::polled(&record));
+            self.calls.push(calls::polled(&record));
             self.seeks.iter_mut().for_each(|seeks| seeks.note(record.partition, record.offset));
             if self.config.tells_headers && !record.headers.is_empty() {
                 let (partition, offset) = (record.partition, record.offset);

@@ -4,10 +4,12 @@ use tribunal_client::group::{CommitId, GroupConfig, GroupConsumer, GroupEvent, G
 use tribunal_client::{ClientIo, DynClientIo, TopicPattern};
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
+use tribunal_oracles::AutoCommitCall;
 use tribunal_protocol::{Bytes, ErrorCode, Message, Str};
 use tribunal_records::Compression;
 
-use super::calls::ClientCall;
+use super::auto_commits::AutoCommitCalls;
+use super::calls::{self, ClientCall};
 use super::transactions::{Ended, Output, Writer};
 
 /// When the application commits.
@@ -89,6 +91,7 @@ pub struct MemberApp {
     /// For each partition of the last poll that it still owns, the offset after the last record.
     ends: Vec<(TopicPartition, TopicIdPartition, i64)>,
     pub(crate) calls: Vec<ClientCall>,
+    pub(crate) auto_commits: Option<Box<AutoCommitCalls>>,
 }
 
 const BEGIN: TimerId = TimerId { class: timers::WORKLOAD, index: 0 };
@@ -100,6 +103,11 @@ impl MemberApp {
         let member = GroupConsumer::new(config.client.clone());
         let writer = config.output.clone().map(|output| Writer::new(*output));
         MemberApp {
+            auto_commits: config
+                .client
+                .auto_commit
+                .filter(|_| config.commit == CommitMode::Auto)
+                .map(AutoCommitCalls::new),
             config,
             member,
             writer,
@@ -152,8 +160,11 @@ impl MemberApp {
     /// Takes what has happened, and goes on as far as that allows.
     fn go_on(&mut self, io: &mut DynClientIo<'_>) {
         loop {
-            while let Some(event) = self.member.next_event() {
+            self.auto_commits.iter_mut().for_each(|auto| auto.look_at(&self.member));
+            if let Some(event) = self.member.next_event() {
+                self.auto_commits.iter_mut().for_each(|auto| auto.happened(&event));
                 self.happened(event, io);
+                continue;
             }
             if let Some(ended) = self.writer.as_mut().and_then(|writer| writer.follow(io))
                 && self.stage == Stage::Writing
@@ -206,7 +217,7 @@ impl MemberApp {
             && let Some(record) = self.member.poll(io)
         {
             let (partition, offset, leader_epoch) = (record.partition, record.offset, record.leader_epoch);
-            self.calls.push(ClientCall::polled(&record));
+            self.calls.push(calls::polled(&record));
             match self.ends.last_mut().filter(|(_, last, _)| *last == partition) {
                 Some((.., end)) => *end = offset + 1,
                 None => self
@@ -221,6 +232,7 @@ impl MemberApp {
         if self.batch.is_empty() {
             return false;
         }
+        self.auto_commits.iter_mut().for_each(|auto| auto.taken(&self.ends));
         match self.config.commit {
             CommitMode::Before => self.commit(false, io),
             CommitMode::Auto | CommitMode::After | CommitMode::Transaction => self.work(io),
@@ -284,6 +296,7 @@ impl MemberApp {
 
     fn poll_again(&mut self, io: &mut DynClientIo<'_>) {
         self.stage = Stage::Polling;
+        self.auto_commits.iter_mut().for_each(|auto| auto.calls.push(AutoCommitCall::Processed));
         self.member.begin_poll(io);
         if self.closing {
             self.member.close(io);
@@ -306,6 +319,7 @@ impl Machine for MemberApp {
         let fx = &mut fx.erased();
         let io = &mut ClientIo { now, fx };
         self.calls.clear();
+        self.auto_commits.iter_mut().for_each(|auto| auto.calls.clear());
         let event = match &mut self.writer {
             Some(writer) => {
                 if event == Event::Start {

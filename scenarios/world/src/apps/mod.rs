@@ -4,6 +4,7 @@
 //! The applications list their calls, and count what the runner needs to steer a run.
 
 mod admin;
+mod auto_commits;
 pub(crate) mod calls;
 mod consumer;
 mod listener;

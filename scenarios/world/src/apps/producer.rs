@@ -295,7 +295,7 @@ impl ProducerApp {
             self.go_on(plan, io);
         }
         while let Some(delivery) = self.producer.next_delivery() {
-            self.calls.push(ClientCall::delivered(delivery));
+            self.calls.push(calls::delivered(delivery));
             match delivery.result {
                 Ok(_) => self.counters.acked += 1,
                 Err(_) => self.counters.failed += 1,

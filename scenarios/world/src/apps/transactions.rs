@@ -159,7 +159,7 @@ impl Writer {
 
     /// How a transaction ended, if one did.
     pub(super) fn follow(&mut self, io: &mut DynClientIo<'_>) -> Option<Ended> {
-        self.calls.extend(std::iter::from_fn(|| self.producer.next_delivery()).map(ClientCall::delivered));
+        self.calls.extend(std::iter::from_fn(|| self.producer.next_delivery()).map(calls::delivered));
         follow(&mut self.producer, &mut self.stage, io)
     }
 }

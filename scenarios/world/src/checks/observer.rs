@@ -12,7 +12,7 @@ use tribunal_model::{
     Checks, Excuses, Groups, Invariants, Listeners, ModelConfig, Objectives, Property, Reached, Refinement, Truth,
     Violation,
 };
-use tribunal_oracles::{Oracles, Schemas, View};
+use tribunal_oracles::{CallChecks, Oracles, Rules, Schemas, View};
 use tribunal_protocol::{ApiKey, Message, Str, Uuid};
 use tribunal_sim::{Judge, Lifecycle, Machines, Step};
 
@@ -20,12 +20,10 @@ use crate::app::Watch;
 use crate::checks::activities::{Activity, error_of};
 use crate::checks::app_clients::AppClients;
 use crate::checks::bounds::Counts;
-use crate::checks::calls::CallChecks;
 use crate::checks::client_errors::ClientErrors;
 use crate::checks::coverage::{Coverage, Known};
 use crate::checks::promises::{least_retention, listeners, promises};
 use crate::checks::reported::Reported;
-use crate::checks::rules::Rules;
 use crate::checks::safer::SaferNotes;
 use crate::cluster::{Cluster, Simulated};
 use crate::faults::eligible::Eligible;
@@ -34,6 +32,7 @@ use crate::findings::Events;
 use crate::internal::{EndsAt, How, counts};
 use crate::node::{Node, NodeInput, Packet, Report};
 use crate::real::{Attachment, Processes, RealCluster};
+use crate::recording::explain::{LostFiles, Refusals};
 use crate::recording::records::Series;
 use crate::requests::{Armed, Gate};
 
@@ -82,6 +81,8 @@ pub(crate) struct Observer {
     pub(crate) series: Option<Series>,
     /// Every observation, if the run is recorded.
     pub(crate) record: Option<Vec<(Time, NodeId, Obs)>>,
+    pub(crate) refusals: Refusals,
+    pub(crate) lost_files: LostFiles,
     /// `None` unless somebody wants the run's findings.
     pub(crate) events: Option<Events>,
     /// The topic of each producer of the plan. One that has no metadata yet cannot name it.
@@ -170,7 +171,7 @@ impl Observer {
         };
         Observer {
             checks,
-            calls: CallChecks::new(&plan.topics),
+            calls: super::feed::call_checks(plan),
             rules: (plan.expect.protocol_rules == Some(true)).then(|| Rules::new(plan.cluster.nodes()).into()),
             skew: Some(plan.cluster.clock_skew.times(2)),
             generations: SortedMap::new(),
@@ -200,6 +201,8 @@ impl Observer {
             operations: 0,
             series: how.folder.map(|_| Series::default()),
             record: record.then(Vec::new),
+            refusals: Refusals::new(plan),
+            lost_files: LostFiles::default(),
             events: None,
             producer_topics: SortedMap::new(),
             coverage: how.coverage.then(Coverage::default),
@@ -571,7 +574,12 @@ impl Judge<Node> for Observer {
 
     #[inline]
     fn before_step(&mut self, step: Step<'_, Node>, event: &Event<Packet, NodeInput>) {
-        self.rules.iter_mut().for_each(|rules| rules.begin_step(&step, event, self.checks.invariants.truth()));
+        if let Some(rules) = &mut self.rules {
+            super::feed::begin_step(rules, &step, event, self.checks.invariants.truth());
+        }
+        if self.record.is_some() {
+            crate::recording::explain::note_step(self, &step, event);
+        }
         if self.counts_errors(step.node)
             && let Node::Consumer(_) | Node::Listener(_) | Node::Member(_) | Node::Producer(_) = step.machine
             && let Event::Msg { msg: Packet(message), .. } = event
@@ -626,7 +634,9 @@ impl Judge<Node> for Observer {
 
     #[inline]
     fn after_step(&mut self, step: Step<'_, Node>) -> bool {
-        if let Some(broken) = self.rules.as_mut().and_then(|rules| rules.stepped(&step, self.checks.invariants.truth()))
+        if let Some(rules) = &mut self.rules
+            && let Some(broken) =
+                super::feed::end_step(rules, &step, self.checks.oracles.as_ref(), self.checks.invariants.truth())
         {
             self.found(broken);
         }
@@ -634,7 +644,18 @@ impl Judge<Node> for Observer {
             |calls: &[_]| self.calls.step(step.at, step.node, calls, self.checks.invariants.truth().names());
         match (step.machine, &self.attachment) {
             (Node::Consumer(app), _) => check(&app.calls),
-            (Node::Member(app), _) => check(&app.calls),
+            (Node::Member(app), _) => {
+                check(&app.calls);
+                if let Some(auto) = &app.auto_commits {
+                    let interval = (self.rules.is_some() && self.skew.is_some()).then_some(auto.interval);
+                    self.calls.auto_commits(
+                        (step.at, step.node),
+                        &auto.calls,
+                        interval,
+                        self.checks.invariants.truth().names(),
+                    );
+                }
+            }
             (Node::Producer(app), _) => check(&app.calls),
             (Node::App(_) | Node::StandIn(..), Some(attached)) => {
                 check(&std::mem::take(&mut attached.facts().borrow_mut().calls))

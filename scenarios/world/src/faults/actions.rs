@@ -287,6 +287,9 @@ impl Faults {
             return self.stop_unharmed(plan, kernel, node, power, restart);
         }
         let is_needed = dies && !self.atlas.allows(kernel, node, Damage::Death);
+        if power || crash.disk != DiskLoss::Kept {
+            crate::recording::explain::LostFiles::before_stop(kernel, node);
+        }
         if crash.mid_step {
             let effects = (chance >> 32) as u32 % MID_STEP_EFFECTS;
             self.atlas.strike(node, power || crash.disk != DiskLoss::Kept);

@@ -33,6 +33,7 @@ pub(crate) use self::harm::LOSSES;
 pub(crate) use self::stall_causes::saturation_note;
 use crate::faults::fault_log::Happened;
 use crate::internal::{Violation, counts};
+use crate::recording::explain::{LOST_FILE, REFUSED};
 
 /// A fault can still cause a wait that begins this long after its end, while the cluster recovers.
 const AFTERMATH: Span = Span::from_secs(3);
@@ -173,7 +174,8 @@ impl<'r> Facts<'r> {
 
     fn scope(&self, found: &'r tribunal_model::Violation, told: &'r Violation) -> Scoped<'r> {
         let class = self.class(found);
-        let chained = told.chain.iter().map(|step| self.time(step.time_s));
+        let chained = told.chain.iter().filter(|step| ![LOST_FILE, REFUSED].contains(&&*step.kind));
+        let chained = chained.map(|step| self.time(step.time_s));
         let known = found.cause.iter().map(|step| step.at).chain(chained).chain([found.at]);
         let (mut from, mut to) = (known.clone().min().unwrap_or(found.at), known.max().unwrap_or(found.at));
         let mut partition = found.partition;

@@ -2,15 +2,16 @@
 
 use tribunal_contract::{SortedSet, Time};
 use tribunal_language::Acks;
-use tribunal_model::PropertyKind;
+use tribunal_model::{CauseStep, PropertyKind};
 use tribunal_reports::Step;
 
 use super::harm::Class;
 use super::remedy::Setting;
 use super::{Facts, Scoped};
+use crate::recording::explain::{LOST_FILE, REFUSED};
 use crate::recording::records::seconds;
 
-/// A finding has no more steps than this, unless all are essential.
+/// A finding has no more steps than this, unless all are essential. Refused requests and lost files come in addition.
 const MOST_STEPS: usize = 10;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -105,20 +106,40 @@ impl Facts<'_> {
                     .for_each(drop);
             }
         }
-        // Checks cut their times to the millisecond, and a step must show the same one.
+        for step in scopes().flat_map(|one| self.refusals_and_losses(one)).filter(|step| step.at <= end) {
+            // A producer's retry is told with its error already.
+            let is_told = |(gets, _)| chosen.iter().any(|known| known.at == step.at && known.text.starts_with(gets));
+            if step.text.split_once(" from ").is_some_and(is_told) {
+                continue;
+            }
+            chosen.retain(|known| known.at != step.at || !step.text.starts_with(&known.text));
+            // A request fault comes before the error that it injects, and a reaction after it.
+            let place =
+                chosen.partition_point(|known| known.at < step.at || known.at == step.at && known.line.is_some());
+            chosen.insert(place, step);
+        }
         let step = |step: Candidate| {
-            Step::new((seconds(step.at, self.zero) * 1e3 + 1e-5).floor() / 1e3, self.spelled(&step.text), step.line)
+            Step::new(Step::cut_time(seconds(step.at, self.zero)), self.spelled(&step.text), step.line)
         };
         (chosen.into_iter().map(step).collect(), settings.iter().map(|setting| setting.name().to_owned()).collect())
+    }
+
+    /// A missed objective has its clients' errors already, and no refusal explains a loss that the settings allow.
+    fn refusals_and_losses(&self, one: &Scoped<'_>) -> Vec<Candidate> {
+        let is_allowed = one.class == Class::Loss && self.first_lost(one).is_some_and(|step| step.setting.is_some());
+        let steps = one.told.chain.iter().filter(|_| self.missed(one.found).is_none());
+        let steps = steps.filter(|step| step.kind == LOST_FILE || step.kind == REFUSED && !is_allowed);
+        steps.map(|step| Candidate::new(self.time(step.time_s), Weight::Essential, step.sentence())).collect()
+    }
+
+    fn cause(&self, step: &CauseStep, weight: Weight) -> Candidate {
+        Candidate::new(step.at, weight, format!("{} {}", self.names.of_node(step.node), step.text))
     }
 
     /// What the check and the trace know beyond faults and elections.
     fn chain(&self, one: &Scoped<'_>) -> Vec<Candidate> {
         if one.told.chain.is_empty() {
-            let step = |step: &tribunal_model::CauseStep| {
-                Candidate::new(step.at, Weight::Useful, format!("{} {}", self.names.of_node(step.node), step.text))
-            };
-            return one.found.cause.iter().map(step).collect();
+            return one.found.cause.iter().map(|step| self.cause(step, Weight::Useful)).collect();
         }
         let steps = one.told.chain.iter().filter_map(|step| {
             let at = self.time(step.time_s);
@@ -137,13 +158,10 @@ impl Facts<'_> {
                 "isr-expanded" | "quorum-elected" | "snapshot" | "voted" => Weight::Minor,
                 _ => return None,
             };
-            Some(Candidate::new(at, weight, format!("{} {}", step.node, step.text)))
+            Some(Candidate::new(at, weight, step.sentence()))
         });
         let act = one.found.cause.last().filter(|_| one.is_specification());
-        let act = act.map(|act| {
-            Candidate::new(act.at, Weight::Essential, format!("{} {}", self.names.of_node(act.node), act.text))
-        });
-        steps.chain(act).collect()
+        steps.chain(act.map(|act| self.cause(act, Weight::Essential))).collect()
     }
 
     /// The acknowledgement of the first lost record, and what made it unsafe.

@@ -1,21 +1,46 @@
 //! Finds what led to a violation in a recorded run.
 
 mod evidence;
+mod lost_files;
+mod refusals;
 pub(crate) mod snapshots;
 pub(crate) mod words;
 
 use tribunal_common::{ClientObs, Obs};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{Event, NodeId, Time};
 use tribunal_model::{CauseStep, Entity, Names, Property};
+use tribunal_protocol::Message;
 use tribunal_reports::ObservationRecord;
 use tribunal_reports::causal::{ChainStep, Question, Story};
+use tribunal_sim::Step;
 use tribunal_sim::trace::{Trace, TraceKind};
 
+pub(crate) use self::lost_files::LostFiles;
+pub(crate) use self::refusals::Refusals;
+use super::records::seconds;
+use crate::checks::observer::Observer;
 use crate::faults::SimKernel;
+use crate::node::{Node, NodeInput, Packet};
 use crate::run::Violation;
 
 /// The kind of a step that only its violation makes worth telling.
 const EVIDENCE: &str = "evidence";
+/// The kinds of steps that neither the trace nor an observation has.
+pub(crate) const LOST_FILE: &str = "lost-file";
+pub(crate) const REFUSED: &str = "refused";
+
+/// Notes what a recorded run needs for those steps.
+pub(crate) fn note_step(observer: &mut Observer, step: &Step<'_, Node>, event: &Event<Packet, NodeInput>) {
+    if let Node::Broker(_) = step.machine {
+        observer.lost_files.before_step(step.at, step.node, step.disk, matches!(event, Event::Start));
+    }
+    if let Event::Msg { conn, msg: Packet(message), .. } = event
+        && let Message::Response { body, .. } = &**message
+        && observer.open
+    {
+        observer.refusals.note(step.at, *conn, body, observer.checks.invariants.truth().names());
+    }
+}
 
 /// The trace and the observations of a recorded run. Empty for a run that was not recorded.
 pub(crate) struct Observations<'r> {
@@ -25,6 +50,8 @@ pub(crate) struct Observations<'r> {
     record: &'r [(Time, NodeId, Obs)],
     names: &'r Names,
     zero: Time,
+    /// `None` for a recording of observations alone.
+    observer: Option<&'r Observer>,
 }
 
 impl<'r> Observations<'r> {
@@ -70,7 +97,8 @@ impl<'r> Observations<'r> {
     }
 
     pub(crate) fn new(kernel: &'r SimKernel, names: &'r Names, zero: Time) -> Observations<'r> {
-        Observations::of(kernel.trace(), kernel.judge().record.as_deref().unwrap_or_default(), names, zero)
+        let record = kernel.judge().record.as_deref().unwrap_or_default();
+        Observations { observer: Some(kernel.judge()), ..Observations::of(kernel.trace(), record, names, zero) }
     }
 
     /// The observations of a recorded trace.
@@ -83,7 +111,7 @@ impl<'r> Observations<'r> {
         let observed = trace.iter().flat_map(|trace| &trace.events);
         let observed = observed.filter(|event| matches!(event.kind, TraceKind::Observed { .. }));
         let events: Vec<u64> = observed.map(|event| event.seq).collect();
-        Observations { trace, events, record, names, zero }
+        Observations { trace, events, record, names, zero, observer: None }
     }
 
     /// The lines of `observations.jsonl`.
@@ -134,10 +162,11 @@ impl<'r> Observations<'r> {
                     .join(" ")
                 };
                 told.signature.tuple.extend(violation.cause.last().filter(|_| violation.node.is_some()).map(words));
+                self.add_refusals_and_losses(&story, violation, violation.at, told);
                 continue;
             }
             let partition = violation.partition.map(|id| self.names.of_partition(id));
-            let cause = |step: &CauseStep, kind| Some(self.step(story.event_at(step.at.0, step.node)?, kind, step));
+            let cause = |step: &CauseStep, kind| self.cause(&story, step, kind);
             let anchor = violation.cause.first().and_then(|step| cause(step, "anchor"));
             // A cause that is the violation itself does not start a chain.
             let at = |step: &ChainStep| event.is_none_or(|event| step.event < event) && violation.cause.len() > 1;
@@ -161,13 +190,50 @@ impl<'r> Observations<'r> {
                 node: node.map(|node| node.0),
                 anchor,
                 evidence,
-                until_s: (until.0 as f64 - self.zero.0 as f64) / 1e9,
+                until_s: seconds(until, self.zero),
             };
             told.event = event;
             told.chain = story.chain(&question);
             self.name_fetches(&story, violation.property, &mut told.chain);
             told.signature.tuple = story.tuple(&question);
+            // A cause may be only the beginning of a wait, or the acknowledgement of what is lost later.
+            let until = if violation.cause.len() > 1 { until } else { violation.at };
+            self.add_refusals_and_losses(&story, violation, until, told);
         }
+    }
+
+    /// Adds the refused requests and lost files that happen before a violation. One without an event is about something that did
+    /// not happen, such as a fetch, so no message connects it with its causes, and only time bounds them.
+    fn add_refusals_and_losses(
+        &self,
+        story: &Story<'_>,
+        violation: &tribunal_model::Violation,
+        until: Time,
+        told: &mut Violation,
+    ) {
+        let Some(observer) = self.observer else { return };
+        let known = told.event.map(|event| story.last_causes(event));
+        // A replica can violate an invariant by what it lacks, before any node has heard from it.
+        let files = observer.lost_files.behind(violation, until, self.names);
+        let is_before =
+            |at: Time, node| at <= until && known.as_ref().is_none_or(|known| known.get(&node) >= Some(&at));
+        let refusals = observer.refusals.behind(violation, is_before, self.names);
+        if files.is_empty() && refusals.is_empty() {
+            return;
+        }
+        if told.chain.is_empty() {
+            // Readers show the check's own causes only in place of an empty chain.
+            told.chain.extend(violation.cause.iter().filter_map(|step| self.cause(story, step, EVIDENCE)));
+        }
+        let all = files.iter().map(|step| (step, LOST_FILE)).chain(refusals.iter().map(|step| (step, REFUSED)));
+        story.insert(
+            &mut told.chain,
+            all.filter_map(|(step, kind)| Some(self.step(story.step_at(step.at, step.node)?, kind, step))),
+        );
+    }
+
+    fn cause(&self, story: &Story<'_>, step: &CauseStep, kind: &str) -> Option<ChainStep> {
+        Some(self.step(story.event_at(step.at.0, step.node)?, kind, step))
     }
 
     /// Adds the fetch that was counted to each growth of an ISR, and to a wrong high watermark. It may be a stale one.

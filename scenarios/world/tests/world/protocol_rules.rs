@@ -37,3 +37,13 @@ fn correct_brokers_pass_with_the_same_trace() {
     });
     assert_eq!((with.violations, with.trace_hash), (Vec::new(), without.trace_hash));
 }
+
+#[test]
+fn a_chain_has_the_file_that_a_power_loss_has_shortened() {
+    let text = include_str!("../../../../tests/planted/KIP-966.toml");
+    let plan = Plan::parse(tribunal_language::Source::new("plan.toml", text)).unwrap();
+    let trial =
+        run_caught(&KernelWorld, &plan, &How { bugs: &[Bug::Kip966], explain: true, ..How::default() }).unwrap();
+    let chain = &trial.violations[0].chain;
+    assert!(chain.iter().any(|step| step.kind == "lost-file" && step.text.contains(".log")), "{chain:?}");
+}

@@ -91,3 +91,35 @@ fn an_expired_producer_may_write_a_batch_twice() {
     };
     assert_eq!([300, 60_000].map(is_deduplicated), [false, true]);
 }
+
+#[test]
+fn brokers_recover_from_errors_between_them() {
+    for keys in [
+        "api='AlterPartition',error='NOT_CONTROLLER'",
+        "api='BrokerHeartbeat',error='REQUEST_TIMED_OUT',applied=true",
+        "api='BrokerRegistration',error='DUPLICATE_BROKER_REGISTRATION'",
+    ] {
+        let restart = "[[fault]]\nat='1s'\nshutdown='broker 2'\nrestart_after='1s'";
+        let trial = run(&format!("{BASE}[[fault]]\nat='1s'\nrequest={{{keys}}}\n{restart}"));
+        assert_eq!((&trial.violations[..], trial.faults), (&[][..], 2), "{keys}");
+    }
+}
+
+/// The steps of a kind in the causal chain of a property.
+fn steps(trial: &Trial, property: Property, kind: &str) -> Vec<String> {
+    let violation = trial.violations.iter().find(|one| one.property == property).expect("it is violated");
+    violation.chain.iter().filter(|step| step.kind == kind).map(|step| step.sentence()).collect()
+}
+
+#[test]
+fn a_chain_has_the_refused_request_of_its_own_partition() {
+    let fault = |keys| format!("[[fault]]\nat='1s'\nrequest={{api='Produce',partial=true,{keys}}}\n");
+    let faults =
+        ["partition=1,error='REQUEST_TIMED_OUT',applied=true", "partition=2,error='NOT_ENOUGH_REPLICAS'"].map(fault);
+    let trial = run(&format!("{BASE}idempotent=false\n{}[expect]\nnever=['duplicate']", faults.concat()));
+    let refused = steps(&trial, Property::Duplicate, "refused");
+    assert!(
+        matches!(&refused[..], [one] if one.contains("gets REQUEST_TIMED_OUT") && one.ends_with("Produce of t/1")),
+        "{refused:?}"
+    );
+}

@@ -47,7 +47,7 @@ impl Replicas {
     }
 
     pub(super) fn stepped(&mut self, state: &State<'_>) -> Finding {
-        let Some(replicas) = state.broker.replicas().filter(|all| !all.is_offline() && !all.is_closing()) else {
+        let Some(replicas) = state.replicas() else {
             return Ok(());
         };
         for &(id, done) in &self.done {

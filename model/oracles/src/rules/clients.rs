@@ -34,6 +34,10 @@ impl Clients {
         self.0.remove(&node);
     }
 
+    pub(super) fn is_followed(&self, node: NodeId) -> bool {
+        self.0.get(&node).is_some_and(|client| client.is_followed)
+    }
+
     pub(super) fn observe(&mut self, node: NodeId, obs: &ClientObs) -> Finding {
         let client = self.0.entry(node).or_default();
         match (obs, &mut client.unacknowledged) {

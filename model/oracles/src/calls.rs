@@ -1,26 +1,37 @@
 //! Compares what applications have handed to their clients with what comes out: records, seeks and commits.
 
+mod auto_commits;
+mod call;
 #[cfg(test)]
 mod tests;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
-use tribunal_language::internal::Topic;
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_model::{Names, Property, Subject, Violation};
 use tribunal_protocol::{Message, RequestBody, ResponseBody, Uuid};
 
-use crate::apps::calls::{ClientCall, Content};
+pub use self::auto_commits::AutoCommitCall;
+use self::auto_commits::AutoCommits;
+pub use self::call::{ClientCall, Content};
 
 /// The comparison of records begins anew after this many, which bounds the memory of a long run.
 const MOST_RECORDS: usize = 100_000;
 
+struct Topic {
+    name: String,
+    log_append_time: bool,
+    compacts: bool,
+}
+
+/// The checks of the calls of all applications of a run.
 #[derive(Default)]
-pub(crate) struct CallChecks {
+pub struct CallChecks {
     topics: Vec<Topic>,
     /// Kafka acknowledges a duplicate batch with its greatest timestamp. So a delivery's timestamp counts only in partitions that
     /// have had none, which real brokers do not tell.
     had_duplicates: SortedSet<TopicIdPartition>,
-    pub(crate) has_libraries: bool,
+    /// Whether brokers or clients are real ones.
+    pub has_libraries: bool,
     deleted: SortedSet<Uuid>,
     /// By node.
     clients: Vec<Client>,
@@ -31,26 +42,31 @@ pub(crate) struct CallChecks {
     found: Vec<Violation>,
 }
 
+/// What is known of one client.
 #[derive(Default)]
-pub(crate) struct Client {
+pub struct Client {
     /// The sends without an outcome.
-    pub(crate) pending: SortedMap<u64, (Option<i32>, Content)>,
-    pub(crate) reads: SortedMap<TopicIdPartition, Reading>,
-    pub(crate) last_heartbeat: Option<Time>,
+    pub pending: SortedMap<u64, (Option<i32>, Content)>,
+    /// The partitions that it has read.
+    pub reads: SortedMap<TopicIdPartition, Reading>,
+    /// When a coordinator last accepted its heartbeat.
+    pub last_heartbeat: Option<Time>,
     /// The offsets of its last OffsetCommit, and whether it has sent that in the present step.
     commit: Vec<(TopicIdPartition, i64)>,
     is_commit_new: bool,
+    is_heartbeat_new: bool,
+    auto_commits: AutoCommits,
 }
 
 /// One partition of a consumer.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Reading {
+pub struct Reading {
     /// The offset after the last record that the application has got, or that of its seek.
-    pub(crate) next: Option<i64>,
+    pub next: Option<i64>,
     /// The position of a driven library.
-    pub(crate) position: Option<i64>,
+    pub position: Option<i64>,
     /// Whether the library has ever reported a position as out of range or truncated.
-    pub(crate) was_reset: bool,
+    pub was_reset: bool,
     awaits_seek: bool,
     highest_next: i64,
     /// The highest offset that it has tried to commit since its position was set, and the last one that was stored.
@@ -61,11 +77,13 @@ pub(crate) struct Reading {
 type Wrong = (Property, TopicIdPartition, i64, String);
 
 impl CallChecks {
-    pub(crate) fn new(topics: &[Topic]) -> CallChecks {
-        CallChecks { topics: topics.to_vec(), ..CallChecks::default() }
+    /// Adds a topic, with whether brokers set its timestamps and whether they compact it.
+    pub fn add_topic(&mut self, name: &str, log_append_time: bool, compacts: bool) {
+        self.topics.push(Topic { name: name.to_owned(), log_append_time, compacts });
     }
 
-    pub(crate) fn client(&self, node: NodeId) -> Option<&Client> {
+    /// The client of a node.
+    pub fn client(&self, node: NodeId) -> Option<&Client> {
         self.clients.get(node.index())
     }
 
@@ -80,13 +98,14 @@ impl CallChecks {
         self.client_mut(node).reads.entry(partition).or_default()
     }
 
-    pub(crate) fn on_stop(&mut self, node: NodeId) {
+    /// The process of a node has ended.
+    pub fn on_stop(&mut self, node: NodeId) {
         self.clients.get_mut(node.index()).map(std::mem::take);
     }
 
     /// The history checks whether the library was right to set a position.
     #[inline]
-    pub(crate) fn observe(&mut self, node: NodeId, obs: &Obs) {
+    pub fn observe(&mut self, node: NodeId, obs: &Obs) {
         match *obs {
             Obs::DuplicateBatch { partition, .. } => _ = self.had_duplicates.insert(partition),
             Obs::TopicRemoved { topic, .. } => _ = self.deleted.insert(topic),
@@ -97,6 +116,7 @@ impl CallChecks {
                 let reading = self.reading(node, partition);
                 (reading.requested, reading.awaits_seek) = (0, reading.awaits_seek && !may_begin_anew);
             }
+            Obs::Client(ClientObs::CommitAbandoned { .. }) => self.client_mut(node).auto_commits.disturb(),
             Obs::Client(ClientObs::Reset { partition, .. }) => {
                 let reading = self.reading(node, partition);
                 (reading.was_reset, reading.awaits_seek, reading.requested) = (true, false, 0);
@@ -106,11 +126,12 @@ impl CallChecks {
     }
 
     /// Notes a request that a member sends, or a response that it gets.
-    pub(crate) fn message(&mut self, at: Time, node: NodeId, message: &Message, names: &Names) {
+    pub fn message(&mut self, at: Time, node: NodeId, message: &Message, names: &Names) {
         let client = self.client_mut(node);
         match message {
             Message::Request { body: RequestBody::OffsetCommit(request), .. } => {
                 client.is_commit_new = true;
+client.auto_commits.is_in_flight = true;
                 client.commit.clear();
                 for (topic, all) in
                     request.topics.iter().filter_map(|one| Some((names.id_of(&one.name)?, &one.partitions)))
@@ -121,30 +142,28 @@ impl CallChecks {
                     client.commit.extend(offsets);
                 }
             }
-            Message::Response { body, .. } if super::activities::error_of(body).is_none() => match body {
+            Message::Response { body, .. } if crate::error_of(body).is_none() => match body {
                 ResponseBody::OffsetCommit(_) => {
+client.auto_commits.is_in_flight = false;
                     for (partition, offset) in client.commit.drain(..) {
                         client.reads.entry(partition).or_default().stored = Some(offset);
                     }
                 }
                 ResponseBody::ConsumerGroupHeartbeat(_) | ResponseBody::Heartbeat(_) | ResponseBody::SyncGroup(_) => {
-                    client.last_heartbeat = Some(at);
+                    (client.last_heartbeat, client.is_heartbeat_new) = (Some(at), true);
                 }
                 _ => {}
             },
+            Message::Response { body: ResponseBody::OffsetCommit(_), .. } => client.auto_commits.disturb(),
             _ => {}
         }
     }
 
     /// Checks the calls of one step.
-    pub(crate) fn step(&mut self, at: Time, node: NodeId, calls: &[ClientCall], names: &Names) {
+    pub fn step(&mut self, at: Time, node: NodeId, calls: &[ClientCall], names: &Names) {
         for call in calls {
-            let Some((property, partition, offset, what)) = self.check(at, node, *call, names) else { continue };
-            if !self.found.iter().any(|known| (known.property, known.partition) == (property, Some(partition))) {
-                let detail = format!("{}: {} {what}", names.of_partition(partition), names.of_node(node));
-                let subjects = vec![Subject { records: Some((partition, offset, offset)), entity: None }];
-                let (partition, node) = (Some(partition), Some(node));
-                self.found.push(Violation { property, partition, at, node, detail, cause: Vec::new(), subjects });
+            if let Some(wrong) = self.check(at, node, *call, names) {
+                self.report(at, node, wrong, names);
             }
         }
         // Only now, because a commit may cover the records of its own step.
@@ -154,6 +173,40 @@ impl CallChecks {
                 let requested = &mut client.reads.entry(partition).or_default().requested;
                 *requested = offset.max(*requested);
             }
+        }
+    }
+
+    /// Checks one step of a member with automatic commits. Without `interval`, their timing is not checked.
+    pub fn auto_commits(
+        &mut self,
+        (at, node): (Time, NodeId),
+        calls: &[AutoCommitCall],
+        interval: Option<Span>,
+        names: &Names,
+    ) {
+        let Client { reads, auto_commits, is_heartbeat_new, .. } = self.client_mut(node);
+        let stored = &|id| reads.get(&id)?.stored;
+        let mut found = Vec::from_iter(calls.iter().filter_map(|call| auto_commits.call(*call, stored).err()));
+        if let Some(interval) = interval.filter(|_| std::mem::take(is_heartbeat_new)) {
+            found.extend(auto_commits.heartbeat(at, interval, stored).err());
+        }
+        // A commit names its topic, so it may count for the next topic of that name.
+        found.retain(|(id, ..)| {
+            !self.deleted.contains(&id.topic)
+                && names.of_topic(*id).and_then(|name| names.id_of(name)) == Some(id.topic)
+        });
+        for (partition, offset, what) in found {
+            self.report(at, node, (Property::CommittedOffsetsKept, partition, offset, what), names);
+        }
+    }
+
+    #[cold]
+    fn report(&mut self, at: Time, node: NodeId, (property, partition, offset, what): Wrong, names: &Names) {
+        if !self.found.iter().any(|known| (known.property, known.partition) == (property, Some(partition))) {
+            let detail = format!("{}: {} {what}", names.of_partition(partition), names.of_node(node));
+            let subjects = vec![Subject { records: Some((partition, offset, offset)), entity: None }];
+            let (partition, node) = (Some(partition), Some(node));
+            self.found.push(Violation { property, partition, at, node, detail, cause: Vec::new(), subjects });
         }
     }
 
@@ -222,8 +275,7 @@ impl CallChecks {
             (Some(offset + 1), false, before.highest_next.max(offset + 1));
         if let Some(target) = before.next.filter(|target| before.awaits_seek && *target != offset) {
             let property = if offset < target { Property::NonmonotonicPoll } else { Property::PollSkip };
-            let may_be_gone =
-                offset > target && self.topic(partition, names).is_some_and(|topic| topic.cleanup.compacts());
+            let may_be_gone = offset > target && self.topic(partition, names).is_some_and(|topic| topic.compacts);
             return (!may_be_gone)
                 .then(|| (property, partition, target, format!("seeks to offset {target} and then gets {offset}")));
         }
@@ -265,7 +317,7 @@ impl CallChecks {
     }
 
     /// Adds the violations that other checks have not found, since those know more of the causes.
-    pub(crate) fn finish(&mut self, others: &mut Vec<Violation>) {
+    pub fn finish(&mut self, others: &mut Vec<Violation>) {
         self.found.retain(|own| {
             !others.iter().any(|known| (known.property, known.partition) == (own.property, own.partition))
         });

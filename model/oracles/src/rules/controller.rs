@@ -5,10 +5,10 @@ use tribunal_contract::SortedMap;
 use tribunal_controller::{ConfigResource, PartitionRegistration};
 use tribunal_core::MetadataImage;
 use tribunal_protocol::messages::{AlterPartitionRequest, AlterPartitionResponse};
-use tribunal_protocol::{RequestBody, ResponseBody, Uuid};
+use tribunal_protocol::{ApiKey, RequestBody, ResponseBody, Uuid};
 
 use super::{Call, Finding, State};
-use crate::checks::activities::error_of;
+use crate::error_of;
 
 #[derive(Default)]
 pub(super) struct Controller {
@@ -151,6 +151,13 @@ impl Controller {
         }
         Ok(())
     }
+}
+
+/// A request whose records the controller has appended waits only while that controller leads and has records to commit.
+pub(super) fn check_wait(api: ApiKey, leads: bool, uncommitted: i64) -> Finding {
+    let why = if leads { "its records are committed" } else { "it is no longer the active controller" };
+    require!(leads && uncommitted > 0, NoProgress, METADATA_LOG, "lets a {} wait, although {why}", api.name());
+    Ok(())
 }
 
 /// Whether a later registration of the broker was committed when the call arrived.
@@ -303,4 +310,15 @@ fn check_change(
         );
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_request_waits_neither_at_a_former_controller_nor_for_committed_records() {
+        let holds = |(leads, uncommitted)| check_wait(ApiKey::AlterPartition, leads, uncommitted).is_ok();
+        assert_eq!([(true, 1), (true, 0), (false, 1)].map(holds), [true, false, false]);
+    }
 }

@@ -15,18 +15,20 @@ macro_rules! require {
 
 mod clients;
 mod controller;
+mod coordinators;
+mod parked;
 mod quorum;
 mod replicas;
 
 use tribunal_common::{Obs, TopicIdPartition, lanes};
-use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet};
+use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet, Time};
 use tribunal_core::{Broker, MetadataImage};
-use tribunal_model::{CauseStep, Property, Truth, Violation};
+use tribunal_model::{CauseStep, Names, Property, Truth, Violation};
 use tribunal_protocol::{ApiKey, Message, RequestBody};
 use tribunal_quorum::QuorumView;
-use tribunal_sim::{NodeDisk, Step};
 
-use crate::node::{Node, NodeInput, Packet};
+use crate::Oracles;
+use crate::exchange::Open;
 
 /// The requests whose success promises something durable.
 const WRITES: &[ApiKey] = {
@@ -52,6 +54,30 @@ const WRITES: &[ApiKey] = {
 type Finding = Result<(), Broken>;
 type Broken = (Property, Option<TopicIdPartition>, String);
 
+/// Gives a file of records in a folder that a power loss could shorten. None once a fault has damaged the disk.
+type UnsyncedSegment<'s> = &'s dyn Fn(&str) -> Option<String>;
+
+/// What the rules may see of a node before or after a step.
+pub struct NodeView<'s> {
+    at: Time,
+    node: NodeId,
+    broker: Option<&'s Broker>,
+    unsynced_segment: UnsyncedSegment<'s>,
+    truth: &'s Truth,
+}
+
+impl<'s> NodeView<'s> {
+    /// A client has no `broker`.
+    pub fn new(
+        (at, node): (Time, NodeId),
+        broker: Option<&'s Broker>,
+        unsynced_segment: UnsyncedSegment<'s>,
+        truth: &'s Truth,
+    ) -> NodeView<'s> {
+        NodeView { at, node, broker, unsynced_segment, truth }
+    }
+}
+
 /// A broker before or after a step.
 struct State<'s> {
     node: NodeId,
@@ -59,23 +85,24 @@ struct State<'s> {
     broker: &'s Broker,
     quorum: QuorumView,
     image: &'s MetadataImage,
-    /// `None` once a fault has damaged it.
-    disk: Option<&'s NodeDisk>,
+    unsynced_segment: UnsyncedSegment<'s>,
     truth: &'s Truth,
 }
 
 impl<'s> State<'s> {
-    fn of(step: &Step<'s, Node>, truth: &'s Truth) -> Option<State<'s>> {
-        let Node::Broker(broker) = step.machine else { return None };
-        let (quorum, image, disk) = (broker.quorum()?.view(), broker.image()?, (!step.is_harmed).then_some(step.disk));
-        Some(State { node: step.node, id: broker.config().node_id, broker, quorum, image, disk, truth })
+    fn of(&NodeView { node, broker, unsynced_segment, truth, .. }: &NodeView<'s>) -> Option<State<'s>> {
+        let broker = broker?;
+        let (quorum, image) = (broker.quorum()?.view(), broker.image()?);
+        Some(State { node, id: broker.config().node_id, broker, quorum, image, unsynced_segment, truth })
     }
 
-    /// A file of records in this folder that a power loss could shorten.
-    fn unsynced_segment(&self, folder: &str) -> Option<&str> {
-        let disk = self.disk?;
-        disk.paths_in(folder)
-            .find(|path| path.ends_with(".log") && disk.lengths(path).is_some_and(|(all, safe)| safe < all))
+    /// `None` if the broker is about to stop.
+    fn replicas(&self) -> Option<&'s tribunal_replica::Replicas> {
+        self.broker.replicas().filter(|all| !all.is_offline() && !all.is_closing())
+    }
+
+    fn unsynced_segment(&self, folder: &str) -> Option<String> {
+        (self.unsynced_segment)(folder)
     }
 }
 
@@ -88,8 +115,9 @@ struct Call {
     written: Option<i64>,
 }
 
+/// The rules of all nodes of a run.
 #[derive(Default)]
-pub(crate) struct Rules {
+pub struct Rules {
     nodes: u32,
     /// Brokers have one call at a time on a connection.
     calls: SortedMap<ConnId, Call>,
@@ -98,10 +126,12 @@ pub(crate) struct Rules {
     sent: Vec<(ConnId, Message)>,
     clients: clients::Clients,
     controller: controller::Controller,
+    coordinators: coordinators::Coordinators,
+    parked: parked::Parked,
     quorum: quorum::Quorum,
     replicas: replicas::Replicas,
     /// The replicas that were recovered, truncated or cleaned since they were last examined.
-    pub(crate) rewritten: SortedSet<(NodeId, TopicIdPartition)>,
+    pub rewritten: SortedSet<(NodeId, TopicIdPartition)>,
     broken: Option<Broken>,
     /// Later violations mostly follow from the first.
     has_reported: bool,
@@ -113,7 +143,7 @@ fn is_about_metadata(conn: ConnId) -> bool {
 
 impl Rules {
     /// For the brokers and controllers `1..=nodes`.
-    pub(crate) fn new(nodes: u32) -> Rules {
+    pub fn new(nodes: u32) -> Rules {
         Rules { nodes, ..Rules::default() }
     }
 
@@ -123,7 +153,8 @@ impl Rules {
         }
     }
 
-    pub(crate) fn observe(&mut self, node: NodeId, obs: &Obs) {
+    /// A node reports something.
+    pub fn observe(&mut self, node: NodeId, obs: &Obs) {
         match obs {
             Obs::Client(obs) => {
                 let finding = self.clients.observe(node, obs);
@@ -139,43 +170,45 @@ impl Rules {
         }
         self.quorum.observe(node, obs);
         self.replicas.observe(obs);
+        self.parked.observe(obs);
     }
 
-    pub(crate) fn on_stop(&mut self, node: NodeId) {
+    /// The process of a node has ended.
+    pub fn on_stop(&mut self, node: NodeId) {
         self.calls.retain(|conn, _| conn.acceptor != node);
         self.clients.on_stop(node);
         self.quorum.on_stop(node);
         self.replicas.on_stop(node);
     }
 
-    pub(crate) fn begin_step(&mut self, step: &Step<'_, Node>, event: &Event<Packet, NodeInput>, truth: &Truth) {
+    /// A step begins.
+    pub fn begin_step(&mut self) {
         // A step that a crash has ended, or one of a zombie, is not checked.
         self.sent.clear();
         self.arrived = None;
         self.quorum.begin_step();
         self.replicas.begin_step();
-        let Event::Msg { conn, msg: Packet(message), .. } = event else { return };
-        let (conn, message) = (*conn, &**message);
-        match (message, step.machine) {
-            (Message::Response { body, .. }, Node::Consumer(_) | Node::Member(_)) => {
-                self.clients.response(step.node, body, truth.names())
-            }
-            (_, Node::Broker(_))
-                if is_about_metadata(conn)
-                    && let Some(state) = State::of(step, truth) =>
-            {
-                if self.is_of_quorum(conn) {
-                    self.quorum.receive(&state, conn, message);
-                }
-                let Message::Request { body, .. } = message else { return };
-                if WRITES.contains(&body.api_key()) {
-                    let call =
-                        Call { request: body.clone(), quorum: state.quorum, image: state.image.clone(), written: None };
-                    self.calls.insert(conn, call);
-                    self.arrived = Some(conn);
-                }
-            }
-            _ => {}
+        self.parked.begin_step();
+    }
+
+    /// A consumer is about to get a message.
+    pub fn consumer_receives(&mut self, node: NodeId, message: &Message, names: &Names) {
+        if let Message::Response { body, .. } = message {
+            self.clients.response(node, body, names);
+        }
+    }
+
+    /// A broker is about to get a message.
+    pub fn broker_receives(&mut self, view: &NodeView<'_>, conn: ConnId, message: &Message) {
+        let Some(state) = is_about_metadata(conn).then(|| State::of(view)).flatten() else { return };
+        if self.is_of_quorum(conn) {
+            self.quorum.receive(&state, conn, message);
+        }
+        let Message::Request { body, .. } = message else { return };
+        if WRITES.contains(&body.api_key()) {
+            let call = Call { request: body.clone(), quorum: state.quorum, image: state.image.clone(), written: None };
+            self.calls.insert(conn, call);
+            self.arrived = Some(conn);
         }
     }
 
@@ -184,7 +217,8 @@ impl Rules {
         conn.initiator.0 <= self.nodes && [lanes::QUORUM, lanes::QUORUM_FETCH].contains(&conn.lane)
     }
 
-    pub(crate) fn sent(&mut self, conn: ConnId, message: &Message) {
+    /// A node sends a message.
+    pub fn sent(&mut self, conn: ConnId, message: &Message) {
         let finding = match message {
             _ if WRITES.contains(&message.api_key()) => return self.sent.push((conn, message.clone())),
             _ if self.is_of_quorum(conn) => self.quorum.fetch_message(conn, message),
@@ -196,18 +230,35 @@ impl Rules {
         self.note(finding);
     }
 
-    /// Returns the first violation of the run, after the step that shows it.
-    pub(crate) fn stepped(&mut self, step: &Step<'_, Node>, truth: &Truth) -> Option<Violation> {
-        if let Some(state) = State::of(step, truth) {
-            let finding = self.check_broker(&state);
+    /// Returns the first violation of the run, after the step that shows it. `oracles` knows the requests without a response.
+    pub fn stepped(&mut self, view: &NodeView<'_>, oracles: Option<&Oracles>) -> Option<Violation> {
+        if let Some(state) = State::of(view) {
+            let open =
+                oracles.and_then(|oracles| oracles.processes.get(view.node.index())).map(|process| &process.open);
+            let finding =
+                self.check_broker(&state).and_then(|()| open.map_or(Ok(()), |open| self.check_waits(&state, open)));
             self.note(finding);
         }
         let (property, partition, text) = self.broken.take().filter(|_| !self.has_reported)?;
         self.has_reported = true;
-        let (at, node, names) = (step.at, step.node, truth.names());
+        let (at, node, names) = (view.at, view.node, view.truth.names());
         let place = partition.map_or_else(String::new, |id| format!("{}: ", names.of_partition(id)));
         let (detail, cause) = (format!("{place}{} {text}", names.of_node(node)), vec![CauseStep { at, node, text }]);
         Some(Violation { property, partition, at, node: Some(node), detail, cause, subjects: Vec::new() })
+    }
+
+    /// No request waits once its outcome is certain.
+    fn check_waits(&mut self, state: &State<'_>, open: &Open) -> Finding {
+        let is_own = |conn: ConnId| conn.acceptor == state.node && conn.initiator.0 <= self.nodes && open.has(conn);
+        for (_, call) in self.calls.iter().filter(|(conn, _)| is_own(**conn) && state.replicas().is_some()) {
+            let (api, own) = (call.request.api_key(), &state.quorum);
+            if api != ApiKey::Vote && call.written.and(call.quorum.epoch_start).is_some() {
+                let leads = own.role == tribunal_common::QuorumRole::Leader && own.epoch == call.quorum.epoch;
+                controller::check_wait(api, leads, own.log_end - 1 - state.image.offset())?;
+            }
+        }
+        self.parked.stepped(state, open.serving(), |node| node.0 <= self.nodes || self.clients.is_followed(node))?;
+        self.coordinators.stepped(state, open.serving())
     }
 
     fn check_broker(&mut self, state: &State<'_>) -> Finding {

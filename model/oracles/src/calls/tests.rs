@@ -15,7 +15,9 @@ impl Run {
         let mut names = Names::new(Time(0));
         names.topic(ID.topic, "t");
         names.node(NODE, "app");
-        Run(CallChecks::new(&[Topic { name: "t".into(), ..Topic::default() }]), names)
+        let mut checks = CallChecks::default();
+        checks.add_topic("t", false, false);
+        Run(checks, names)
     }
 
     fn calls(mut self, calls: &[ClientCall]) -> Run {

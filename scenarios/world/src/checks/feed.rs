@@ -1,0 +1,48 @@
+//! Describes plans and the kernel's steps to the protocol rules and the checks of client calls, which know neither.
+
+use tribunal_contract::Event;
+use tribunal_language::internal::Plan;
+use tribunal_model::{Truth, Violation};
+use tribunal_oracles::{CallChecks, NodeView, Oracles, Rules};
+use tribunal_sim::Step;
+
+use crate::node::{Node, NodeInput, Packet};
+
+pub(super) fn call_checks(plan: &Plan) -> CallChecks {
+    let mut checks = CallChecks::default();
+    plan.topics.iter().for_each(|topic| checks.add_topic(&topic.name, topic.log_append_time, topic.cleanup.compacts()));
+    checks
+}
+
+pub(super) fn begin_step(rules: &mut Rules, step: &Step<'_, Node>, event: &Event<Packet, NodeInput>, truth: &Truth) {
+    rules.begin_step();
+    match (event, step.machine) {
+        (Event::Msg { msg: Packet(message), .. }, Node::Consumer(_) | Node::Member(_)) => {
+            rules.consumer_receives(step.node, message, truth.names())
+        }
+        (Event::Msg { conn, msg: Packet(message), .. }, Node::Broker(_)) => {
+            with_view(step, truth, |view| rules.broker_receives(view, *conn, message))
+        }
+        _ => {}
+    }
+}
+
+pub(super) fn end_step(
+    rules: &mut Rules,
+    step: &Step<'_, Node>,
+    oracles: Option<&Oracles>,
+    truth: &Truth,
+) -> Option<Violation> {
+    with_view(step, truth, |view| rules.stepped(view, oracles))
+}
+
+fn with_view<R>(step: &Step<'_, Node>, truth: &Truth, read: impl FnOnce(&NodeView<'_>) -> R) -> R {
+    let unsynced_segment = |folder: &str| {
+        let disk = (!step.is_harmed).then_some(step.disk)?;
+        let is_unsynced =
+            |path: &&str| path.ends_with(".log") && disk.lengths(path).is_some_and(|(all, safe)| safe < all);
+        disk.paths_in(folder).find(is_unsynced).map(str::to_owned)
+    };
+    let broker = if let Node::Broker(broker) = step.machine { Some(broker) } else { None };
+    read(&NodeView::new((step.at, step.node), broker, &unsynced_segment, truth))
+}

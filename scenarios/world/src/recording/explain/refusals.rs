@@ -1,0 +1,162 @@
+//! The refused requests of a recorded run, and the few that belong in an explanation. A trace has no error codes.
+
+use std::collections::VecDeque;
+
+use tribunal_common::{TopicIdPartition, lanes};
+use tribunal_contract::{ConnId, NodeId, Time};
+use tribunal_language::internal::{Action, Plan};
+use tribunal_model::{CauseStep, Entity, Names, Property, Violation};
+use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody, Uuid};
+
+/// Older refusals are dropped, which bounds the memory of a long run.
+const MOST_KEPT: usize = 50_000;
+const MOST_TOLD: usize = 2;
+
+pub(crate) struct Refusals {
+    all: VecDeque<Refusal>,
+    /// The errors that the plan's request faults give.
+    injected: Vec<(ApiKey, ErrorCode)>,
+}
+
+#[derive(Clone, Copy)]
+struct Refusal {
+    /// When the response arrived.
+    at: Time,
+    conn: ConnId,
+    api: ApiKey,
+    error: ErrorCode,
+    partition: Option<TopicIdPartition>,
+}
+
+impl Refusals {
+    pub(crate) fn new(plan: &Plan) -> Refusals {
+        let injected = plan.faults.iter().filter_map(|fault| match &fault.action {
+            Action::Request(request) => Some((request.api, request.error?)),
+            _ => None,
+        });
+        Refusals { all: VecDeque::new(), injected: injected.collect() }
+    }
+
+    pub(crate) fn note(&mut self, at: Time, conn: ConnId, response: &ResponseBody, names: &Names) {
+        let mut first = None;
+        response.for_each_error(&mut |code| _ = first.get_or_insert(code));
+        // Every new member gets this one.
+        let Some(first) = first.filter(|code| *code != ErrorCode::MemberIdRequired.code()) else { return };
+        let mut errors = by_partition(response, names);
+        errors.extend(errors.is_empty().then_some((None, first)));
+        for (partition, code) in errors {
+            let is_of_quorum = [lanes::QUORUM, lanes::QUORUM_FETCH].contains(&conn.lane);
+            let partition = is_of_quorum.then_some(tribunal_common::METADATA_LOG).or(partition);
+            self.all.push_back(Refusal {
+                at,
+                conn,
+                api: response.api_key(),
+                error: ErrorCode::from_code(code),
+                partition,
+            });
+        }
+        self.all.drain(..self.all.len().saturating_sub(MOST_KEPT));
+    }
+
+    /// The last refusal of each kind on the way to a violation. Injected ones come first, and then those of the nodes that it names.
+    pub(super) fn behind(
+        &self,
+        violation: &Violation,
+        is_before: impl Fn(Time, NodeId) -> bool,
+        names: &Names,
+    ) -> Vec<CauseStep> {
+        let is_named = |node| violation.node == Some(node) || violation.cause.iter().any(|step| step.node == node);
+        let is_injected = |one: &Refusal| self.injected.contains(&(one.api, one.error));
+        let is_related = |one: &&Refusal| match (one.partition, violation.partition) {
+            (Some(own), Some(other)) => own == other,
+            _ => {
+                is_injected(one)
+                    || is_about(one.api, violation)
+                    || one.partition.is_none() && is_named(one.conn.initiator)
+            }
+        };
+        let mut related = Vec::from_iter(
+            self.all.iter().rev().filter(is_related).filter(|one| is_before(one.at, one.conn.initiator)),
+        );
+        related.sort_by_key(|one| (!is_injected(one), !is_named(one.conn.initiator)));
+        let mut steps = Vec::new();
+        while let Some(&&last) = related.first().filter(|_| steps.len() < MOST_TOLD) {
+            let alike = related.extract_if(.., |one| (one.api, one.error) == (last.api, last.error));
+            let ends = |one: &Refusal| (one.conn.initiator, one.conn.acceptor, one.partition);
+            let times = match alike.filter(|one| ends(one) == ends(&last)).count() {
+                1 => String::new(),
+                times => format!(" ({times} times so far)"),
+            };
+            let place = last.partition.map_or(String::new(), |id| format!(" of {}", names.of_partition(id)));
+            let (error, broker) = (last.error.name(), names.of_node(last.conn.acceptor));
+            let text = format!("gets {error} from {broker} for its {}{place}{times}", last.api.name());
+            steps.push(CauseStep { at: last.at, node: last.conn.initiator, text });
+        }
+        steps
+    }
+}
+
+/// Whether a violation is about what this API changes: a group, a transaction, or the state of a broker or an ISR.
+fn is_about(api: ApiKey, violation: &Violation) -> bool {
+    use {ApiKey::*, Property as P};
+    let (entity, property) =
+        (violation.subjects.first().and_then(|subject| subject.entity.as_ref()), violation.property);
+    match api {
+        ConsumerGroupHeartbeat | Heartbeat | JoinGroup | LeaveGroup | OffsetCommit | OffsetFetch | SyncGroup => {
+            matches!(entity, Some(Entity::Group(_)))
+                || matches!(
+                    property,
+                    P::CommittedOffsetsKept | P::GroupMissed | P::GroupRepeated | P::GroupStuck | P::MembershipSpec
+                )
+        }
+        AddOffsetsToTxn | AddPartitionsToTxn | EndTxn | InitProducerId | TxnOffsetCommit | WriteTxnMarkers => {
+            matches!(entity, Some(Entity::Transaction(_)))
+                || matches!(
+                    property,
+                    P::AbortedRead
+                        | P::ExactlyOnce
+                        | P::TransactionAtomicity
+                        | P::TransactionMarkers
+                        | P::TransactionalOffsets
+                )
+        }
+        AlterPartition | BrokerHeartbeat | BrokerRegistration => matches!(property, P::NoProgress | P::StrongIsr),
+        _ => false,
+    }
+}
+
+/// The errors of single partitions, for the APIs that read or change a partition.
+fn by_partition(response: &ResponseBody, names: &Names) -> Vec<(Option<TopicIdPartition>, i16)> {
+    let mut all = Vec::new();
+    macro_rules! add {
+        ($topic:ident in $topics:expr => $id:expr, $partitions:ident.$index:ident) => {
+            for $topic in $topics {
+                let refused = $topic.$partitions.iter().filter(|one| one.error_code != 0);
+                all.extend(
+                    refused.map(|one| (Some(TopicIdPartition { topic: $id, partition: one.$index }), one.error_code)),
+                );
+            }
+        };
+    }
+    let id = |name: &str, given: Uuid| names.id_of(name).unwrap_or(given);
+    match response {
+        ResponseBody::AlterPartition(body) => add!(t in &body.topics => t.topic_id, partitions.partition_index),
+        ResponseBody::DeleteRecords(body) => {
+            add!(t in &body.topics => id(&t.name, Uuid::ZERO), partitions.partition_index)
+        }
+        ResponseBody::Fetch(body) => add!(t in &body.responses => id(&t.topic, t.topic_id), partitions.partition_index),
+        ResponseBody::ListOffsets(body) => {
+            add!(t in &body.topics => id(&t.name, Uuid::ZERO), partitions.partition_index)
+        }
+        ResponseBody::OffsetForLeaderEpoch(body) => {
+            add!(t in &body.topics => id(&t.topic, Uuid::ZERO), partitions.partition)
+        }
+        ResponseBody::Produce(body) => add!(t in &body.responses => id(&t.name, t.topic_id), partition_responses.index),
+        ResponseBody::WriteTxnMarkers(body) => {
+            let topics = body.markers.iter().flat_map(|marker| &marker.topics);
+            add!(t in topics => id(&t.name, Uuid::ZERO), partitions.partition_index)
+        }
+        _ => {}
+    }
+    all
+}
