@@ -63,7 +63,7 @@ fn refused_by_broker(request: &RequestFault, scenario: &Scenario, draws: &mut Dr
     let error = draws.pick(between_brokers(request.api));
     let applied = match error {
         ErrorCode::NotEnoughReplicasAfterAppend => true,
-        // A controller or leader may lose its office, or run out of time, after it has appended.
+        // A controller or leader may be replaced, or run out of time, after it has appended.
         ErrorCode::NotController | ErrorCode::RequestTimedOut => {
             request.api != ApiKey::CreateTopics && draws.percent(50)
         }

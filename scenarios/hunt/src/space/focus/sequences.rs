@@ -22,7 +22,7 @@ type Sequence = Vec<(Trigger, u64, Action)>;
 type Draw = fn(&mut Scenario, &mut Draws) -> Sequence;
 
 /// Each sequence with its focuses, and the percentage of their scenarios that have it.
-const SEQUENCES: [(Draw, &[Focus], u64); 14] = [
+const SEQUENCES: [(Draw, &[Focus], u64); 15] = [
     (of_clients, &[Clients, Groups, Listener, Pipeline, Transactions], 80),
     (slow_start, &[Clients, Groups, Pipeline, Transactions], 15),
     (between_brokers, &[Apis, Operations, Quorum, Replication, Transactions], 50),
@@ -37,6 +37,7 @@ const SEQUENCES: [(Draw, &[Focus], u64); 14] = [
     (failed_recovery, &[Quorum, Storage], 20),
     (rotten_segment, &[Compaction], 30),
     (reloaded_registries, &[Registry], 60),
+    (errors_between_brokers, &[Operations, Pipeline, Quorum, Replication, Transactions], 35),
 ];
 
 pub(super) fn add(focus: Focus, scenario: &mut Scenario, draws: &mut Draws) {
@@ -83,6 +84,12 @@ fn of_clients(scenario: &mut Scenario, draws: &mut Draws) -> Sequence {
 
 fn between_brokers(scenario: &mut Scenario, draws: &mut Draws) -> Sequence {
     Vec::from_iter((0..=draws.below(3)).map(|_| (early(draws), 0, requests::of_brokers(scenario, draws))))
+}
+
+/// A correct broker only tries again, so many errors fit into one run. Each waits for its request, which other faults may cause.
+fn errors_between_brokers(scenario: &mut Scenario, draws: &mut Draws) -> Sequence {
+    let all = (0..12).map(|_| (early(draws), 0, requests::of_brokers(scenario, draws)));
+    all.filter(|(.., action)| matches!(action, Action::Request(request) if request.error.is_some())).collect()
 }
 
 /// A reassignment of a few records is over at once, unless a new replica is away.

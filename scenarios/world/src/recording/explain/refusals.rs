@@ -3,19 +3,23 @@
 use std::collections::VecDeque;
 
 use tribunal_common::{TopicIdPartition, lanes};
-use tribunal_contract::{ConnId, NodeId, Time};
+use tribunal_contract::{ConnId, NodeId, SortedMap, Span, Time};
 use tribunal_language::internal::{Action, Plan};
-use tribunal_model::{CauseStep, Entity, Names, Property, Violation};
+use tribunal_model::{CauseStep, Entity, Names, Property, PropertyKind, Violation};
 use tribunal_protocol::{ApiKey, ErrorCode, ResponseBody, Uuid};
 
 /// Older refusals are dropped, which bounds the memory of a long run.
 const MOST_KEPT: usize = 50_000;
 const MOST_TOLD: usize = 2;
+/// Failovers cause many refusals, so most count only this close to a step that the violation names.
+const CLOSE: Span = Span::from_secs(1);
 
 pub(crate) struct Refusals {
     all: VecDeque<Refusal>,
     /// The errors that the plan's request faults give.
     injected: Vec<(ApiKey, ErrorCode)>,
+    /// When each node last got a response of an API without an error.
+    succeeded: SortedMap<(NodeId, ApiKey), Time>,
 }
 
 #[derive(Clone, Copy)]
@@ -28,20 +32,28 @@ struct Refusal {
     partition: Option<TopicIdPartition>,
 }
 
+impl Refusal {
+    /// Whether healthy clusters give it too.
+    fn is_routine(&self) -> bool {
+        use ErrorCode::*;
+        matches!(self.error, ConcurrentTransactions | CoordinatorLoadInProgress | MemberIdRequired)
+            || (self.api, self.error) == (ApiKey::Heartbeat, RebalanceInProgress)
+    }
+}
+
 impl Refusals {
     pub(crate) fn new(plan: &Plan) -> Refusals {
         let injected = plan.faults.iter().filter_map(|fault| match &fault.action {
             Action::Request(request) => Some((request.api, request.error?)),
             _ => None,
         });
-        Refusals { all: VecDeque::new(), injected: injected.collect() }
+        Refusals { all: VecDeque::new(), injected: injected.collect(), succeeded: SortedMap::new() }
     }
 
     pub(crate) fn note(&mut self, at: Time, conn: ConnId, response: &ResponseBody, names: &Names) {
         let mut first = None;
         response.for_each_error(&mut |code| _ = first.get_or_insert(code));
-        // Every new member gets this one.
-        let Some(first) = first.filter(|code| *code != ErrorCode::MemberIdRequired.code()) else { return };
+        let Some(first) = first else { return _ = self.succeeded.insert((conn.initiator, response.api_key()), at) };
         let mut errors = by_partition(response, names);
         errors.extend(errors.is_empty().then_some((None, first)));
         for (partition, code) in errors {
@@ -67,12 +79,19 @@ impl Refusals {
     ) -> Vec<CauseStep> {
         let is_named = |node| violation.node == Some(node) || violation.cause.iter().any(|step| step.node == node);
         let is_injected = |one: &Refusal| self.injected.contains(&(one.api, one.error));
-        let is_related = |one: &&Refusal| match (one.partition, violation.partition) {
-            (Some(own), Some(other)) => own == other,
-            _ => {
-                is_injected(one)
-                    || is_about(one.api, violation)
-                    || one.partition.is_none() && is_named(one.conn.initiator)
+        let is_stall = matches!(violation.property.kind(), PropertyKind::Liveness | PropertyKind::Service);
+        let times = || violation.cause.iter().map(|step| step.at).chain([violation.at]);
+        let is_related = |one: &&Refusal| {
+            let (sender, is_close) = (one.conn.initiator, times().any(|at| at.0.abs_diff(one.at.0) <= CLOSE.0));
+            let is_stuck = is_stall && self.succeeded.get(&(sender, one.api)) < Some(&one.at);
+            match (one.partition, violation.partition) {
+                (Some(own), Some(other)) if own != other => false,
+                _ if is_injected(one) => true,
+                _ if one.conn.lane == lanes::FORWARD => false,
+                _ if is_stuck && (is_named(sender) || one.conn.lane == lanes::LIFECYCLE || is_about(one.api, violation)) => true,
+                _ if one.is_routine() => false,
+                (Some(_), Some(_)) => is_close || is_stall && is_named(sender),
+                _ => is_about(one.api, violation) && (is_close || is_named(sender)),
             }
         };
         let mut related = Vec::from_iter(
@@ -96,7 +115,7 @@ impl Refusals {
     }
 }
 
-/// Whether a violation is about what this API changes: a group, a transaction, or the state of a broker or an ISR.
+/// Whether a violation is about what this API changes: a group, a transaction, or an ISR.
 fn is_about(api: ApiKey, violation: &Violation) -> bool {
     use {ApiKey::*, Property as P};
     let (entity, property) =
@@ -120,7 +139,7 @@ fn is_about(api: ApiKey, violation: &Violation) -> bool {
                         | P::TransactionalOffsets
                 )
         }
-        AlterPartition | BrokerHeartbeat | BrokerRegistration => matches!(property, P::NoProgress | P::StrongIsr),
+        AlterPartition => matches!(property, P::NoProgress | P::StrongIsr),
         _ => false,
     }
 }
