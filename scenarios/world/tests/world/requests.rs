@@ -99,7 +99,7 @@ fn brokers_recover_from_errors_between_them() {
         "api='BrokerHeartbeat',error='REQUEST_TIMED_OUT',applied=true",
         "api='BrokerRegistration',error='DUPLICATE_BROKER_REGISTRATION'",
     ] {
-        let restart = "[[fault]]\nat='1s'\nshutdown='broker 2'\nrestart_after='1s'";
+        let restart = "[[fault]]\nat='1s'\nshutdown={broker='broker 2'}\nrestart_after='1s'";
         let trial = run(&format!("{BASE}[[fault]]\nat='1s'\nrequest={{{keys}}}\n{restart}"));
         assert_eq!((&trial.violations[..], trial.faults), (&[][..], 2), "{keys}");
     }

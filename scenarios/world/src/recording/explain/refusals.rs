@@ -53,7 +53,10 @@ impl Refusals {
     pub(crate) fn note(&mut self, at: Time, conn: ConnId, response: &ResponseBody, names: &Names) {
         let mut first = None;
         response.for_each_error(&mut |code| _ = first.get_or_insert(code));
-        let Some(first) = first else { return _ = self.succeeded.insert((conn.initiator, response.api_key()), at) };
+        let Some(first) = first else {
+            self.succeeded.insert((conn.initiator, response.api_key()), at);
+            return;
+        };
         let mut errors = by_partition(response, names);
         errors.extend(errors.is_empty().then_some((None, first)));
         for (partition, code) in errors {
@@ -88,7 +91,11 @@ impl Refusals {
                 (Some(own), Some(other)) if own != other => false,
                 _ if is_injected(one) => true,
                 _ if one.conn.lane == lanes::FORWARD => false,
-                _ if is_stuck && (is_named(sender) || one.conn.lane == lanes::LIFECYCLE || is_about(one.api, violation)) => true,
+                _ if is_stuck
+                    && (is_named(sender) || one.conn.lane == lanes::LIFECYCLE || is_about(one.api, violation)) =>
+                {
+                    true
+                }
                 _ if one.is_routine() => false,
                 (Some(_), Some(_)) => is_close || is_stall && is_named(sender),
                 _ => is_about(one.api, violation) && (is_close || is_named(sender)),
