@@ -52,6 +52,7 @@ mod violation;
 pub use check::{Check, Checks, End, Findings, Seen};
 pub use compat::Gap;
 pub use cycle::CycleStep;
+pub use digest::optional as digest_bytes;
 pub use excuses::{Basis, Case, Excuse, ExcuseUse, ExcuseUses, Excused, Excuses};
 pub use groups::{Deliveries, FUZZED, GroupPromise, Groups};
 pub use history::{
