@@ -95,6 +95,15 @@ example_hunts() {
     tests/interop/install.sh postgresql && tests/interop/run.sh examples --long
 }
 
+# Hunts four open-source programs, and confirms their findings with kcat.
+open_source_hunts() {
+    local python
+    python=$(realpath "$work")/open-source-python
+    apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends kcat rsyslog-kafka &&
+        python3 -m venv "$python" && "$python/bin/pip" --quiet install -r scenarios/open-source/requirements.txt &&
+        PATH=$python/bin:$PATH:/usr/sbin scenarios/open-source/hunt.py "$release" "$work/open-source"
+}
+
 # The share of the single faults that three minutes inject into each of ten correct services.
 hunt_coverage() {
     tests/interop/install.sh python_clients kafkajs_client apache_kafka example_programs &&

@@ -13,6 +13,7 @@
 //! | consumer groups: owners, commits, what was processed | `groups.rs` |
 //! | transactions: markers, epochs, isolation | `transactions.rs`, `transactions/ledger.rs` |
 //! | applications whose records fail: listeners, and outboxes | `listeners.rs`, `outboxes.rs` |
+//! | a user's program: its properties, and its output against its input | `program.rs`, `delivery.rs` |
 //! | service during faults, within bounds | `service` |
 //! | brokers that are seen only from outside | `invariants/sampled.rs`, `service/polled.rs` |
 //! | the cluster serves again after it was healed | `progress.rs` |
@@ -25,6 +26,8 @@
 
 mod check;
 mod cycle;
+#[doc(hidden)]
+pub mod delivery;
 mod digest;
 mod excuses;
 mod groups;
@@ -34,6 +37,7 @@ mod listeners;
 mod names;
 mod objectives;
 mod outboxes;
+mod program;
 mod progress;
 mod property;
 mod reached;
@@ -58,6 +62,7 @@ pub use listeners::{ListenerPromise, Listeners};
 pub use names::Names;
 pub use objectives::{Measure, Measured, Objective, Objectives, Wait, WaitKind, Waits};
 pub use outboxes::{OutboxPromise, Outboxes};
+pub use program::{ProgramCheck, ProgramProperty};
 pub use progress::Progress;
 pub use property::{Property, PropertyKind};
 pub use reached::Reached;

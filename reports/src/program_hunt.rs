@@ -48,6 +48,9 @@ pub struct ProgramHunt {
     /// The failures of trials as they were first seen, before any was confirmed.
     #[serde(default)]
     pub seen: Vec<String>,
+    /// A hash of the scenario and of the files that its commands name. It is empty in a record of an earlier release.
+    #[serde(default)]
+    pub program_hash: String,
 }
 
 /// One schedule of faults.

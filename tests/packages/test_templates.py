@@ -63,6 +63,12 @@ class TestTemplate:
         assert run(service("scenarios"), tmp_path, SAFE, TRIBUNAL_TARBALL=TARBALL.as_uri()) == 0
         assert failures(tmp_path / "target/tribunal/junit.xml") == 0
 
+    def test_untested_service_fails(self, service, tmp_path):
+        (tmp_path / "tribunal/services").mkdir(parents=True)
+        (tmp_path / "tribunal/services/my shop.toml").write_text('name = "shop"\nserve = { command = ["true"] }')
+        assert run(service("scenarios"), tmp_path, SAFE) == 4
+        assert failures(tmp_path / "target/tribunal/service-my shop.xml") == 1
+
     def test_shard_reports_findings_alone(self, service, tmp_path):
         assert run(service("hunt"), tmp_path, LOSSY) == 100
         assert failures(tmp_path / "target/tribunal/part-2.xml") > 0

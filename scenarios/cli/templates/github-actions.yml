@@ -60,7 +60,7 @@ jobs:
     if: github.event_name != 'schedule'
     needs: install
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
@@ -71,6 +71,16 @@ jobs:
           tar -xf tribunal-binary.tar
           shopt -s nullglob
           .tribunal/bin/tribunal run tribunal/ tribunal/regressions/*.toml --settings-from tribunal/ --profile ci --github --junit target/tribunal/junit.xml
+      # Each file in tribunal/services has an [[app]]. Build it before this step.
+      - name: Hunt services
+        run: |
+          shopt -s nullglob
+          for file in tribunal/services/*.toml; do
+            name=$(basename "$file" .toml) accepted=/dev/null
+            [[ ! -e tribunal/services/accepted/$name.toml ]] || accepted=tribunal/services/accepted/$name.toml
+            .tribunal/bin/tribunal hunt --scenario "$file" --single-faults --budget 10m --min-coverage 80 --accept "$accepted" \
+              --out "target/tribunal/services/$name.json" --regressions target/tribunal/services --github --junit "target/tribunal/service-$name.xml"
+          done
       - uses: actions/upload-artifact@v4
         if: always()
         with:

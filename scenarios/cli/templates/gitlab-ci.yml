@@ -50,6 +50,14 @@ tribunal-scenarios:
   script:
     - shopt -s nullglob
     - tribunal run tribunal/ tribunal/regressions/*.toml --settings-from tribunal/ --profile ci --junit target/tribunal/junit.xml
+    # Each file in tribunal/services has an [[app]]. Build it before this step.
+    - |
+      for file in tribunal/services/*.toml; do
+        name=$(basename "$file" .toml) accepted=/dev/null
+        [[ ! -e tribunal/services/accepted/$name.toml ]] || accepted=tribunal/services/accepted/$name.toml
+        tribunal hunt --scenario "$file" --single-faults --budget 10m --min-coverage 80 --accept "$accepted" \
+          --out "target/tribunal/services/$name.json" --regressions target/tribunal/services --junit "target/tribunal/service-$name.xml"
+      done
 
 # Each shard reports and uploads its own findings, so a failed shard hides nothing.
 tribunal-hunt:

@@ -36,9 +36,11 @@ impl Live {
         ];
         for (index, app) in self.apps.iter().enumerate() {
             all.push((format!("app[{index}].command"), Some(&app.command)));
+            all.push((format!("app[{index}].ready"), app.ready.as_ref()));
             all.push((format!("app[{index}].verify"), app.verify.as_ref()));
         }
         for (index, delivery) in self.deliveries.iter().enumerate() {
+            all.push((format!("delivery[{index}].from_command"), delivery.from_command.as_ref()));
             all.push((format!("delivery[{index}].to_command"), delivery.to_command.as_ref()));
         }
         all.into_iter().filter_map(|(path, words)| Some((path, words?))).collect()
@@ -123,14 +125,22 @@ pub struct App {
     pub verify: Option<Vec<String>>,
     /// The time without progress after which `verify` runs. `None` is the default of a delivery.
     pub within: Option<Span>,
+    /// A command that succeeds once a process is ready for input.
+    pub ready: Option<Vec<String>>,
+    /// The time that a process has to become ready. `None` is 60 s.
+    pub starts_within: Option<Span>,
 }
 
 /// What must become of the records of an input topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Delivery {
-    /// The input topic.
+    /// The input topic. Empty with `from_command`.
     pub from: String,
+    /// A command that gives the service one input, whose identity is in `TRIBUNAL_ID`.
+    pub from_command: Option<Vec<String>>,
+    /// The number of inputs that the service must accept from that command. `None` is 10.
+    pub inputs: Option<u32>,
     /// The output topic. Empty with `to_command`.
     pub to: String,
     /// A command that prints the output, one record per line.
@@ -186,9 +196,11 @@ pub struct RegistryOutage {
 }
 
 defaults! {
-    App App { name: String::new(), command: Vec::new(), instances: 1, env: BTreeMap::new(), expire_sessions: true, verify: None, within: None };
+    App App { name: String::new(), command: Vec::new(), instances: 1, env: BTreeMap::new(), expire_sessions: true, verify: None, within: None, ready: None, starts_within: None };
     Delivery Delivery {
         from: String::new(),
+        from_command: None,
+        inputs: None,
         to: String::new(),
         to_command: None,
         filter: Filter::default(),
@@ -243,6 +255,12 @@ impl Keys for App {
         v.required("command", "Program and arguments, such as [\"python3\", \"worker.py\"].", &mut self.command);
         v.key("instances", "Number of processes; TRIBUNAL_INSTANCE counts them from 0.", &mut self.instances);
         v.key("env", "Variables; `${KAFKA_BOOTSTRAP_SERVERS}` is replaced here and in `command`.", &mut self.env);
+        v.key(
+            "ready",
+            "A command that succeeds once a process is ready; by default its first Fetch shows that.",
+            &mut self.ready,
+        );
+        v.key("starts_within", "Time that a process has to become ready; by default 60s.", &mut self.starts_within);
         v.key("expire_sessions", "Whether a dead process leaves its groups at once.", &mut self.expire_sessions);
         v.key("verify", "A command that checks the result. The file TRIBUNAL_INPUT has the input.", &mut self.verify);
         v.key("within", "Time without progress after which `verify` runs; by default 10s.", &mut self.within);
@@ -251,7 +269,13 @@ impl Keys for App {
 
 impl Keys for Delivery {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
-        v.required("from", "The input topic.", &mut self.from);
+        v.key("from", "The input topic.", &mut self.from);
+        v.key(
+            "from_command",
+            "Instead of `from`: a command that gives the service the input `${TRIBUNAL_ID}`.",
+            &mut self.from_command,
+        );
+        v.key("inputs", "Number of inputs from that command; by default 10.", &mut self.inputs);
         v.key("to", "The output topic, read as by `read_committed`.", &mut self.to);
         v.key("to_command", "Instead of `to`: a command that prints one identity per line.", &mut self.to_command);
         v.key("filter", "Which inputs must arrive, such as `json:amount >= 100`. Others must not.", &mut self.filter);

@@ -9,7 +9,7 @@ const LINES: usize = 12;
 /// The characters that are kept of a line.
 const WIDTH: usize = 400;
 /// The bytes at the end of an output that are searched.
-const SEARCHED: u64 = 4 << 20;
+pub(crate) const SEARCHED: u64 = 4 << 20;
 
 /// The last bytes of a file, without colours and other control characters.
 pub(crate) fn end_of(path: &Path, length: u64) -> io::Result<String> {

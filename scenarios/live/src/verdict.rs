@@ -1,7 +1,7 @@
 //! What a live run has shown, against what its file expects.
 
 use tribunal_language::internal::Expect;
-use tribunal_model::Property;
+use tribunal_model::{ProgramProperty, Property};
 use tribunal_reports::REAL_BROKERS;
 use tribunal_reports::words::spell_brokers;
 use tribunal_world::run::{RunOutcome, Tally, Violation};
@@ -29,20 +29,27 @@ pub struct Verdict {
 
 impl Verdict {
     /// Puts the outcome of a run into sentences. It is the only run of its scenario, so it must show all that `expect` asks for.
-    pub(crate) fn of(run: &RunOutcome, expect: &Expect) -> Verdict {
+    pub(crate) fn of(run: &RunOutcome, expect: &Expect, with_causes: bool) -> Verdict {
         let mut tally = Tally::of(&run.scenario, &run.path, expect, true);
         tally.add(run);
         let whole = tally.finish();
         let unshown =
             whole.never_shown.iter().map(|property| format!("`{property}` was not violated, but `must` requires it"));
         let unreached = whole.never_reached.iter().map(|kind| format!("`{}` did not happen", kind.name()));
-        let sentence = |one: &Violation| match one.cause.is_empty() {
+        let sentence = |one: &Violation| match one.cause.is_empty() || !with_causes {
             true => one.detail.clone(),
             false => format!("{} ({})", one.detail, spell_brokers(&one.cause, &[])),
         };
+        // The caller knows how the program has ended, and has an exit code for that.
+        let is_listed = |one: &&Violation| one.program_property() != Some(ProgramProperty::Program);
         Verdict {
             judged: true,
-            violations: run.violations.iter().map(|one| (one.property.name().to_owned(), sentence(one))).collect(),
+            violations: run
+                .violations
+                .iter()
+                .filter(is_listed)
+                .map(|one| (one.name().to_owned(), sentence(one)))
+                .collect(),
             allowed: run.expected.len() + run.allowed.len(),
             missing: unshown.chain(unreached).collect(),
             faults: run.faults as usize,

@@ -196,7 +196,7 @@ impl Reporter for Collector<'_> {
             let (finding, first, verdict) = (answer.findings.first(), run.violations.first(), run.verdict.name());
             let harm = finding.map(|finding| &finding.harm).or(first.map(|first| &first.detail)).or(run.limit.as_ref());
             own.fail(Failure {
-                kind: first.map_or(verdict, |first| first.property.name()).to_owned(),
+                kind: first.map_or(verdict, |first| first.name()).to_owned(),
                 message: format!("seed {:#x}: {}", run.seed, harm.map_or(verdict, String::as_str)),
                 body: run_text(run, answer, "FAIL"),
                 file: Some(run.scenario_path.clone()),

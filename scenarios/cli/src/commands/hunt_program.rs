@@ -89,6 +89,9 @@ pub(crate) struct ProgramArgs {
     /// A file of known findings, each with a cause and a reason. They become warnings
     #[arg(long, value_name = "FILE", requires = "live")]
     accept: Option<PathBuf>,
+    /// Continue the hunt of this record: retry its findings, and skip the faults that it has passed. A missing file starts a new hunt
+    #[arg(long = "continue", value_name = "RECORD", requires = "live")]
+    earlier: Option<PathBuf>,
     /// Also inject errors that clients do not retry, and faults of admin requests
     #[arg(long, requires = "live")]
     all_faults: bool,
@@ -115,7 +118,7 @@ fn parse_topic(text: &str) -> Result<String, String> {
 pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>) -> Exit {
     let (output, brokers) = (args.how.output, chosen.brokers());
     let options = options(args, brokers, chosen.deterministic().is_some());
-    let (options, more) = match options.and_then(|options| Ok((options, more_options(&args.program)?))) {
+    let (more, options) = match options.and_then(|options| Ok((more_options(&args.program, &options)?, options))) {
         Ok(options) => options,
         Err(wrong) => return args.machines.refuse("hunt", &wrong, output),
     };
@@ -287,11 +290,23 @@ fn options(args: &HuntArgs, brokers: Option<&Brokers>, is_simulated: bool) -> Re
     })
 }
 
-fn more_options(program: &ProgramArgs) -> Result<MoreOptions, Wrong> {
+fn more_options(program: &ProgramArgs, options: &Options) -> Result<MoreOptions, Wrong> {
     let mut more = MoreOptions::default();
     (more.single_faults, more.min_coverage) = (program.single_faults, program.min_coverage.unwrap_or(0));
     more.accepted =
         program.accept.as_deref().map(Accepted::read).transpose().map_err(Wrong::Usage)?.unwrap_or_default();
+    match &program.earlier {
+        Some(path) if path.is_file() || path.join("hunt.json").exists() => {
+            let unknown = || Err(format!("{} is no record of a hunt in a program", path.display()));
+            let record = ProgramHunt::read(path)
+                .unwrap_or_else(unknown)
+                .and_then(|record| options.can_continue(&record).map(|()| record));
+            more.earlier =
+                Some(record.map_err(|why| Wrong::Usage(format!("{why}; check --continue, or remove the file")))?);
+        }
+        Some(path) => super::output::note(format!("there is no record at {}, so a new hunt begins", path.display())),
+        None => {}
+    }
     Ok(more)
 }
 

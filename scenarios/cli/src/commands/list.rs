@@ -5,7 +5,7 @@ use tribunal_common::{Bug, ObsKind, RarePath};
 use tribunal_language::files::{catalog, regressions};
 use tribunal_language::internal::{Plan, Scenario};
 use tribunal_language::{faults, reference};
-use tribunal_model::{Property, PropertyKind};
+use tribunal_model::{ProgramProperty, Property, PropertyKind};
 
 use super::args::MessageFormat;
 use super::lookup_args::{ListArgs, Listed};
@@ -111,6 +111,13 @@ pub(super) fn items(what: Listed) -> Vec<Item> {
                 let always = if property.always_on() { ", always" } else { "" };
                 item("property", property.name(), &format!("{} ({judged}{always})", property.about()))
             })
+            .chain(ProgramProperty::ALL.iter().map(|own| {
+                item(
+                    "program-property",
+                    own.name(),
+                    &format!("{} (not for [expect]; enabled by {})", own.about(), own.enabled_by()),
+                )
+            }))
             .collect(),
         Listed::RarePaths => RarePath::ALL.iter().map(|path| item("rare-path", path.name(), path.about())).collect(),
         Listed::Regressions => regressions()

@@ -120,6 +120,10 @@ fn properties_page() -> String {
         });
         page += &format!("\n## {title}\n{}", table(["Property", "Enabled", "Meaning"], rows));
     }
+    let rows = tribunal_model::ProgramProperty::ALL
+        .iter()
+        .map(|own| [code(own.name()), escaped(own.enabled_by()), escaped(own.about())]);
+    page += &format!("\n## Your own program\n{}", table(["Property", "Enabled by", "Meaning"], rows));
     let rows = tribunal_model::Excuse::ALL.iter().map(|rule| {
         let ([event, covers, source], properties) =
             (rule.texts().map(escaped), Vec::from_iter(rule.properties().iter().map(|one| code(one.name()))));

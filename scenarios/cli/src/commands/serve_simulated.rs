@@ -37,8 +37,8 @@ pub(super) fn serve(args: &ServeArgs, world: &DeterministicWorld) -> Exit {
         report: !args.no_report,
         until: None,
     };
-    let path = plan.path.clone();
-    let request = RunRequest { subject: Subject::Plan(Arc::new(plan), path), recorded: None, required: true };
+    // No file has the command and the flags, so a replay needs the run's folder.
+    let request = RunRequest { subject: Subject::Plan(Arc::new(plan), String::new()), recorded: None, required: true };
     let mut cases = Vec::new();
     world.echo_next_run();
     let exit = match collect(&[request], &options, Some(&WithRegressions(world)), HUMAN, &mut cases) {

@@ -177,7 +177,7 @@ async fn serve(
     let hung = async {
         let Some((hang, timeout)) = hang else { return std::future::pending().await };
         hang.await;
-        Ending::Hung(format!("the program hangs: it did not end within {timeout:?}"))
+        Ending::after_timeout(timeout)
     };
     let ending = match Program::start(
         &args.command,
@@ -417,8 +417,11 @@ async fn stop(
 /// Says what a scenario has shown. `exit` is the result of everything else.
 fn judge(conclusion: &Conclusion, exit: Exit, results: &mut Results) -> Exit {
     let verdict = &conclusion.verdict;
-    let unmet =
-        verdict.missing.iter().filter(|_| exit == Exit::AllHeld).map(|what| ("expect".to_owned(), what.clone()));
+    let unmet = verdict
+        .missing
+        .iter()
+        .filter(|_| exit == Exit::AllHeld)
+        .map(|what| (tribunal_model::ProgramProperty::Expect.to_string(), what.clone()));
     results.observed.violations = verdict.violations.iter().cloned().chain(unmet).collect();
     let mut say = |line: String| {
         note(&line);

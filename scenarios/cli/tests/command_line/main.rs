@@ -38,6 +38,7 @@ mod security;
 mod serve;
 mod serve_scenario;
 mod serve_worlds;
+mod service_shapes;
 mod settings;
 mod settled;
 mod side_effects;

@@ -138,12 +138,17 @@ fn a_sequence_of_faults_is_split_to_the_one_that_loses() {
         workload = [{ kind = "producer", topic = "in", at = ["0s"], headers = 1 }]
         delivery = [{ from = "in", to = "orders", match = "header:header-0", match_output = "value", within = "2s" }]"#;
     fs::write(folder.join("s.toml"), scenario).unwrap();
-    let output = command(&folder, &["hunt", "--fail-fast", "--budget=5m", "--scenario=s.toml"]).output().unwrap();
+    let accepted =
+        "accept = [{ cause = 'at-least-once after refused send at Produce orders', reason = 'it comes first' }]";
+    fs::write(folder.join("known.toml"), accepted).unwrap();
+    let output = command(&folder, &["hunt", "--fail-fast", "--budget=5m", "--accept=known.toml", "--scenario=s.toml"])
+        .output()
+        .unwrap();
     assert_eq!(output.status.code(), Some(100), "{output:?}");
     let record = record(&folder);
     assert_eq!(record.findings[0].faults, [("Produce 1 (topic orders)".into(), "NOT_LEADER_OR_FOLLOWER".into())]);
     // The loss was first seen with more input than the scenario's one record.
-    assert!(!record.seen[0].contains("of 1 ") && record.findings[0].detail.contains("of 1 "), "{record:?}");
+    assert!(!record.seen[1].contains("of 1 ") && record.findings[0].detail.contains("of 1 "), "{record:?}");
     let faults = record.attempts.len();
     for says in [format!("trying {faults} single"), format!(" of {faults} single faults"), "would need about".into()] {
         assert!(out(&output).contains(&says), "{says}: {}", out(&output));
@@ -206,5 +211,6 @@ fn a_service_that_writes_nothing_violates_at_least_once() {
     let served = command(&folder, &["serve", "--listen=127.0.0.1:0", "--scenario=s.toml"]).output().unwrap();
     assert_eq!(served.status.code(), Some(100));
     assert!(err(&served).contains("at-least-once: out has 2 missing of 2"), "{}", err(&served));
+    assert!(err(&served).contains("; app idle/0 has ended with exit code 0"), "{}", err(&served));
     assert!(err(&command(&folder, &["run", "s.toml"]).output().unwrap()).contains("needs a live cluster"));
 }

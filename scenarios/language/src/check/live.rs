@@ -5,6 +5,7 @@ use crate::keys::{Clients, Context};
 use crate::live_tables::{Identity, Live, variable_name};
 
 const MAX_INSTANCES: u32 = 32;
+const MAX_INPUTS: u32 = 100_000;
 
 pub(crate) fn check(cx: &mut Context, live: &Live) {
     for table in ["serve", "app[0]", "delivery[0]", "registry_outage[0]"] {
@@ -32,6 +33,7 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
             cx.error_at(&at("name"), format!("two apps are called `{}`", app.name), "rename one, or use `instances`");
         }
         app.within.into_iter().for_each(|within| positive(cx, &at("within"), within));
+        app.starts_within.into_iter().for_each(|within| positive(cx, &at("starts_within"), within));
         if app.within.is_some() && app.verify.is_none() {
             cx.error_at(
                 &at("within"),
@@ -43,6 +45,16 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
     }
     for (index, delivery) in live.deliveries.iter().enumerate() {
         let at = |key: &str| format!("delivery[{index}].{key}");
+        if delivery.from.is_empty() == delivery.from_command.is_none() {
+            cx.error_at(&at("from"), "a delivery needs one input", "give either a topic in `from`, or `from_command`");
+        }
+        if delivery.from_command.is_none() && delivery.inputs.is_some() {
+            cx.error_at(&at("inputs"), "`inputs` is for `from_command`", "a producer [[workload]] feeds a topic");
+        }
+        if delivery.from_command.is_some() && delivery.filter != Default::default() {
+            cx.error_at(&at("filter"), "a command's inputs have no parts to filter by", "leave it out");
+        }
+        delivery.inputs.into_iter().for_each(|inputs| _ = bounds(cx, &at("inputs"), inputs, 1..=MAX_INPUTS));
         if delivery.to.is_empty() == delivery.to_command.is_none() {
             cx.error_at(&at("to"), "a delivery needs one output", "give either a topic in `to`, or `to_command`");
         }
@@ -51,7 +63,7 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
         {
             cx.error_at(&at("match_output"), "a command's lines have no key and no headers", "leave it out");
         }
-        if delivery.from == delivery.to {
+        if delivery.from == delivery.to && !delivery.to.is_empty() {
             cx.error_at(&at("to"), "the output topic is the input topic", "name the topic that the service writes");
         }
         if delivery.dead_letters.as_ref().is_some_and(|topic| [&delivery.from, &delivery.to].contains(&topic)) {

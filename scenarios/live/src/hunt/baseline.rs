@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::explain::broken_check;
-use super::observed::Observed;
+use super::observed::{Ending, Observed};
 use super::targets::{Class, StableNames};
 use super::trial::{Trial, quoted};
 use super::{Options, Problem};
@@ -27,6 +27,8 @@ pub(super) struct Baseline {
     /// The time of the slowest run.
     pub(super) seconds: f64,
     pub(super) longest_join: f64,
+    /// The most processes of apps that have ended in a run.
+    pub(super) exits: usize,
     pub(super) warnings: Vec<String>,
     /// The time after which a trial counts as hung.
     pub(super) timeout: Duration,
@@ -56,8 +58,22 @@ impl Baseline {
                     && runs.is_empty()
                     && trial.failure().is_none_or(|(kind, _)| kind != "failure") =>
                 {
+                    let set_by = match given {
+                        None if options.budget.is_some() && !options.is_simulated() => {
+                            "a third of --budget, but at least 30s"
+                        }
+                        _ => "--timeout",
+                    };
+                    let run = &trial.observed;
+                    let waited = matches!(run.ending, Ending::Hung(_)).then(|| format!("it had {limit:?} ({set_by})"));
+                    let why: String = waited
+                        .iter()
+                        .chain(&run.exits)
+                        .chain(&run.diagnosis.warnings)
+                        .flat_map(|why| ["; ", why])
+                        .collect();
                     return Err(Problem::NoTraffic(format!(
-                        "the program never connected to the cluster. {CONNECT}{}",
+                        "the program never connected to the cluster{why}. {CONNECT}{}",
                         quoted(&trial.output)
                     )));
                 }
@@ -66,7 +82,12 @@ impl Baseline {
                         && !options.is_simulated()
                         && let Some(budget) = options.budget =>
                 {
-                    let help = "If it never ends, it hangs without faults; declare a service as an [[app]]";
+                    let help = match options.has_command() {
+                        true => "If it never ends, it hangs without faults; declare a service as an [[app]]",
+                        false => {
+                            "An app without `ready` is awaited until it fetches its input, or for its `starts_within`"
+                        }
+                    };
                     let why = too_long("over ", limit, budget);
                     return Err(Problem::Unhealthy(format!("{why}. {help}{}", quoted(&trial.output))));
                 }
@@ -112,6 +133,7 @@ impl Baseline {
         }
         Ok(Some(Baseline {
             warnings,
+            exits: runs.iter().map(|run| run.exits.len()).max().unwrap_or(0),
             classes: names.classes(leanest),
             names,
             seconds,

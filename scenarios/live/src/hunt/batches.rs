@@ -4,6 +4,7 @@ use std::slice::from_ref;
 use std::time::{Duration, SystemTime};
 
 use tribunal_host::lock;
+use tribunal_model::ProgramProperty;
 use tribunal_reports::program_hunt::Outcome;
 
 use super::coverage::attempt;
@@ -65,6 +66,14 @@ impl Hunter<'_> {
                 lock(self.state).queue.singles.can_feed = false;
             }
             self.pass(&hits, &trial);
+            return Ok(false);
+        }
+        if let [(Single { injection, .. }, _)] = &hits[..]
+            && let Some(note) = self.tolerance(injection, &trial)
+        {
+            let state = &mut *lock(self.state);
+            state.settle(injection, trial.timed(attempt(from_ref(injection), Outcome::Passed, &note)));
+            state.record.warnings.push(note);
             return Ok(false);
         }
         if !is_split {
@@ -311,7 +320,7 @@ impl Hunter<'_> {
 
 /// Whether the check after each turn would have seen this violation.
 fn is_of_delivery(property: &str) -> bool {
-    tribunal_model::Property::ALL.iter().all(|of_brokers| of_brokers.name() != property) && property != "expect"
+    ProgramProperty::from_name(property).is_some_and(|own| own != ProgramProperty::Expect)
 }
 
 /// The fates of faults that were each aimed at their `nth`. A program that fails may end before their requests.

@@ -26,6 +26,7 @@ pub(super) enum Kind {
     LostResponse,
     Pause,
     Rebalance,
+    RefusedSend,
     RegistryOutage,
     Restart,
 }
@@ -46,6 +47,7 @@ impl Kind {
             Fault::LostResponse => Kind::LostResponse,
             Fault::Pause => Kind::Pause,
             Fault::Rebalance => Kind::Rebalance,
+            Fault::Refused(_) => Kind::RefusedSend,
             Fault::RegistryOutage => Kind::RegistryOutage,
             Fault::Restart => Kind::Restart,
             Fault::SlowResponse(_) => Kind::Delay,
@@ -68,6 +70,7 @@ impl Kind {
             Kind::LostResponse => "lost response",
             Kind::Pause => "pause",
             Kind::Rebalance => "rebalance",
+            Kind::RefusedSend => "refused send",
             Kind::RegistryOutage => "registry outage",
             Kind::Restart => "restart",
         }

@@ -1,6 +1,6 @@
 //! The errors that a hunt injects: what Apache Kafka returns, by API and version.
 //!
-//! Each row's comment names its source in Kafka's repository, as of commit 1eb7644349c of the 4.0 line. "Listed" means the
+//! Each row's comment names its source in Kafka's repository, as of release 4.1.1. "Listed" means the
 //! possible error codes in the documentation of the API's response class in `org.apache.kafka.common.requests`.
 //!
 //! An error is here only if a passing condition explains it and leaves no trace, such as a leader that has moved away and back.
@@ -9,7 +9,8 @@
 
 use std::ops::RangeInclusive;
 
-use super::faults::Fault::{self, Burst, Error, ErrorAfter};
+use super::faults::Fault::{self, Burst, Error, ErrorAfter, Refused};
+use super::faults::Scope;
 use super::observed::Request;
 
 /// What a request must be like for Kafka to return the error.
@@ -49,7 +50,8 @@ const UNAVAILABLE: Fault = Error("COORDINATOR_NOT_AVAILABLE");
 const TRANSIENT: &[Row] = &[
     // Listed.
     ("Produce", ANY, Always, NOT_LEADER, 8),
-    ("Produce", ANY, Always, Error("UNKNOWN_TOPIC_OR_PARTITION"), 77),
+    ("Produce", 0..=12, Always, Error("UNKNOWN_TOPIC_OR_PARTITION"), 77),
+    ("Produce", 13..=LAST, Always, Error("UNKNOWN_TOPIC_ID"), 77),
     ("Produce", ANY, AcksAll, Burst("NOT_ENOUGH_REPLICAS"), 12),
     ("Produce", ANY, AcksAll, Error("NOT_ENOUGH_REPLICAS"), 41),
     ("Produce", ANY, AcksAll, ErrorAfter("NOT_ENOUGH_REPLICAS_AFTER_APPEND"), 43),
@@ -100,23 +102,32 @@ const TRANSIENT: &[Row] = &[
     ("EndTxn", ANY, Always, UNAVAILABLE, 74),
     ("FindCoordinator", ANY, Always, UNAVAILABLE, 47),
     ("Heartbeat", ANY, Always, MOVED, 56),
+    ("Heartbeat", ANY, Always, UNAVAILABLE, 98),
     ("InitProducerId", ANY, TransactionalId, MOVED, 40),
     ("InitProducerId", ANY, TransactionalId, LOADING, 65),
     ("InitProducerId", ANY, TransactionalId, UNAVAILABLE, 90),
     ("OffsetFetch", ANY, Always, LOADING, 32),
     // OffsetMetadataManager.java, while a transaction with offsets completes.
     ("OffsetFetch", 7..=LAST, RequiresStable, Error("UNSTABLE_OFFSET_COMMIT"), 33),
-    // TransactionCoordinator.scala, while the previous transaction completes.
+    // TransactionCoordinator.scala, while an earlier change of the transaction is being written.
     ("AddOffsetsToTxn", ANY, Always, CONCURRENT, 38),
     ("AddPartitionsToTxn", ANY, Always, CONCURRENT, 38),
+    ("EndTxn", ANY, Always, CONCURRENT, 70),
     ("InitProducerId", ANY, TransactionalId, CONCURRENT, 70),
-    // ProducerIdManager.scala, while it waits for a block of ids.
+    // RPCProducerIdManager.java, while it waits for a block of ids.
     ("InitProducerId", ANY, NoTransactionalId, LOADING, 50),
-    // `GroupCoordinator.validateGroupStatus`.
+    // GroupCoordinatorService.java and CoordinatorRuntime.java.
     ("JoinGroup", ANY, IsNoMember, MOVED, 44),
     ("JoinGroup", ANY, IsNoMember, LOADING, 69),
     ("JoinGroup", ANY, IsNoMember, UNAVAILABLE, 94),
     ("SyncGroup", ANY, Always, MOVED, 56),
+];
+
+/// A service may stop at these, but must not drop the record in silence. Java's producer splits a batch that is too large, and
+/// retries its parts, so INVALID_RECORD comes first. Both are listed.
+const REFUSALS: &[Row] = &[
+    ("Produce", 8..=LAST, Always, Refused("INVALID_RECORD"), 3),
+    ("Produce", ANY, Always, Refused("MESSAGE_TOO_LARGE"), 4),
 ];
 
 /// Some clients do not retry these, so they need `--all-faults`.
@@ -143,7 +154,7 @@ const UNRETRIED: &[Row] = &[
 ];
 
 /// The errors that Kafka can return to this request, each with its rank.
-pub(super) fn returned_to(request: &Request, with_unretried: bool) -> Vec<(u32, Fault)> {
+pub(super) fn returned_to(request: &Request, scope: Scope) -> Vec<(u32, Fault)> {
     let holds = |when: When| match when {
         _ if request.acks == Some(0) => false,
         Always => true,
@@ -158,7 +169,10 @@ pub(super) fn returned_to(request: &Request, with_unretried: bool) -> Vec<(u32, 
     };
     // Without idempotence a retry can be overtaken.
     let may_reorder = |fault| fault == NOT_LEADER && request.api == "Produce" && !request.idempotent;
-    let rows = TRANSIENT.iter().chain(UNRETRIED.iter().filter(|_| with_unretried));
+    let rows = TRANSIENT
+        .iter()
+        .chain(UNRETRIED.iter().filter(|_| scope.all))
+        .chain(REFUSALS.iter().filter(|_| scope.refusals));
     rows.filter(|(api, versions, when, ..)| *api == request.api && versions.contains(&request.version) && holds(*when))
         .map(|&(.., fault, rank)| (if may_reorder(fault) { 1 } else { rank }, fault))
         .collect()
@@ -172,7 +186,7 @@ mod tests {
     fn errors_depend_on_version_and_contents() {
         let errors = |api: &str, version, has_leader_epoch, groups| {
             let request = Request { api: api.into(), version, has_leader_epoch, groups, ..Request::default() };
-            Vec::from_iter(returned_to(&request, false).into_iter().map(|(_, fault)| fault))
+            Vec::from_iter(returned_to(&request, Scope::default()).into_iter().map(|(_, fault)| fault))
         };
         assert_eq!(errors("Fetch", 5, false, vec![]), [NOT_LEADER, Error("UNKNOWN_TOPIC_OR_PARTITION")]);
         assert_eq!(
@@ -192,7 +206,8 @@ mod tests {
 
     #[test]
     fn errors_depend_on_the_clients_settings() {
-        let has = |request: Request, fault| returned_to(&request, false).iter().any(|(_, one)| *one == fault);
+        let has =
+            |request: Request, fault| returned_to(&request, Scope::default()).iter().any(|(_, one)| *one == fault);
         let produce = |acks| Request { api: "Produce".into(), acks: Some(acks), ..Request::default() };
         assert_eq!([1, -1].map(|acks| has(produce(acks), ErrorAfter("NOT_LEADER_OR_FOLLOWER"))), [false, true]);
         let fetch =

@@ -1,5 +1,6 @@
 //! Explains a failure by the requests of its trial.
 
+use tribunal_model::ProgramProperty::{self, AtLeastOnce, AtMostOnce, DeliveryChecked, FilteredOut, Verify};
 use tribunal_world::internal::Remedy;
 
 use super::errors::FORCES_ABORT;
@@ -8,7 +9,6 @@ use super::observed::{Observed, Request};
 use super::targets::Injection;
 use super::trial::{Trial, quoted};
 use super::{Options, Problem};
-use crate::service::verify::VERIFY;
 
 /// The number of lines about the client's next requests.
 const STEPS: usize = 4;
@@ -23,7 +23,7 @@ pub(super) fn broken_check(options: &Options, trial: &Trial) -> Option<Problem> 
     let ((kind, why), run) = (trial.failure()?, &trial.observed);
     let has_both = options.has_command() && !options.template.scenario.live().apps.is_empty();
     let message = match kind {
-        VERIFY => format!(
+        _ if kind == Verify.name() => format!(
             "the verifier fails without faults. Make it pass on a healthy cluster first; `setup` of [serve] can reset a database\n  | {why}"
         ),
         "failure" if has_both => format!(
@@ -34,7 +34,7 @@ pub(super) fn broken_check(options: &Options, trial: &Trial) -> Option<Problem> 
         _ => format!("the service fails without faults ({why}). Check it, and the delivery's `match` and `filter`"),
     };
     let facts: String =
-        run.diagnosis.facts.iter().filter(|_| kind != VERIFY).flat_map(|fact| ["\n  | ", fact]).collect();
+        run.diagnosis.facts.iter().filter(|_| kind != Verify.name()).flat_map(|fact| ["\n  | ", fact]).collect();
     Some(Problem::Unhealthy(message + &facts + &quoted(&trial.output)))
 }
 
@@ -69,16 +69,16 @@ fn next_requests(run: &Observed) -> Vec<String> {
 /// What the requests suggest. `kind` is the violated property, `failure` or `hang`.
 pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Vec<String> {
     let is_unfenced = |one: &Request| one.api == "TxnOffsetCommit" && !one.is_member;
-    match kind {
-        "at-most-once"
+    match ProgramProperty::from_name(kind) {
+        Some(AtMostOnce)
             if run.diagnosis.remedies.is_empty()
                 && schedule.iter().all(|one| one.fault == Fault::Pause)
                 && run.requests.iter().any(is_unfenced) =>
         {
             return vec![Remedy::FenceCommits.to_string()];
         }
-        "at-least-once" | "at-most-once" => return run.diagnosis.remedies.clone(),
-        "delivery-checked" | "filtered-out" => return Vec::new(),
+        Some(AtLeastOnce | AtMostOnce) => return run.diagnosis.remedies.clone(),
+        Some(DeliveryChecked | FilteredOut) => return Vec::new(),
         _ => {}
     }
     let any = |test: &dyn Fn(&Request) -> bool| run.requests.iter().any(test);
@@ -126,7 +126,8 @@ pub(super) fn remedies(run: &Observed, schedule: &[Injection], kind: &str) -> Ve
         (aborted && uncommitted.into_iter().any(is_transactional), Remedy::ReadCommitted),
         (produced(&is_never_aborted), Remedy::AbortFailed),
         (produced(&|one| one.idempotent) && is_slow, Remedy::AwaitResult),
-        (matches!(kind, "failure" | "hang" | VERIFY) && any(&is_rejected), Remedy::CatchCommitError),
+        (["failure", "hang", Verify.name()].contains(&kind) && any(&is_rejected), Remedy::CatchCommitError),
+        (has(&Fault::is_refusal), Remedy::CheckSends),
         (has(&|fault| fault == Fault::RegistryOutage), Remedy::RetryRegistry),
     ];
     all.into_iter().filter(|(applies, _)| *applies).map(|(_, remedy)| remedy.to_string()).collect()

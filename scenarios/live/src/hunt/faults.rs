@@ -34,6 +34,8 @@ pub(super) enum Fault {
     RegistryOutage,
     /// A fault of simulated processes, at so many microseconds. That is just before its request in a run without faults.
     Below(Below, u64),
+    /// A Produce is refused with an error that no client retries.
+    Refused(&'static str),
 }
 
 use Fault::*;
@@ -44,7 +46,7 @@ impl Fault {
         let (key, value, applied): (_, Value, _) = match self {
             LostResponse => ("close", true.into(), true),
             LostRequest => ("close", true.into(), false),
-            Error(error) => ("error", error.into(), false),
+            Error(error) | Refused(error) => ("error", error.into(), false),
             ErrorAfter(error) => ("error", error.into(), true),
             Burst(error) => return vec![("times", 3.into()), ("error", error.into())],
             SlowResponse(millis) => ("delay", format!("{millis}ms").into(), true),
@@ -65,6 +67,7 @@ impl Fault {
         match self {
             LostResponse | ErrorAfter(_) | SlowResponse(_) | Late => "unknown outcome",
             LostRequest | Error(_) | Burst(_) => "failed request",
+            Refused(_) => "refused send",
             Rebalance | Pause => "rebalance",
             Failover { .. } => "failover",
             Kill { .. } | Restart => "process restart",
@@ -73,6 +76,10 @@ impl Fault {
             Fault::Below(Below::DelayedThread, _) => "delayed thread",
             Fault::Below(..) => "network trouble",
         }
+    }
+
+    pub(super) fn is_refusal(self) -> bool {
+        matches!(self, Refused(_))
     }
 
     /// Whether it uses up much of a client's time or retries. A schedule has at most one such fault.
@@ -88,6 +95,7 @@ impl fmt::Display for Fault {
             LostRequest => write!(f, "connection closed before the request took effect"),
             Error(error) => write!(f, "{error}"),
             ErrorAfter(error) => write!(f, "{error} after the request took effect"),
+            Refused(error) => write!(f, "send refused for good with {error}"),
             Burst(error) => write!(f, "{error} three times in a row"),
             SlowResponse(millis) => write!(f, "response delayed by {millis} ms"),
             Late => write!(f, "late delivery after a disconnect"),
@@ -109,6 +117,8 @@ impl fmt::Display for Fault {
 pub(super) struct Scope {
     /// Faults of processes, if the scenario has apps.
     pub(super) apps: bool,
+    /// Sends that are refused for good, if a delivery or a verifier would show what became of their records.
+    pub(super) refusals: bool,
     /// Errors that clients do not retry, and faults of admin requests.
     pub(super) all: bool,
     /// Delays past Kafka's default timeouts, and faults below requests.
@@ -162,7 +172,7 @@ pub(super) fn suited(request: &Request, scope: Scope) -> Vec<(u32, Fault)> {
         }
         _ => {}
     }
-    faults.extend(returned_to(request, scope.all));
+    faults.extend(returned_to(request, scope));
     let [before, after] = [false, true].map(|applied| Kill { applied });
     match api {
         "OffsetCommit" | "TxnOffsetCommit" if scope.apps => faults.extend([(1, before), (4, after), (23, Pause)]),

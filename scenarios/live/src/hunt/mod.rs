@@ -15,6 +15,7 @@ mod batches;
 mod below;
 mod confirm;
 mod coverage;
+mod earlier;
 mod errors;
 mod explain;
 mod faults;
@@ -22,6 +23,7 @@ mod libraries;
 mod observed;
 mod proven_loss;
 mod queue;
+mod refusals;
 mod rounds;
 mod secrets;
 mod singles;
@@ -115,6 +117,8 @@ pub struct MoreOptions {
     pub min_coverage: u8,
     /// The causes that are no findings.
     pub accepted: Accepted,
+    /// The record of the hunt that this one continues.
+    pub earlier: Option<ProgramHunt>,
 }
 
 /// Why a hunt cannot go on. None of these is a finding.
@@ -190,6 +194,7 @@ pub fn hunt_with(
     let queue = Queue {
         scope: Scope {
             apps: !options.template.scenario.live().apps.is_empty(),
+            refusals: options.template.scenario.live().has_checks(),
             all: options.all_faults,
             is_simulated: options.is_simulated(),
         },
@@ -200,14 +205,16 @@ pub fn hunt_with(
         checked_topics: options.checked_topics(),
         ..Queue::default()
     };
-    let record = ProgramHunt::new(tribunal_language::build::id(), options.subject(), options.part);
+    let mut record = ProgramHunt::new(tribunal_language::build::id(), options.subject(), options.part);
+    record.program_hash = options.program_hash();
     progress(&record, 0, "running without faults");
     let state = Mutex::new(State { record, queue, ..State::default() });
     let is_interrupted = || interrupted.load(Ordering::Relaxed);
     match Baseline::measure(options, &is_interrupted) {
         Ok(Some(baseline)) => {
             let (combines, accepted) = (!more.single_faults, &more.accepted);
-            Hunter { options, baseline, started, interrupted, progress, state: &state, combines, accepted }.search()
+            Hunter { options, baseline, started, interrupted, progress, state: &state, combines, accepted }
+                .search(more.earlier.as_ref())
         }
         Ok(None) => {}
         Err(problem) => lock(&state).problem = Some(problem),
@@ -250,12 +257,18 @@ pub fn hunt_with(
     {
         record.problem = Some(options.template.hide(why));
     }
+    // A night on which the program does not even start must not erase the results of earlier ones.
+    if let Some(earlier) = more.earlier.clone().filter(|_| record.traffic.is_empty()) {
+        (record.attempts, record.coverage) = (earlier.attempts, earlier.coverage);
+        (record.findings, record.program_hash) = (earlier.findings, earlier.program_hash);
+        progress(record, 0, "");
+    }
     record.wall_s = started.elapsed().as_secs_f64();
     (std::mem::take(record), problem.take())
 }
 
 impl Hunter<'_> {
-    fn search(&self) {
+    fn search(&self, earlier: Option<&ProgramHunt>) {
         {
             let (state, classes) = (&mut *lock(self.state), &self.baseline.classes);
             state.record.healthy_s = self.baseline.seconds;
@@ -269,6 +282,10 @@ impl Hunter<'_> {
             state.queue.singles.healthy_s = self.baseline.seconds;
             state.queue.learn(classes, &[]);
             state.possible = state.queue.singles.waiting.len() + state.queue.too_slow.len();
+        }
+        self.report("");
+        if let Some(Err(problem)) = earlier.map(|earlier| self.continue_from(earlier)) {
+            lock(self.state).problem = Some(problem);
         }
         self.report("");
         let work = || {

@@ -1,6 +1,6 @@
 //! What a trial's `tribunal serve` hands to the hunt. Both are the same build, so this is no stored format.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use tribunal_language::internal::Action;
@@ -32,6 +32,16 @@ pub enum Ending {
     Aborted,
 }
 
+impl Ending {
+    /// The ending of a program that has reached its time limit.
+    #[doc(hidden)]
+    pub fn after_timeout(timeout: Duration) -> Ending {
+        Ending::Hung(format!(
+            "the program hangs: it did not end within {timeout:?} (`timeout` of [serve], or a hunt's --timeout)"
+        ))
+    }
+}
+
 /// One run of the program.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Observed {
@@ -49,6 +59,10 @@ pub struct Observed {
     pub(super) names: [Vec<String>; 3],
     /// Whether each fault of the file that aims at a request, a process or a clock had its effect.
     pub(super) injected: Vec<bool>,
+    /// Whether a process of an app has failed after a fault.
+    pub(super) has_app_failed: bool,
+    /// A sentence for each process that has exited with 0.
+    pub(super) exits: Vec<String>,
     pub(super) diagnosis: Diagnosis,
     /// The notes of a simulated run.
     pub(crate) notes: Vec<String>,
@@ -104,6 +118,8 @@ impl Context {
             unreplicated: run.unreplicated_topics(),
             registry_requests: self.registry_requests.get(),
             diagnosis: self.diagnosis.borrow().clone(),
+            has_app_failed: self.apps.borrow().has_any_failed,
+            exits: self.apps.borrow().ended_for_good(),
             ..observed
         }
     }
@@ -150,6 +166,8 @@ impl Observed {
             names: [names.clients, names.topics, names.groups],
             injected,
             diagnosis: Diagnosis::default(),
+            has_app_failed: false,
+            exits: Vec::new(),
             notes: Vec::new(),
         }
     }

@@ -14,6 +14,7 @@ use super::queue::Schedule;
 use super::targets::Injection;
 use super::trial::Trial;
 use super::{Hunter, Problem};
+use crate::service::inputs::INPUTS;
 use crate::{LiveScenario, duration};
 
 /// The longest pause between two bursts of saved input. The longer ones of the trial were recoveries from earlier faults.
@@ -102,6 +103,11 @@ impl Hunter<'_> {
             table.remove("rate");
             table.remove("for");
             table.insert("at", value(times));
+        }
+        let deliveries = self.options.template.scenario.live().deliveries.iter().enumerate();
+        for (index, delivery) in deliveries.filter(|(_, delivery)| delivery.from_command.is_some()) {
+            document["delivery"][index]["inputs"] =
+                value(i64::from(delivery.inputs.unwrap_or(INPUTS)) + further.len() as i64);
         }
         let text = document.to_string();
         let can = if self.options.is_simulated() { Capabilities::ANY_DETERMINISTIC } else { Capabilities::IN_PROCESS };

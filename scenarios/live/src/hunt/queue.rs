@@ -66,6 +66,8 @@ impl Queue {
                     Fault::Below(..) => usize::from(after.is_empty()),
                     // A later one may leave the group. If that fails, the group waits a session, whatever the program does.
                     Fault::Error(_) if selector.api == "ConsumerGroupHeartbeat" => 1,
+                    // Each needs a trial of its own.
+                    Fault::Refused(_) => 1,
                     _ => chosen.len(),
                 };
                 for (round, &nth) in (0..).zip(&chosen[..rounds]) {
@@ -161,6 +163,7 @@ pub(super) fn is_fair(schedule: &[Injection]) -> bool {
     });
     // franz-go gives up if a new connection closes at its first request, an InitProducerId: it suspects missing SASL.
     (closing.clone().count() <= 1 || closing.all(|one| one.selector.api != "InitProducerId"))
+        && (schedule.len() == 1 || !schedule.iter().any(|one| one.fault.is_refusal()))
         && schedule.iter().filter(|one| one.fault.is_long()).count() <= 1
         && schedule.iter().all(|one| alike(one) <= if one.fault.is_long() { 1 } else { 2 })
 }

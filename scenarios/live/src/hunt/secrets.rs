@@ -144,9 +144,10 @@ impl VisitMut for Secrets {
                 self.settings.extend(secret.map(|(name, _)| name.to_owned()));
                 secret.is_none()
             }),
-            ([_, "command" | "setup" | "teardown" | "to_command" | "verify"], Value::Array(words)) => {
-                self.clean_command(words)
-            }
+            (
+                [_, "command" | "from_command" | "ready" | "setup" | "teardown" | "to_command" | "verify"],
+                Value::Array(words),
+            ) => self.clean_command(words),
             (_, Value::Array(_) | Value::InlineTable(_)) => visit_value_mut(self, value),
             (["app", "env", name], _) if IS_NAME.is_match(name) && is_literal(&text) => {
                 set(value, self.variable(name, &text))

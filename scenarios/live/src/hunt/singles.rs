@@ -21,6 +21,9 @@ const SLOW_TURN: f64 = 3.0;
 /// What a fault adds in a sequence that repeats another one at a later request.
 const REPEATS: f64 = 60.0;
 
+/// A service whose run takes more seconds gets its first sequence before a refused send.
+const SLOW_RUN: f64 = 15.0;
+
 /// A fault that has no result yet.
 #[derive(Clone, Debug)]
 pub(super) struct Single {
@@ -52,6 +55,8 @@ pub(super) struct Singles {
     pub(super) healthy_s: f64,
     /// The requests and fault families that have failed or were slow.
     pub(super) postponed: SortedSet<(Selector, &'static str)>,
+    /// Whether a refused send has had a trial.
+    has_refused: bool,
     met: SortedSet<(Kind, String, Option<String>)>,
     /// The seconds that each turn has taken.
     turns: Vec<(Injection, f64)>,
@@ -61,7 +66,7 @@ pub(super) struct Singles {
 pub(super) fn step(class: &Class, all: &[Class], fault: Fault, round: u32) -> Option<Step> {
     let is_ambiguous = all.iter().filter(|other| other.selector == class.selector).count() > 1;
     match class.selector.api.as_str() {
-        _ if matches!(fault, Fault::Below(..)) => None,
+        _ if matches!(fault, Fault::Below(..) | Fault::Refused(_)) => None,
         "AddOffsetsToTxn"
         | "AddPartitionsToTxn"
         | "ConsumerGroupHeartbeat"
@@ -75,10 +80,11 @@ pub(super) fn step(class: &Class, all: &[Class], fault: Fault, round: u32) -> Op
     }
 }
 
-/// Each group counts on its own for a kill, so that every app is killed early.
+/// Each group and each written topic counts on its own for a kill, so that every app is killed early.
 fn meeting(Injection { selector, fault, .. }: &Injection) -> (Kind, String, Option<String>) {
     let kind = Kind::of(*fault);
-    (kind, selector.api.clone(), selector.group.clone().filter(|_| kind == Kind::Kill))
+    let written = selector.topic.as_ref().filter(|_| selector.api == "Produce");
+    (kind, selector.api.clone(), selector.group.as_ref().or(written).filter(|_| kind == Kind::Kill).cloned())
 }
 
 /// The faults in the order of their requests, because one does not count the requests that an earlier one has hit.
@@ -92,6 +98,15 @@ impl Singles {
     /// Takes the faults of the next trial. A sequence leaves a share for each of the other `idle_jobs`.
     pub(super) fn next(&mut self, idle_jobs: usize) -> Option<Batch> {
         self.sort();
+        // A sequence may use up the budget, and a refused send cannot be a part of one.
+        if !self.has_refused
+            && (self.healthy_s < SLOW_RUN || !self.met.is_empty())
+            && let Some(place) =
+                self.waiting.iter().position(|one| one.injection.fault.is_refusal() && !one.is_postponed)
+        {
+            self.has_refused = true;
+            return Some(Batch { singles: vec![self.waiting.remove(place)], is_sequence: false });
+        }
         let first = self.waiting.first()?.clone();
         let can_feed = self.can_feed;
         let takes_turn = |one: &Single| can_feed && one.step.is_some() && !one.is_postponed;

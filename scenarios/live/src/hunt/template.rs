@@ -225,7 +225,7 @@ mod tests {
                 is_member: api != "JoinGroup",
                 ..Request::default()
             };
-            for (_, fault) in suited(&request, Scope { apps: true, all: true, is_simulated: false }) {
+            for (_, fault) in suited(&request, Scope { apps: true, refusals: true, all: true, is_simulated: false }) {
                 let selector = Selector { api: api.into(), client: Some("a \"b\"\n".into()), ..Selector::default() };
                 let text = template.with(&[Injection { selector, nth: 2, fault }], Duration::from_secs(1));
                 let script =

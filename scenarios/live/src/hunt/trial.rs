@@ -6,13 +6,15 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use tribunal_model::ProgramProperty;
 use tribunal_reports::program_hunt::Attempt;
 
 use super::faults::Fault;
 use super::observed::{Ending, Observed};
+use super::refusals::{has_refusal, reports_refusal};
 use super::targets::Injection;
 use super::{Options, Problem};
-use crate::excerpt::{complaints_of, end_of, excerpt_of};
+use crate::excerpt::{SEARCHED, complaints_of, end_of, excerpt_of};
 use crate::process::Process;
 use crate::service::sequence::Steps;
 
@@ -30,6 +32,8 @@ pub(super) struct Trial {
     pub(super) observed: Observed,
     /// The part of the program's output, or of its verifier's, that tells of a failure.
     pub(super) output: String,
+    /// Whether the output names the error of a refused send.
+    pub(super) reports_refusal: bool,
     /// The time of the whole trial.
     pub(super) wall: Duration,
 }
@@ -73,6 +77,7 @@ impl Trial {
                 Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
             }
             _ => {
+                let reports_refusal = has_refusal(&observed) && end_of(&output, SEARCHED)?.lines().any(reports_refusal);
                 let mut output = match &observed.diagnosis.output {
                     Some(of_verifier) => of_verifier.clone(),
                     None if observed.ending == Ending::Passed && !observed.requests.is_empty() => {
@@ -85,7 +90,7 @@ impl Trial {
                     tail(&log)?.lines().filter(|line| line.contains(" refused a ")).flat_map(|line| ["\n", line]),
                 );
                 drop((serve, folder));
-                Ok(Some(Trial { observed, output, wall: started.elapsed() }))
+                Ok(Some(Trial { observed, output, reports_refusal, wall: started.elapsed() }))
             }
         }
     }
@@ -108,7 +113,8 @@ impl Trial {
 
     /// Whether its failure is a loss that offsets and output prove. Chance cannot explain that, so it needs no repeat.
     pub(super) fn proves_loss(&self) -> bool {
-        self.observed.diagnosis.proves_loss && self.failure().is_some_and(|(kind, _)| kind == "at-least-once")
+        self.observed.diagnosis.proves_loss
+            && self.failure().is_some_and(|(kind, _)| kind == ProgramProperty::AtLeastOnce.name())
     }
 
     /// The excuse of a command that gave up after its group had waited for a lost member. A hang or a violation has none.
@@ -170,7 +176,9 @@ mod tests {
             let requests = vec![Request { api: api.into(), took, ..Request::default() }];
             let violations = vec![("at-least-once".to_owned(), String::new()); violations];
             let observed = Observed { ending: ending.clone(), violations, requests, ..Observed::default() };
-            Trial { observed, output: String::new(), wall: Duration::ZERO }.waited(1.0).is_some()
+            Trial { observed, output: String::new(), reports_refusal: false, wall: Duration::ZERO }
+                .waited(1.0)
+                .is_some()
         };
         let failed = Ending::Failed(String::new());
         assert!(is_excused(&failed, 0, "JoinGroup", 6.1));

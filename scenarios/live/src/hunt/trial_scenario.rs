@@ -85,7 +85,7 @@ impl Options {
         !self.has_command()
             && scenario.plan.faults.is_empty()
             && !scenario.serving.probes
-            && !workloads.is_empty()
+            && (!workloads.is_empty() || scenario.live().deliveries.iter().any(|one| one.from_command.is_some()))
             && workloads.iter().all(can_continue)
     }
 

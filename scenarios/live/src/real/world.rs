@@ -126,7 +126,7 @@ impl RealWorld {
 /// Sets what tells the violations of a run from others of the same property.
 pub(crate) fn set_signatures(plan: &Plan, trial: &mut Trial) {
     let injected = injected(plan, trial);
-    for violation in &mut trial.violations {
+    for violation in trial.violations.iter_mut().filter(|one| one.program_property().is_none()) {
         // Many faults lead a library to the same wrong records, whereas a stall follows from its request.
         let roles = driven_roles(plan).filter(|_| violation.property.kind() == PropertyKind::Validation);
         violation.signature.tuple = roles.unwrap_or_else(|| injected.clone());

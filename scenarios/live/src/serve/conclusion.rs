@@ -5,16 +5,14 @@ use std::path::{Path, PathBuf};
 
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::Plan;
-use tribunal_reports::{
-    Finding, Outcome, PropertyRecord, ReportError, ReportOptions, RunFolder, ViolationRecord, write_report,
-};
+use tribunal_model::{ProgramProperty, Property};
+use tribunal_reports::{Finding, Outcome, PropertyRecord, ReportError, ReportOptions, RunFolder, write_report};
 use tribunal_world::hosted::WORLD_FILE;
 use tribunal_world::internal::{How, RunOutcome, Trial, findings_text};
-use tribunal_world::run::{self};
+use tribunal_world::run::{self, Violation};
 
 use super::context::Context;
 use crate::Verdict;
-use crate::hunt::Ending;
 use crate::real::copy_tree;
 use crate::regression::untested;
 
@@ -38,7 +36,7 @@ pub struct Conclusion {
 impl Conclusion {
     pub(super) fn of(context: &Context, mut trial: Trial, how: &How<'_>) -> Conclusion {
         let (scenario, can) = (&context.scenario, context.cluster.capabilities());
-        let (ending, plan) = context.ended.take().unwrap_or_else(|| (Ending::Aborted, scenario.plan.clone()));
+        let plan = context.ended.take().unwrap_or_else(|| scenario.plan.clone());
         let requests = context.registry_requests.get();
         let has_happened = |index| {
             trial.struck.iter().any(|struck| struck.fault == index) && !context.without_effect.borrow().contains(&index)
@@ -62,29 +60,20 @@ impl Conclusion {
             run.notes.push("objectives leave out the records that your program never sent; a producer [[workload]] counts those too".to_owned());
         }
         let (judged, unjudged, killed) = (scenario.serving.is_checked, scenario.unchecked(), context.cluster.killed());
-        let mut verdict = Verdict { judged, unjudged, killed, ..Verdict::of(&run, &expect) };
-        let mut others = context.undelivered.take();
-        verdict.violations.extend(others.clone());
-        others.extend(verdict.missing.iter().map(|what| ("expect".to_owned(), what.clone())));
-        if let Ending::Failed(why) | Ending::Hung(why) | Ending::NotStarted(why) = ending {
-            others.push(("program".to_owned(), why));
-        }
+        // The steps of a folder's findings say more than a cause in one line.
+        let verdict = Verdict { judged, unjudged, killed, ..Verdict::of(&run, &expect, how.folder.is_none()) };
         let mut conclusion = Conclusion { verdict, inconclusive: run.limit.clone(), ..Conclusion::default() };
         if let Some((folder, (out, has_report))) = how.folder.zip(context.output.folder.as_ref()) {
             // Tests of one scenario may run at once, and the folder of a failure must outlast the others.
-            let has_failed = !others.is_empty() || !run.violations.is_empty();
+            let has_failed = !conclusion.verdict.holds() || !run.violations.is_empty();
             let name = if has_failed {
                 format!("serve-{}", tribunal_host::wall_clock().as_millis())
             } else {
                 "serve".to_owned()
             };
             let path = RunFolder::path_of(out, &plan.scenario, plan.seed).with_file_name(name);
-            let written = conclusion.write(
-                (&plan, RunOutcome { folder: Some(path.clone()), ..run }),
-                &others,
-                folder,
-                *has_report,
-            );
+            let written =
+                conclusion.write((&plan, RunOutcome { folder: Some(path.clone()), ..run }), folder, *has_report);
             match written.and_then(|()| publish(folder, &path)).and_then(|kept| kept.link_latest(out)) {
                 Ok(()) if *has_report => {
                     conclusion.summary.push(format!("report: {}", path.join("report.html").display()))
@@ -99,62 +88,48 @@ impl Conclusion {
         conclusion
     }
 
-    /// Completes the folder. `others` are the failures that are no property's: of deliveries, expectations and the program.
+    /// Completes the folder.
     fn write(
         &mut self,
         (plan, mut run): (&Plan, RunOutcome),
-        others: &[(String, String)],
         folder: &RunFolder,
         has_report: bool,
     ) -> Result<(), ReportError> {
         let (mut answer, mut properties) = (folder.read_answer()?, folder.read_properties()?);
-        self.findings = findings_text(&answer, &[], &plan.path);
-        // The steps of the findings say more than a cause in one line.
-        self.verdict
-            .violations
-            .iter_mut()
-            .zip(&run.violations)
-            .for_each(|((_, sentence), one)| sentence.clone_from(&one.detail));
+        if !self.verdict.violations.is_empty() {
+            self.findings = findings_text(&answer, &[], &plan.path);
+        }
         self.verdict.unstruck.extend(
             properties
                 .iter()
                 .filter(|one| one.outcome == Outcome::Excused)
                 .map(|one| format!("{} is excused, {}", one.property, one.detail)),
         );
-        self.summary
-            .extend(answer.figures.iter().filter(|figures| figures.acknowledged > 0).map(|figures| figures.line()));
+        self.summary.extend(
+            answer
+                .figures
+                .iter()
+                .filter(|figures| figures.acknowledged > 0 || figures.lost > Some(0))
+                .map(|figures| figures.line()),
+        );
         let timeouts = answer.figures.as_ref().and_then(|figures| tribunal_world::internal::waits_note(plan, figures));
         self.summary.extend(timeouts.map(|note| format!("note: {note}")));
         run.notes.push(VIEWPOINT.to_owned());
         run.wall = crate::duration(run.simulated);
-        run.verdict = if others.is_empty() { run.verdict } else { run::Verdict::Violated };
-        let (mut record, time_s) = (run.record(), folder.read_run()?.end_s);
-        // The rest of the command line may have passwords.
-        record.replay = CommandLine::new("serve").option("--scenario", &plan.path).finish();
-        for (property, detail) in others.iter().cloned() {
-            answer.findings.push(Finding::of_violation(&property, &detail, &[]));
+        // Other commands judge `must` and `sometimes` over all seeds. Here the one run's folder must show that they failed.
+        for detail in self.verdict.missing.iter().cloned() {
+            let (property, end) = (ProgramProperty::Expect, (folder.read_run()?.end_s * 1e9) as i64);
+            answer.findings.push(Finding::of_violation(property.name(), &detail, &[]));
+            run.violations.push(Violation::new(Property::OwnProperty, detail.clone(), end).of_program(property));
+            run.verdict = run::Verdict::Violated;
             properties.insert(
                 0,
-                PropertyRecord {
-                    property: property.clone(),
-                    outcome: Outcome::Violated,
-                    cases: 1,
-                    detail: detail.clone(),
-                },
+                PropertyRecord { property: property.to_string(), outcome: Outcome::Violated, cases: 1, detail },
             );
-            let (cause, line, event, chain, cycle) = Default::default();
-            record.violations.push(ViolationRecord {
-                signature: property.clone(),
-                property,
-                detail,
-                time_s,
-                cause,
-                line,
-                event,
-                chain,
-                cycle,
-            });
         }
+        let mut record = run.record();
+        // The rest of the command line may have passwords.
+        record.replay = CommandLine::new("serve").option("--scenario", &plan.path).finish();
         self.summary.push(format!("properties: {}", PropertyRecord::summary(&properties)));
         folder.write_text(WORLD_FILE, Conclusion::WORLD)?;
         folder.write_answer(&answer)?;

@@ -12,6 +12,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_local;
 use tribunal_contract::SortedSet;
 use tribunal_language::internal::{After, Plan, RequestFault};
+use tribunal_model::{ProgramCheck, ProgramProperty};
 use tribunal_server::faults::{Logged, RequestLog};
 use tribunal_server::recording::Recording;
 use tribunal_server::{Answered, View};
@@ -25,9 +26,10 @@ use crate::LiveScenario;
 use crate::hunt::Ending;
 use crate::service::apps::Apps;
 use crate::service::diagnosis::Diagnosis;
+use crate::service::inputs::CommandInputs;
 use crate::service::sequence::Sequence;
-use crate::service::wire::Wire;
 use crate::transcript::LiveHistory;
+use crate::transcript::attempts::RecordLog;
 
 /// The number of lines that the console shows.
 const EVENTS: usize = 100;
@@ -85,9 +87,10 @@ pub(crate) struct Context {
     pub(crate) app_failures: Cell<u32>,
     /// The faults, by index, that met their request but found no app to kill or pause.
     pub(crate) without_effect: RefCell<SortedSet<usize>>,
-    /// The violations of `[[delivery]]`.
-    pub(crate) undelivered: RefCell<Vec<(String, String)>>,
-    /// The explanation of those violations.
+    pub(crate) inputs: RefCell<CommandInputs>,
+    /// Whether a command runs beside the apps.
+    pub(crate) has_command: Cell<bool>,
+    /// The explanation of what the service has violated.
     pub(crate) diagnosis: RefCell<Diagnosis>,
     /// The place in the request log at which the requests of verifiers begin.
     pub(crate) verified_from: Cell<Option<usize>>,
@@ -95,8 +98,8 @@ pub(crate) struct Context {
     pub(crate) attached: RefCell<SortedSet<String>>,
     pub(crate) registry_requests: Cell<u32>,
     pub(crate) is_telling: Cell<bool>,
-    /// Once the program has ended: how, and the plan with the faults that were added.
-    pub(super) ended: RefCell<Option<(Ending, Plan)>>,
+    /// Once the program has ended: the plan with the faults that were added.
+    pub(super) ended: RefCell<Option<Plan>>,
 }
 
 impl Context {
@@ -110,7 +113,7 @@ impl Context {
         has_history: bool,
     ) -> Rc<Context> {
         let history = has_history.then(|| RefCell::new(LiveHistory::new(cluster.log(), &scenario.plan)));
-        let (jobs, events, apps, app_failures, undelivered, attached, registry_requests, is_telling, ended) =
+        let (jobs, events, apps, app_failures, inputs, attached, registry_requests, is_telling, ended) =
             Default::default();
         Rc::new(Context {
             cluster,
@@ -125,7 +128,8 @@ impl Context {
             apps,
             app_failures,
             without_effect: RefCell::default(),
-            undelivered,
+            inputs,
+            has_command: Cell::default(),
             diagnosis: RefCell::default(),
             verified_from: Cell::default(),
             attached,
@@ -181,9 +185,14 @@ impl Context {
         self.cluster.requests().borrow().has_begun(fault) && !self.without_effect.borrow().contains(&fault)
     }
 
-    /// What the requests so far show about single records, if the history has them all.
-    pub(crate) fn take_wire(&self) -> Option<Wire> {
-        self.history.as_ref()?.borrow_mut().wire.take()
+    /// What the requests so far show about single records, or why that is unknown.
+    pub(crate) fn take_records(&self) -> Result<RecordLog, String> {
+        self.history.as_ref().ok_or("the run keeps no history")?.borrow_mut().take_records()
+    }
+
+    /// Whether the verdict is printed with its findings, which have the explanation of a violation.
+    pub(crate) fn shows_findings(&self) -> bool {
+        self.output.folder.is_some() || crate::clock::is_simulated()
     }
 
     pub(crate) fn say(&self, run: &Control<'_, '_>, what: &str) {
@@ -206,7 +215,10 @@ impl Context {
         if keeps_data {
             self.cluster.keep_data();
         }
-        self.ended.replace(Some((ending, run.plan().clone())));
+        if let Ending::Failed(why) | Ending::Hung(why) | Ending::NotStarted(why) = ending {
+            run.results().checks.push(ProgramCheck::new(ProgramProperty::Program, 1, Some(why)));
+        }
+        self.ended.replace(Some(run.plan().clone()));
     }
 }
 

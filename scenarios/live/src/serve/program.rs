@@ -55,6 +55,7 @@ impl Program {
     }
 
     fn of(command: Option<Command>, service: Option<Service>, one_stream: bool) -> Result<Program, String> {
+        service.iter().filter(|_| command.is_some()).for_each(Service::note_command);
         let start = |mut command: Command| {
             if one_stream {
                 command.stderr(std::io::stdout());

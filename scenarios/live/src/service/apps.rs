@@ -1,5 +1,6 @@
 //! The processes of `[[app]]`.
 
+use std::cell::Cell;
 use std::io;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -16,25 +17,49 @@ const RESTART_AFTER: Duration = Duration::from_millis(200);
 /// The time from SIGTERM to SIGKILL.
 const TERM_WITHIN: Duration = Duration::from_secs(10);
 
+/// The default of an app's `starts_within`.
+const STARTS_WITHIN: Duration = Duration::from_secs(60);
+
 /// The variables that tell a program where the cluster is.
 pub type Environment = Vec<(&'static str, String)>;
 
 #[derive(Default)]
 pub(crate) struct Apps {
     instances: Vec<Instance>,
-    /// When the last process started or resumed.
-    pub(super) started: Option<Instant>,
+    /// Whether a process has failed, without a signal of ours.
+    pub(crate) has_any_failed: bool,
 }
 
-struct Instance {
+pub(super) struct Instance {
     /// Such as `billing/0`.
-    name: String,
+    pub(super) name: String,
+    pub(super) app: App,
+    pub(super) environment: Environment,
     command: Command,
-    expires_sessions: bool,
     process: Option<Process>,
     state: State,
-    /// When its last process started, and the number of its starts.
-    starts: Option<(Instant, u32)>,
+    /// When its process last started or resumed.
+    pub(super) runs_since: Instant,
+    pub(super) starts: u32,
+    /// Whether this process is known to be ready.
+    pub(super) is_ready: Cell<bool>,
+    /// The description of its exit with code 0, after which it stays down.
+    exit: Option<String>,
+}
+
+impl Instance {
+    /// The time that its process has to become ready.
+    pub(super) fn allowance(&self) -> Duration {
+        self.app.starts_within.map_or(STARTS_WITHIN, crate::duration)
+    }
+
+    pub(super) fn is_young(&self) -> bool {
+        clock::since(self.runs_since) < self.allowance()
+    }
+
+    pub(super) fn ports(&self) -> Vec<u16> {
+        self.process.as_ref().map(Process::ports).unwrap_or_default()
+    }
 }
 
 /// `None` stands for never.
@@ -50,6 +75,8 @@ enum State {
 pub(super) struct Ended {
     /// A description, if it failed without a signal of ours.
     pub(super) failure: Option<String>,
+    /// The same if it has exited with code 0.
+    pub(super) exit: Option<String>,
     pub(super) expires_sessions: bool,
 }
 
@@ -74,10 +101,22 @@ impl Apps {
                 command.stderr(io::stdout());
             }
             let (name, state) = (format!("{}/{number}", app.name), State::Down { until: Some(clock::now()) });
-            Instance { name, command, expires_sessions: app.expire_sessions, process: None, state, starts: None }
+            let (process, starts, is_ready, exit) = Default::default();
+            Instance {
+                name,
+                app: app.clone(),
+                environment: ours,
+                command,
+                process,
+                state,
+                runs_since: clock::now(),
+                starts,
+                is_ready,
+                exit,
+            }
         };
         let instances = apps.iter().flat_map(|app| (0..app.instances).map(move |number| instance(app, number)));
-        Apps { instances: instances.collect(), started: None }
+        Apps { instances: instances.collect(), has_any_failed: false }
     }
 
     /// Starts, resumes and kills the processes that are due. One that fails starts again, as under any supervisor.
@@ -88,12 +127,20 @@ impl Apps {
             if let Some(status) = instance.process.as_mut().and_then(Process::supervise) {
                 let (down, failure) = match instance.state {
                     State::Stopping { down } => (down, None),
-                    _ if status.success() => (None, None),
+                    _ if status.success() => {
+                        instance.exit = Some(format!("app {name} has ended with exit code 0"));
+                        (None, None)
+                    }
                     _ => (Some(RESTART_AFTER), Some(format!("app {name} has failed: {status}"))),
                 };
+                self.has_any_failed |= failure.is_some();
                 instance.process = None;
                 instance.state = State::Down { until: down.map(|down| now + down.max(RESTART_AFTER)) };
-                ended.push(Ended { failure, expires_sessions: instance.expires_sessions });
+                ended.push(Ended {
+                    failure,
+                    exit: instance.exit.clone(),
+                    expires_sessions: instance.app.expire_sessions,
+                });
             }
             match (instance.state, &mut instance.process) {
                 (State::Down { until: Some(until) }, _) if until <= now => {
@@ -101,12 +148,13 @@ impl Apps {
                         let program = instance.command.get_program().display();
                         format!("cannot run {program} for app {name}: {error}; check its `command`")
                     })?;
-                    (instance.process, instance.state, self.started) = (Some(process), State::Running, Some(now));
-                    instance.starts = Some((now, instance.starts.map_or(1, |(_, starts)| starts + 1)));
+                    (instance.process, instance.state, instance.runs_since) = (Some(process), State::Running, now);
+                    instance.starts += 1;
+                    instance.is_ready.set(false);
                 }
                 (State::Paused { until: Some(until) }, Some(process)) if until <= now => {
                     process.signal(Signal::CONT);
-                    (instance.state, self.started) = (State::Running, Some(now));
+                    (instance.state, instance.runs_since) = (State::Running, now);
                 }
                 _ => {}
             }
@@ -129,14 +177,13 @@ impl Apps {
         self.instances.iter().all(|instance| matches!(instance.state, State::Down { until: None }))
     }
 
-    /// For each process that has started within this time: whether it is a restart, and its ports. Empty where the system
-    /// cannot tell those.
-    pub(super) fn started_within(&self, time: Duration) -> Vec<(bool, Vec<u16>)> {
-        let young = self.instances.iter().filter(|_| cfg!(target_os = "linux")).filter_map(|instance| {
-            let (_, starts) = instance.starts.filter(|(at, _)| clock::since(*at) < time)?;
-            Some((starts > 1, instance.process.as_ref()?.ports()))
-        });
-        young.collect()
+    pub(super) fn running(&self) -> impl Iterator<Item = &Instance> {
+        self.instances.iter().filter(|instance| matches!(instance.state, State::Running))
+    }
+
+    /// A sentence for each process that has ended by itself and stays down.
+    pub(crate) fn ended_for_good(&self) -> Vec<String> {
+        self.instances.iter().filter_map(|instance| instance.exit.clone()).collect()
     }
 
     /// The instance that has connected from this port, with all of its ports. Where the system cannot tell, every instance.

@@ -17,6 +17,9 @@ use crate::process::{Process, Role};
 /// The most bytes that a command may print.
 const MAX_OUTPUT: u64 = 256 << 20;
 
+/// The name of a time limit that no key sets.
+pub(super) const FIXED: &str = "its fixed limit";
+
 /// The variables that a text names as `${secret:NAME}`.
 pub(crate) fn secrets_in(text: &str) -> impl Iterator<Item = &str> {
     text.split("${secret:").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0))
@@ -53,7 +56,12 @@ pub(super) enum Prints {
 }
 
 /// Runs a command to its end. `key` names it in an error. Output goes to files, because a daemon would keep a pipe open.
-pub(super) async fn run(key: &str, mut command: Command, prints: Prints, limit: Duration) -> Result<Finished, String> {
+pub(super) async fn run(
+    key: &str,
+    mut command: Command,
+    prints: Prints,
+    (limit, set_by): (Duration, &str),
+) -> Result<Finished, String> {
     let program = command.get_program().display().to_string();
     let ran = async {
         let (data, messages, started) = (NamedTempFile::new()?, NamedTempFile::new()?, clock::now());
@@ -71,7 +79,7 @@ pub(super) async fn run(key: &str, mut command: Command, prints: Prints, limit: 
                 let (excerpt, data) = (excerpt_of(messages.path())?, std::fs::read(&data)?);
                 return io::Result::Ok(Ok(Finished { status, excerpt, data, _process: process }));
             } else if clock::since(started) > limit {
-                break format!("did not end within {limit:?}");
+                break format!("did not end within {limit:?} ({set_by})");
             }
             clock::sleep(Duration::from_millis(5)).await;
         };

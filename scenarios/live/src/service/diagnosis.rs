@@ -3,16 +3,18 @@
 use serde::{Deserialize, Serialize};
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_language::live::Delivery;
+use tribunal_model::ProgramProperty::{AtLeastOnce, AtMostOnce};
+use tribunal_model::delivery::{Anomaly, Compared};
 use tribunal_protocol::{ApiKey, ErrorCode};
 use tribunal_server::GroupView;
 use tribunal_server::faults::Logged;
 use tribunal_world::internal::Remedy;
 
-use super::delivery::{Compared, Input, identify, output_identity, records};
+use super::delivery::{identify, output_identity, records};
 use super::reader::Reader;
-use super::wire::{Attempt, Transaction, Wire};
 use super::{has_committed_all, topics_of};
 use crate::duration;
+use crate::transcript::attempts::{Attempt, RecordLog, Transaction};
 
 /// The most lines about one check, and the most offset ranges and attempts in a line.
 const SHOWN: usize = 6;
@@ -28,12 +30,17 @@ pub(crate) struct Diagnosis {
     pub(crate) output: Option<String>,
     /// Whether a consumer has moved past a record that is in no output, although every partition was read to its end.
     pub(crate) proves_loss: bool,
+    /// The number of inputs that will not arrive, and of those that were consumed without an output.
+    pub(super) lost: usize,
+    pub(super) skipped: usize,
 }
 
 /// What is known once the service has stopped making progress.
 pub(super) struct Evidence<'e> {
-    /// `None` if the run has too many records to follow each.
-    pub(super) wire: Option<&'e Wire>,
+    /// An error says why single records cannot be followed.
+    pub(super) log: Result<&'e RecordLog, &'e String>,
+    /// A sentence for each process that has ended for good.
+    pub(super) ended: Vec<String>,
     pub(super) requests: &'e [Logged],
     pub(super) groups: &'e [GroupView],
     pub(super) reader: &'e Reader,
@@ -50,6 +57,9 @@ struct Trail {
     has_resumed: bool,
     /// Whether a consumer has started behind it.
     is_skipped: bool,
+    /// Whether a later input of its partition or its command has arrived.
+    is_overtaken: bool,
+    is_from_command: bool,
     /// `None` if unknown, or if the output does not go to Kafka.
     attempts: Option<Vec<Attempt>>,
     /// `None` if no group reads the topic, or its groups differ.
@@ -61,6 +71,10 @@ struct Trail {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Fate {
     Lost,
+    /// Without committed offsets: later inputs have arrived.
+    PassedOver,
+    /// Without committed offsets: its last send has had a final result.
+    Dropped,
     Stalled,
     /// The offset is committed, but the output may be on its way.
     Pending,
@@ -73,14 +87,14 @@ type Lines = SortedMap<(&'static str, String), SortedSet<(i32, i64)>>;
 impl Evidence<'_> {
     /// Adds to `diagnosis`, and says in the violation whether the missing records are lost.
     pub(super) fn explain(&self, delivery: &Delivery, compared: &mut Compared, diagnosis: &mut Diagnosis) {
-        diagnosis.warnings.extend(compared.warning.take());
         if compared.absent.is_empty() && compared.repeated.is_empty() {
             return;
         }
         let (from, attempts, commits) = (&delivery.from, self.attempts(delivery), self.commits(&delivery.from));
         let has_resumed = self.has_resumed();
-        let trail = |input: &Input| {
-            let trail = Trail { commits, has_resumed, ..self.trail(from, input.place) };
+        let trail = |input: &Anomaly| {
+            let is_overtaken = input.is_unique && compared.last_arrived.get(&input.place.0) > Some(&input.place.1);
+            let trail = Trail { is_overtaken, commits, has_resumed, ..self.trail(from, input.place) };
             match input.is_unique {
                 true => Trail {
                     attempts: attempts.as_ref().map(|all| all.get(&input.id).cloned().unwrap_or_default()),
@@ -97,40 +111,58 @@ impl Evidence<'_> {
             has_committed_all(&rest, self.reader)
         });
         let (mut lines, mut fates, mut remedies) = (Lines::new(), SortedMap::new(), SortedSet::new());
+        let [lacks, repeats] = [AtLeastOnce, AtMostOnce].map(|property| compared.violated().any(|one| one == property));
         for input in &compared.absent {
             let trail = trail(input);
             let fate = trail.fate(self.is_read, is_drained);
             *fates.entry(fate).or_insert(0) += input.excess;
             // An output under another identity is no missing output.
             let may_be_unmatched = compared.unmatched > 0 && trail.attempts.as_ref().is_none_or(Vec::is_empty);
-            let is_lost = fate == Fate::Lost && !may_be_unmatched;
+            let is_gone = matches!(fate, Fate::Lost | Fate::PassedOver | Fate::Dropped);
+            let is_unsent = !trail.is_from_command && trail.attempts.as_ref().is_none_or(Vec::is_empty);
+            diagnosis.lost += if is_gone { input.excess } else { 0 };
+            diagnosis.skipped += if is_gone && is_unsent { input.excess } else { 0 };
+            if !lacks {
+                continue;
+            }
+            let is_lost = is_gone && !may_be_unmatched;
             diagnosis.proves_loss |= is_lost && self.is_read;
             remedies.extend(trail.remedy_for_loss().filter(|_| is_lost));
             let label = if input.is_unique { "missing" } else { "missing, or an earlier one with its identity" };
             lines.entry((label, trail.describe())).or_default().insert(input.place);
         }
-        for input in &compared.repeated {
+        for input in compared.repeated.iter().filter(|_| repeats) {
             let trail = trail(input);
             remedies.extend(trail.remedy_for_repeat());
             let label = if input.is_unique { "repeated" } else { "repeated, or an earlier one with its identity" };
             lines.entry((label, trail.describe())).or_default().insert(input.place);
         }
         let within = duration(delivery.within);
-        for (_, sentence) in compared.violations.iter_mut().filter(|(name, _)| name == "at-least-once") {
+        let of_missing = compared.checks.iter_mut().filter(|check| check.property == AtLeastOnce);
+        for sentence in of_missing.filter_map(|check| check.violation.as_mut()) {
+            sentence.extend(self.ended.iter().flat_map(|ended| ["; ", ended]));
             sentence.extend(fates.iter().map(|(fate, count)| match fate {
                 Fate::Lost => format!("; {count} lost: the consumer has moved past them"),
+                Fate::PassedOver => format!("; {count} lost: later inputs have arrived"),
+                Fate::Dropped => {
+                    format!("; {count} lost: their last send has ended, and none followed for {within:?} (`within`)")
+                }
+                Fate::Stalled if !self.ended.is_empty() => format!("; {count} not lost: a new process would get them"),
                 Fate::Stalled => {
                     format!("; {count} stalled, not lost: uncommitted after {within:?} without progress (`within`)")
                 }
                 Fate::Pending => {
                     format!("; {count} may still arrive: a transaction is open, or a topic is not read to its end")
                 }
-                Fate::Unknown => format!("; {count} lost or stalled: committed offsets do not tell"),
+                Fate::Unknown => format!("; {count} lost or stalled: nothing has arrived for {within:?} (`within`)"),
             }));
         }
         diagnosis.add(from, lines);
         diagnosis.facts.extend(
-            self.wire.is_none().then(|| "fetches and sends are unknown: the run has no complete history".to_owned()),
+            self.log
+                .err()
+                .filter(|_| lacks || repeats)
+                .map(|why| format!("fetches and sends are unknown, because {why}")),
         );
         diagnosis.remedies.extend(remedies.iter().map(Remedy::to_string));
     }
@@ -145,11 +177,14 @@ impl Evidence<'_> {
     }
 
     fn trail(&self, topic: &str, (partition, offset): (i32, i64)) -> Trail {
+        if topic.is_empty() {
+            return Trail { is_from_command: true, ..Trail::default() };
+        }
         let readers = self.groups.iter().filter(|group| topics_of(group).contains(topic));
         let passed = SortedSet::from_iter(readers.map(|group| {
             group.offsets.iter().any(|(name, index, next)| name == topic && *index == partition && *next > offset)
         }));
-        let (fetches, is_skipped) = self.wire.map(|wire| wire.fetches(topic, partition, offset)).unzip();
+        let (fetches, is_skipped) = self.log.ok().map(|log| log.fetches(topic, partition, offset)).unzip();
         let is_committed = (passed.len() == 1).then(|| passed.contains(&true));
         Trail { fetches, is_skipped: is_skipped == Some(true), is_committed, ..Trail::default() }
     }
@@ -167,10 +202,10 @@ impl Evidence<'_> {
 
     /// The attempts to send each identity.
     fn attempts(&self, delivery: &Delivery) -> Option<SortedMap<Vec<u8>, Vec<Attempt>>> {
-        let (wire, mut all) = (self.wire.filter(|_| delivery.to_command.is_none())?, SortedMap::<_, Vec<_>>::new());
+        let (log, mut all) = (self.log.ok().filter(|_| delivery.to_command.is_none())?, SortedMap::<_, Vec<_>>::new());
         let dead = delivery.dead_letters.iter().map(|topic| (topic, &delivery.matched_by));
         for (topic, identity) in [(&delivery.to, output_identity(delivery))].into_iter().chain(dead) {
-            for (batch, attempt) in wire.sent_to(topic) {
+            for (batch, attempt) in log.sent_to(topic) {
                 for record in batch.decompressed_records().into_iter().flatten().map_while(Result::ok) {
                     all.entry(identify(&record, identity)).or_default().push(attempt);
                 }
@@ -186,13 +221,15 @@ impl Diagnosis {
             let places = Vec::from_iter(places);
             let ranges =
                 places.chunk_by(|a, b| (a.0, a.1 + 1) == **b).map(|range| match (range[0], range[range.len() - 1].1) {
+                    ((_, first), last) if topic.is_empty() && *first == last => format!("input {first}"),
+                    ((_, first), last) if topic.is_empty() => format!("inputs {first} to {last}"),
                     ((partition, first), last) if *first == last => format!("{topic}/{partition} offset {first}"),
                     ((partition, first), last) => format!("{topic}/{partition} offsets {first} to {last}"),
                 });
             self.facts.push(format!("{} {label} ({}): {description}", places.len(), listed(ranges, ", ")));
         }
         let rest: usize = lines.values().skip(SHOWN).map(SortedSet::len).sum();
-        self.facts.extend((rest > 0).then(|| format!("and {rest} more records of {topic}")));
+        self.facts.extend((rest > 0).then(|| format!("and {rest} more records")));
     }
 }
 
@@ -216,6 +253,9 @@ impl Trail {
             Some(true) => Fate::Lost,
             Some(false) => Fate::Stalled,
             None if self.fetches == Some(0) => Fate::Stalled,
+            None if !is_read || !is_drained => Fate::Unknown,
+            None if last.is_some_and(Attempt::is_final) => Fate::Dropped,
+            None if self.is_overtaken => Fate::PassedOver,
             None => Fate::Unknown,
         }
     }
@@ -241,14 +281,18 @@ impl Trail {
         let committed = match self.is_committed {
             Some(true) => "offset committed",
             Some(false) => "offset not committed",
+            None if self.is_from_command => "the command has succeeded",
             None => "no single group's offset applies",
         };
         listed(fetched.into_iter().chain(sent).chain([committed.to_owned()]), "; ")
     }
 
     fn remedy_for_loss(&self) -> Option<Remedy> {
-        if self.fetches? == 0 {
+        if !self.is_from_command && self.fetches? == 0 {
             return Some(Remedy::EarliestReset);
+        }
+        if self.is_committed.is_none() && self.attempts.as_ref().is_none_or(Vec::is_empty) {
+            return Some(Remedy::StoreUntilAcknowledged);
         }
         let Some(attempts) = &self.attempts else {
             return Some(Remedy::CommitAfterStoring);
@@ -262,13 +306,14 @@ impl Trail {
             (Transaction::Aborted, _) => Remedy::SeekAfterAbort,
             (Transaction::Outside, _) if last.acks == 0 => Remedy::AcksAllForNone,
             (Transaction::Outside, true) if last.acks == 1 => Remedy::AcksAllForLeader,
+            (Transaction::Outside, false) if self.is_committed.is_none() => Remedy::CheckSends,
             (Transaction::Outside, false) => Remedy::AwaitSends,
             _ => return None,
         })
     }
 
     fn remedy_for_repeat(&self) -> Option<Remedy> {
-        let is_refetched = self.fetches? > 1 && self.has_resumed;
+        let is_refetched = !self.is_from_command && self.fetches? > 1 && self.has_resumed;
         let Some(attempts) = &self.attempts else {
             return is_refetched.then_some(Remedy::IdempotentWrite);
         };
@@ -288,6 +333,12 @@ impl Trail {
 }
 
 impl Attempt {
+    /// Whether no client library would send it again.
+    fn is_final(&self) -> bool {
+        self.transaction == Transaction::Outside
+            && (self.acks == 0 || self.response.is_some_and(|error| !error.is_retriable()))
+    }
+
     fn is_acknowledged(&self) -> bool {
         self.response == Some(ErrorCode::None)
     }
@@ -326,8 +377,8 @@ mod tests {
             attempts,
             is_committed: Some(true),
             commits,
-            is_skipped: false,
             has_resumed: true,
+            ..Trail::default()
         }
     }
 
@@ -360,6 +411,16 @@ mod tests {
                 "{says}: {remedy:?}"
             );
         }
+    }
+
+    #[test]
+    fn a_loss_without_a_group_needs_a_final_result_or_a_later_arrival() {
+        let after = |error| Trail { is_committed: None, ..trail(1, -1, &[(Outside, Some(error))], false) };
+        assert_eq!(after(ErrorCode::MessageTooLarge).fate(true, true), Fate::Dropped);
+        let retriable = after(ErrorCode::NotEnoughReplicas);
+        assert_eq!(retriable.fate(true, true), Fate::Unknown);
+        let overtaken = Trail { is_overtaken: true, ..retriable };
+        assert_eq!([overtaken.fate(true, true), overtaken.fate(false, true)], [Fate::PassedOver, Fate::Unknown]);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use tribunal_language::internal::Live;
 
 use super::apps::Environment;
-use super::commands::{Finished, Prints, command, run, secrets_in};
+use super::commands::{FIXED, Finished, Prints, command, run, secrets_in};
 use crate::process::{Watchdog, scratch};
 
 /// The time that `setup` and `teardown` each have.
@@ -58,6 +58,6 @@ impl Fixture {
     async fn run(&self, key: &str, words: Option<&[String]>) -> Result<Option<Finished>, String> {
         let Some(words) = words else { return Ok(None) };
         let command = command(words, &BTreeMap::new(), &self.environment());
-        run(key, command, Prints::Messages, ENDS_WITHIN).await?.successful(key).map(Some)
+        run(key, command, Prints::Messages, (ENDS_WITHIN, FIXED)).await?.successful(key).map(Some)
     }
 }

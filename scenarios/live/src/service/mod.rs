@@ -7,22 +7,25 @@ mod delivery;
 pub(crate) mod diagnosis;
 mod expiry;
 pub(crate) mod fixture;
+pub(crate) mod inputs;
 mod outputs;
 mod reader;
+mod readiness;
 pub(crate) mod sequence;
 pub(crate) mod verify;
-pub(crate) mod wire;
 
 use std::time::{Duration, Instant};
 
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_language::internal::Workload;
 use tribunal_language::live::{App, Delivery, Guarantee};
+use tribunal_model::delivery::Compared;
 use tribunal_protocol::ApiKey;
 use tribunal_server::GroupView;
 use tribunal_world::real::Control;
 
 use self::apps::{Apps, Environment};
+use self::inputs::CommandInputs;
 use self::outputs::Outputs;
 use self::reader::Reader;
 use self::sequence::{Health, Next};
@@ -36,8 +39,6 @@ use crate::{LiveRun, duration};
 const POLL: Duration = Duration::from_millis(50);
 /// The same for the supervision of simulated processes. No process starts again sooner.
 const SIMULATED_POLL: Duration = Duration::from_millis(200);
-/// The time that a process has from its start to its first Fetch.
-const STARTS_WITHIN: Duration = Duration::from_secs(60);
 /// The time without news that ends a run in which everything has arrived and is committed.
 const QUIET: Duration = Duration::from_millis(300);
 /// The same for a service that may drop records, or has no group whose commits tell that it is done.
@@ -87,7 +88,8 @@ impl Context {
         let live = self.scenario.live();
         self.apps.replace(Apps::new(&live.apps, &environment, one_stream));
         self.apps.borrow_mut().supervise()?;
-        let (deliveries, has_input) = (live.deliveries.clone(), !run.plan().workloads.is_empty());
+        let deliveries = live.deliveries.clone();
+        let has_input = !run.plan().workloads.is_empty() || deliveries.iter().any(|one| one.from_command.is_some());
         let verified = live.apps.iter().filter(|app| app.verify.is_some()).cloned().collect();
         let fed = run.plan().workloads.iter().filter_map(|workload| match workload {
             Workload::Producer(producer) => Some(&producer.topic),
@@ -104,58 +106,64 @@ impl Context {
         }))
     }
 
-    /// Whether a process may still be starting, because nothing was fetched since its start.
-    fn is_app_starting(&self) -> bool {
-        let apps = self.apps.borrow();
-        let started = apps.started.filter(|at| clock::since(*at) < STARTS_WITHIN && !apps.are_over());
-        started.is_some_and(|started| {
-            self.cluster.log().read(|requests| {
-                !requests
-                    .iter()
-                    .rev()
-                    .take_while(|request| request.at > started)
-                    .any(|request| request.api == ApiKey::Fetch)
-            })
+    fn has_had_fault(&self, run: &Control<'_, '_>) -> bool {
+        !run.faults().is_empty() || !self.scenario.live().outages.is_empty()
+    }
+
+    /// Whether a fault lasts, or a process is down or starting.
+    fn is_disturbed(&self, run: &Control<'_, '_>) -> bool {
+        !run.is_healed() || !self.apps.borrow().are_steady() || self.is_app_starting()
+    }
+
+    fn is_fed(&self, run: &Control<'_, '_>) -> bool {
+        run.is_fed() && self.inputs.borrow().are_given()
+    }
+
+    /// The topics that clients have tried to write.
+    fn written_topics(&self) -> SortedSet<String> {
+        self.cluster.log().read(|all| {
+            all.iter().filter(|one| one.api == ApiKey::Produce).flat_map(|one| one.topics.clone()).collect()
         })
     }
 
-    /// Whether missing records may be waiting for one of several apps, whose process does not consume yet. An app need not
-    /// consume at all, so this takes a restart, or a topic on the way that nobody has fetched.
-    fn is_stage_starting(&self) -> bool {
-        let live = self.scenario.live();
-        let young = if live.apps.len() > 1 { self.apps.borrow().started_within(STARTS_WITHIN) } else { return false };
-        self.cluster.log().read(|requests| {
-            let topics =
-                |api| SortedSet::from_iter(requests.iter().filter(|one| one.api == api).flat_map(|one| &one.topics));
-            let mut on_the_way = topics(ApiKey::Produce);
-            for delivery in &live.deliveries {
-                on_the_way.retain(|topic| **topic != delivery.to && Some(*topic) != delivery.dead_letters.as_ref());
+    fn warn(&self, run: &Control<'_, '_>, warnings: impl IntoIterator<Item = String>) {
+        for warning in warnings {
+            if !self.diagnosis.borrow().warnings.contains(&warning) {
+                self.say(run, &format!("warning: {warning}"));
+                self.diagnosis.borrow_mut().warnings.push(warning);
             }
-            on_the_way.extend(live.deliveries.iter().map(|delivery| &delivery.from));
-            let has_unread = !on_the_way.is_subset(&topics(ApiKey::Fetch));
-            let consuming = requests
-                .iter()
-                .filter(|one| matches!(one.api, ApiKey::ConsumerGroupHeartbeat | ApiKey::Fetch | ApiKey::SyncGroup));
-            let consuming = SortedSet::from_iter(consuming.filter_map(|one| Some(*one.port.upgrade()?)));
-            young.iter().any(|(is_restart, ports)| {
-                (*is_restart || has_unread) && !ports.iter().any(|port| consuming.contains(port))
-            })
-        })
+        }
     }
 }
 
 impl Service {
-    /// Keeps the processes running. Returns only if one fails before any fault, or keeps failing.
+    /// Keeps the processes running. Returns only if one fails before any fault, keeps failing, is not ready in time, or accepts no input.
     pub async fn supervise(&self) -> String {
+        tokio::select! {
+            biased;
+            why = self.restart_processes() => why,
+            why = self.probe() => why,
+            why = self.give_inputs() => why,
+        }
+    }
+
+    pub(crate) fn note_command(&self) {
+        self.cluster.send(|context, _| context.has_command.set(true));
+    }
+
+    async fn restart_processes(&self) -> String {
         let (mut expired, mut exited) = (SortedSet::new(), None);
         let poll = if clock::is_simulated() { SIMULATED_POLL } else { POLL };
         loop {
             sleep(poll).await;
             let step = self.cluster.with(|context, run| {
                 let ended = context.apps.borrow_mut().supervise()?;
+                for exit in ended.iter().filter_map(|ended| ended.exit.as_ref()) {
+                    context.say(run, &format!("{exit}; it stays down"));
+                }
                 for failure in ended.iter().filter_map(|ended| ended.failure.as_ref()) {
                     context.app_failures.update(|failures| failures + 1);
-                    if run.faults().is_empty() && context.scenario.live().outages.is_empty() {
+                    if !context.has_had_fault(run) {
                         return Err(format!("{failure}, before any fault"));
                     }
                     if context.app_failures.get() >= CRASH_LOOP && run.is_healed() {
@@ -185,13 +193,18 @@ impl Service {
         }
     }
 
-    /// Sends the input once the service fetches, so that `auto.offset.reset=latest` misses nothing.
+    /// Sends the input once the service is ready, so that `auto.offset.reset=latest` misses nothing.
     pub async fn feed(&self) {
         while self.has_input && self.cluster.with(|context, _| context.is_app_starting()).await {
             sleep(POLL).await;
         }
-        self.cluster.with(|_, run| run.feed()).await;
-        while !self.cluster.with(|_, run| run.is_fed()).await {
+        let begin = self.cluster.with(|context, run| {
+            context.warn(run, context.late_starts());
+            context.inputs.borrow_mut().start(&context.scenario.live().deliveries);
+            run.feed();
+        });
+        begin.await;
+        while !self.cluster.with(|context, run| context.is_fed(run)).await {
             sleep(if clock::is_simulated() { POLL } else { POLL / 5 }).await;
         }
     }
@@ -255,13 +268,15 @@ impl Service {
         let (mut reader, mut compared, mut quiet) = (Reader::default(), Vec::new(), clock::now());
         let (mut offsets, held_up) = (Vec::new(), if clock::is_simulated() { HELD_UP_SIMULATED } else { HELD_UP });
         let (mut progressed, mut disturbed, mut last_news) = (clock::now(), clock::now(), clock::now());
-        let mut awaits_stage = false;
+        let (mut awaits_stage, mut given) = (false, CommandInputs::default());
         loop {
             // On a loaded machine a look takes long, and says nothing about the time since it began.
             let looked = clock::now();
-            let is_fed = self.cluster.with(|_, run| run.is_fed()).await;
+            let (is_fed, inputs) =
+                self.cluster.with(|context, run| (context.is_fed(run), context.inputs.borrow().clone())).await;
+            let has_new_input = std::mem::replace(&mut given, inputs) != given;
             let look = self.cluster.with(|context, run| {
-                let is_busy = !run.is_healed() || !context.apps.borrow().are_steady() || context.is_app_starting();
+                let is_busy = context.is_disturbed(run);
                 let brokers: SortedMap<_, _> =
                     context.cluster.brokers().into_iter().map(|(id, address, _)| (id, address)).collect();
                 (context.cluster.views(QUIET_UNSURE), brokers, is_busy, context.cluster.log().read(waiting).is_some())
@@ -269,10 +284,16 @@ impl Service {
             let (views, brokers, is_busy, is_waiting) = look.await;
             let (views, is_busy) = (views.await, is_busy || awaits_stage);
             let groups: Vec<&GroupView> = views.iter().flat_map(|view| &view.groups).collect();
+            // Only its writes show the progress of a service that has neither a delivery nor an input topic.
+            let written = match self.deliveries.is_empty() && self.inputs.is_empty() && groups.is_empty() {
+                true => self.cluster.with(|context, _| context.written_topics()).await,
+                false => SortedSet::new(),
+            };
             let declared =
                 self.deliveries.iter().flat_map(|one| [&one.from, &one.to].into_iter().chain(&one.dead_letters));
             let topics = declared
                 .chain(&self.inputs)
+                .chain(&written)
                 .map(String::as_str)
                 .chain(groups.iter().flat_map(|group| topics_of(group)))
                 .collect();
@@ -282,12 +303,16 @@ impl Service {
                 return Err("a [[delivery]] compares at most 1,000,000 records and 1 GiB; send fewer".to_owned());
             }
             let committed: Vec<_> = groups.iter().map(|group| group.offsets.clone()).collect();
-            let has_news = outputs.have_changed().await || reader.records > before || committed != offsets;
+            let has_news =
+                outputs.have_changed().await || reader.records > before || committed != offsets || has_new_input;
             if has_news || compared.len() < self.deliveries.len() {
-                let missing: usize = compared.iter().map(|one: &delivery::Compared| one.missing).sum();
-                compared = outputs.compare(&reader);
+                let missing: usize = compared.iter().map(|one: &Compared| one.missing).sum();
+                compared = outputs.compare(&reader, &given);
                 // Duplicates are no progress: a service that repeats itself for ever must end too.
-                if committed != offsets || missing != compared.iter().map(|one| one.missing).sum::<usize>() {
+                if has_new_input
+                    || committed != offsets
+                    || missing != compared.iter().map(|one| one.missing).sum::<usize>()
+                {
                     progressed = clock::now();
                     self.cluster.with(|context, _| context.app_failures.set(0)).await;
                 }
@@ -302,7 +327,7 @@ impl Service {
             let is_held_up = looked.saturating_duration_since(progressed.max(disturbed)) > within + held_up;
             let health = match () {
                 () if is_busy || !is_fed || !is_read || !is_processed => Health::Working,
-                () if compared.iter().any(|one| !one.violations.is_empty()) => Health::Violated,
+                () if compared.iter().any(|one| one.violated().next().is_some()) => Health::Violated,
                 () => Health::Idle,
             };
             let next = self.advance(health, is_held_up && self.verified.is_empty()).await;
@@ -332,7 +357,7 @@ impl Service {
                 && compared.iter().any(|one| one.missing > 0)
                 && self.cluster.with(|context, _| context.is_stage_starting()).await;
             if is_over && !awaits_stage {
-                return Ok(Some(Settled { reader, groups: groups.into_iter().cloned().collect(), is_read }));
+                return Ok(Some(Settled { reader, given, groups: groups.into_iter().cloned().collect(), is_read }));
             }
             let changed = injected.map_or(last_news, |at| at.max(last_news));
             sleep(clock::interval(if next == Next::Continue { POLL / 3 } else { POLL }, changed)).await;

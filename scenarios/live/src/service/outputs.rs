@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use tribunal_language::live::Delivery;
+use tribunal_model::delivery::Compared;
 use tribunal_records::Record;
 
 use super::apps::Environment;
 use super::commands::{Prints, command, run};
-use super::delivery::{Compared, compare};
+use super::delivery::compare;
+use super::inputs::CommandInputs;
 use super::reader::{Reader, Topic};
 use crate::clock;
 use crate::duration;
@@ -55,10 +57,12 @@ impl Outputs {
     pub(super) async fn query(&mut self) -> Result<(), String> {
         for (delivery, printed) in &mut self.deliveries {
             let Some(words) = &delivery.to_command else { continue };
-            let key = format!("`to_command` of the delivery from {}", delivery.from);
+            let from = if delivery.from.is_empty() { "a command" } else { &delivery.from };
+            let key = format!("`to_command` of the delivery from {from}");
             let (command, limit) =
                 (command(words, &BTreeMap::new(), &self.environment), duration(delivery.within).max(ENDS_WITHIN));
-            let data = run(&key, command, Prints::Data, limit).await?.successful(&key)?.data;
+            let data =
+                run(&key, command, Prints::Data, (limit, "`within`, but at least 10s")).await?.successful(&key)?.data;
             let lines = data.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
             if lines.clone().count() > MAX_LINES {
                 return Err(format!("{key} prints more than 1,000,000 lines; empty the table in `setup`"));
@@ -76,11 +80,11 @@ impl Outputs {
     }
 
     /// Compares each delivery's output with its input.
-    pub(super) fn compare(&self, reader: &Reader) -> Vec<Compared> {
+    pub(super) fn compare(&self, reader: &Reader, given: &CommandInputs) -> Vec<Compared> {
         let one = |(delivery, printed): &(Delivery, Topic)| {
             let output = if delivery.to_command.is_some() { printed } else { reader.topic(&delivery.to) };
             let dead = reader.topic(delivery.dead_letters.as_deref().unwrap_or_default());
-            compare(delivery, reader.topic(&delivery.from), output, dead)
+            compare(delivery, reader.topic(&delivery.from), given.of(delivery), output, dead)
         };
         self.deliveries.iter().map(one).collect()
     }

@@ -242,6 +242,12 @@ impl Sequence {
 
     /// Feeds the service, or goes on to the next fault, if that is due.
     pub(super) fn advance(&mut self, health: Health, context: &Context, run: &mut Control<'_, '_>) -> Next {
+        let (before, next) = (self.fed, self.advance_turn(health, context, run));
+        context.inputs.borrow_mut().add(self.fed - before);
+        next
+    }
+
+    fn advance_turn(&mut self, health: Health, context: &Context, run: &mut Control<'_, '_>) -> Next {
         let main = self.turn.as_ref().and_then(|turn| turn.main);
         let was_hit = main.is_some_and(|main| self.is_hit(main));
         self.note_hits(context);

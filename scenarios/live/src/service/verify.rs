@@ -10,20 +10,20 @@ use tempfile::NamedTempFile;
 use tribunal_contract::SortedSet;
 use tribunal_language::internal::Action;
 use tribunal_language::live::App;
+use tribunal_model::{ProgramCheck, ProgramProperty};
 use tribunal_process::TEMPORARY;
 use tribunal_server::GroupView;
 
-use super::commands::{Prints, command, run};
+use super::commands::{FIXED, Prints, command, run};
 use super::delivery::records;
 use super::diagnosis::Evidence;
+use super::inputs::CommandInputs;
 use super::outputs::Outputs;
 use super::reader::Reader;
 use super::{Service, has_committed_all, topics_of};
 use crate::excerpt::headline;
 use crate::simulated::Programs;
 
-/// The name of the violation that a verifier reports.
-pub(crate) const VERIFY: &str = "verify";
 /// The file of input records in a simulated run, whose name must be the same each time.
 const INPUT: &str = "tribunal-input.jsonl";
 /// The time that a verifier has.
@@ -32,6 +32,7 @@ const ENDS_WITHIN: Duration = Duration::from_secs(60);
 /// The topics and groups when a service has done what it will do.
 pub struct Settled {
     pub(super) reader: Reader,
+    pub(super) given: CommandInputs,
     pub(super) groups: Vec<GroupView>,
     /// Whether every partition was read to its log end.
     pub(super) is_read: bool,
@@ -44,7 +45,7 @@ impl Service {
     /// If a `to_command` fails, or a verifier gives no answer. That says nothing about the service.
     pub async fn verify(&self, settled: Settled) -> Result<(), String> {
         let has_verifier = !self.verified.is_empty();
-        let wire = self.cluster.with(move |context, run| {
+        let log = self.cluster.with(move |context, run| {
             // A verifier may read topics. No fault applies to its requests, in this run or in a later trial.
             if has_verifier {
                 context.verified_from.set(Some(context.cluster.log().read(<[_]>::len)));
@@ -54,41 +55,49 @@ impl Service {
                     }
                 }
             }
-            context.take_wire()
+            context.take_records()
         });
-        let wire = wire.await;
+        let log = log.await;
         let mut outputs = Outputs::new(&self.deliveries, &self.environment);
         outputs.query().await?;
-        let mut compared = outputs.compare(&settled.reader);
+        let mut compared = outputs.compare(&settled.reader, &settled.given);
         let mut inputs = self.inputs.clone();
-        if inputs.is_empty() {
+        if inputs.is_empty() && settled.given.all().next().is_none() {
             inputs.extend(settled.groups.iter().flat_map(topics_of).map(str::to_owned));
         }
-        let mut objections = Vec::new();
+        let of_topics: usize = inputs.iter().map(|topic| records(settled.reader.topic(topic)).count()).sum();
+        let (count, mut verified) = (of_topics + settled.given.all().count(), Vec::new());
         for app in &self.verified {
-            objections.extend(self.objection(app, &inputs, &settled).await?);
+            let objection = self.objection(app, (&inputs, count), &settled).await?;
+            verified.push(ProgramCheck::new(ProgramProperty::Verify, count.max(1), objection));
         }
         let conclude = self.cluster.with(move |context, run| {
-            let Settled { reader, groups, is_read } = &settled;
+            let Settled { reader, groups, is_read, .. } = &settled;
+            let ended = context.apps.borrow().ended_for_good();
+            for objection in verified.iter_mut().filter_map(|check| check.violation.as_mut()) {
+                objection.extend(ended.iter().flat_map(|ended| ["; ", ended]));
+            }
             let mut diagnosis = context.diagnosis.take();
             context.cluster.log().read(|requests| {
-                let evidence = Evidence { wire: wire.as_ref(), requests, groups, reader, is_read: *is_read };
+                let evidence = Evidence { log: log.as_ref(), ended, requests, groups, reader, is_read: *is_read };
                 for (delivery, one) in context.scenario.live().deliveries.iter().zip(&mut compared) {
                     evidence.explain(delivery, one, &mut diagnosis);
                 }
-                if !objections.is_empty() && diagnosis.facts.is_empty() {
+                if verified.iter().any(|check| check.violation.is_some()) && diagnosis.facts.is_empty() {
                     inputs.iter().for_each(|topic| evidence.explain_input(topic, &mut diagnosis));
                 }
             });
-            for one in compared {
-                context.say(run, &one.summary);
-                context.undelivered.borrow_mut().extend(one.violations);
-            }
-            context.undelivered.borrow_mut().extend(objections.into_iter().map(|why| (VERIFY.to_owned(), why)));
-            diagnosis.warnings.iter().for_each(|warning| context.say(run, &format!("warning: {warning}")));
-            diagnosis.facts.iter().for_each(|fact| context.say(run, fact));
-            diagnosis.remedies.iter().for_each(|remedy| context.say(run, &format!("remedy: {remedy}")));
+            let remedies = diagnosis.remedies.iter().map(|remedy| format!("remedy: {remedy}"));
+            let (explanation, results) =
+                (Vec::from_iter(diagnosis.facts.iter().cloned().chain(remedies)), run.results());
+            (results.lost, results.skipped) = (diagnosis.lost as u64, diagnosis.skipped as u64);
+            results.duplicated = compared.iter().map(|one| one.duplicates as u64).reduce(|a, b| a + b);
+            results.checks.extend(compared.iter().flat_map(|one| one.checks.clone()).chain(verified));
+            results.explanation.clone_from(&explanation);
             context.diagnosis.replace(diagnosis);
+            compared.iter().for_each(|one| context.say(run, &one.summary));
+            context.warn(run, compared.into_iter().filter_map(|one| one.warning).chain(context.late_starts()));
+            explanation.iter().filter(|_| !context.shows_findings()).for_each(|line| context.say(run, line));
         });
         conclude.await;
         Ok(())
@@ -98,27 +107,30 @@ impl Service {
     async fn objection(
         &self,
         app: &App,
-        inputs: &SortedSet<String>,
+        (inputs, count): (&SortedSet<String>, usize),
         settled: &Settled,
     ) -> Result<Option<String>, String> {
         let Some(words) = &app.verify else { return Ok(None) };
         let key = format!("`verify` of app {}", app.name);
-        let count: usize = inputs.iter().map(|topic| records(settled.reader.topic(topic)).count()).sum();
-        if count == 0 {
+        let only_produces =
+            inputs.is_empty() && !self.cluster.with(|context, _| context.written_topics()).await.is_empty();
+        if count == 0 && !only_produces {
             return Err(format!(
                 "{key} has no input records; add a producer [[workload]] for the topic that the app reads"
             ));
         }
-        let file = write_input(inputs, &settled.reader)
-            .map_err(|error| format!("cannot write the input for {key}: {error}"))?;
+        let file =
+            write_input(inputs, settled).map_err(|error| format!("cannot write the input for {key}: {error}"))?;
         let mut environment = self.environment.clone();
         let path = Programs::current().map_or(file.path().display().to_string(), |_| format!("{TEMPORARY}/{INPUT}"));
         environment.push(("TRIBUNAL_INPUT", path));
-        let finished = run(&key, command(words, &app.env, &environment), Prints::Messages, ENDS_WITHIN).await?;
+        let finished =
+            run(&key, command(words, &app.env, &environment), Prints::Messages, (ENDS_WITHIN, FIXED)).await?;
         // As for `git bisect run`, 125 says that it cannot tell. Higher codes come from a shell or a signal.
         if !matches!(finished.status.code(), Some(1..125)) {
             finished.successful(&key)?;
-            self.cluster.say(format!("{key} accepts the result of {count} input records"));
+            let input = if count > 0 { format!(" of {count} input records") } else { String::new() };
+            self.cluster.say(format!("{key} accepts the result{input}"));
             return Ok(None);
         }
         finished.excerpt.lines().for_each(|line| self.cluster.say(format!("| {line}")));
@@ -133,7 +145,7 @@ impl Service {
 }
 
 /// One JSON object per record and line.
-fn write_input(topics: &SortedSet<String>, reader: &Reader) -> io::Result<NamedTempFile> {
+fn write_input(topics: &SortedSet<String>, Settled { reader, given, .. }: &Settled) -> io::Result<NamedTempFile> {
     let text =
         |bytes: &[u8]| str::from_utf8(bytes).map_or_else(|_| json!({ "base64": STANDARD.encode(bytes) }), Value::from);
     let mut file = BufWriter::new(match Programs::current() {
@@ -154,6 +166,9 @@ fn write_input(topics: &SortedSet<String>, reader: &Reader) -> io::Result<NamedT
             });
             writeln!(file, "{line}")?;
         }
+    }
+    for input in given.all() {
+        writeln!(file, "{}", json!({ "id": input.id, "accepted": input.is_accepted }))?;
     }
     Ok(file.into_inner()?)
 }

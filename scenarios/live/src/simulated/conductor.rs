@@ -61,7 +61,7 @@ impl Conductor {
             let ending = run_program(&supervisor, &own, sequence).await.unwrap_or_else(Ending::NotStarted);
             let of_run = ending.clone();
             result.replace(Some(handle.with(move |context, run| context.observed(run, began, of_run)).await));
-            note_results(&supervisor, &own, &ending);
+            let ending = note_results(&supervisor, &own, ending);
             handle.send(move |context, run| context.end(run, ending, false));
         });
         Conductor { context, tasks, jobs: jobs.into(), observed }
@@ -104,7 +104,7 @@ async fn run_program(supervisor: &Supervisor, context: &Context, sequence: Optio
             }
             Some(timeout) => {
                 handle.hang_of(context.cluster.log(), timeout).await;
-                Ending::Hung(format!("the program hangs: it did not end within {timeout:?}"))
+                Ending::after_timeout(timeout)
             }
             None => {
                 clock::sleep(LONGEST_RUN).await;
@@ -123,22 +123,18 @@ async fn run_program(supervisor: &Supervisor, context: &Context, sequence: Optio
     Ok(ending)
 }
 
-/// Hands the program's failures and their explanation to the run's verdict.
-fn note_results(supervisor: &Supervisor, context: &Context, ending: &Ending) {
-    let outcome = &mut *supervisor.ending.borrow_mut();
-    outcome.failures = context.undelivered.take();
-    match ending {
+/// Hands the warnings and a usage error to the run. Returns the ending with what the program has said about its failure.
+fn note_results(supervisor: &Supervisor, context: &Context, mut ending: Ending) -> Ending {
+    match &mut ending {
         Ending::Failed(why) | Ending::Hung(why) => {
             let output = excerpt_of_text(&supervisor.programs.last_output(|role| !matches!(role, Role::Broker(_))));
-            let said = headline(&output).map(|line| format!("; its output says: {line}")).unwrap_or_default();
-            outcome.failures.push((super::world::PROGRAM.to_owned(), format!("{why}{said}")));
+            why.extend(headline(&output).map(|line| format!("; its output says: {line}")));
         }
-        Ending::NotStarted(why) => _ = outcome.error.get_or_insert(why.clone()),
+        Ending::NotStarted(why) => _ = supervisor.ending.borrow_mut().error.get_or_insert(why.clone()),
         Ending::Aborted | Ending::Passed => {}
     }
-    let (diagnosis, notes) = (context.diagnosis.borrow(), &mut context.cluster.facts().borrow_mut().notes);
-    notes.extend(diagnosis.warnings.iter().chain(&diagnosis.facts).cloned());
-    notes.extend(diagnosis.remedies.iter().map(|remedy| format!("remedy: {remedy}")));
+    context.cluster.facts().borrow_mut().notes.extend(context.diagnosis.borrow().warnings.clone());
+    ending
 }
 
 impl real::Program for Conductor {

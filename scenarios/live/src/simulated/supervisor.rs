@@ -11,7 +11,7 @@ use tribunal_language::internal::ProcessFault;
 use tribunal_process::{Event, Host, Socket, Tree};
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
 use tribunal_sim::Seed;
-use tribunal_world::real::{FOREIGN, Finished, Nodes, ProcessControl};
+use tribunal_world::real::{FOREIGN, Nodes, ProcessControl};
 
 use super::faults::ProcessFaults;
 use super::programs::{KEPT_OUTPUT, Programs};
@@ -48,8 +48,6 @@ pub(super) struct Outcome {
     pub(super) limit: Option<String>,
     /// A mistake in a command or a driver. The run then has no result.
     pub(super) error: Option<String>,
-    /// What a user's program has failed at: a name and a sentence.
-    pub(super) failures: Vec<(String, String)>,
 }
 
 /// What processes have done that the network must know of.
@@ -216,7 +214,7 @@ impl ProcessControl for Supervisor {
         ending.limit.clone().or_else(|| ending.error.clone())
     }
 
-    fn finish(&self, zero: Time) -> Finished {
+    fn finish(&self, zero: Time) -> u64 {
         self.zero.set(zero);
         let now = clock::time_of(clock::now()).unwrap_or_default();
         self.programs.started.borrow_mut().values_mut().for_each(|started| self.programs.end_lines(started, now));
@@ -226,6 +224,6 @@ impl ProcessControl for Supervisor {
             let kept = KEPT_OUTPUT >> 20;
             self.note(format!("the folder has only the last {kept} MiB of output, without the first {dropped} lines"));
         }
-        Finished { digest: processes.digest(), failures: self.ending.borrow().failures.clone() }
+        processes.digest()
     }
 }

@@ -10,7 +10,7 @@ use tribunal_common::Bug;
 use tribunal_contract::NodeId;
 use tribunal_host::lock;
 use tribunal_language::internal::{Action, Client, Plan, parse_seed};
-use tribunal_model::Property;
+use tribunal_model::ProgramProperty;
 use tribunal_process::{Processes, Settings};
 use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_sim::{Seed, stable_hash};
@@ -33,8 +33,6 @@ use crate::serve::context::ServedCluster;
 use crate::service::sequence::Steps;
 use crate::{Fixture, LiveScenario, Verdict};
 
-/// The name of a failure of the program itself.
-pub(super) const PROGRAM: &str = "program";
 /// Kafka Streams keeps its state in this folder of `/tmp`, where the next run would find it.
 const STREAMS_STATE: &str = "kafka-streams";
 
@@ -77,8 +75,6 @@ struct Shown {
 struct Ran {
     trial: Trial,
     answer: Answer,
-    /// What a user's program has failed at.
-    failures: Vec<(String, String)>,
     observed: Option<Observed>,
 }
 
@@ -199,20 +195,18 @@ impl DeterministicWorld {
             .map(Steps::read)
             .transpose()
             .and_then(|steps| self.once(plan, &how, false, Echo::OneStream, steps));
-        let Ran { mut trial, failures, observed, .. } = match ran {
+        let Ran { mut trial, observed, .. } = match ran {
             Ok(ran) => ran,
             Err(why) => return Observed::unusable(why),
         };
         if let Some(why) = trial.limit {
             return Observed::unusable(why);
         }
-        trial.violations.retain(|violation| violation.property != Property::OwnProperty);
         // A sequence adds faults that the plan lacks.
         trial.struck.retain(|struck| struck.fault < plan.faults.len());
-        let verdict = Verdict::of(&RunOutcome::of(plan, trial, bugs), &plan.expect);
+        let verdict = Verdict::of(&RunOutcome::of(plan, trial, bugs), &plan.expect, true);
         let mut observed = observed.unwrap_or_default();
         observed.violations = verdict.violations;
-        observed.violations.extend(failures.into_iter().filter(|(name, _)| name != PROGRAM));
         observed.notes = verdict.unstruck;
         observed
     }
@@ -282,8 +276,6 @@ impl DeterministicWorld {
         broker_logs::print(&lines, &shown.logs, how.until, &stacks.unwrap_or_default());
         answer.findings.iter_mut().for_each(|finding| broker_logs::add_steps(finding, &lines, plan.cluster.nodes()));
         outcome.error.map_or(Ok(()), Err)?;
-        let own = trial.violations.iter_mut().filter(|violation| violation.property == Property::OwnProperty);
-        own.zip(&outcome.failures).for_each(|(violation, (name, _))| violation.signature.tuple = vec![name.clone()]);
         let record = {
             let processes = &mut *programs.processes.borrow_mut();
             Record::new(processes.take_log(), how.folder.map(|_| processes.files_read()))
@@ -299,7 +291,7 @@ impl DeterministicWorld {
             self.compare(stable_hash(&(plan.to_toml(), format!("{:?}", how.bugs))), record, &mut trial);
         }
         let observed = observed.and_then(|observed| observed.take());
-        Ok(Ran { trial, answer, failures: outcome.failures, observed })
+        Ok(Ran { trial, answer, observed })
     }
 
     /// Adds to the notes of a run where it leaves an earlier run of the same plan.
@@ -315,7 +307,8 @@ impl DeterministicWorld {
         let echo = if self.echoes.swap(false, Ordering::Relaxed) { Echo::Streams } else { Echo::Nowhere };
         let ran = self.once(plan, how, wants_answer, echo, None);
         let ran = ran.map_err(|why| ReportError::Corrupt { path: plan.path.clone().into(), why })?;
-        let is_own = ran.trial.violations.len() == 1 && ran.failures.iter().any(|(name, _)| name == PROGRAM);
+        let is_own =
+            matches!(&ran.trial.violations[..], [one] if one.program_property() == Some(ProgramProperty::Program));
         self.has_only_program_failed.store(is_own, Ordering::Relaxed);
         Ok((ran.trial, ran.answer))
     }

@@ -170,3 +170,37 @@ impl BatchHistory {
         (are_apart && are_as_sent()).then_some(history)
     }
 }
+
+/// Finds the batches that a retry has stored twice. Only a fetch shows the copy whose send has failed.
+#[derive(Default)]
+pub(super) struct Copies {
+    /// The partition and contents of each send.
+    sends: Vec<(TopicIdPartition, usize)>,
+    failed: SortedSet<(TopicIdPartition, usize)>,
+    bases: SortedMap<(TopicIdPartition, usize), SortedSet<i64>>,
+}
+
+impl Copies {
+    pub(super) fn see(&mut self, op: &BatchOp) {
+        match *op {
+            BatchOp::Sent { partition, contents } => self.sends.push((partition, contents)),
+            BatchOp::Failed { send, .. } => _ = self.failed.insert(self.sends[send]),
+            BatchOp::Acknowledged { send, base: base @ 0.., .. } => {
+                _ = self.bases.entry(self.sends[send]).or_default().insert(base)
+            }
+            BatchOp::Polled { partition, contents, base, .. } => {
+                _ = self.bases.entry((partition, contents)).or_default().insert(base)
+            }
+            _ => {}
+        }
+    }
+
+    /// The number of surplus records.
+    pub(super) fn count(&self, contents: &Contents) -> u64 {
+        let surplus = self
+            .failed
+            .iter()
+            .filter_map(|batch| Some((self.bases.get(batch)?.len() as u64 - 1) * contents.span(batch.1) as u64));
+        surplus.sum()
+    }
+}

@@ -8,14 +8,15 @@ use std::time::{Duration, Instant};
 use tribunal_common::{ClientObs, lanes};
 use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet, Span};
 use tribunal_language::internal::Plan;
-use tribunal_protocol::{Message, RequestBody};
+use tribunal_protocol::{ApiKey, Message, RequestBody, Str, Uuid};
 use tribunal_reports::thousands;
 use tribunal_server::faults::{Payload, RequestLog};
 use tribunal_world::real::{Attachment, Control, WireClients};
 
 use super::Transcript;
+use super::attempts::RecordLog;
+use super::batches::Copies;
 use crate::clock;
-use crate::service::wire::Wire;
 
 /// The nodes of the program's clients follow this one, beyond those of the run and of its applications.
 const BEFORE_CLIENTS: i32 = 1 << 25;
@@ -40,15 +41,17 @@ pub(crate) struct LiveHistory {
     /// A service may give its output the timestamps of its input.
     trusts_timestamps: bool,
     has_ended: bool,
-    /// `None` without a service to check, and once the history has ended.
-    pub(crate) wire: Option<Wire>,
+    copies: Copies,
+    /// The place in the log up to which OffsetFetch requests have been read.
+    searched: usize,
 }
 
 impl LiveHistory {
     pub(crate) fn new(log: Arc<RequestLog>, plan: &Plan) -> LiveHistory {
         log.take_payloads(true);
         let times = if plan.expect.objectives.all().is_empty() { 1 } else { FOR_OBJECTIVES };
-        let (transcript, limit) = (Transcript::of(&[BEFORE_CLIENTS]), (LIMIT.0 * times, LIMIT.1 * times));
+        let (mut transcript, limit) = (Transcript::of(&[BEFORE_CLIENTS]), (LIMIT.0 * times, LIMIT.1 * times));
+        transcript.sends.log = plan.live.has_checks().then(RecordLog::default);
         let (unread, open, ids, nodes, size) = Default::default();
         LiveHistory {
             log,
@@ -61,8 +64,37 @@ impl LiveHistory {
             limit,
             trusts_timestamps: plan.live.apps.is_empty(),
             has_ended: false,
-            wire: plan.live.has_checks().then(Wire::default),
+            copies: Copies::default(),
+            searched: 0,
         }
+    }
+
+    /// What the requests so far show about single records. An error names the limit that has ended the history.
+    pub(crate) fn take_records(&mut self) -> Result<RecordLog, String> {
+        self.transcript.sends.log.take().ok_or_else(|| format!("the history ends after {}", self.limit_reached()))
+    }
+
+    fn limit_reached(&self) -> String {
+        match self.log.is_full() {
+            true => format!("{} requests", thousands(self.log.read(<[_]>::len) as u64)),
+            false => format!("{} records or {} MiB", thousands(self.limit.0), self.limit.1),
+        }
+    }
+
+    /// Tells the readers of the OffsetFetch requests before this place of the log, which have no payloads.
+    fn read_offset_fetches(&mut self, until: usize, topics: &SortedMap<String, Uuid>, workloads: &SortedSet<Str>) {
+        let (from, Transcript { clients, polls, .. }) = (self.searched, &mut self.transcript);
+        self.searched = until.max(from);
+        self.log.read(|all| {
+            for one in all[from..self.searched]
+                .iter()
+                .filter(|one| one.api == ApiKey::OffsetFetch && !workloads.contains(&*one.client))
+            {
+                for (group, topic) in one.topics.iter().filter_map(|topic| one.groups.first().zip(topics.get(topic))) {
+                    polls.readers.fetch_offsets(clients.client(&one.client), group, *topic);
+                }
+            }
+        });
     }
 
     pub(crate) fn has_news(&self) -> bool {
@@ -87,6 +119,7 @@ impl LiveHistory {
         cluster.collect();
         let facts = cluster.facts().borrow();
         let topics = SortedMap::from_iter(facts.topics.iter().map(|(name, id)| (name.to_string(), *id)));
+        self.transcript.sends.log.iter_mut().for_each(|log| log.topics.clone_from(&topics));
         // Workloads report their operations themselves.
         let workloads = facts.clients.iter().filter(|node| facts.guests.values().all(|guest| guest != *node));
         let workloads = SortedSet::from_iter(workloads.filter_map(|node| cluster.client_id(*node)));
@@ -115,11 +148,11 @@ impl LiveHistory {
             if !matches!(&message, Message::Request { body, .. } if body.has_response()) {
                 self.open.remove(&request);
             }
-            self.wire.iter_mut().for_each(|wire| wire.read(request, &message, &topics));
+            self.read_offset_fetches(request, &topics, &workloads);
             self.transcript.read_of(conn.initiator, conn, &message, &topics);
             self.pass_on(run, at);
             if self.size.0 > self.limit.0 || self.size.1 > self.limit.1 << 20 {
-                run.cut_history(&format!("{} records or {} MiB", thousands(self.limit.0), self.limit.1));
+                run.cut_history(&self.limit_reached());
                 return self.end(run);
             }
         }
@@ -135,7 +168,7 @@ impl LiveHistory {
 
     fn end_if_full(&mut self, run: &mut Control<'_, '_>) {
         if !self.has_ended && self.log.is_full() {
-            run.cut_history(&format!("{} requests", thousands(self.log.read(<[_]>::len) as u64)));
+            run.cut_history(&self.limit_reached());
             self.end(run);
         }
     }
@@ -148,8 +181,9 @@ impl LiveHistory {
         let of_wall = || run.time_of(Span::from_nanos((crate::real::wall::now() - at.elapsed()).as_nanos() as u64));
         let at = clock::time_of(at).or_else(of_wall).unwrap_or_default();
         for (_, client, op) in std::mem::take(&mut self.transcript.batches.all) {
+            self.copies.see(&op);
             self.transcript.batches.each_record(&op, &mut self.ids, |operation, timestamp| {
-                self.wire.iter_mut().for_each(|wire| wire.observe(&operation));
+                self.transcript.sends.log.iter_mut().for_each(|log| log.observe(&operation));
                 if let ClientObs::Send { key, value, .. } | ClientObs::Polled { key, value, .. } = &operation {
                     self.size = (
                         self.size.0 + 1,
@@ -171,7 +205,11 @@ impl LiveHistory {
 
     fn end(&mut self, run: &mut Control<'_, '_>) {
         self.log.take_payloads(false);
-        (self.unread, self.open, self.transcript.batches, self.wire) = Default::default();
+        let (results, copies) =
+            (run.results(), std::mem::take(&mut self.copies).count(&self.transcript.batches.contents));
+        results.duplicated = results.duplicated.max((copies > 0).then_some(copies));
+        results.readers.clone_from(&self.transcript.polls.readers.groups);
+        (self.unread, self.open, self.transcript.batches, self.transcript.sends.log) = Default::default();
         self.nodes.drain(..).for_each(|client| run.forget(client));
         self.has_ended = true;
     }

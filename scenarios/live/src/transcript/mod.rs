@@ -5,7 +5,8 @@
 //! | who the clients and the members of groups are | `clients.rs` |
 //! | events and messages as a trace | `wires.rs` |
 //! | sends, read off Produce and EndTxn | `sends.rs` |
-//! | polls, read off Fetch | `polls.rs` |
+//! | polls, read off Fetch | `polls.rs`, `readers.rs` |
+//! | the fetches and sends of a service's single records | `attempts.rs` |
 //! | both as a history, of batches or of records | `batches.rs` |
 //! | the requests of a live run | `live.rs` |
 //! | the checks and the folder of a replay | `replayed.rs`, `folder.rs` |
@@ -13,11 +14,13 @@
 //! Everything is seen from the brokers: a send begins when its first request arrives, and a record is polled when the answer
 //! with it leaves. The time that a client spends without a broker is not in it, except that a live run takes it from timestamps.
 
+pub(crate) mod attempts;
 mod batches;
 mod clients;
 mod folder;
 mod live;
 mod polls;
+mod readers;
 mod replayed;
 mod sends;
 #[cfg(test)]

@@ -11,6 +11,7 @@ use tribunal_reports::Role;
 
 use super::Exchange;
 use super::batches::BatchOp;
+use super::readers::Readers;
 
 type Offsets = SortedMap<TopicIdPartition, i64>;
 
@@ -20,8 +21,7 @@ pub(super) struct Polls {
     waiting: SortedMap<ConnId, (NodeId, Offsets)>,
     /// The fetch offsets of each broker's sessions, whose requests name only what has changed (KIP-227).
     sessions: SortedMap<(NodeId, i32), Offsets>,
-    /// The offset at which each consumer goes on, unless it seeks.
-    positions: SortedMap<(NodeId, TopicIdPartition), i64>,
+    pub(super) readers: Readers,
     pub(super) read_committed: BTreeSet<NodeId>,
 }
 
@@ -51,8 +51,12 @@ impl Polls {
             for data in topic.partitions.iter().filter(|data| data.error_code == 0) {
                 let partition = cx.partition(&topic.topic, topic.topic_id, data.partition_index);
                 let Some((&partition, &from)) = partition.and_then(|id| offsets.get_key_value(&id)) else { continue };
-                let (batches, next) = visible(data, from, self.read_committed.contains(&consumer));
-                if self.positions.insert((consumer, partition), next) != Some(from) {
+                let is_committed = self.read_committed.contains(&consumer);
+                let (batches, next) = visible(data, from, is_committed);
+                let (consumer, has_moved) =
+                    self.readers.read((cx.client, consumer), partition, (from, next), cx.clients);
+                self.read_committed.extend(is_committed.then_some(consumer));
+                if has_moved {
                     cx.done.push((consumer, BatchOp::Other(ClientObs::Assigned { partition, offset: from })));
                 }
                 for batch in batches {

@@ -111,7 +111,7 @@ impl Seen {
         };
         let limit = (!judged).then(|| "the recording has only a part of what happened in the cluster".to_owned());
         let run = RunOutcome::of(&scenario.plan, Trial { violations, limit, ..Trial::default() }, &[]);
-        let verdict = Verdict { judged, unjudged: scenario.unchecked(), ..Verdict::of(&run, &Expect::default()) };
+        let verdict = Verdict { judged, unjudged: scenario.unchecked(), ..Verdict::of(&run, &Expect::default(), true) };
         Ok((verdict, into.map(|(folder, origin)| self.write(&scenario.plan, &run, origin, &folder)).transpose()?))
     }
 }

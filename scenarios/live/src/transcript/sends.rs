@@ -16,6 +16,7 @@ use tribunal_records::{Batch, BatchHeader};
 use tribunal_reports::Role;
 
 use super::Exchange;
+use super::attempts::RecordLog;
 use super::batches::BatchOp;
 
 #[derive(Default)]
@@ -31,6 +32,8 @@ pub(super) struct Sends {
     ending: SortedMap<ConnId, (i64, u64, TransactionOutcome)>,
     /// The partitions with records that were not to wait for the ISR, which a failover may lose.
     pub(super) weak: SortedSet<TopicIdPartition>,
+    /// `None` without a service to check, and once the history has ended.
+    pub(super) log: Option<RecordLog>,
 }
 
 struct Sent {
@@ -63,6 +66,7 @@ impl Sends {
                 let Some(partition) = cx.partition(&topic.name, topic.topic_id, data.index) else { continue };
                 let Some(Ok(batch)) = data.records.clone().map(Batch::validated) else { continue };
                 self.weak.extend((request.acks != -1).then_some(partition));
+                self.log.iter_mut().for_each(|log| log.send(cx.conn, partition, batch.clone(), request.acks));
                 let place = self.send(partition, &batch, cx);
                 match request.acks {
                     0 => self.batches[place].acknowledge(-1, &mut cx.done),
@@ -120,9 +124,11 @@ impl Sends {
             for answer in &topic.partition_responses {
                 let partition = cx.partition(&topic.name, topic.topic_id, answer.index);
                 let Some(&place) = partition.and_then(|partition| waiting.get(&partition)) else { continue };
+                let (partition, error) = (self.batches[place].partition, ErrorCode::from_code(answer.error_code));
+                self.log.iter_mut().for_each(|log| log.respond(cx.conn, partition, error));
                 match answer.error_code {
                     0 => self.batches[place].acknowledge(answer.base_offset, &mut cx.done),
-                    code => self.batches[place].fail(ErrorCode::from_code(code), &mut cx.done),
+                    _ => self.batches[place].fail(error, &mut cx.done),
                 }
             }
         }
@@ -150,6 +156,9 @@ impl Sends {
         let producer = self.producers.get_mut(&id).filter(|one| one.last.1 && one.transactions == number + 1);
         if let Some(producer) = producer.filter(|_| response.error_code == 0) {
             producer.last.1 = false;
+            self.log
+                .iter_mut()
+                .for_each(|log| log.end_transaction((id, producer.last.0), outcome == TransactionOutcome::Committed));
             cx.done.push((producer.node, BatchOp::Other(ClientObs::TransactionEnded { number, outcome })));
         }
     }

@@ -146,21 +146,13 @@ impl<'r> Facts<'r> {
         let mut finding = Finding::default();
         (finding.steps, finding.settings) = self.steps(lead, first_wrong);
         let mut seen = SortedSet::new();
-        finding.properties = cause
-            .iter()
-            .map(|one| one.told.property.name())
-            .filter(|name| seen.insert(*name))
-            .map(str::to_owned)
-            .collect();
+        finding.properties =
+            cause.iter().map(|one| one.told.name()).filter(|name| seen.insert(*name)).map(str::to_owned).collect();
         let missed = cause.iter().filter(|one| one.class.is_wait());
         for Scoped { told, .. } in
             [lead].into_iter().chain(first_wrong).chain(wrong.into_iter().take(MOST_DETAILS)).chain(missed)
         {
-            // What a program has failed at begins with a name of its own, such as `at-least-once`.
-            let detail = match told.property == Property::OwnProperty && self.plan.live.supervises() {
-                true => told.detail.clone(),
-                false => format!("{}: {}", told.property, told.detail.replace(" such)", " cases)")),
-            };
+            let detail = format!("{}: {}", told.name(), told.detail.replace(" such)", " cases)"));
             if !finding.details.contains(&detail) {
                 finding.details.push(detail);
             }

@@ -60,6 +60,7 @@ impl<'p> Run<'p> {
         let is_reported = |id| LOSSES.iter().any(|property| measures.cases.contains_key(&(*property, Some(id))));
         let reported = sends.losses.iter().filter(|(id, _)| is_reported(**id)).map(|(_, lost)| lost.count);
         figures.lost = figures.lost.or_else(|| self.lost_by_logs(measures).max(reported.reduce(|a, b| a + b)));
+        self.served.results.count_in(&mut figures);
         figures.write_outage = waits.outage.map(|wait| self.outage(wait));
         figures.consumer_stall = waits.stall.map(|wait| self.outage(wait));
         figures.peak_lag = waits.lag;
@@ -98,6 +99,7 @@ impl<'p> Run<'p> {
         let mut answer = Answer::default();
         answer.topics = facts.topic_figures(|wait| self.outage(wait));
         answer.findings = facts.findings(found, told);
+        self.served.results.explain(&mut answer.findings);
         answer.findings.iter_mut().take(1).for_each(|first| first.details.extend(evidence.details.clone()));
         if answer.findings.is_empty() && figures.as_ref().is_some_and(|figures| figures.lost == Some(0)) {
             answer.cautions.extend(cautions::of_settings(plan));

@@ -7,7 +7,7 @@ use tribunal_sim::Ran;
 
 use super::Run;
 use crate::checks::images::newest;
-use crate::checks::observer::{Observer, own};
+use crate::checks::observer::Observer;
 use crate::real::{Nodes, ProcessControl, Processes, take_news};
 
 impl Observer {
@@ -74,15 +74,13 @@ impl Run<'_> {
         processes.facts().borrow_mut().topics = topics.into_iter().collect();
     }
 
-    /// Ends the processes, and takes what they have failed at. The trace then covers what they have done.
+    /// Ends the processes. The trace then covers what they have done.
     pub(super) fn finish_processes(&mut self) {
         let Some(processes) = self.kernel.judge().process_control() else { return };
         self.take_findings();
         self.processes().iter().for_each(|processes| processes.conclude());
-        let (finished, now) = (processes.finish(self.zero), self.kernel.now());
-        self.has_watches |= self.serving().is_some();
-        self.extra.extend(finished.failures.into_iter().map(|(name, why)| own(format!("{name}: {why}"), now, None)));
-        for digest in [finished.digest].into_iter().chain(self.real().and_then(|real| real.files_digest())) {
+        for digest in [processes.finish(self.zero)].into_iter().chain(self.real().and_then(|real| real.files_digest()))
+        {
             self.kernel.mix_into_trace(digest);
         }
     }

@@ -2,6 +2,7 @@
 
 mod control;
 mod lines;
+mod results;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{SortedMap, SortedSet, Span, Time};
@@ -9,6 +10,7 @@ use tribunal_language::internal::{Acks, Plan, Target, Workload};
 use tribunal_model::{Property, PropertyKind, Violation};
 
 pub use self::control::Control;
+use self::results::ProgramResults;
 use super::{Run, STEP};
 use crate::capabilities::Feature;
 use crate::checks::bounds::{is_in_sync, not_in_sync};
@@ -41,6 +43,7 @@ pub(super) struct Served {
     pub(super) notes: Vec<String>,
     /// Why the verdict is inconclusive.
     pub(super) limit: Option<String>,
+    pub(super) results: ProgramResults,
     stage: Stage,
     /// Who has added a fault, by its index.
     origins: SortedMap<usize, &'static str>,

@@ -69,6 +69,7 @@ impl Run<'_> {
                 self.groups.iter().flat_map(|(group, members)| members.iter().map(|node| (*node, Some(group.clone())))),
             );
             promises.readers.extend(self.kernel.judge().clients.readers());
+            promises.readers.extend(std::mem::take(&mut self.served.results.readers));
         }
         let clients = self.kernel.judge().clients.clone();
         clients.promise(&mut promises);
@@ -183,6 +184,12 @@ impl Run<'_> {
         notes.extend(build::settings_notes(self.plan, self.can()));
         let mut told: Vec<Violation> =
             violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
+        let of_cluster = told.len();
+        for (property, why) in self.served.results.violations() {
+            let violation = crate::checks::observer::own(why.clone(), now, None);
+            told.push(self.tell(&violation, &judgement.cycles).of_program(property));
+            violations.push(violation);
+        }
         let folder = folder(&told)?;
         if let Some(folder) = &folder {
             let spool = self.spool.take().unwrap_or_else(|| Spool::new(folder))?.add(
@@ -201,7 +208,8 @@ impl Run<'_> {
             })?;
             spool.finish(Contents::of(&self.kernel), &self.names, self.zero)?;
             self.write_scene(folder, &promises.read_committed)?;
-            folder.write_properties(&self.outcomes(&told, &promises, &measured))?;
+            let outcomes = self.outcomes(&told[..of_cluster], &promises, &measured);
+            folder.write_properties(&self.served.results.with_outcomes(outcomes))?;
         }
         // The trace knows processes only.
         for violation in &mut violations {
@@ -211,7 +219,11 @@ impl Run<'_> {
         if !self.can().has(crate::capabilities::Feature::BrokerState) {
             // A causal chain needs the brokers' own events.
         } else if !self.has_spilled {
-            Observations::new(&self.kernel, &self.names, self.zero).explain(&violations, &seen_at, &mut told);
+            Observations::new(&self.kernel, &self.names, self.zero).explain(
+                &violations[..of_cluster],
+                &seen_at,
+                &mut told[..of_cluster],
+            );
         } else if self.size() <= MAX_EXPLAINED {
             self.is_explainable.set(self.limit.is_none());
         } else if !told.is_empty() {

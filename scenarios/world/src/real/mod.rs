@@ -26,7 +26,7 @@ use tribunal_reports::{Answer, ReportError};
 use tribunal_sim::Fault;
 
 pub use self::drivers::{DrivenClient, LibraryEvidence, Work, driven_clients, driver_refusal};
-pub use self::processes::{Finished, Nodes, ProcessControl, Processes, simulate};
+pub use self::processes::{Nodes, ProcessControl, Processes, simulate};
 pub use self::program::{Program, Serving, Signal, aimed_at_app};
 pub(crate) use self::support::{is_checked, is_observed, notes};
 pub use crate::apps::calls::{ClientCall, Content};

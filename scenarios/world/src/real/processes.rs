@@ -59,17 +59,8 @@ pub trait ProcessControl {
     fn end_fault(&self, fault: Option<usize>);
     /// Why the processes cannot go on. The run is then inconclusive.
     fn limit(&self) -> Option<String>;
-    /// Ends the processes. `zero` is the start of the workload.
-    fn finish(&self, zero: Time) -> Finished;
-}
-
-/// What the processes of a run have shown.
-#[derive(Debug, Default)]
-pub struct Finished {
-    /// A hash of what they have sent and printed.
-    pub digest: u64,
-    /// What a program has failed at: a name such as `at-least-once`, and a sentence.
-    pub failures: Vec<(String, String)>,
+    /// Ends the processes. `zero` is the start of the workload. Returns a hash of what they have sent and printed.
+    fn finish(&self, zero: Time) -> u64;
 }
 
 /// The nodes of a run, between two of its events.

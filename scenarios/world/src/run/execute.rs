@@ -335,7 +335,11 @@ impl<'r> Runner<'r> {
         let recorded = request.recorded.filter(differs);
         let outcome = RunOutcome::of(plan, trial, &self.options.bugs);
         let mut outcome = RunOutcome {
-            path: request.subject.path().to_owned(),
+            path: match (request.subject.path(), &folder) {
+                // Only the folder has a plan that was made from the command line.
+                ("", Some(folder)) => folder.path().display().to_string(),
+                (path, _) => path.to_owned(),
+            },
             verdict: match () {
                 () if other_hash.is_some() => Verdict::NotDeterministic,
                 () if recorded.is_some() => Verdict::NotReproduced,

@@ -131,7 +131,7 @@ const FULL_FINDINGS: usize = 3;
 #[doc(hidden)]
 pub fn findings_text(answer: &Answer, violations: &[Violation], path: &str) -> String {
     let plain = |one: &Violation| {
-        let mut lines = Finding::of_violation(one.property.name(), &one.detail, &one.chain).lines(path);
+        let mut lines = Finding::of_violation(one.name(), &one.detail, &one.chain).lines(path);
         lines.extend((one.chain.is_empty() && !one.cause.is_empty()).then(|| format!("  {}", one.cause)));
         lines.into_iter().chain(one.line.map(|line| format!("  at {path}:{line}")))
     };

@@ -109,7 +109,11 @@ impl Monitor {
         }
         self.looked = Instant::now();
         let used = number("/proc/self/status", "VmRSS:").map_or(operations * ESTIMATES.0, |kib| kib << 10).max(trace);
-        let reached = format!("{:.0} of {:.0} s", at.min(plan.duration).as_secs_f64(), plan.duration.as_secs_f64());
+        // A program decides itself when its run ends.
+        let reached = match plan.live.supervises() || plan.duration == Span::ZERO {
+            true => format!("{:.0} s", at.as_secs_f64()),
+            false => format!("{:.0} of {:.0} s", at.min(plan.duration).as_secs_f64(), plan.duration.as_secs_f64()),
+        };
         if let Some(show) = PROGRESS.get().filter(|_| self.reported.elapsed() >= REPORT) {
             self.reported = self.looked;
             show(&format!("{} seed {:#x}: {reached}, {} MiB", plan.scenario, plan.seed, used >> 20));

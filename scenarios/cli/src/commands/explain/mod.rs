@@ -14,7 +14,7 @@ use tribunal_language::files::{catalog, regressions, sweeps};
 use tribunal_language::internal::{Plan, Scenario};
 use tribunal_language::nearest::nearest;
 use tribunal_language::{faults, reference};
-use tribunal_model::Property;
+use tribunal_model::{ProgramProperty, Property};
 
 use super::args::MessageFormat;
 use super::lookup_args::ExplainArgs;
@@ -67,6 +67,14 @@ fn explanations(name: &str) -> Vec<Explanation> {
     let mut all = Vec::new();
     let property = Property::from_name(&plain(name)).or_else(|| Property::ALL.iter().copied().find(|p| same(p.name())));
     all.extend(property.map(|property| explanation("property", property.name(), properties::text(property))));
+    all.extend(ProgramProperty::from_name(&plain(name)).map(|own| {
+        let text = format!(
+            "{}\nIt is enabled by {}. docs/services.md says how your program is checked.\n",
+            own.about(),
+            own.enabled_by()
+        );
+        explanation("property of your program", own.name(), text)
+    }));
     all.extend(Bug::from_id(name).map(|bug| explanation("planted bug", bug.id(), bugs::text(bug))));
     all.extend(name.parse().ok().and_then(exits::text).map(|text| explanation("exit code", name, text)));
     for (fault, about) in faults().into_iter().filter(|(fault, _)| same(fault)) {
@@ -122,6 +130,7 @@ fn explanations(name: &str) -> Vec<Explanation> {
 /// Every name that can be explained.
 pub(super) fn names() -> Vec<String> {
     let mut names: Vec<String> = Property::ALL.iter().map(|property| property.name().to_owned()).collect();
+    names.extend(ProgramProperty::ALL.iter().map(ToString::to_string));
     names.extend(Bug::ALL.iter().map(|bug| bug.id().to_owned()));
     names.extend(faults().into_iter().map(|(name, _)| name.to_owned()));
     names.extend(ObsKind::ALL.iter().map(|kind| kind.name().to_owned()));

@@ -106,6 +106,8 @@ remedies! {
         => "wait for each send, and retry or stop if it fails";
     CatchCommitError: "a commit fails after a rebalance, and its records are delivered again"
         => "catch the error, keep polling, and process idempotently";
+    CheckSends: "the service went on although an output was not acknowledged"
+        => "check the result of each send, and retry, keep the record or stop";
     CheckSendsBeforeCommit: "a transaction was committed although one of its sends had failed"
         => "check every send before the commit, and abort";
     CommitAfterOutput: "an offset was committed and no output was sent"
@@ -130,6 +132,8 @@ remedies! {
         => "retry the registry call, and keep the record";
     SeekAfterAbort: "the input of an aborted transaction was skipped"
         => "after an abort, seek to the committed offsets";
+    StoreUntilAcknowledged: "the service took an input and sent no output for it"
+        => "keep each input, or your position in it, on disk until its output is acknowledged";
 }
 
 impl Remedy {

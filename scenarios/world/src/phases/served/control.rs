@@ -11,7 +11,7 @@ use tribunal_protocol::{RequestBody, ResponseBody};
 use tribunal_reports::FaultRecord;
 use tribunal_sim::Mode;
 
-use super::Stage;
+use super::{ProgramResults, Stage};
 use crate::apps::ProducerInput;
 use crate::checks::bounds::is_in_sync;
 use crate::faults::Task;
@@ -61,6 +61,11 @@ impl Control<'_, '_> {
             reported.clients = clients;
         }
         self.0.served.stage = Stage::Ended;
+    }
+
+    /// What the checks of the program have shown so far.
+    pub fn results(&mut self) -> &mut ProgramResults {
+        &mut self.0.served.results
     }
 
     /// Starts the producers that feed a service.

@@ -1,0 +1,139 @@
+//! Services that only produce, refused sends, continued hunts and key figures. The programs are this executable.
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use tribunal_protocol::{ErrorCode, ResponseBody};
+use tribunal_server::admin::call_as;
+
+use crate::program_hunts::{command, has_record, record, write};
+use crate::support::{err, out, scratch};
+
+const WORLDS: [&str; 2] = ["--listen=127.0.0.1:0", "--deterministic"];
+const PROGRAM: &str = r#"exec "$PROGRAM" input_comes_from_a_command --nocapture"#;
+
+/// Sends each file name of a folder, and then removes the file. `role` says what it does about a send that is refused for good.
+async fn relay_outbox(broker: SocketAddr, role: &str) {
+    let outbox = std::env::temp_dir().join("outbox");
+    fs::create_dir_all(&outbox).unwrap();
+    loop {
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        let Some(name) = fs::read_dir(&outbox).unwrap().map(|file| file.unwrap().file_name()).min() else { continue };
+        let sent = call_as("relay", broker, 9, write("orders", name.to_str().unwrap()).into()).await;
+        let Ok(ResponseBody::Produce(response)) = sent else { continue };
+        let error = ErrorCode::from_code(response.responses[0].partition_responses[0].error_code);
+        if !error.is_retriable() {
+            fs::remove_file(outbox.join(name)).unwrap();
+            match role {
+                "prints" => println!("{}", error.name()),
+                "stops" => assert!(!error.is_error()),
+                _ => {}
+            }
+        }
+    }
+}
+
+/// Writes four records, reads the first twice, and goes on to the last.
+async fn skip_and_repeat(broker: SocketAddr) {
+    for value in ["a", "b", "c", "d"] {
+        while call_as("relay", broker, 9, write("orders", value).into()).await.is_err() {}
+    }
+    for offset in [0, 0, 3, 4] {
+        assert!(has_record(broker, "orders", offset).await);
+    }
+}
+
+fn write_service(folder: &Path, starts_within: &str, more: &str) {
+    let scenario = format!(
+        r#"name = "outbox"
+        cluster = {{ brokers = 1, session_timeout = "1s", heartbeat_interval = "100ms" }}
+        topic = [{{ name = "orders" }}]
+        delivery = [{{ from_command = ["touch", "${{TMPDIR}}/outbox/${{TRIBUNAL_ID}}"], inputs = 2, to = "orders", within = "2s" }}]
+        {more}
+        [[app]]
+        name = "relay"
+        command = ["sh", "-c", 'sleep 1; {PROGRAM}']
+        ready = ["test", "-d", "${{TMPDIR}}/outbox"]
+        starts_within = "{starts_within}""#
+    );
+    fs::write(folder.join("s.toml"), scenario).unwrap();
+}
+
+/// Checks the exit code and the output, and returns the output.
+#[track_caller]
+fn check(folder: &Path, role: &str, words: &[&str], code: i32, says: &[&str]) -> String {
+    let output = command(folder, words).env("ROLE", role).output().unwrap();
+    let text = out(&output) + &err(&output);
+    assert!(
+        output.status.code() == Some(code) && says.iter().all(|part| text.contains(part)),
+        "{}: {text}",
+        output.status
+    );
+    text
+}
+
+#[test]
+fn input_comes_from_a_command() {
+    if let (Ok(role), Ok(broker)) = (std::env::var("ROLE"), std::env::var("TRIBUNAL_BOOTSTRAP")) {
+        let broker = broker.replace("b1", "127.0.0.1").parse().unwrap();
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        return if role == "skips" {
+            runtime.block_on(skip_and_repeat(broker))
+        } else {
+            runtime.block_on(relay_outbox(broker, &role))
+        };
+    }
+    let folder = scratch("shape-command");
+    write_service(&folder, "1m", "fault = [{ at = '0s', request = { api = 'Produce', error = 'INVALID_RECORD' } }]");
+    for world in WORLDS {
+        let says = ["1 missing of 2", "1 lost: their last send", "(input 1)", "lost 1 · duplicated 0"];
+        check(&folder, "silent", &["serve", world, "--no-report", "--scenario=s.toml"], 100, &says);
+        let run = tribunal_reports::RunFolder::open(&folder.join("target/tribunal/latest")).unwrap();
+        assert_eq!(run.read_verdict().unwrap().violations[0].property, "at-least-once");
+        assert_eq!(run.read_properties().unwrap()[0].property, "at-least-once");
+    }
+    write_service(&folder, "300ms", "");
+    let serve = ["serve", "--deterministic", "--no-report", "--scenario=s.toml"];
+    check(&folder, "silent", &serve, 110, &["not ready within 300ms (`starts_within`)"]);
+}
+
+#[test]
+fn only_a_silent_drop_is_found_and_hunts_add_up() {
+    let folder = scratch("shape-refused");
+    write_service(&folder, "1m", "");
+    let hunt = "hunt --deterministic --scenario=s.toml --single-faults --fail-fast --no-report --budget=5m --continue=target/tribunal/hunt";
+    let (hunt, found) = (Vec::from_iter(hunt.split(' ')), "cause:  at-least-once after refused send");
+    check(&folder, "silent", &hunt, 100, &["a new hunt begins", found]);
+    check(&folder, "silent", &hunt, 100, &[found]);
+    let saved = record(&folder);
+    check(&folder, "stops", &hunt, 0, &["did not occur again", "the service stopped after INVALID_RECORD"]);
+    let first = record(&folder);
+    check(&folder, "stops", &hunt, 0, &["have passed in an earlier hunt", "the service stopped after INVALID_RECORD"]);
+    assert_eq!((record(&folder).trials, record(&folder).coverage.lines()), (0, first.coverage.lines()));
+    saved.write(&folder.join("target/tribunal/hunt/hunt.json")).unwrap();
+    check(&folder, "prints", &hunt, 0, &["the service printed the error after"]);
+    check(&folder, "", &[&hunt[..], &["--", "true"]].concat(), 2, &["the record is of `outbox`"]);
+}
+
+#[test]
+fn a_commands_skipped_and_repeated_records_are_figures() {
+    let folder = scratch("shape-figures");
+    let scenario = "name = 's'\ncluster = { brokers = 1 }\ntopic = [{ name = 'orders' }]\n\
+                    fault = [{ at = '0s', request = { api = 'Produce', nth = 4, close = true, applied = true } }]";
+    fs::write(folder.join("s.toml"), scenario).unwrap();
+    for world in WORLDS {
+        let serve = ["serve", world, "--no-report", "--scenario=s.toml", "--", "sh", "-c", PROGRAM];
+        check(&folder, "skips", &serve, 0, &["duplicated 1 · skipped 2 ", "redelivered 1 "]);
+    }
+}
+
+#[test]
+fn the_replay_line_of_a_run_without_a_file_works() {
+    let folder = scratch("shape-replay");
+    let text = check(&folder, "", &["serve", "--deterministic", "--no-report", "--", "false"], 110, &[]);
+    let line = text.lines().find_map(|line| line.strip_prefix("  replay: tribunal ")).unwrap();
+    check(&folder, "", &Vec::from_iter(line.split(' ')), 100, &["identical"]);
+}
