@@ -95,6 +95,17 @@ fn input_comes_from_a_command() {
         assert_eq!(run.read_verdict().unwrap().violations[0].property, "at-least-once");
         assert_eq!(run.read_properties().unwrap()[0].property, "at-least-once");
     }
+    // The new process sends the record again, so a request that arrived despite the kill would be a duplicate.
+    write_service(&folder, "1m", "fault = [{ at = '0s', request = { api = 'Produce', event = 'kill' } }]");
+    for world in WORLDS {
+        check(
+            &folder,
+            "silent",
+            &["serve", world, "--no-report", "--scenario=s.toml"],
+            0,
+            &["kill app relay/0", "2 in, 2 out"],
+        );
+    }
     write_service(&folder, "300ms", "");
     let serve = ["serve", "--deterministic", "--no-report", "--scenario=s.toml"];
     check(&folder, "silent", &serve, 110, &["not ready within 300ms (`starts_within`)"]);

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use tribunal_contract::SortedSet;
+
 use super::explain::broken_check;
 use super::observed::{Ending, Observed};
 use super::targets::{Class, StableNames};
@@ -29,6 +31,8 @@ pub(super) struct Baseline {
     pub(super) longest_join: f64,
     /// The most processes of apps that have ended in a run.
     pub(super) exits: usize,
+    /// The lines that look like the report of a refused send, although there was none.
+    pub(super) send_errors: SortedSet<String>,
     pub(super) warnings: Vec<String>,
     /// The time after which a trial counts as hung.
     pub(super) timeout: Duration,
@@ -45,10 +49,12 @@ impl Baseline {
                 .map(|budget| (budget / FEWEST_RUNS).max(Duration::from_secs(30))))
             .unwrap_or(Duration::from_secs(600));
         let (mut runs, mut failed) = (Vec::<Observed>::new(), Vec::new());
+        let mut send_errors = SortedSet::new();
         for run in 1..=3 {
             let Some(trial) = Trial::run(options, &options.scenario(&[], limit), None, is_cancelled)? else {
                 return Ok(None);
             };
+            send_errors.extend(trial.send_errors.iter().cloned());
             // A simulated run repeats, unless the program keeps state outside it. A second one shows that.
             let is_slow = trial.observed.seconds > if options.can_feed() { SLOW_SERVICE } else { SLOW };
             let is_last = run == 2 && (is_slow || options.is_simulated());
@@ -133,6 +139,7 @@ impl Baseline {
         }
         Ok(Some(Baseline {
             warnings,
+            send_errors,
             exits: runs.iter().map(|run| run.exits.len()).max().unwrap_or(0),
             classes: names.classes(leanest),
             names,

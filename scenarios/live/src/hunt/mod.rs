@@ -58,6 +58,8 @@ pub(crate) use self::trial::{quoted, tail};
 
 /// The seconds in which clients find a new leader with Kafka's timeouts: a session of 9 s, and an election of the controller.
 const KAFKA_FAILOVER: f64 = 15.0;
+/// Two runs without faults, a refused send, and a short sequence.
+const FEW_RUNS: f64 = 4.5;
 const SLOW: &str = "slow: a client or the program waited out a timeout";
 
 /// What to hunt, and how.
@@ -280,6 +282,9 @@ impl Hunter<'_> {
                 || classes.iter().any(|class| class.selector.api.ends_with("OffsetCommit"));
             state.queue.singles.can_feed = self.options.can_feed() && shows_progress;
             state.queue.singles.healthy_s = self.baseline.seconds;
+            let budget = self.options.budget.filter(|_| !self.options.is_simulated());
+            state.queue.singles.is_short_of_time =
+                budget.is_some_and(|all| all.as_secs_f64() < FEW_RUNS * self.baseline.seconds);
             state.queue.learn(classes, &[]);
             state.possible = state.queue.singles.waiting.len() + state.queue.too_slow.len();
         }

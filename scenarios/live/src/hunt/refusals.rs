@@ -1,29 +1,32 @@
 //! Judges a service after a send that Kafka has refused for good. No retry helps then, so only silence about a record is a finding.
 
-use std::sync::LazyLock;
-
-use regex_lite::Regex;
+use tribunal_contract::SortedSet;
 use tribunal_model::ProgramProperty::{self, AtLeastOnce, DeliveryChecked, Verify};
 
 use super::Hunter;
 use super::faults::Fault;
-use super::observed::{Ending, Observed};
+use super::observed::Ending;
 use super::targets::Injection;
 use super::trial::Trial;
 
-/// The names and messages that client libraries have for MESSAGE_TOO_LARGE and INVALID_RECORD.
-static ERROR: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new("(?i)too[ _]?large|larger than the max|invalid[ _]?record|validate record|failed the validation")
-        .expect("the pattern is valid")
-});
+/// The names and messages that client libraries have for MESSAGE_TOO_LARGE and INVALID_RECORD, in lower-case letters.
+const ERRORS: [&str; 5] = ["toolarge", "largerthanthemax", "invalidrecord", "validaterecord", "failedthevalidation"];
+/// A line with a word of each list reports a failed send without naming the error.
+const SENDING: [&str; 5] = ["deliver", "produce", "publish", "send", "write"];
+const FAILING: [&str; 5] = ["error", "exception", "fail", "refused", "reject"];
 
-pub(super) fn has_refusal(run: &Observed) -> bool {
-    run.requests.iter().any(|one| one.injected && one.response.as_deref().is_some_and(reports_refusal))
-}
-
-/// Whether a line of a service's output reports a refused send.
-pub(super) fn reports_refusal(line: &str) -> bool {
-    !line.contains("DEBUG") && ERROR.is_match(line)
+/// The lines of a service's output that may report a refused send. Only their letters are kept, so that two runs can be compared.
+pub(super) fn send_errors(output: &str) -> SortedSet<String> {
+    // A line with `%` first is librdkafka's own, and tells of connections.
+    let lines = output.lines().filter(|line| !line.starts_with('%') && !line.contains("DEBUG"));
+    let errors = lines.filter_map(|line| {
+        let words = line.split(|letter: char| !letter.is_ascii_alphanumeric());
+        let letters =
+            String::from_iter(words.filter(|word| word.bytes().all(|byte| byte.is_ascii_alphabetic()))).to_lowercase();
+        let has = |words: [&str; 5]| words.iter().any(|word| letters.contains(word));
+        (has(ERRORS) || has(SENDING) && has(FAILING) && !line.contains("INFO")).then_some(letters)
+    });
+    errors.collect()
 }
 
 impl Hunter<'_> {
@@ -40,11 +43,29 @@ impl Hunter<'_> {
         let reaction = match () {
             () if has_stopped || matches!(run.ending, Ending::Failed(_)) => "stopped",
             () if self.options.all_faults => return None,
-            () if trial.reports_refusal => "printed the error",
+            () if !trial.send_errors.is_subset(&self.baseline.send_errors) => "printed the error",
             () if !may_lack_record => "sent the record again",
             () => return None,
         };
         let (why, request) = (trial.failure().unwrap_or_default().1, refusal.selector.subject());
         Some(format!("the service {reaction} after {error} at {request}, so this is no finding: {why}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_line_about_a_failed_send_is_a_report() {
+        for line in [
+            "KafkaError{code=MSG_SIZE_TOO_LARGE}",
+            "InvalidRecordException",
+            "omkafka: kafka delivery FAIL on Topic 'out'",
+        ] {
+            assert_eq!(send_errors(line).len(), 1, "{line}");
+        }
+        assert!(send_errors("%3|17.1|FAIL|rdkafka#producer-1| Disconnected\ncommit failed\ndelivered 7").is_empty());
+        assert_eq!(send_errors("10:01 send errors: 0"), send_errors("10:02 send errors: 0"));
     }
 }

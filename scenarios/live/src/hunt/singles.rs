@@ -21,9 +21,6 @@ const SLOW_TURN: f64 = 3.0;
 /// What a fault adds in a sequence that repeats another one at a later request.
 const REPEATS: f64 = 60.0;
 
-/// A service whose run takes more seconds gets its first sequence before a refused send.
-const SLOW_RUN: f64 = 15.0;
-
 /// A fault that has no result yet.
 #[derive(Clone, Debug)]
 pub(super) struct Single {
@@ -55,6 +52,8 @@ pub(super) struct Singles {
     pub(super) healthy_s: f64,
     /// The requests and fault families that have failed or were slow.
     pub(super) postponed: SortedSet<(Selector, &'static str)>,
+    /// Whether the budget holds so few runs that the first trial must have many faults.
+    pub(super) is_short_of_time: bool,
     /// Whether a refused send has had a trial.
     has_refused: bool,
     met: SortedSet<(Kind, String, Option<String>)>,
@@ -100,7 +99,7 @@ impl Singles {
         self.sort();
         // A sequence may use up the budget, and a refused send cannot be a part of one.
         if !self.has_refused
-            && (self.healthy_s < SLOW_RUN || !self.met.is_empty())
+            && (!self.is_short_of_time || !self.met.is_empty())
             && let Some(place) =
                 self.waiting.iter().position(|one| one.injection.fault.is_refusal() && !one.is_postponed)
         {

@@ -6,12 +6,13 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
+use tribunal_contract::SortedSet;
 use tribunal_model::ProgramProperty;
 use tribunal_reports::program_hunt::Attempt;
 
 use super::faults::Fault;
 use super::observed::{Ending, Observed};
-use super::refusals::{has_refusal, reports_refusal};
+use super::refusals::send_errors;
 use super::targets::Injection;
 use super::{Options, Problem};
 use crate::excerpt::{SEARCHED, complaints_of, end_of, excerpt_of};
@@ -32,8 +33,8 @@ pub(super) struct Trial {
     pub(super) observed: Observed,
     /// The part of the program's output, or of its verifier's, that tells of a failure.
     pub(super) output: String,
-    /// Whether the output names the error of a refused send.
-    pub(super) reports_refusal: bool,
+    /// The lines of the whole output that may report a refused send.
+    pub(super) send_errors: SortedSet<String>,
     /// The time of the whole trial.
     pub(super) wall: Duration,
 }
@@ -77,7 +78,7 @@ impl Trial {
                 Err(if is_usage { Problem::Usage(why) } else { Problem::Tool(why) })
             }
             _ => {
-                let reports_refusal = has_refusal(&observed) && end_of(&output, SEARCHED)?.lines().any(reports_refusal);
+                let send_errors = send_errors(&end_of(&output, SEARCHED)?);
                 let mut output = match &observed.diagnosis.output {
                     Some(of_verifier) => of_verifier.clone(),
                     None if observed.ending == Ending::Passed && !observed.requests.is_empty() => {
@@ -90,7 +91,7 @@ impl Trial {
                     tail(&log)?.lines().filter(|line| line.contains(" refused a ")).flat_map(|line| ["\n", line]),
                 );
                 drop((serve, folder));
-                Ok(Some(Trial { observed, output, reports_refusal, wall: started.elapsed() }))
+                Ok(Some(Trial { observed, output, send_errors, wall: started.elapsed() }))
             }
         }
     }
@@ -176,7 +177,7 @@ mod tests {
             let requests = vec![Request { api: api.into(), took, ..Request::default() }];
             let violations = vec![("at-least-once".to_owned(), String::new()); violations];
             let observed = Observed { ending: ending.clone(), violations, requests, ..Observed::default() };
-            Trial { observed, output: String::new(), reports_refusal: false, wall: Duration::ZERO }
+            Trial { observed, output: String::new(), send_errors: SortedSet::new(), wall: Duration::ZERO }
                 .waited(1.0)
                 .is_some()
         };

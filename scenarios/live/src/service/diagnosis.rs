@@ -291,7 +291,9 @@ impl Trail {
         if !self.is_from_command && self.fetches? == 0 {
             return Some(Remedy::EarliestReset);
         }
-        if self.is_committed.is_none() && self.attempts.as_ref().is_none_or(Vec::is_empty) {
+        let has_result =
+            self.attempts.iter().flatten().last().is_some_and(|last| last.acks == 0 || last.response.is_some());
+        if self.is_committed.is_none() && !has_result {
             return Some(Remedy::StoreUntilAcknowledged);
         }
         let Some(attempts) = &self.attempts else {

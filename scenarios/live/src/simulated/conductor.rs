@@ -15,6 +15,7 @@ use crate::clock::{self, Tasks};
 use crate::excerpt::{excerpt_of_text, headline};
 use crate::hunt::{Ending, Observed};
 use crate::process::Role;
+use crate::regression::untested;
 use crate::serve::context::{Context, ServedCluster};
 use crate::serve::handle::{Handle, Job};
 use crate::service::sequence::Steps;
@@ -125,6 +126,8 @@ async fn run_program(supervisor: &Supervisor, context: &Context, sequence: Optio
 
 /// Hands the warnings and a usage error to the run. Returns the ending with what the program has said about its failure.
 fn note_results(supervisor: &Supervisor, context: &Context, mut ending: Ending) -> Ending {
+    supervisor.ending.borrow_mut().untested =
+        untested(&context.scenario.plan, 0, |fault| !context.without_effect.borrow().contains(&fault));
     match &mut ending {
         Ending::Failed(why) | Ending::Hung(why) => {
             let output = excerpt_of_text(&supervisor.programs.last_output(|role| !matches!(role, Role::Broker(_))));

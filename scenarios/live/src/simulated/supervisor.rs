@@ -48,6 +48,8 @@ pub(super) struct Outcome {
     pub(super) limit: Option<String>,
     /// A mistake in a command or a driver. The run then has no result.
     pub(super) error: Option<String>,
+    /// Why a saved finding was not tested, although its faults have met their requests.
+    pub(super) untested: Option<String>,
 }
 
 /// What processes have done that the network must know of.

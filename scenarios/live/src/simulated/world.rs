@@ -276,6 +276,7 @@ impl DeterministicWorld {
         broker_logs::print(&lines, &shown.logs, how.until, &stacks.unwrap_or_default());
         answer.findings.iter_mut().for_each(|finding| broker_logs::add_steps(finding, &lines, plan.cluster.nodes()));
         outcome.error.map_or(Ok(()), Err)?;
+        trial.limit = trial.limit.or(outcome.untested);
         let record = {
             let processes = &mut *programs.processes.borrow_mut();
             Record::new(processes.take_log(), how.folder.map(|_| processes.files_read()))

@@ -115,6 +115,7 @@ impl Line {
         let Message::Request { version, body } = &mut *packet.0 else { return None };
         let has_response = body.has_response();
         match &mut hit {
+            Some(Hit { ticket, .. }) if armed.is_discarded(*ticket) => return Some(Step::Close),
             Some(Hit { wait: Wait::Late, ticket, .. }) => return Some(Step::Hold(*ticket, packet)),
             Some(Hit { verdict, .. }) if verdict.dropped => {
                 let Some(Instead::Answer(body)) = verdict.instead.take().filter(|_| has_response) else {

@@ -132,7 +132,7 @@ remedies! {
         => "retry the registry call, and keep the record";
     SeekAfterAbort: "the input of an aborted transaction was skipped"
         => "after an abort, seek to the committed offsets";
-    StoreUntilAcknowledged: "the service took an input and sent no output for it"
+    StoreUntilAcknowledged: "the service gave up an input before its output was acknowledged"
         => "keep each input, or your position in it, on disk until its output is acknowledged";
 }
 
