@@ -130,11 +130,13 @@ impl Reading {
         let (partition, offset) = (ack.partition, ack.offset);
         let next = self.polls.get(self.polls.partition_point(|poll| poll.0 < offset)).map(|poll| poll.0);
         let jump = self.jumps.iter().find(|jump| offset < jump.0 && next.is_none_or(|next| jump.0 <= next));
+        // Without the final reads, only another record at its offset shows that an unread record is gone.
+        let is_gone = !analysis.is_read(ack) && (promises.final_polls || next == Some(offset));
         match jump {
             _ if self.is_committed && analysis.may_be_left_out(partition, offset, ack.value) => {
                 "their transactions did not commit"
             }
-            _ if !analysis.is_read(ack) && !analysis.is_deleted(partition, offset) && promises.covers(ack.at) => {
+            _ if is_gone && !analysis.is_deleted(partition, offset) && promises.covers(ack.at) => {
                 "the cluster lost them"
             }
             Some(jump) if analysis.log_start_by(partition, jump.1) > Some(offset) => DELETED,

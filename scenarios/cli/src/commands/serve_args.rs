@@ -13,6 +13,7 @@ use tribunal_server::admin::NewTopic;
 use super::hunt_args::MachineArgs;
 
 #[derive(Clone, Debug, Args)]
+#[command(group = clap::ArgGroup::new("checked").args(["scenario", "deterministic"]).multiple(true))]
 pub(crate) struct ServeArgs {
     /// Brokers in this process, each with its own port, folder and vote in the controller quorum
     #[arg(long, value_name = "N", default_value = "1", value_parser = clap::value_parser!(u16).range(1..=9))]
@@ -60,10 +61,10 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "HOST:PORT", value_parser = listen_address)]
     pub(crate) registry: Option<SocketAddr>,
     /// Parent folder for the run folder of a scenario [default: target/tribunal]
-    #[arg(long, value_name = "DIR", requires = "scenario", help_heading = "Output")]
+    #[arg(long, value_name = "DIR", requires = "checked", help_heading = "Output")]
     pub(crate) out: Option<PathBuf>,
     /// Do not write report.html, charts and tables into the run folder
-    #[arg(long, requires = "scenario", help_heading = "Output")]
+    #[arg(long, requires = "checked", help_heading = "Output")]
     pub(crate) no_report: bool,
     /// Record the brokers' inputs, so that `tribunal replay DIR` runs them again without clients, network and
     /// clock, and writes their report

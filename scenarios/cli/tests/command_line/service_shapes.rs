@@ -22,14 +22,15 @@ async fn relay_outbox(broker: SocketAddr, role: &str) {
     loop {
         tokio::time::sleep(Duration::from_millis(50)).await;
         let Some(name) = fs::read_dir(&outbox).unwrap().map(|file| file.unwrap().file_name()).min() else { continue };
-        let sent = call_as("relay", broker, 9, write("orders", name.to_str().unwrap()).into()).await;
+        let sent = call_as("relay", broker, 9, write("orders", name.to_str().unwrap()).into());
+        let Ok(sent) = tokio::time::timeout(Duration::from_secs(1), sent).await else { continue };
         let Ok(ResponseBody::Produce(response)) = sent else { continue };
         let error = ErrorCode::from_code(response.responses[0].partition_responses[0].error_code);
         if !error.is_retriable() {
             fs::remove_file(outbox.join(name)).unwrap();
             match role {
-                "prints" => println!("{}", error.name()),
-                "stops" => assert!(!error.is_error()),
+                "reports" if error == ErrorCode::MessageTooLarge => println!("{}", error.name()),
+                "reports" => assert!(!error.is_error()),
                 _ => {}
             }
         }
@@ -119,13 +120,26 @@ fn only_a_silent_drop_is_found_and_hunts_add_up() {
     let (hunt, found) = (Vec::from_iter(hunt.split(' ')), "cause:  at-least-once after refused send");
     check(&folder, "silent", &hunt, 100, &["a new hunt begins", found]);
     check(&folder, "silent", &hunt, 100, &[found]);
-    let saved = record(&folder);
-    check(&folder, "stops", &hunt, 0, &["did not occur again", "the service stopped after INVALID_RECORD"]);
+    check(
+        &folder,
+        "reports",
+        &hunt,
+        0,
+        &[
+            "did not occur again",
+            "printed the error after MESSAGE_TOO_LARGE",
+            "the service stopped after INVALID_RECORD",
+        ],
+    );
     let first = record(&folder);
-    check(&folder, "stops", &hunt, 0, &["have passed in an earlier hunt", "the service stopped after INVALID_RECORD"]);
+    check(
+        &folder,
+        "reports",
+        &hunt,
+        0,
+        &["have passed in an earlier hunt", "the service stopped after INVALID_RECORD"],
+    );
     assert_eq!((record(&folder).trials, record(&folder).coverage.lines()), (0, first.coverage.lines()));
-    saved.write(&folder.join("target/tribunal/hunt/hunt.json")).unwrap();
-    check(&folder, "prints", &hunt, 0, &["the service printed the error after"]);
     check(&folder, "", &[&hunt[..], &["--", "true"]].concat(), 2, &["the record is of `outbox`"]);
 }
 

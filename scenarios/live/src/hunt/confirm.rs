@@ -132,7 +132,11 @@ impl Hunter<'_> {
         let signature = signature(kind, schedule);
         if lock(self.state).causes.insert(cause(kind, schedule), signature.clone()).is_none() {
             let finding = self.finding(schedule, scenario, trial, reproduced)?;
-            lock(self.state).record.findings.push(finding);
+            let findings = &mut lock(self.state).record.findings;
+            match findings.iter_mut().find(|kept| kept.signature == signature) {
+                Some(of_earlier_hunt) => *of_earlier_hunt = finding,
+                None => findings.push(finding),
+            }
         }
         Ok(signature)
     }

@@ -464,7 +464,9 @@ impl Hunter<'_> {
         if let Some(note) = self.known_cause(&trial, &schedule) {
             return Ok((Outcome::Failed, note));
         }
-        let (failed, runs) = if self.options.is_simulated() { (1, 1) } else { self.repeat(&schedule, &kind)? };
+        // What a service does with a refused record does not depend on timing, so repeats would only use up the budget.
+        let is_certain = self.options.is_simulated() || trial.proves_loss() && schedule[0].fault.is_refusal();
+        let (failed, runs) = if is_certain { (1, 1) } else { self.repeat(&schedule, &kind)? };
         if 2 * failed <= runs && !trial.proves_loss() {
             return Ok((
                 Outcome::Unconfirmed,

@@ -41,6 +41,8 @@ pub(super) struct Evidence<'e> {
     pub(super) log: Result<&'e RecordLog, &'e String>,
     /// A sentence for each process that has ended for good.
     pub(super) ended: Vec<String>,
+    /// Whether a process has replaced an earlier one.
+    pub(super) has_restarted: bool,
     pub(super) requests: &'e [Logged],
     pub(super) groups: &'e [GroupView],
     pub(super) reader: &'e Reader,
@@ -112,6 +114,12 @@ impl Evidence<'_> {
         });
         let (mut lines, mut fates, mut remedies) = (Lines::new(), SortedMap::new(), SortedSet::new());
         let [lacks, repeats] = [AtLeastOnce, AtMostOnce].map(|property| compared.violated().any(|one| one == property));
+        if compared.missing > 0 && !lacks {
+            let allowed =
+                format!("inputs are missing ({}), which the guarantee `at-most-once` allows", compared.missing);
+            compared.warning =
+                Some(compared.warning.iter().fold(allowed, |allowed, other| format!("{other}; {allowed}")));
+        }
         for input in &compared.absent {
             let trail = trail(input);
             let fate = trail.fate(self.is_read, is_drained);
@@ -126,8 +134,9 @@ impl Evidence<'_> {
                 continue;
             }
             let is_lost = is_gone && !may_be_unmatched;
+            let is_forgotten = fate == Fate::Unknown && self.has_restarted && !may_be_unmatched;
             diagnosis.proves_loss |= is_lost && self.is_read;
-            remedies.extend(trail.remedy_for_loss().filter(|_| is_lost));
+            remedies.extend(trail.remedy_for_loss().filter(|_| is_lost || is_forgotten));
             let label = if input.is_unique { "missing" } else { "missing, or an earlier one with its identity" };
             lines.entry((label, trail.describe())).or_default().insert(input.place);
         }
@@ -147,13 +156,18 @@ impl Evidence<'_> {
                 Fate::Dropped => {
                     format!("; {count} lost: their last send has ended, and none followed for {within:?} (`within`)")
                 }
-                Fate::Stalled if !self.ended.is_empty() => format!("; {count} not lost: a new process would get them"),
+                Fate::Stalled if !self.ended.is_empty() => {
+                    format!("; {count} stalled, not lost: a new process would get them")
+                }
                 Fate::Stalled => {
                     format!("; {count} stalled, not lost: uncommitted after {within:?} without progress (`within`)")
                 }
                 Fate::Pending => {
                     format!("; {count} may still arrive: a transaction is open, or a topic is not read to its end")
                 }
+                Fate::Unknown if self.has_restarted => format!(
+                    "; {count} lost or stalled: the restarted app has not delivered them for {within:?} (`within`)"
+                ),
                 Fate::Unknown => format!("; {count} lost or stalled: nothing has arrived for {within:?} (`within`)"),
             }));
         }

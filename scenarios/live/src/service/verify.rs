@@ -74,12 +74,14 @@ impl Service {
         let conclude = self.cluster.with(move |context, run| {
             let Settled { reader, groups, is_read, .. } = &settled;
             let ended = context.apps.borrow().ended_for_good();
+            let has_restarted = context.apps.borrow().running().any(|process| process.starts > 1);
             for objection in verified.iter_mut().filter_map(|check| check.violation.as_mut()) {
                 objection.extend(ended.iter().flat_map(|ended| ["; ", ended]));
             }
             let mut diagnosis = context.diagnosis.take();
             context.cluster.log().read(|requests| {
-                let evidence = Evidence { log: log.as_ref(), ended, requests, groups, reader, is_read: *is_read };
+                let evidence =
+                    Evidence { log: log.as_ref(), ended, has_restarted, requests, groups, reader, is_read: *is_read };
                 for (delivery, one) in context.scenario.live().deliveries.iter().zip(&mut compared) {
                     evidence.explain(delivery, one, &mut diagnosis);
                 }
