@@ -47,7 +47,7 @@ def missing_records(tribunal: Path, folder: Path, scenario: str) -> list[str]:
         serve = [str(tribunal), "serve", "--listen=127.0.0.1:0", "--no-report", "--scenario=confirm.toml"]
         subprocess.run(serve, cwd=folder, capture_output=True, check=False)
         if missing := json.loads(result.read_text()):
-            return missing
+            return list(missing)
     return []
 
 
