@@ -169,9 +169,14 @@ fn check_high_watermark(state: &State<'_>, replica: &Partition) -> Finding {
     let Some(leading) = replica.leading() else {
         // Ground truth no longer follows a deleted topic.
         let is_deleted = || state.truth.partitions().all(|known| known != id);
+        let is_excused = || {
+            state
+                .truth
+                .excuses(tribunal_model::Property::ValidHighWatermark, tribunal_model::Case::Records(id, mark - 1))
+        };
         let committed = state.truth.committed_end(id);
         require!(
-            mark <= committed || state.truth.has_lost_records() || is_deleted(),
+            mark <= committed || is_deleted() || is_excused(),
             ValidHighWatermark,
             id,
             "follows with high watermark {mark}, but leaders have committed only up to {committed}"

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use tribunal_contract::SortedSet;
+
 use super::explain::broken_check;
-use super::observed::Observed;
+use super::observed::{Ending, Observed};
 use super::targets::{Class, StableNames};
 use super::trial::{Trial, quoted};
 use super::{Options, Problem};
@@ -27,6 +29,10 @@ pub(super) struct Baseline {
     /// The time of the slowest run.
     pub(super) seconds: f64,
     pub(super) longest_join: f64,
+    /// The most processes of apps that have ended in a run.
+    pub(super) exits: usize,
+    /// The lines that look like the report of a refused send, although there was none.
+    pub(super) send_errors: SortedSet<String>,
     pub(super) warnings: Vec<String>,
     /// The time after which a trial counts as hung.
     pub(super) timeout: Duration,
@@ -43,10 +49,12 @@ impl Baseline {
                 .map(|budget| (budget / FEWEST_RUNS).max(Duration::from_secs(30))))
             .unwrap_or(Duration::from_secs(600));
         let (mut runs, mut failed) = (Vec::<Observed>::new(), Vec::new());
+        let mut send_errors = SortedSet::new();
         for run in 1..=3 {
             let Some(trial) = Trial::run(options, &options.scenario(&[], limit), None, is_cancelled)? else {
                 return Ok(None);
             };
+            send_errors.extend(trial.send_errors.iter().cloned());
             // A simulated run repeats, unless the program keeps state outside it. A second one shows that.
             let is_slow = trial.observed.seconds > if options.can_feed() { SLOW_SERVICE } else { SLOW };
             let is_last = run == 2 && (is_slow || options.is_simulated());
@@ -56,8 +64,22 @@ impl Baseline {
                     && runs.is_empty()
                     && trial.failure().is_none_or(|(kind, _)| kind != "failure") =>
                 {
+                    let set_by = match given {
+                        None if options.budget.is_some() && !options.is_simulated() => {
+                            "a third of --budget, but at least 30s"
+                        }
+                        _ => "--timeout",
+                    };
+                    let run = &trial.observed;
+                    let waited = matches!(run.ending, Ending::Hung(_)).then(|| format!("it had {limit:?} ({set_by})"));
+                    let why: String = waited
+                        .iter()
+                        .chain(&run.exits)
+                        .chain(&run.diagnosis.warnings)
+                        .flat_map(|why| ["; ", why])
+                        .collect();
                     return Err(Problem::NoTraffic(format!(
-                        "the program never connected to the cluster. {CONNECT}{}",
+                        "the program never connected to the cluster{why}. {CONNECT}{}",
                         quoted(&trial.output)
                     )));
                 }
@@ -66,7 +88,12 @@ impl Baseline {
                         && !options.is_simulated()
                         && let Some(budget) = options.budget =>
                 {
-                    let help = "If it never ends, it hangs without faults; declare a service as an [[app]]";
+                    let help = match options.has_command() {
+                        true => "If it never ends, it hangs without faults; declare a service as an [[app]]",
+                        false => {
+                            "An app without `ready` is awaited until it fetches its input, or for its `starts_within`"
+                        }
+                    };
                     let why = too_long("over ", limit, budget);
                     return Err(Problem::Unhealthy(format!("{why}. {help}{}", quoted(&trial.output))));
                 }
@@ -112,6 +139,8 @@ impl Baseline {
         }
         Ok(Some(Baseline {
             warnings,
+            send_errors,
+            exits: runs.iter().map(|run| run.exits.len()).max().unwrap_or(0),
             classes: names.classes(leanest),
             names,
             seconds,

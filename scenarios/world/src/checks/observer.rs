@@ -662,7 +662,7 @@ impl Judge<Node> for Observer {
             (Node::Member(app), _) => {
                 check(&app.calls);
                 if let Some(auto) = &app.auto_commits {
-                    let interval = (self.rules.is_some() && self.skew.is_some()).then_some(auto.interval);
+                    let interval = self.rules.is_some().then_some(auto.interval);
                     self.calls.auto_commits(
                         (step.at, step.node),
                         &auto.calls,

@@ -71,6 +71,7 @@ impl Run<'_> {
                 self.groups.iter().flat_map(|(group, members)| members.iter().map(|node| (*node, Some(group.clone())))),
             );
             promises.readers.extend(self.kernel.judge().clients.readers());
+            promises.readers.extend(std::mem::take(&mut self.served.results.readers));
         }
         let clients = self.kernel.judge().clients.clone();
         clients.promise(&mut promises);
@@ -182,12 +183,18 @@ impl Run<'_> {
         notes.extend(build::settings_notes(self.plan, self.can()));
         let mut told: Vec<Violation> =
             violations.iter().map(|violation| self.tell(violation, &judgement.cycles)).collect();
+        let of_cluster = told.len();
+        for (property, why) in self.served.results.violations() {
+            let violation = crate::checks::observer::own(why.clone(), now, None);
+            told.push(self.tell(&violation, &judgement.cycles).of_program(property));
+            violations.push(violation);
+        }
         let folder = folder(&told)?;
         let is_hunted = self.kernel.judge().coverage.is_some();
         let is_wanted = is_hunted || self.answer.is_some() || folder.is_some();
-        let outcomes = if is_wanted { self.outcomes(&told, &promises, &measured) } else { Vec::new() };
-        if self.answer.is_some() && !self.is_cut_short() && outcomes.iter().all(|one| one.outcome != Outcome::Violated)
-        {
+        let outcomes = if is_wanted { self.outcomes(&told[..of_cluster], &promises, &measured) } else { Vec::new() };
+        let passes = told.len() == of_cluster && outcomes.iter().all(|one| one.outcome != Outcome::Violated);
+        if passes && self.answer.is_some() && !self.is_cut_short() {
             notes.extend(figures.iter().flat_map(|figures| self.allowed_harm(figures, &told)));
             notes.extend(self.unchecked_notes(&outcomes, &promises));
         }
@@ -209,7 +216,7 @@ impl Run<'_> {
             })?;
             spool.finish(Contents::of(&self.kernel), &self.names, self.zero)?;
             self.write_scene(folder, &promises.read_committed)?;
-            folder.write_properties(&outcomes)?;
+            folder.write_properties(&self.served.results.with_outcomes(outcomes.clone()))?;
         }
         // The trace knows processes only.
         for violation in &mut violations {
@@ -219,7 +226,11 @@ impl Run<'_> {
         if !self.can().has(crate::capabilities::Feature::BrokerState) {
             // A causal chain needs the brokers' own events.
         } else if !self.has_spilled {
-            Observations::new(&self.kernel, &self.names, self.zero).explain(&violations, &seen_at, &mut told);
+            Observations::new(&self.kernel, &self.names, self.zero).explain(
+                &violations[..of_cluster],
+                &seen_at,
+                &mut told[..of_cluster],
+            );
         } else if self.size() <= MAX_EXPLAINED {
             self.is_explainable.set(self.limit.is_none());
         } else if !told.is_empty() {
