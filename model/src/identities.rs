@@ -23,11 +23,14 @@ pub enum Identity {
     Process { node: NodeId, restarts: usize },
 }
 
+/// Each new value with its time, by name.
+type Changes<T> = SortedMap<Str, Vec<(Time, T)>>;
+
 /// The generations of groups and the epochs of producers over time.
 #[derive(Debug, Default)]
 pub struct Identities {
-    generations: SortedMap<Str, Vec<(Time, i32)>>,
-    producers: SortedMap<Str, Vec<(Time, (i64, i16))>>,
+    generations: Changes<i32>,
+    producers: Changes<(i64, i16)>,
 }
 
 impl Identities {
@@ -72,13 +75,13 @@ impl Identities {
     }
 }
 
-fn change<T: PartialEq>(all: &mut SortedMap<Str, Vec<(Time, T)>>, name: &Str, at: Time, value: T) {
+fn change<T: PartialEq>(all: &mut Changes<T>, name: &Str, at: Time, value: T) {
     let values = all.entry(name.clone()).or_default();
     if values.last().is_none_or(|(_, last)| *last != value) {
         values.push((at, value));
     }
 }
 
-fn value_at<T: Copy>(all: &SortedMap<Str, Vec<(Time, T)>>, name: &Str, at: Time) -> Option<T> {
+fn value_at<T: Copy>(all: &Changes<T>, name: &Str, at: Time) -> Option<T> {
     all.get(name)?.iter().rfind(|(since, _)| *since <= at).map(|(_, value)| *value)
 }

@@ -15,7 +15,7 @@ pub(crate) fn is_of_coordinator(error: E) -> bool {
 pub(crate) fn check(view: &View<'_>, exchange: &Exchange, tally: &mut Tally) {
     let mut of_partition = |id: TopicIdPartition, code: i16| {
         let error = E::from_code(code);
-        tally.judge(
+        tally.record(
             view,
             Property::ErrorHasCause,
             || About::Partition(id),
@@ -43,7 +43,7 @@ pub(crate) fn check(view: &View<'_>, exchange: &Exchange, tally: &mut Tally) {
             if let (Some(entity), Some(error)) =
                 (&exchange.entity, exchange.error().filter(|error| is_of_coordinator(*error)))
             {
-                tally.judge(
+                tally.record(
                     view,
                     Property::ErrorHasCause,
                     || About::Entity(entity.clone()),
@@ -132,7 +132,7 @@ pub(crate) fn look(view: &View<'_>, open: &Open, tally: &mut Tally) {
                 "is no longer the coordinator, and leaves {} without a response",
                 exchange.request.api_key().name()
             );
-            tally.judge(view, Property::CoordinatorReloads, || About::Entity(entity.clone()), Err(text));
+            tally.record(view, Property::CoordinatorReloads, || About::Entity(entity.clone()), Err(text));
         }
     }
 }

@@ -79,7 +79,7 @@ impl Cleanings {
                     let (Some(after), Some(image)) = (after, view.broker.image()) else { continue };
                     let settings = image.topic_config(&replica.topic, view.broker.config());
                     let offsets = offsets.start.max(replica.log.start_offset())..offsets.end;
-                    tally.judge(
+                    tally.record(
                         view,
                         Property::CompactionSpec,
                         || About::Partition(id),

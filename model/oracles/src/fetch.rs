@@ -68,7 +68,7 @@ impl Sessions {
         if let Some(predicted) =
             exchange.predicted.error.filter(|predicted| ![*predicted, E::FetchSessionIdNotFound].contains(&error))
         {
-            tally.judge(
+            tally.record(
                 view,
                 Property::FetchSpec,
                 || About::Broker,
@@ -99,7 +99,7 @@ impl Sessions {
                     None => Err("serves it to a consumer that does not fetch it".to_owned()),
                 };
                 bytes += data.records.as_ref().map_or(0, |records| records.len());
-                tally.judge(view, Property::FetchSpec, || About::Partition(id), finding);
+                tally.record(view, Property::FetchSpec, || About::Partition(id), finding);
             }
         }
         if exchange.is_last && !exchange.is_disturbed {
@@ -130,7 +130,7 @@ fn silent(
                 && (bytes > 0 || one.fetch_offset >= limit(led, request.isolation_level))
         });
         if !is_quiet && !is_named() && view.replica(*id).is_some() && (told.is_some() || request.session_epoch <= 0) {
-            tally.judge(
+            tally.record(
                 view,
                 Property::FetchSpec,
                 || About::Partition(*id),
@@ -259,7 +259,7 @@ fn list_offsets(view: &View<'_>, exchange: &Exchange, tally: &mut Tally) {
                     told.offset, one.timestamp
                 ))
             };
-            tally.judge(view, Property::FetchSpec, || About::Partition(led.id), finding);
+            tally.record(view, Property::FetchSpec, || About::Partition(led.id), finding);
         }
     }
 }
@@ -275,7 +275,7 @@ pub(crate) fn look(view: &View<'_>, open: &Open, tally: &mut Tally) {
             if view.led(*id).is_some_and(|led| {
                 (led.log.start_offset()..limit(led, request.isolation_level)).contains(&one.fetch_offset)
             }) {
-                tally.judge(
+                tally.record(
                     view,
                     Property::FetchSpec,
                     || About::Partition(*id),

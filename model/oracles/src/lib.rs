@@ -124,7 +124,7 @@ enum About {
 }
 
 impl Tally {
-    fn judge(&mut self, view: &View<'_>, property: Property, about: impl FnOnce() -> About, finding: Finding) {
+    fn record(&mut self, view: &View<'_>, property: Property, about: impl FnOnce() -> About, finding: Finding) {
         self.cases[index_of(property).expect("a specification")] += 1;
         let Some(text) = finding.err().filter(|_| !self.broken.contains(&property)) else { return };
         self.broken.push(property);

@@ -234,7 +234,7 @@ impl Producers {
             } else {
                 Err(format!("appends {} at offset {base}, although {}", Named(batch), fate.text()))
             };
-            tally.judge(view, Property::ProducerSpec, || About::Partition(id), finding);
+            tally.record(view, Property::ProducerSpec, || About::Partition(id), finding);
         }
     }
 
@@ -251,7 +251,7 @@ impl Producers {
                     sent.records.as_ref().and_then(|bytes| BatchHeader::parse(bytes).ok()),
                 );
                 let Some(header) = header else { continue };
-                tally.judge(
+                tally.record(
                     view,
                     Property::ProducerSpec,
                     || About::Partition(id),

@@ -46,7 +46,7 @@ impl Reloads {
             } else {
                 continue;
             };
-            tally.judge(view, Property::CoordinatorReloads, || About::Partition(id), finding);
+            tally.record(view, Property::CoordinatorReloads, || About::Partition(id), finding);
         }
     }
 }

@@ -227,8 +227,8 @@ impl Transactions {
         else {
             return;
         };
-        let mut judge = |id: &Str, finding| {
-            tally.judge(view, Property::TransactionSpec, || About::Entity(Entity::Transaction(id.clone())), finding)
+        let mut record = |id: &Str, finding| {
+            tally.record(view, Property::TransactionSpec, || About::Entity(Entity::Transaction(id.clone())), finding)
         };
         let asked = |id: Str| {
             open.acting(done).filter(move |one| matches!(&one.entity, Some(Entity::Transaction(own)) if *own == id))
@@ -240,7 +240,7 @@ impl Transactions {
                 continue;
             }
             for (id, known) in known.iter().filter(|(id, known)| all.get(id) != Some(&known.state)) {
-                judge(id, change(view, &known.state, all.get(id), asked(id.clone())));
+                record(id, change(view, &known.state, all.get(id), asked(id.clone())));
             }
             known.retain(|id, _| all.get(id).is_some());
             for (id, state) in all.iter() {
@@ -258,7 +258,7 @@ impl Transactions {
         }
         for exchange in done {
             if let Some(Entity::Transaction(id)) = &exchange.entity {
-                judge(id, check(view, exchange, id, asked(id.clone()).count() == 1));
+                record(id, check(view, exchange, id, asked(id.clone()).count() == 1));
             }
         }
     }
@@ -291,7 +291,7 @@ impl Transactions {
                         state.entry.state,
                         view.at.since(*changed).as_millis()
                     );
-                    tally.judge(
+                    tally.record(
                         view,
                         Property::TransactionSpec,
                         || About::Entity(Entity::Transaction(id.clone())),

@@ -1,4 +1,5 @@
 //! Counts the cases that each excuse has covered.
+#![allow(clippy::disallowed_types, reason = "the lock only keeps `Truth` shareable; no verdict depends on a count")]
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

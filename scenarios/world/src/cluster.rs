@@ -47,7 +47,7 @@ fn machine(kernel: &SimKernel, node: NodeId) -> Option<&Broker> {
 }
 
 fn leader(kernel: &SimKernel, id: TopicIdPartition) -> Option<NodeId> {
-    kernel.judge().partitions.get(&id)?.leader.try_into().ok().map(NodeId)
+    kernel.observer().known.partitions.get(&id)?.leader.try_into().ok().map(NodeId)
 }
 
 impl Cluster for Simulated {
@@ -85,7 +85,7 @@ impl Cluster for Simulated {
     }
 
     fn committed(&self, kernel: &SimKernel, id: TopicIdPartition) -> (i64, i64) {
-        let truth = kernel.judge().checks.invariants.truth();
+        let truth = kernel.observer().checks.invariants.truth();
         (truth.log_start(id), truth.committed_end(id))
     }
 

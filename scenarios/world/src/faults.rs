@@ -259,7 +259,7 @@ impl Faults {
         match task {
             Task::Fault { fault, subject } => {
                 let now = kernel.now();
-                kernel.judge_mut().checks.objectives.iter_mut().for_each(|objectives| objectives.on_fault(now));
+                kernel.observer_mut().checks.objectives.iter_mut().for_each(|objectives| objectives.on_fault(now));
                 let before = self.before_fault(kernel);
                 self.act(plan, kernel, fault, subject);
                 self.note_if_idle(plan, kernel, &before);
@@ -276,7 +276,7 @@ impl Faults {
             Task::CloseProducer { node, incarnation } => self.close_producer(kernel, node, incarnation),
             Task::Disarm(fault) => {
                 self.log.reopen(fault);
-                kernel.judge().requests.borrow_mut().disarm(fault);
+                kernel.observer().requests.borrow_mut().disarm(fault);
             }
             Task::Turn(turn)
                 if let Task::Stop { node, stop, down, .. } = *turn
@@ -286,7 +286,7 @@ impl Faults {
                 self.keep_down(kernel, node, kernel.now() + down);
             }
             Task::EndProcessFault(fault) => {
-                kernel.judge().process_control().iter().for_each(|all| all.end_fault(Some(fault)))
+                kernel.observer().process_control().iter().for_each(|all| all.end_fault(Some(fault)))
             }
             Task::PollOperation { fault, until } => self.poll_operation(kernel, fault, until),
             Task::Lift(token) => self.lift(kernel, token),
@@ -336,7 +336,7 @@ impl Faults {
     }
 
     fn is_any_restarting(&self, kernel: &SimKernel) -> bool {
-        let facts = kernel.judge().real.as_ref().map(|real| real.facts().borrow());
+        let facts = kernel.observer().outside.real.as_ref().map(|real| real.facts().borrow());
         let serves = |node: &NodeId| match (&facts, kernel.machine(*node)) {
             (Some(facts), _) => facts.serving.contains(node),
             _ if self.start_time == Span::ZERO => true,
@@ -364,10 +364,11 @@ impl Faults {
     fn restart(&mut self, kernel: &mut SimKernel, node: NodeId) {
         let stops = self.stops.entry(node).or_insert(1);
         *stops -= 1;
-        if *stops > 0 || self.buried.contains(&node) || kernel.judge().returned.contains(&node) {
+        if *stops > 0 || self.buried.contains(&node) || kernel.observer().returned.contains(&node) {
             return;
         }
-        let is_slow = self.start_time > Span::ZERO && kernel.judge().real.is_none() && self.brokers.contains(&node);
+        let is_slow =
+            self.start_time > Span::ZERO && kernel.observer().outside.real.is_none() && self.brokers.contains(&node);
         let has_loaded = self.loading.remove(&node);
         match kernel.mode(node) {
             Mode::Down | Mode::Off if is_slow && !has_loaded => {
@@ -387,7 +388,7 @@ impl Faults {
     /// Begins the controlled shutdown of a broker.
     pub(super) fn shut_down(&mut self, kernel: &mut SimKernel, node: NodeId) {
         self.shutdowns.insert(node, kernel.now());
-        kernel.judge().cluster.clone().shut_down(kernel, node);
+        kernel.observer().cluster.clone().shut_down(kernel, node);
     }
 
     /// Kafka 4.1 keeps a broker's session after its controlled shutdown, which takes one more heartbeat. The next process asks to

@@ -136,7 +136,7 @@ fn run_plan(
     }
     let mut run = phases::Run::new(plan, how, extras, None);
     answer.into_iter().for_each(|cell| run.answer_into(cell));
-    let is_explainable = run.is_explainable.clone();
+    let is_explainable = run.output.is_explainable.clone();
     let mut trial = complete(run.finish(&mut |_| Ok(how.folder.cloned())))?;
     if let Some(folder) = how.folder.filter(|_| is_explainable.get() && !trial.violations.is_empty()) {
         let (again, explained) = KernelWorld.answer_with(plan, &How { folder: None, explain: true, ..*how }, extras)?;

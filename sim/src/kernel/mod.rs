@@ -395,14 +395,24 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         self.stop.as_ref()
     }
 
-    /// The judge.
-    pub const fn judge(&self) -> &J {
+    /// The observer, which sees every step of the run.
+    pub const fn observer(&self) -> &J {
         &self.judge
     }
 
-    /// The judge, for callers that give it information.
-    pub const fn judge_mut(&mut self) -> &mut J {
+    /// The observer, for callers that give it information.
+    pub const fn observer_mut(&mut self) -> &mut J {
         &mut self.judge
+    }
+
+    /// The released name of [`Kernel::observer`].
+    pub const fn judge(&self) -> &J {
+        self.observer()
+    }
+
+    /// The released name of [`Kernel::observer_mut`].
+    pub const fn judge_mut(&mut self) -> &mut J {
+        self.observer_mut()
     }
 
     /// The judge and the reason that the run ended.

@@ -72,9 +72,12 @@ fn run(seed: u64, record_trace: bool, plan: &[(u64, Act)]) -> Kernel<Probe, Log>
 fn talk(kernel: &mut Kernel<Probe, Log>, attempts: &mut [u32; 4], initiator: u32, acceptor: u32, count: u32) {
     let attempt = attempts[initiator as usize];
     let conn = ConnId { initiator: NodeId(initiator), acceptor: NodeId(acceptor), lane: Lane(0), attempt };
-    let saw_down = kernel.judge().seen.iter().any(|(_, node, saw)| node.0 == initiator && *saw == Saw::Down(conn));
-    let refused =
-        kernel.judge().seen.last().is_some_and(|(_, node, saw)| node.0 == initiator && matches!(saw, Saw::Refused(_)));
+    let saw_down = kernel.observer().seen.iter().any(|(_, node, saw)| node.0 == initiator && *saw == Saw::Down(conn));
+    let refused = kernel
+        .observer()
+        .seen
+        .last()
+        .is_some_and(|(_, node, saw)| node.0 == initiator && matches!(saw, Saw::Refused(_)));
     if saw_down || refused {
         attempts[initiator as usize] += 1;
         kernel.input(NodeId(initiator), Do::Connect(acceptor, 0));
@@ -91,7 +94,7 @@ fn talk(kernel: &mut Kernel<Probe, Log>, attempts: &mut [u32; 4], initiator: u32
 
 /// The events that the nodes of the first pair saw, with their times.
 fn first_pair(kernel: &Kernel<Probe, Log>) -> Vec<(Time, NodeId, Saw)> {
-    kernel.judge().seen.iter().filter(|(_, node, _)| node.0 < 2).cloned().collect()
+    kernel.observer().seen.iter().filter(|(_, node, _)| node.0 < 2).cloned().collect()
 }
 
 #[test]
@@ -100,7 +103,7 @@ fn the_same_seed_and_plan_give_the_same_run() {
         let (a, b) = (run(seed, false, &plan()), run(seed, false, &plan()));
         assert_eq!(a.trace_hash(), b.trace_hash());
         assert_eq!(a.stats(), b.stats());
-        assert_eq!(a.judge().seen, b.judge().seen);
+        assert_eq!(a.observer().seen, b.observer().seen);
     }
 }
 

@@ -187,7 +187,7 @@ fn a_halted_process_closes_connections_and_can_restart() {
     lab.run(10);
     assert_eq!(lab.take_what(), [(0, Saw::Down(conn))]);
     assert_eq!(lab.kernel.mode(NodeId(1)), Mode::Down);
-    let last = lab.kernel.judge().lifecycles.last().copied();
+    let last = lab.kernel.observer().lifecycles.last().copied();
     assert_eq!(last, Some((Time(2_000_000), NodeId(1), Lifecycle::Halted("told to"))));
     assert!(lab.kernel.start(NodeId(1)));
     lab.run(10);
@@ -220,7 +220,7 @@ fn a_machine_panic_ends_the_run_and_names_the_node() {
 #[test]
 fn the_first_violation_ends_the_run_after_its_event() {
     let mut lab = Lab::new(1);
-    lab.kernel.judge_mut().forbidden = Some(Saw::Chose(0));
+    lab.kernel.observer_mut().forbidden = Some(Saw::Chose(0));
     lab.tell(0, Do::Choose(1));
     lab.tell(0, Do::Timer(0, 0, 0));
     assert_eq!(lab.kernel.run_until(Time::from_millis(10)), Ran::Stopped);
@@ -234,7 +234,7 @@ fn the_first_violation_ends_the_run_after_its_event() {
 fn a_judge_can_interrupt_a_run_at_any_event() {
     let mut lab = Lab::new(2);
     let conn = lab.connect(0, 1, 0);
-    lab.kernel.judge_mut().awaited = Some(Saw::Msg(conn, 1));
+    lab.kernel.observer_mut().awaited = Some(Saw::Msg(conn, 1));
     for n in 0..3 {
         lab.tell(0, Do::Send(conn, n));
     }

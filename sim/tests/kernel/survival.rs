@@ -210,9 +210,9 @@ fn puts_synced_before_acknowledgement_survive_everything() {
     for seed in 0..100 {
         let kernel = run(seed, false, true);
         assert_eq!(kernel.stop(), None, "seed {seed}");
-        assert!(kernel.judge().acked > 50, "seed {seed}: {} acknowledged", kernel.judge().acked);
+        assert!(kernel.observer().acked > 50, "seed {seed}: {} acknowledged", kernel.observer().acked);
         assert_eq!(kernel.trace_hash(), run(seed, false, true).trace_hash());
-        lives += kernel.judge().lives;
+        lives += kernel.observer().lives;
     }
     assert!(lives > 500, "the faults happened: {lives}");
 }

@@ -233,19 +233,19 @@ impl Groups {
         if has_changed {
             *changed = view.at;
         }
-        let mut judge = |property, finding| tally.judge(view, property, || About::Entity(entity.clone()), finding);
-        judge(
+        let mut record = |property, finding| tally.record(view, property, || About::Entity(entity.clone()), finding);
+        record(
             Property::MembershipSpec,
             clocks.check(&step).and_then(|()| classic::check(&step, pending)).and_then(|()| consumer::check(&step)),
         );
-        judge(Property::OffsetsSpec, order.check(&step, new.is_some()));
+        record(Property::OffsetsSpec, order.check(&step, new.is_some()));
         clocks.advance(&step, has_changed);
         // A classic group stores a rebalance only when it ends.
         let is_rebalancing =
             step.new.classic.as_ref().is_some_and(|group| group.state == tribunal_groups::State::CompletingRebalance);
         for exchange in step.asked.iter().filter(|one| !is_rebalancing || !matches!(one.request, R::JoinGroup(_))) {
             if let early @ Err(_) = exchange.is_durable(view) {
-                judge(Property::CoordinatorReloads, early);
+                record(Property::CoordinatorReloads, early);
             }
         }
         // The prediction holds for a request that has waited only if the group has stood still meanwhile.
@@ -262,16 +262,16 @@ impl Groups {
                                 || is_replaced(exchange, step.new))
                                 && exchange.error() == Some(E::FencedInstanceId)) =>
                 {
-                    judge(
+                    record(
                         Property::MembershipSpec,
                         exchange.compare(&[E::RebalanceInProgress, E::UnknownMemberId, E::FencedInstanceId]),
                     )
                 }
-                R::TxnOffsetCommit(_) => judge(Property::OffsetsSpec, exchange.compare(&errors::OF_VERIFICATION)),
+                R::TxnOffsetCommit(_) => record(Property::OffsetsSpec, exchange.compare(&errors::OF_VERIFICATION)),
                 R::OffsetCommit(_) | R::OffsetFetch(_) | R::OffsetDelete(_) | R::DeleteGroups(_) => {
-                    judge(Property::OffsetsSpec, exchange.compare(&[]).and_then(|()| offsets::compare(exchange)))
+                    record(Property::OffsetsSpec, exchange.compare(&[]).and_then(|()| offsets::compare(exchange)))
                 }
-                _ => judge(Property::MembershipSpec, exchange.compare(&[])),
+                _ => record(Property::MembershipSpec, exchange.compare(&[])),
             }
         }
         if let Some(new) = new {
@@ -293,7 +293,7 @@ impl Groups {
             {
                 let finding =
                     finding.or_else(|late| if view.excuses_timestamps(property) { Ok(()) } else { Err(late) });
-                tally.judge(view, property, || About::Entity(entity.clone()), finding);
+                tally.record(view, property, || About::Entity(entity.clone()), finding);
             }
         }
     }

@@ -449,7 +449,7 @@ impl RunArgs {
             jobs: self.jobs.unwrap_or(cores),
             bugs: distinct(&self.how.bugs),
             out: self.how.out.clone().unwrap_or_else(|| DEFAULT_OUT.into()),
-            check_determinism: self.how.check_determinism || ci && !super::worlds::is_real(),
+            check_determinism: self.how.check_determinism || ci && !super::worlds::runs_in_real_time(),
             check_refinement: self.how.check_refinement,
             fail_fast: !(self.no_fail_fast || ci),
             report: !self.how.no_report,

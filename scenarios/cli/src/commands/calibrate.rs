@@ -47,7 +47,7 @@ const SIMULATION_LASTS: Span = Span::from_secs(10);
 
 pub(super) fn calibrate(args: &CalibrateArgs, chosen: &Chosen<'_>) -> Exit {
     let human = OutputArgs { message_format: MessageFormat::Human };
-    let Some(world) = chosen.world().filter(|world| world.is_real()) else {
+    let Some(world) = chosen.world().filter(|world| world.runs_in_real_time()) else {
         say_error("calibrate measures real brokers: give --world kafka:VERSION, processes or adapter:FILE", human);
         return Exit::Usage;
     };
@@ -134,7 +134,7 @@ fn operations(world: &dyn World, plan: &Plan) -> Result<Operations, Failure> {
     let folder = RunFolder::create(scratch.path())?;
     let trial = world.run(plan, &How { folder: Some(&folder), ..How::default() })?;
     if let Some(broken) =
-        trial.violations.iter().find(|one| world.is_real() && counts(&plan.expect, one.property, None))
+        trial.violations.iter().find(|one| world.runs_in_real_time() && counts(&plan.expect, one.property, None))
     {
         return Err(format!("the measuring run is not healthy: {}: {}", broken.property, broken.detail).into());
     }

@@ -227,8 +227,8 @@ fn options(args: &HuntArgs, brokers: Option<&Brokers>, is_simulated: bool) -> Re
         registry: program.registry.is_some(),
     };
     // The default timeouts of a trial are too short for a JVM.
-    let scenario =
-        scenario.or_else(|| super::worlds::is_real().then(|| Source::new("the cluster flags", "name = \"hunt\"\n")));
+    let scenario = scenario
+        .or_else(|| super::worlds::runs_in_real_time().then(|| Source::new("the cluster flags", "name = \"hunt\"\n")));
     let template = match is_simulated {
         true => simulated_template(args, scenario, &flags)?,
         false => Template::new(scenario, &flags).map_err(LoadError::from)?,

@@ -25,7 +25,7 @@ pub(super) fn measure(
     world: &dyn World,
     out: &Path,
 ) -> Result<Measured, RunError> {
-    if world.is_real() {
+    if world.runs_in_real_time() {
         return record(scenario, seed, world, out);
     }
     let plan = Plan::generate(scenario, seed);

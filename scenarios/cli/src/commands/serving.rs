@@ -445,7 +445,7 @@ fn judge(conclusion: &Conclusion, exit: Exit, results: &mut Results) -> Exit {
         Exit::AllHeld => ("PASS", "every broker property held", exit),
         _ => ("FAIL", "every broker property held, but see the error above", exit),
     };
-    let held = if super::worlds::is_real() { held.replace("broker", "checked") } else { held.to_owned() };
+    let held = if super::worlds::runs_in_real_time() { held.replace("broker", "checked") } else { held.to_owned() };
     say(format!("{word} {faults}, {held}{allowed}"));
     exit
 }

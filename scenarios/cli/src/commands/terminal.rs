@@ -152,7 +152,7 @@ fn word(verdict: Verdict) -> &'static str {
 
 fn head(word: &str, wall: Duration, simulated: Span, scenario: &str) -> String {
     let scenario = one_line(scenario);
-    if super::worlds::is_real() {
+    if super::worlds::runs_in_real_time() {
         return format!("{word} [{:.2}s] {scenario}", wall.as_secs_f64());
     }
     format!("{word} [{:.2}s | {} simulated] {scenario}", wall.as_secs_f64(), seconds(simulated))

@@ -34,7 +34,7 @@ const REAL_BUDGET: Duration = Duration::from_secs(600);
 const SIMULATED_CLUSTERS: NonZeroUsize = NonZeroUsize::new(4).expect("it is not 0");
 
 /// Whether this process's runs take wall-clock time.
-static IS_REAL: AtomicBool = AtomicBool::new(false);
+static RUNS_IN_REAL_TIME: AtomicBool = AtomicBool::new(false);
 /// Whether its programs are simulated, so that every command may read the tables of programs.
 static IS_DETERMINISTIC: AtomicBool = AtomicBool::new(false);
 
@@ -157,7 +157,7 @@ impl<'w> Worlds<'w> {
             fit(command, &brokers, false)?;
             args.world = Some(name);
             CommandLine::set_world("tribunal", args.flags().into_iter().chain(of_client).collect());
-            IS_REAL.store(true, Ordering::Relaxed);
+            RUNS_IN_REAL_TIME.store(true, Ordering::Relaxed);
             return Ok(Chosen::Real(Box::new(
                 RealWorld::new(brokers, repeats.unwrap_or(2)).hunting(client.filter(|_| has_library)),
             )));
@@ -265,8 +265,8 @@ fn stored(folder: &Path) -> Option<String> {
         .then(|| std::fs::read_to_string(folder.join(WORLD_FILE)).map_or(SIM.to_owned(), |text| text.trim().to_owned()))
 }
 
-pub(super) fn is_real() -> bool {
-    IS_REAL.load(Ordering::Relaxed)
+pub(super) fn runs_in_real_time() -> bool {
+    RUNS_IN_REAL_TIME.load(Ordering::Relaxed)
 }
 
 /// Refuses the flags that need a simulator, and runs few clusters at a time by default.

@@ -25,7 +25,7 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
     if live.serve.command.is_none() && live.apps.iter().all(|app| app.verify.is_none()) {
         input(search)?;
     }
-    if search.world.is_real() { Ok(()) } else { super::plain::lengths(search) }
+    if search.world.runs_in_real_time() { Ok(()) } else { super::plain::lengths(search) }
 }
 
 fn input(search: &mut Search<'_>) -> Result<(), RunError> {

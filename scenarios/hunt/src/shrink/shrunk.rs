@@ -85,7 +85,7 @@ pub fn shrink_while(
     }
     let (again, trace_hash) = explained(&best, bugs, EndsAt::None, world)?;
     // On real brokers that run says how often the plan fails.
-    let violation = again.filter(|_| world.is_real()).unwrap_or(violation);
+    let violation = again.filter(|_| world.runs_in_real_time()).unwrap_or(violation);
     best.tribunal = tribunal_language::build::id().to_owned();
     best.found = Some(Found { signature: violation.signature.to_string(), bugs: bugs.to_vec(), trace_hash });
     let (before, after) = (Size::of_plan(plan), Size::of_plan(&best));

@@ -177,7 +177,7 @@ impl World for RealWorld {
         Some(drivers::scenario_for(self.client.as_ref()?, seed, name, self.brokers.capabilities()))
     }
 
-    fn is_real(&self) -> bool {
+    fn runs_in_real_time(&self) -> bool {
         true
     }
 }

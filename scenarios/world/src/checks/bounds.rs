@@ -11,7 +11,7 @@ use crate::checks::observer::Observer;
 
 /// Whether every replica of a partition is in its ISR, except for those on brokers that stay down by the plan.
 pub(crate) fn is_in_sync(observer: &Observer, id: TopicIdPartition, buried: &[NodeId]) -> bool {
-    observer.partitions.get(&id).is_some_and(|state| {
+    observer.known.partitions.get(&id).is_some_and(|state| {
         let mut replicas = state.replicas.iter().filter(|id| !buried.contains(&NodeId(**id as u32)));
         replicas.all(|replica| state.isr.contains(replica))
     })
@@ -25,7 +25,7 @@ pub(crate) fn not_in_sync(
     expected: &Eventually,
     names: &Names,
 ) -> Violation {
-    let state = observer.partitions.get(&id);
+    let state = observer.known.partitions.get(&id);
     let out: Vec<i32> = state.map_or_else(Vec::new, |state| {
         state.replicas.iter().filter(|replica| !state.isr.contains(replica)).copied().collect()
     });

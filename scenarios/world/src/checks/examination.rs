@@ -49,7 +49,7 @@ pub(crate) fn examine(
     names: &Names,
 ) -> Vec<Violation> {
     let (at, mut found) = (kernel.now(), SortedMap::new());
-    let controller = kernel.judge().checks.invariants.truth().quorum_leader().map(|(_, node)| node);
+    let controller = kernel.observer().checks.invariants.truth().quorum_leader().map(|(_, node)| node);
     let altered = match kernel.machine(ADMIN) {
         Some(Node::Admin(admin)) => admin.altered().cloned(),
         _ => None,
@@ -75,7 +75,7 @@ pub(crate) fn examine(
         let states = broker
             .image()
             .filter(|_| is_controller)
-            .map(|image| descriptions::states(image, &kernel.judge().partitions));
+            .map(|image| descriptions::states(image, &kernel.observer().known.partitions));
         let remembered = RECENT.min(broker.config().producer_id_expiration.as_millis() as i64 - 1);
         let recent = kernel.clock(node).as_millis() - remembered;
         let mut replicas = sample(broker, plan.seed);
@@ -96,7 +96,7 @@ pub(crate) fn examine(
                 Ok(None) => {}
                 Ok(Some(stored)) => {
                     let own = serving(kernel, node).and_then(|broker| broker.replicas()?.get(replica.id));
-                    if let Some(own) = own.filter(|_| kernel.judge().rules.is_some()) {
+                    if let Some(own) = own.filter(|_| kernel.observer().rules.is_some()) {
                         note(Property::FilesAgree, id, memory::compare(&own.log, &stored));
                     }
                     let ask = &mut |version, body| ask(kernel, conn, version, body);
@@ -126,7 +126,7 @@ pub(crate) fn examine(
 }
 
 fn excuses(kernel: &SimKernel, property: Property, case: Case<'_>) -> bool {
-    kernel.judge().checks.invariants.truth().excuses(property, case)
+    kernel.observer().checks.invariants.truth().excuses(property, case)
 }
 
 /// The highest `max.message.bytes` that the plan gives a topic, if it has one from the start.

@@ -92,46 +92,48 @@ impl Observer {
             self.checks.groups = Groups::new(promises(plan)).with_unknown_groups();
         }
         serving.producer_expiration.into_iter().for_each(|limit| self.checks.invariants.set_producer_expiration(limit));
-        self.series.iter_mut().for_each(|series| series.step = SERIES_STEP);
+        self.records.series.iter_mut().for_each(|series| series.step = SERIES_STEP);
         let (acknowledgements, clients, written, deleted_from) = Default::default();
         let brokers = 1..=plan.cluster.nodes();
-        self.reported = Some(Box::new(Reported { serving, brokers, acknowledgements, clients, written, deleted_from }));
+        self.outside.reported =
+            Some(Box::new(Reported { serving, brokers, acknowledgements, clients, written, deleted_from }));
     }
 
     /// Whether the checks learn of every acknowledgement that a program gets.
     #[inline]
     pub(crate) fn hears_brokers(&self) -> bool {
-        self.reported.is_some() && self.checks.has_truth
+        self.outside.reported.is_some() && self.checks.has_truth
     }
 
     /// Whether real brokers report those, the acknowledgements of workloads, and their own starts and ends.
     #[inline]
     pub(crate) fn hears_real_brokers(&self) -> bool {
-        self.hears_brokers() && self.processes.is_none()
+        self.hears_brokers() && self.outside.processes.is_none()
     }
 
     /// Whether an observation of a real broker enters the trace.
     pub(crate) fn keeps(&self, obs: &Obs) -> bool {
-        self.reported.is_none()
-            || self.processes.is_some()
-            || self.record.is_some() && (self.observed < KEPT_IN_FULL || self.reached.count(obs.kind()) < RARE)
+        self.outside.reported.is_none()
+            || self.outside.processes.is_some()
+            || self.records.record.is_some()
+                && (self.tallies.observed < KEPT_IN_FULL || self.tallies.reached.count(obs.kind()) < RARE)
     }
 
     /// Takes what a real broker has reported, without keeping it.
     pub(crate) fn hear(&mut self, at: Time, node: NodeId, news: News) {
         match news {
             News::Observed(obs) => {
-                let record = self.record.take();
+                let record = self.records.record.take();
                 self.observe(at, node, &Report { obs, client: None });
-                self.record = record;
+                self.records.record = record;
             }
             News::Acknowledged { partition, offsets, all } => {
                 self.check_acknowledgement((at, node), partition, offsets.end - 1, all);
                 if self.open {
                     let count = offsets.end.abs_diff(offsets.start);
-                    self.reached.note_many(ObsKind::RecordAcknowledged, count);
-                    self.counts.note_many(at, count, |bound| bound.event == Some(ObsKind::RecordAcknowledged));
-                    let scene = Scene { partitions: &self.partitions, before: None };
+                    self.tallies.reached.note_many(ObsKind::RecordAcknowledged, count);
+                    self.tallies.counts.note_many(at, count, |bound| bound.event == Some(ObsKind::RecordAcknowledged));
+                    let scene = Scene { partitions: &self.known.partitions, before: None };
                     for offset in offsets.take(if self.triggers.is_empty() { 0 } else { usize::MAX }) {
                         self.triggers.observe(
                             node,
@@ -152,7 +154,7 @@ impl Observer {
                 self.checks.on_start(at, node);
             }
             News::Ended { power_lost } => {
-                self.eligible.stopped(node, &self.partitions);
+                self.known.eligible.stopped(node, &self.known.partitions);
                 self.checks.on_stop(at, node, Vec::new(), power_lost);
             }
             News::Exited => {}
@@ -167,7 +169,7 @@ impl Observer {
         offset: i64,
         all: bool,
     ) {
-        let Some(reported) = self.reported.as_mut().filter(|_| self.checks.has_truth) else { return };
+        let Some(reported) = self.outside.reported.as_mut().filter(|_| self.checks.has_truth) else { return };
         let (obs, truth) =
             (&Obs::Client(ClientObs::Acknowledged { id: 0, partition, offset }), self.checks.invariants.truth());
         reported.acknowledgements.note(at, leader, partition, offset, truth);
@@ -182,11 +184,11 @@ impl Observer {
 
     /// Adds an operation that the requests of a program show.
     pub(crate) fn observe_request(&mut self, at: Time, client: NodeId, obs: ClientObs) {
-        if let (Some(reported), ClientObs::Send { partition, value, .. }) = (&mut self.reported, &obs) {
+        if let (Some(reported), ClientObs::Send { partition, value, .. }) = (&mut self.outside.reported, &obs) {
             reported.written.insert(*partition);
             reported.deleted_from.extend(value.is_none().then_some(*partition));
         }
-        self.operations += u64::from(matches!(obs, ClientObs::Send { .. } | ClientObs::Polled { .. }));
+        self.tallies.operations += u64::from(matches!(obs, ClientObs::Send { .. } | ClientObs::Polled { .. }));
         if let ClientObs::Failed { error, .. } = obs {
             self.note_error(at, super::client_errors::SeenError::of_send(error));
         }
@@ -200,7 +202,8 @@ impl Observer {
 
     /// The acknowledged records that the last leaders lack.
     pub(crate) fn lost_acknowledgements(&self) -> Vec<Violation> {
-        self.reported
+        self.outside
+            .reported
             .iter()
             .flat_map(|reported| reported.acknowledgements.lost(self.checks.invariants.truth()))
             .collect()
@@ -208,17 +211,17 @@ impl Observer {
 
     /// Whether only workloads have written to a partition, so that the final reads decide about its records.
     pub(crate) fn is_of_workloads(&self, id: TopicIdPartition) -> bool {
-        self.reported.as_ref().is_none_or(|reported| reported.serving.probes && !reported.written.contains(&id))
+        self.outside.reported.as_ref().is_none_or(|reported| reported.serving.probes && !reported.written.contains(&id))
     }
 
     /// What a program has done that may explain an anomaly of the history.
     pub(crate) fn program_events(&self, plan: &Plan) -> Vec<RunEvent> {
-        let Some(Reported { clients, .. }) = self.reported.as_deref() else { return Vec::new() };
+        let Some(Reported { clients, .. }) = self.outside.reported.as_deref() else { return Vec::new() };
         let names = self.checks.invariants.truth().names();
         let has_weak =
             plan.workloads.iter().any(|workload| matches!(workload, Workload::Producer(own) if own.acks != Acks::All));
         let mut events = Vec::from_iter((!self.checks.has_truth).then_some(RunEvent::ProgramRuns));
-        let known = self.partitions.keys().chain(&clients.weak).chain(&clients.compacted);
+        let known = self.known.partitions.keys().chain(&clients.weak).chain(&clients.compacted);
         for id in known.copied().filter(|id| !self.is_of_workloads(*id)) {
             let is_kept =
                 plan.topics.iter().any(|topic| Some(&*topic.name) == names.of_topic(id) && !topic.cleanup.compacts());
@@ -233,7 +236,7 @@ impl Observer {
     /// Whether a topic of this partition's name was deleted. A request that names its topic may have reached the successor.
     pub(crate) fn is_of_deleted_name(&self, id: TopicIdPartition) -> bool {
         let name = |topic| self.checks.invariants.truth().names().of_topic(TopicIdPartition { topic, partition: 0 });
-        self.gone.iter().any(|gone| name(*gone) == name(id.topic))
+        self.known.gone.iter().any(|gone| name(*gone) == name(id.topic))
     }
 }
 
@@ -293,7 +296,7 @@ impl RecordedChecks {
 
     /// The newest committed state of each partition.
     pub fn partitions(&self) -> &BTreeMap<TopicIdPartition, PartitionState> {
-        &self.0.partitions
+        &self.0.known.partitions
     }
 
     /// Returns the violations, with the anomalies of the clients' history, and the observation that showed each.
@@ -303,7 +306,7 @@ impl RecordedChecks {
             return Default::default();
         }
         of_history.retain(|one| !one.partition.is_some_and(|id| observer.is_of_deleted_name(id)));
-        let is_named = observer.reported.as_ref().is_some_and(|reported| reported.serving.names_lost_write);
+        let is_named = observer.outside.reported.as_ref().is_some_and(|reported| reported.serving.names_lost_write);
         let lost = observer.lost_acknowledgements().into_iter().filter(|_| is_named);
         observer
             .checks
@@ -313,7 +316,7 @@ impl RecordedChecks {
             .chain(lost)
             .chain(of_history)
             .for_each(|one| observer.found(one));
-        Violation::count(&mut observer.violations, &mut observer.seen_at);
-        (std::mem::take(&mut observer.violations), std::mem::take(&mut observer.seen_at))
+        Violation::count(&mut observer.failures.violations, &mut observer.failures.seen_at);
+        (std::mem::take(&mut observer.failures.violations), std::mem::take(&mut observer.failures.seen_at))
     }
 }

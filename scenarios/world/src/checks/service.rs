@@ -14,6 +14,7 @@ use tribunal_protocol::{Str, Uuid};
 use crate::build;
 use crate::faults::SimKernel;
 use crate::node::Node;
+use crate::phases::ClientNodes;
 
 /// The interval at which the cluster's service is judged.
 pub(crate) const LOOK: Span = Span::from_millis(200);
@@ -23,7 +24,7 @@ pub(crate) struct World<'k>(pub(crate) &'k SimKernel);
 
 impl Scene for World<'_> {
     fn calm_since(&self, nodes: &[NodeId]) -> Option<Time> {
-        let clients = &self.0.judge().clients;
+        let clients = &self.0.observer().clients;
         if nodes.iter().all(|node| clients.process(*node) == *node) {
             return self.0.free_of_faults_since(nodes);
         }
@@ -34,7 +35,7 @@ impl Scene for World<'_> {
     }
 
     fn process_of(&self, client: NodeId) -> NodeId {
-        self.0.judge().clients.process(client)
+        self.0.observer().clients.process(client)
     }
 
     fn silent_since(&self, from: NodeId, to: NodeId) -> Option<Time> {
@@ -89,8 +90,8 @@ pub(crate) fn has_preferred_elections(plan: &Plan) -> bool {
         || plan.cluster.leader_rebalance != After::Never
 }
 
-/// The judge of a plan's service.
-pub(crate) fn judge(plan: &Plan) -> Service {
+/// The check of a plan's service.
+pub(crate) fn of_plan(plan: &Plan) -> Service {
     let mut service = Service::new(limits(plan));
     service.set_preferred_elections(has_preferred_elections(plan));
     service.set_retry_backoff(greatest_backoff(plan));
@@ -248,16 +249,9 @@ fn kept(plan: &Plan, topic: &Topic, known: Option<Retentions>) -> Kept {
     }
 }
 
-/// The nodes of a run's clients.
-pub(crate) struct ClientNodes<'r> {
-    pub(crate) producers: &'r [NodeId],
-    pub(crate) consumers: &'r [NodeId],
-    pub(crate) groups: &'r [(String, Vec<NodeId>)],
-}
-
 /// Adds to `promises` the order that producers may rely on, and where consumers begin. `zero` is the time at which clients
 /// start.
-pub(crate) fn promise(promises: &mut Promises, plan: &Plan, nodes: &ClientNodes<'_>, zero: Time, kernel: &SimKernel) {
+pub(crate) fn promise(promises: &mut Promises, plan: &Plan, nodes: &ClientNodes, zero: Time, kernel: &SimKernel) {
     let mut own = nodes.producers.iter();
     for producer in producers(plan).filter(|producer| producer.outbox.is_none()) {
         let in_order = producer.acks == Acks::All

@@ -42,7 +42,7 @@ impl<W: internal::World> World for W {
     }
 
     fn is_real(&self) -> bool {
-        internal::World::is_real(self)
+        self.runs_in_real_time()
     }
 }
 
@@ -83,7 +83,7 @@ impl internal::World for Adapted<'_> {
         }
     }
 
-    fn is_real(&self) -> bool {
+    fn runs_in_real_time(&self) -> bool {
         self.0.is_real()
     }
 }

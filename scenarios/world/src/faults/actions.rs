@@ -68,8 +68,8 @@ impl Faults {
             Action::Clock(clock) => {
                 for node in scene(self, &clock.broker) {
                     let now = kernel.now();
-                    kernel.judge_mut().checks.invariants.note(now, tribunal_model::RunEvent::MovedClock(node));
-                    kernel.judge_mut().checks.outboxes.on_clock_fault(node);
+                    kernel.observer_mut().checks.invariants.note(now, tribunal_model::RunEvent::MovedClock(node));
+                    kernel.observer_mut().checks.outboxes.on_clock_fault(node);
                     if clock.offset.0 != 0 {
                         self.move_clock(kernel, node, clock.offset.0);
                     }
@@ -166,13 +166,13 @@ impl Faults {
             Action::Pause { what, lasts } => {
                 for node in scene(self, &what.broker) {
                     self.impose(kernel, [KernelFault::Pause { node }], now + *lasts);
-                    kernel.judge_mut().checks.outboxes.on_pause(node, now + *lasts);
+                    kernel.observer_mut().checks.outboxes.on_pause(node, now + *lasts);
                 }
             }
             Action::Process { what, lasts } => {
                 let nodes = scene(self, &what.of);
                 nodes.iter().for_each(|node| kernel.disturb(*node));
-                if let Some(processes) = kernel.judge().process_control() {
+                if let Some(processes) = kernel.observer().process_control() {
                     processes.begin_fault(index, nodes, what, now + *lasts);
                 }
                 self.schedule(kernel, now + *lasts, Task::EndProcessFault(index));
@@ -206,7 +206,7 @@ impl Faults {
             Action::RollingRestart(rolling) => {
                 let of = rolling.of.as_ref().unwrap_or(&Target::All);
                 if of.is_broker() {
-                    kernel.judge().real.iter().for_each(|real| real.perform(crate::real::Order::Upgrade));
+                    kernel.observer().outside.real.iter().for_each(|real| real.perform(crate::real::Order::Upgrade));
                 }
                 for (node, at) in meant(self, of).into_iter().zip(turns(rolling, now)) {
                     let (stop, down, truncation) = (rolling.stop, rolling.down, rolling.truncation);
@@ -265,9 +265,9 @@ impl Faults {
 
     /// Tells the coverage which nodes the fault strikes.
     fn cover(&self, kernel: &mut SimKernel, action: &Action, struck: &[Vec<NodeId>]) {
-        let (now, observer) = (kernel.now(), kernel.judge_mut());
-        if let Some(coverage) = &mut observer.coverage {
-            coverage.fault(now, action.name(), &struck.concat(), &observer.partitions);
+        let (now, observer) = (kernel.now(), kernel.observer_mut());
+        if let Some(coverage) = &mut observer.records.coverage {
+            coverage.fault(now, action.name(), &struck.concat(), &observer.known.partitions);
         }
     }
 

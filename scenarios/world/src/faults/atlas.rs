@@ -246,7 +246,7 @@ impl Atlas {
         if !self.on || !self.voters.contains(&node) {
             return true;
         }
-        let truth = kernel.judge().checks.invariants.truth();
+        let truth = kernel.observer().checks.invariants.truth();
         let (end, newest) = (truth.committed_end(METADATA_LOG), truth.quorum_leader().map(|(epoch, _)| epoch));
         let knows_all = |voter: &NodeId| {
             known(kernel, *voter)
@@ -259,7 +259,7 @@ impl Atlas {
     /// Notes that `node` loses its metadata log.
     pub(crate) fn forgets(&mut self, kernel: &SimKernel, node: NodeId) {
         if self.voters.contains(&node) {
-            self.forgetful.insert(node, kernel.judge().checks.invariants.truth().committed_end(METADATA_LOG));
+            self.forgetful.insert(node, kernel.observer().checks.invariants.truth().committed_end(METADATA_LOG));
         }
     }
 
@@ -281,7 +281,7 @@ impl Atlas {
                 && others.clone().any(bad)
                 && !others.any(|member| self.is_whole(kernel, member, id) && self.stays(kernel, member))
         };
-        if self.on && kernel.judge().partitions.values().any(is_left_to_others) {
+        if self.on && kernel.observer().known.partitions.values().any(is_left_to_others) {
             return false;
         }
         if !is_registered(kernel, node) {
@@ -349,7 +349,7 @@ impl Atlas {
         let is_left =
             |id, replicas: &[i32]| !replicas.contains(&(node.0 as i32)) || self.leaves_enough(id, replicas, Some(node));
         quorum
-            && kernel.judge().partitions.values().all(|state| {
+            && kernel.observer().known.partitions.values().all(|state| {
                 let id = state.partition;
                 is_left(id, &state.replicas) && self.moves.targets(id).all(|replicas| is_left(id, replicas))
             })
@@ -370,7 +370,7 @@ impl Atlas {
                 Err(_) => eligible.all(|member| self.dead.contains(&member)),
             }
         };
-        self.on && self.dead.contains(&node) && kernel.judge().partitions.values().any(lacks)
+        self.on && self.dead.contains(&node) && kernel.observer().known.partitions.values().any(lacks)
     }
 
     fn is_starved(&self, kernel: &SimKernel, leader: NodeId, state: &PartitionState) -> bool {
@@ -395,7 +395,7 @@ impl Atlas {
 
     /// The partitions that `node` holds, or may hold soon.
     fn held(&self, kernel: &SimKernel, node: NodeId) -> Vec<TopicIdPartition> {
-        let ids = kernel.judge().partitions.keys().copied();
+        let ids = kernel.observer().known.partitions.keys().copied();
         ids.filter(|id| self.moves.replicas(kernel, *id).contains(&node)).collect()
     }
 
@@ -436,14 +436,14 @@ impl Atlas {
         if self.moves.is_taken_back(id) {
             return 1;
         }
-        let held = kernel.judge().partitions.get(&id).map_or(0, |state| state.replicas.len());
+        let held = kernel.observer().known.partitions.get(&id).map_or(0, |state| state.replicas.len());
         let least = self.moves.targets(id).map(<[i32]>::len).fold(held, usize::min);
         least.min(self.settings(id).1 as usize)
     }
 
     /// Whether an unclean restart of `node` leaves no partition to a damaged replica alone.
     fn may_stop(&self, kernel: &SimKernel, node: NodeId) -> bool {
-        kernel.judge().partitions.values().all(|state| {
+        kernel.observer().known.partitions.values().all(|state| {
             let id = state.partition;
             let mut eligible = state.isr.iter().map(|&id| NodeId(id as u32)).chain(self.eligible(kernel, id));
             // A replica out of sync counts too: an earlier fetch may still bring it into the ISR and cost others their
@@ -471,11 +471,12 @@ impl Atlas {
 
     fn is_damaged(&self, kernel: &SimKernel, node: NodeId, id: TopicIdPartition) -> bool {
         if self.dead.contains(&node) {
-            let state = kernel.judge().partitions.get(&id);
+            let state = kernel.observer().known.partitions.get(&id);
             return state
                 .is_some_and(|state| state.isr.iter().chain(&state.elr).any(|&member| member == node.0 as i32));
         }
-        let in_sync = || kernel.judge().partitions.get(&id).is_some_and(|state| state.isr.contains(&(node.0 as i32)));
+        let in_sync =
+            || kernel.observer().known.partitions.get(&id).is_some_and(|state| state.isr.contains(&(node.0 as i32)));
         let healed = |&epoch: &i64| !self.struck.contains_key(&node) && broker_epoch(kernel, node) > epoch && in_sync();
         !self.damaged.get(&(node, id)).is_none_or(healed) || self.is_spoilt(kernel, node)
     }
@@ -489,8 +490,8 @@ impl Atlas {
 
     /// The replicas out of the ISR that the cluster must be able to elect.
     fn eligible<'k>(&self, kernel: &'k SimKernel, id: TopicIdPartition) -> impl Iterator<Item = NodeId> + use<'k> {
-        let replicas = kernel.judge().partitions.get(&id).map_or(0, |state| state.replicas.len());
-        kernel.judge().eligible.of(id, replicas.min(self.settings(id).1 as usize))
+        let replicas = kernel.observer().known.partitions.get(&id).map_or(0, |state| state.replicas.len());
+        kernel.observer().known.eligible.of(id, replicas.min(self.settings(id).1 as usize))
     }
 
     fn settings(&self, id: TopicIdPartition) -> (bool, u32) {

@@ -103,8 +103,8 @@ impl Faults {
     /// Replaces the disk of a stopped broker by an empty or an old one. With `metadata`, the metadata log is on it too.
     pub(crate) fn lose_disk(&self, kernel: &mut SimKernel, node: NodeId, loss: DiskLoss, metadata: bool) {
         let kept = if metadata { "" } else { METADATA };
-        if metadata && !kernel.judge().hears_brokers() {
-            let observer = kernel.judge_mut();
+        if metadata && !kernel.observer().hears_brokers() {
+            let observer = kernel.observer_mut();
             observer.checks.invariants.on_metadata_lost(node);
             observer.checks.service.iter_mut().for_each(|service| service.on_metadata_lost(node));
         }
@@ -138,7 +138,7 @@ impl Faults {
             let from = stable_hash(from);
             kernel.apply(KernelFault::DiskMisdirect { node, from, to: path, position });
         } else {
-            let of_real = kernel.judge().real.as_ref().and_then(|real| real.read_file(node, name));
+            let of_real = kernel.observer().outside.real.as_ref().and_then(|real| real.read_file(node, name));
             let log = of_real.map(Into::into).or_else(|| kernel.disk(node).contents(name)).unwrap_or_default();
             let position = under_a_checksum(&log, position, may_have_gaps(kernel, node, name));
             let bits = 1 << draws.below(2, 8);
@@ -196,5 +196,5 @@ fn record_files(kernel: &SimKernel, node: NodeId) -> Vec<(String, u64)> {
 fn files(kernel: &SimKernel, node: NodeId) -> Vec<(String, u64)> {
     let disk = kernel.disk(node);
     let own = disk.paths().filter_map(|path| Some((path.to_owned(), disk.lengths(path)?.0)));
-    own.chain(kernel.judge().real.iter().flat_map(|real| real.files(node))).collect()
+    own.chain(kernel.observer().outside.real.iter().flat_map(|real| real.files(node))).collect()
 }

@@ -23,7 +23,7 @@ impl Faults {
         let is_far = |(_, nanos): &(NodeId, i64)| nanos.unsigned_abs() / 1_000_000 > limit / 2;
         for (node, nanos) in Vec::from_iter(self.clocks.iter().map(|(node, nanos)| (*node, *nanos)).filter(is_far)) {
             let now = kernel.now();
-            kernel.judge_mut().checks.invariants.note(now, tribunal_model::RunEvent::MovedClock(node));
+            kernel.observer_mut().checks.invariants.note(now, tribunal_model::RunEvent::MovedClock(node));
             self.move_clock(kernel, node, nanos.saturating_neg());
         }
     }
@@ -31,7 +31,7 @@ impl Faults {
     /// Puts every link and machine back in order.
     pub(crate) fn restore(&mut self, kernel: &mut SimKernel) {
         self.release(kernel, None);
-        kernel.judge().process_control().iter().for_each(|processes| processes.end_fault(None));
+        kernel.observer().process_control().iter().for_each(|processes| processes.end_fault(None));
         self.cuts.clear();
         self.effects.clear();
         self.stops.clear();

@@ -18,7 +18,7 @@ impl Faults {
         let nodes = self.brokers.iter().chain(&self.producers).copied().chain(self.members());
         Before {
             down: nodes.filter(|node| matches!(kernel.mode(*node), Mode::Down | Mode::Off)).collect(),
-            controller: kernel.judge().cluster.controller(kernel, &self.brokers),
+            controller: kernel.observer().cluster.controller(kernel, &self.brokers),
         }
     }
 
@@ -39,7 +39,7 @@ impl Faults {
         nodes: &[NodeId],
         before: &Before,
     ) -> Option<String> {
-        let partitions = &kernel.judge().partitions;
+        let partitions = &kernel.observer().known.partitions;
         let state = |partition: &Partition| partitions.get(&self.partition(partition)?);
         match (action, &action.targets()[..]) {
             (Action::Elect(elect), _) if elect.broker.is_some() => None,
@@ -74,7 +74,7 @@ impl Faults {
                 let coordinators = self
                     .groups
                     .iter()
-                    .filter_map(|(group, _)| kernel.judge().coordinator(group, self.offsets_partitions));
+                    .filter_map(|(group, _)| kernel.observer().coordinator(group, self.offsets_partitions));
                 let is_idle = !replicas.chain(coordinators).chain(before.controller).any(|node| nodes.contains(&node));
                 is_idle.then(|| {
                     let who = list(nodes.iter().map(|node| plan.cluster.target_of(node.0)));

@@ -123,7 +123,7 @@ impl Faults {
     /// Repeated calls during a reassignment give the same result. `None` for a partition that would lose a replica.
     fn moves(&self, plan: &Plan, kernel: &SimKernel, node: NodeId) -> Vec<Option<(Partition, Vec<i32>)>> {
         let leaving = node.0 as i32;
-        let states = &kernel.judge().partitions;
+        let states = &kernel.observer().known.partitions;
         let mut load: SortedMap<i32, usize> = SortedMap::new();
         let stays = |broker: &NodeId| {
             *broker != node

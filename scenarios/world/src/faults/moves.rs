@@ -42,7 +42,7 @@ impl Moves {
                 }
                 _ => true,
             };
-            let replicas = kernel.judge().partitions.get(&asked.id).map_or(&[][..], |state| &state.replicas);
+            let replicas = kernel.observer().known.partitions.get(&asked.id).map_or(&[][..], |state| &state.replicas);
             let is_between = asked
                 .to
                 .as_ref()
@@ -53,7 +53,7 @@ impl Moves {
 
     /// Every broker that holds the partition, or may hold it soon.
     pub(crate) fn replicas(&self, kernel: &SimKernel, id: TopicIdPartition) -> Vec<NodeId> {
-        let held = kernel.judge().partitions.get(&id).map_or(&[][..], |state| &state.replicas);
+        let held = kernel.observer().known.partitions.get(&id).map_or(&[][..], |state| &state.replicas);
         let mut nodes: Vec<NodeId> =
             held.iter().chain(self.targets(id).flatten()).map(|&replica| NodeId(replica as u32)).collect();
         nodes.sort_unstable();
@@ -90,7 +90,7 @@ impl Faults {
     fn end_of_move(&self, kernel: &SimKernel, reassign: &Reassign, asked: Time) -> Option<Time> {
         let to = Vec::from_iter(reassign.replicas.iter().map(|id| *id as i32));
         let has_all = |replicas: &[i32]| to.iter().all(|id| replicas.contains(id));
-        let changes = kernel.judge().events.as_ref()?.changes(self.partition(&reassign.partition)?);
+        let changes = kernel.observer().records.events.as_ref()?.changes(self.partition(&reassign.partition)?);
         let mut changes = changes.skip_while(|(at, [_, new])| *at < asked || !has_all(&new.replicas)).peekable();
         let &(_, [old, _]) = changes.peek()?;
         let end = changes.find(|(_, [_, new])| {

@@ -114,8 +114,12 @@ impl Faults {
                 let mut disturbed = nodes.unwrap_or_default();
                 disturbed.retain(|node| self.may_damage(kernel, *node, damage));
                 disturbed.iter().for_each(|node| order(kernel, Order::FailLogDir(*node, fault, fail.clone())));
-                if let Some(checks) =
-                    kernel.judge().external.as_ref().filter(|_| damage == Damage::Lost && !disturbed.is_empty())
+                if let Some(checks) = kernel
+                    .observer()
+                    .outside
+                    .external
+                    .as_ref()
+                    .filter(|_| damage == Damage::Lost && !disturbed.is_empty())
                 {
                     checks.borrow_mut().see_disk_loss();
                 }
@@ -199,7 +203,7 @@ impl Faults {
     }
 
     fn state<'k>(&self, kernel: &'k SimKernel, partition: &Partition) -> Option<&'k PartitionState> {
-        kernel.judge().partitions.get(&self.partition(partition)?)
+        kernel.observer().known.partitions.get(&self.partition(partition)?)
     }
 
     fn begin_operation(&mut self, kernel: &mut SimKernel, operation: Operation, lasts: Option<Span>) {
@@ -317,7 +321,7 @@ impl Faults {
                 );
             }
         }
-        let Some(real) = &kernel.judge().real else { return };
+        let Some(real) = &kernel.observer().outside.real else { return };
         let properties = &mut real.facts().borrow_mut().properties;
         properties.clear();
         for (node, values) in active.iter().flat_map(|one| &one.properties) {
@@ -333,7 +337,7 @@ pub(crate) fn refused_changes(kernel: &SimKernel) -> Option<String> {
 }
 
 fn order(kernel: &SimKernel, order: Order) {
-    if let Some(real) = &kernel.judge().real {
+    if let Some(real) = &kernel.observer().outside.real {
         real.perform(order);
     }
 }

@@ -59,7 +59,7 @@ impl Faults {
 
     /// Ends the plan's fault with this index now.
     pub(crate) fn end_early(&mut self, plan: &Plan, kernel: &mut SimKernel, fault: usize) {
-        kernel.judge().requests.borrow_mut().disarm(fault);
+        kernel.observer().requests.borrow_mut().disarm(fault);
         for token in 0..self.tasks.len() {
             self.tasks[token].take_if(|(_, task)| matches!(task, Task::Disarm(of) if *of == fault));
             let own = self.tasks[token].take_if(|(of, _)| of.is_some_and(|of| self.log.happened[of].fault == fault));

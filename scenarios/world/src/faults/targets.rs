@@ -19,7 +19,9 @@ impl Faults {
             0 => Vec::new(),
             n => vec![nodes[(chance % n as u64) as usize]],
         };
-        let known = |partition: &Partition| self.partition(partition).and_then(|id| kernel.judge().partitions.get(&id));
+        let known = |partition: &Partition| {
+            self.partition(partition).and_then(|id| kernel.observer().known.partitions.get(&id))
+        };
         let nodes = |ids: &[i32]| ids.iter().filter(|id| **id >= 0).map(|id| NodeId(*id as u32)).collect::<Vec<_>>();
         let followers = |partition: &Partition| {
             known(partition).map_or(Vec::new(), |state| {
@@ -46,11 +48,11 @@ impl Faults {
             Target::Client(ClientKind::Producer, n) => self.producers.get(*n as usize).copied().into_iter().collect(),
             Target::Clients => self.producers.iter().chain(&self.consumers).copied().chain(self.members()).collect(),
             Target::Coordinator(group) => {
-                kernel.judge().coordinator(group, self.offsets_partitions).into_iter().collect()
+                kernel.observer().coordinator(group, self.offsets_partitions).into_iter().collect()
             }
             Target::Member(group, n) => members(group).get(*n as usize).copied().into_iter().collect(),
             Target::Members(group) => members(group).to_vec(),
-            Target::Controller => kernel.judge().cluster.controller(kernel, &self.brokers).into_iter().collect(),
+            Target::Controller => kernel.observer().cluster.controller(kernel, &self.brokers).into_iter().collect(),
             Target::Follower(partition) => pick(followers(partition)),
             Target::Followers(partition) => followers(partition),
             Target::Isr(partition) => known(partition).map_or(Vec::new(), |state| nodes(&state.isr)),
@@ -64,7 +66,7 @@ impl Faults {
                 on_rack.filter(there).collect()
             }
             Target::Standby => {
-                let active = kernel.judge().cluster.controller(kernel, &self.brokers);
+                let active = kernel.observer().cluster.controller(kernel, &self.brokers);
                 pick(self.voters.iter().copied().filter(|node| runs(node) && Some(*node) != active).collect())
             }
             Target::Voter(number) => self.voters.get(*number as usize - 1).copied().into_iter().collect(),

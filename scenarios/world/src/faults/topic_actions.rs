@@ -19,7 +19,7 @@ impl Faults {
             Before::HighWatermark => HIGH_WATERMARK,
             Before::Offset(offset) => offset as i64,
             Before::Share(percent) => {
-                let (start, end) = kernel.judge().cluster.committed(kernel, partition);
+                let (start, end) = kernel.observer().cluster.committed(kernel, partition);
                 let records = (end - start).max(0);
                 start + (i128::from(records) * i128::from(percent) / 100) as i64
             }
@@ -40,7 +40,7 @@ impl Faults {
     pub(crate) fn renew_topics(&mut self, kernel: &mut SimKernel) {
         let Some(Node::Admin(admin)) = kernel.machine(ADMIN) else { return };
         // A user's program has topics that the admin does not know.
-        let of_program = kernel.judge().attachment.as_ref().filter(|_| self.program.is_some());
+        let of_program = kernel.observer().outside.attachment.as_ref().filter(|_| self.program.is_some());
         let ids = of_program.map_or_else(|| admin.topic_ids().clone(), |real| real.facts().borrow().topics.clone());
         if ids.iter().all(|(name, id)| self.ids.get(name) == Some(id))
             && (self.program.is_some() || ids.len() == self.ids.len())
@@ -53,10 +53,10 @@ impl Faults {
         self.ids.extend(ids);
         self.atlas.name_topics(&self.ids);
         for (name, &id) in &self.ids {
-            kernel.judge_mut().checks.invariants.name_topic(id, name);
+            kernel.observer_mut().checks.invariants.name_topic(id, name);
             if let Some(&old) = known.get(name).filter(|old| **old != id) {
                 self.renewed.insert(id);
-                kernel.judge_mut().checks.service.iter_mut().for_each(|service| service.renew_topic(old, id));
+                kernel.observer_mut().checks.service.iter_mut().for_each(|service| service.renew_topic(old, id));
             }
         }
     }

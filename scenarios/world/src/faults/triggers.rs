@@ -87,11 +87,11 @@ impl Triggers {
     #[inline]
     pub fn observe(&mut self, node: NodeId, obs: &Obs, scene: Scene<'_>) {
         if !self.armed.is_empty() {
-            self.judge(node, obs, scene);
+            self.match_conditions(node, obs, scene);
         }
     }
 
-    fn judge(&mut self, node: NodeId, obs: &Obs, scene: Scene<'_>) {
+    fn match_conditions(&mut self, node: NodeId, obs: &Obs, scene: Scene<'_>) {
         let Triggers { armed, fired, of } = self;
         armed.retain_mut(|armed| {
             let hit = armed.hit(node, obs, scene, of.get(&armed.fault).map(Vec::as_slice));

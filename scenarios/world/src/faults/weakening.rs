@@ -36,7 +36,8 @@ impl Faults {
         }
         self.log.weaken(node, Weakening::KeptData);
         // After a failed sync the atlas counts on the next power loss to empty the page cache.
-        if loses_power && !kernel.is_harmed(node) && kernel.judge().cluster.capabilities().has(Feature::BrokerState) {
+        if loses_power && !kernel.is_harmed(node) && kernel.observer().cluster.capabilities().has(Feature::BrokerState)
+        {
             kernel.power_off_keeping_data(node);
         } else {
             kernel.apply(KernelFault::Crash { node });

@@ -36,8 +36,8 @@ impl Faults {
         let is_voter = plan.cluster.controller_ids().any(|id| id == was.0);
         let zombie = kernel.fork(was, Node::Zombie(Box::new(broker.clone()), Limits { was, is_voter }));
         // A leader that does not know of the successor rightly counts fetches that the model cannot see.
-        kernel.judge_mut().checks.refinement.iter_mut().for_each(|model| model.on_loss(was));
-        kernel.judge_mut().checks.service.iter_mut().for_each(|service| service.on_zombie(was));
+        kernel.observer_mut().checks.refinement.iter_mut().for_each(|model| model.on_loss(was));
+        kernel.observer_mut().checks.service.iter_mut().for_each(|service| service.on_zombie(was));
         self.zombies.insert(zombie, was);
         self.schedule(kernel, kernel.now() + POLL, Task::Wake(zombie));
     }

@@ -103,25 +103,33 @@ impl Kafka {
     pub fn leader(&self, topic: &str, partition: i32) -> Option<String> {
         self.host_of(|kernel| {
             let topic = crate::checks::images::newest(kernel)?.topic_id(&topic.into())?;
-            kernel.judge().partitions.get(&TopicIdPartition { topic, partition })?.leader.try_into().ok().map(NodeId)
+            kernel
+                .observer()
+                .known
+                .partitions
+                .get(&TopicIdPartition { topic, partition })?
+                .leader
+                .try_into()
+                .ok()
+                .map(NodeId)
         })
     }
 
     /// The host of the active controller.
     pub fn controller(&self) -> Option<String> {
-        self.host_of(|kernel| kernel.judge().checks.invariants.truth().quorum_leader().map(|(_, node)| node))
+        self.host_of(|kernel| kernel.observer().checks.invariants.truth().quorum_leader().map(|(_, node)| node))
     }
 
     /// The host that coordinates a group or a transactional id, once a client has used it.
     pub fn coordinator(&self, id: &str) -> Option<String> {
-        self.host_of(|kernel| kernel.judge().coordinator(id, self.0.plan.cluster.offsets_partitions))
+        self.host_of(|kernel| kernel.observer().coordinator(id, self.0.plan.cluster.offsets_partitions))
     }
 
     /// Records that a property of the test is violated. `check` then fails, with the seed and a report.
     pub fn fail(&self, why: impl Display) {
         self.with_kernel(|kernel| {
             let violation = observer::own(why.to_string(), kernel.now(), None);
-            kernel.judge_mut().found(violation);
+            kernel.observer_mut().found(violation);
         });
     }
 

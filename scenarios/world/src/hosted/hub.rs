@@ -156,7 +156,7 @@ impl Hub {
 
     pub(crate) fn add_guest(&self, kernel: &mut SimKernel, name: String) -> NodeId {
         let node = kernel.add_node();
-        kernel.judge_mut().checks.invariants.name_node(node, &name);
+        kernel.observer_mut().checks.invariants.name_node(node, &name);
         self.guests.borrow_mut().push((name, node));
         node
     }
@@ -182,7 +182,7 @@ impl Hub {
     pub(crate) fn take_news(&self, kernel: &mut SimKernel) {
         let Some(real) = &self.real else { return };
         crate::real::take_news(&**real, kernel);
-        if kernel.judge().triggers.has_fired() {
+        if kernel.observer().triggers.has_fired() {
             self.wake_phases();
         }
     }
@@ -206,9 +206,9 @@ impl Hub {
             // The hosts have a turn first, so that a program never sees a broker down whose start is due.
             let is_asked = std::mem::replace(&mut has_yielded, true)
                 && self.program.as_ref().is_some_and(|program| program.is_waiting());
-            let has_fired = self.real.is_some() && kernel.judge().triggers.has_fired();
+            let has_fired = self.real.is_some() && kernel.observer().triggers.has_fired();
             let affected =
-                (is_asked || has_fired || kernel.judge().requests.borrow().has_fresh()).then_some(Ran::Interrupted);
+                (is_asked || has_fired || kernel.observer().requests.borrow().has_fresh()).then_some(Ran::Interrupted);
             let ran = kernel.take_interruption().or(affected).or((kernel.now() >= limit).then_some(Ran::Limit));
             if ran.is_none() {
                 alarm.wake_at(self, limit, cx);

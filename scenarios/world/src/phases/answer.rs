@@ -16,10 +16,10 @@ use crate::run::Violation;
 impl<'p> Run<'p> {
     /// Makes the run work out its answer, which is in the cell once it has finished.
     pub(crate) fn answer_into(&mut self, cell: &Rc<Cell<Answer>>) {
-        let observer = self.kernel.judge_mut();
+        let observer = self.kernel.observer_mut();
         observer.checks.objectives.get_or_insert_default();
-        observer.events.get_or_insert_default();
-        self.answer = Some(cell.clone());
+        observer.records.events.get_or_insert_default();
+        self.output.answer = Some(cell.clone());
     }
 
     /// Each producer's node, with its workload.
@@ -28,7 +28,7 @@ impl<'p> Run<'p> {
             Workload::Producer(producer) if producer.outbox.is_none() => vec![producer; producer.clients as usize],
             _ => Vec::new(),
         });
-        self.producers.iter().copied().zip(workloads).collect()
+        self.nodes.producers.iter().copied().zip(workloads).collect()
     }
 
     /// `None` if nobody wants them, or if the run has no whole history. Notes in `measures` what findings quote.
@@ -39,21 +39,22 @@ impl<'p> Run<'p> {
         readers: &[Account],
         measures: &mut Measures,
     ) -> Option<KeyFigures> {
-        if self.answer.is_none() || self.is_cut_short() || self.served.is_partial {
+        if self.output.answer.is_none() || self.is_cut_short() || self.served.is_partial {
             return None;
         }
         let now = self.kernel.now();
-        let objectives = self.kernel.judge_mut().checks.objectives.as_mut()?;
-        if self.is_stuck || measures.cases.keys().any(|(property, _)| *property == Property::NoProgress) {
+        let objectives = self.kernel.observer_mut().checks.objectives.as_mut()?;
+        if self.ending.is_stuck || measures.cases.keys().any(|(property, _)| *property == Property::NoProgress) {
             objectives.end_stalls(now);
         }
         let waits = objectives.waits(now);
-        let checks = &self.kernel.judge().checks;
+        let checks = &self.kernel.observer().checks;
         let truth = checks.has_truth.then(|| checks.invariants.truth());
-        let sends = sends.unwrap_or_else(|| checks.history.count_sends(promises, &self.names, truth, self.prober));
+        let sends =
+            sends.unwrap_or_else(|| checks.history.count_sends(promises, &self.names, truth, self.nodes.prober));
         let mut figures = KeyFigures::default();
         (figures.acknowledged, figures.failed) = (sends.acknowledged, sends.failed);
-        (figures.lost, figures.duplicated) = self.audited.then_some((sends.lost, sends.duplicated)).unzip();
+        (figures.lost, figures.duplicated) = self.ending.audited.then_some((sends.lost, sends.duplicated)).unzip();
         figures.redelivered = readers.iter().flat_map(|reader| reader.repeated.values()).sum();
         figures.skipped = skipped(readers, &checks.deliveries);
         // A record that a broker has acknowledged and never stored is in no leader's log, but the history shows its loss.
@@ -78,21 +79,21 @@ impl<'p> Run<'p> {
         found: &[tribunal_model::Violation],
         told: &[Violation],
     ) -> Option<Answer> {
-        let (plan, observer) = (self.plan, self.kernel.judge());
+        let (plan, observer) = (self.plan, self.kernel.observer());
         let evidence = self.attachment().map(|attached| attached.library_evidence()).unwrap_or_default();
         let facts = Facts {
             libraries: &evidence,
-            events: observer.events.as_ref()?,
-            record: observer.record.as_deref().filter(|_| !self.has_spilled).unwrap_or_default(),
+            events: observer.records.events.as_ref()?,
+            record: observer.records.record.as_deref().filter(|_| !self.output.has_spilled).unwrap_or_default(),
             plan,
             names: &self.names,
             zero: self.zero,
             faults: &self.faults.finish(plan, &self.kernel),
             saturations: &Vec::from_iter(self.kernel.saturations().copied()),
             end: self.kernel.now(),
-            partitions: &observer.partitions,
+            partitions: &observer.known.partitions,
             producers: &self.plan_producers(),
-            members: &self.groups,
+            members: &self.nodes.groups,
             has_truth: observer.checks.has_truth,
             measures,
         };
@@ -125,7 +126,7 @@ impl<'p> Run<'p> {
             node.votes = cluster.voter_number(id).is_some();
             node
         }));
-        for (id, state) in &self.kernel.judge().partitions {
+        for (id, state) in &self.kernel.observer().known.partitions {
             let Some(topic) = self.names.of_topic(*id).filter(|topic| !topic.starts_with("__")) else { continue };
             for replica in &state.replicas {
                 let Some(node) = nodes.get_mut((*replica as usize).wrapping_sub(1)) else { continue };
@@ -136,7 +137,7 @@ impl<'p> Run<'p> {
     }
 
     fn outage(&self, wait: Wait) -> Outage {
-        let state = self.kernel.judge().partitions.get(&wait.partition);
+        let state = self.kernel.observer().known.partitions.get(&wait.partition);
         let mut outage = Outage::default();
         outage.topic = self.names.of_topic(wait.partition).unwrap_or_default().to_owned();
         outage.partition = wait.partition.partition;

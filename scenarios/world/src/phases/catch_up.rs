@@ -32,7 +32,7 @@ impl Run<'_> {
             }
             let within = self.plan.expect.eventually.consume_within + behind.timeout;
             if now >= since.min(limit) + within {
-                let (name, waited) = (self.names.of_node(behind.node), now.since(self.healed.unwrap_or(since)));
+                let (name, waited) = (self.names.of_node(behind.node), now.since(self.ending.healed.unwrap_or(since)));
                 let detail =
                     format!("{name} {}, {:.1} s after the cluster was healed", behind.state, waited.as_secs_f64());
                 let (property, partition, node) = (Property::NoProgress, behind.partition, Some(behind.node));
@@ -56,7 +56,7 @@ impl Run<'_> {
     }
 
     fn first_behind(&self, ends: &[(TopicIdPartition, i64)]) -> Option<Behind> {
-        let (mut consumers, mut groups) = (self.consumers.iter(), self.groups.iter());
+        let (mut consumers, mut groups) = (self.nodes.consumers.iter(), self.nodes.groups.iter());
         let reader = self.plan.workloads.iter().find_map(|workload| match workload {
             Workload::Consumer(own) => {
                 consumers.by_ref().take(own.clients as usize).find_map(|node| self.consumer_behind(*node, own, ends))
@@ -75,8 +75,8 @@ impl Run<'_> {
             }
             Workload::Producer(_) | Workload::Registry(_) => None,
         });
-        reader.or_else(|| self.producers.iter().find_map(|node| self.producer_behind(*node))).or_else(|| {
-            self.kernel.judge().rules.as_ref()?;
+        reader.or_else(|| self.nodes.producers.iter().find_map(|node| self.producer_behind(*node))).or_else(|| {
+            self.kernel.observer().rules.as_ref()?;
             self.faults.brokers.iter().find_map(|node| self.broker_behind(*node))
         })
     }
@@ -98,10 +98,10 @@ impl Run<'_> {
     }
 
     fn consumer_behind(&self, node: NodeId, own: &Consumer, ends: &[(TopicIdPartition, i64)]) -> Option<Behind> {
-        let (observer, machine) = (self.kernel.judge(), self.kernel.machine(node)?);
+        let (observer, machine) = (self.kernel.observer(), self.kernel.machine(node)?);
         let topic = self.plan.topics.iter().find(|topic| topic.name == own.topic)?;
         // The auditor has not waited for the transactions of a test's applications or of a user's program.
-        let has_other_writers = !self.apps.is_empty() || self.serving().is_some() || self.embedded().is_some();
+        let has_other_writers = !self.test.apps.is_empty() || self.serving().is_some() || self.embedded().is_some();
         if own.isolation == Isolation::ReadCommitted && has_other_writers && !build::has_transactions(self.plan) {
             return None;
         }
@@ -113,7 +113,7 @@ impl Run<'_> {
             let id = TopicIdPartition { topic: *self.faults.ids.get(own.topic.as_str())?, partition: number as i32 };
             let reading =
                 |node| observer.calls.client(node).and_then(|one| one.reads.get(&id)).copied().unwrap_or_default();
-            let end = ends.iter().find(|(of, _)| *of == id)?.1.min(reading(self.auditor).next?);
+            let end = ends.iter().find(|(of, _)| *of == id)?.1.min(reading(self.nodes.auditor).next?);
             let reading = reading(node);
             // The library's position counts only where it may rightly have passed the last record.
             let may_skip = reading.next.is_none() && own.from != From::Earliest
@@ -140,7 +140,7 @@ impl Run<'_> {
             // The heartbeats of a test's own client are not seen.
             _ => self.attachment().is_some(),
         };
-        let last = self.kernel.judge().calls.client(node).and_then(|client| client.last_heartbeat);
+        let last = self.kernel.observer().calls.client(node).and_then(|client| client.last_heartbeat);
         (is_checked && last.is_none_or(|last| last + group.session_timeout < self.kernel.now())).then(|| Behind {
             node,
             partition: None,
@@ -152,7 +152,7 @@ impl Run<'_> {
     /// A driven producer reports that itself.
     fn producer_behind(&self, node: NodeId) -> Option<Behind> {
         let Node::Producer(_) = self.kernel.machine(node)? else { return None };
-        let pending = self.kernel.judge().calls.client(node)?.pending.len() as u64;
+        let pending = self.kernel.observer().calls.client(node)?.pending.len() as u64;
         (pending > 0).then(|| Behind {
             node,
             partition: None,

@@ -12,13 +12,13 @@ use crate::faults::fault_log::Happened;
 impl Run<'_> {
     /// Checks the bounds that are due.
     pub(super) fn look_externally(&mut self) {
-        let Some(checks) = self.kernel.judge().external.clone() else { return };
-        if let (observer, Some(real)) = (self.kernel.judge(), self.real())
+        let Some(checks) = self.kernel.observer().outside.external.clone() else { return };
+        if let (observer, Some(real)) = (self.kernel.observer(), self.real())
             && observer.checks.has_truth
         {
             checks.borrow_mut().see_truth(
                 observer.checks.invariants.truth(),
-                observer.partitions.values(),
+                observer.known.partitions.values(),
                 &real.facts().borrow(),
             );
         }
@@ -31,7 +31,7 @@ impl Run<'_> {
 
     /// The simulated processes that faults still disturb, although the kernel does not know of it.
     fn disturbed_processes(&self) -> Vec<NodeId> {
-        let Some(control) = self.kernel.judge().process_control() else { return Vec::new() };
+        let Some(control) = self.kernel.observer().process_control() else { return Vec::new() };
         let lasts = |fault: &&Happened| match &self.whole_plan().faults[fault.fault].action {
             // Kafka measures the lag of followers and the quorum's timeouts by the wall clock. After a jump back they stand still.
             Action::Clock(clock) => {
@@ -45,7 +45,7 @@ impl Run<'_> {
 
     /// A note for each fault after which the time bounds of its brokers were not checked.
     pub(super) fn notes_on_bounds(&self) -> Vec<String> {
-        let is_simulated = self.real().is_some() && self.kernel.judge().process_control().is_some();
+        let is_simulated = self.real().is_some() && self.kernel.observer().process_control().is_some();
         let notes =
             self.faults.log.happened.iter().filter(|one| is_simulated && !one.nodes.is_empty()).filter_map(|one| {
                 let action =
@@ -61,10 +61,10 @@ impl Run<'_> {
 
     /// Keeps a healed cluster running until its followers have rejoined and its shutdowns have ended, or their bounds are over.
     pub(super) async fn await_bounds(&mut self) {
-        let Some(checks) = self.kernel.judge().external.clone() else { return };
+        let Some(checks) = self.kernel.observer().outside.external.clone() else { return };
         let began = self.kernel.now();
         while self.kernel.stop().is_none()
-            && self.healed.is_some()
+            && self.ending.healed.is_some()
             && !self.is_cut_short()
             && self.kernel.now().since(began) < checks.borrow().undecided_for()
         {
@@ -73,8 +73,8 @@ impl Run<'_> {
     }
 
     pub(super) fn take_external_results(&mut self) {
-        let Some((checks, real)) = self.kernel.judge().external.clone().zip(self.real()) else { return };
-        let (results, observer) = (&mut checks.borrow_mut().results, self.kernel.judge_mut());
+        let Some((checks, real)) = self.kernel.observer().outside.external.clone().zip(self.real()) else { return };
+        let (results, observer) = (&mut checks.borrow_mut().results, self.kernel.observer_mut());
         real.facts().borrow_mut().checked.extend(results.checked.clone());
         observer.checks.invariants.truth().excused().take_from(results.events.truth().excused());
         results.taken_again.drain(..).for_each(|(id, offset)| observer.checks.history.note_taken_again(id, offset));

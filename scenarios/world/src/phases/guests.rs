@@ -18,7 +18,7 @@ impl Run<'_> {
         let is_idle = self.plan.workloads.is_empty() && self.plan.faults.is_empty();
         let end = if is_idle { self.zero } else { self.zero + self.plan.duration };
         while (!hub.is_ending.get() || self.kernel.now() < end) && self.kernel.stop().is_none() {
-            self.kernel.judge().requests.borrow_mut().add_clients(hub.guests.borrow().iter().map(|(_, node)| *node));
+            self.kernel.observer().requests.borrow_mut().add_clients(hub.guests.borrow().iter().map(|(_, node)| *node));
             self.resolve_conditions();
             self.run_to(self.kernel.now() + STEP).await;
         }

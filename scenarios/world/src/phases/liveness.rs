@@ -67,49 +67,49 @@ impl<'p> Run<'p> {
         if self.kernel.stop().is_some() || self.is_cut_short() {
             return;
         }
-        if self.settle == Span::ZERO {
+        if self.test.settle == Span::ZERO {
             self.end_apps();
         }
         self.fuzzer().into_iter().for_each(|node| _ = self.kernel.apply(Fault::Crash { node }));
         self.faults.heal(self.plan, &mut self.kernel);
         // A trigger that came true now would break what is healed.
-        self.kernel.judge_mut().triggers = Triggers::default();
-        if self.settle > Span::ZERO {
+        self.kernel.observer_mut().triggers = Triggers::default();
+        if self.test.settle > Span::ZERO {
             self.settle_apps().await;
         }
         self.await_brokers().await;
         self.find_made_topics();
         self.await_topics().await;
         let healed = self.kernel.now();
-        self.healed = Some(healed);
+        self.ending.healed = Some(healed);
         let partitions: Vec<TopicIdPartition> = build::all_partitions(self.plan)
             .iter()
             .filter_map(|(name, partition)| {
                 Some(TopicIdPartition { topic: *self.faults.ids.get(name)?, partition: *partition })
             })
             .collect();
-        let made = self.made.borrow().clone();
+        let made = self.test.made.borrow().clone();
         let made = made.iter().filter_map(|(name, partition)| {
             Some(TopicIdPartition { topic: self.names.id_of(name)?, partition: *partition })
         });
         let audited: Vec<TopicIdPartition> = partitions.iter().copied().chain(made).collect();
         let expected = self.plan.expect.eventually.clone();
-        self.kernel.judge_mut().checks.progress = vec![
+        self.kernel.observer_mut().checks.progress = vec![
             Progress::new(healed, expected.produce_within, partitions.iter().copied(), true, false),
             Progress::new(healed, expected.consume_within, partitions.iter().copied(), false, true),
         ];
-        for &node in &self.producers {
+        for &node in &self.nodes.producers {
             self.kernel.input(node, NodeInput::Producer(ProducerInput::Stop));
         }
-        for &node in &self.registries {
+        for &node in &self.nodes.registries {
             self.kernel.input(node, NodeInput::Registry(RegistryInput::Stop));
         }
         self.drain_outboxes(healed);
         match self.serving().is_none_or(|serving| serving.probes) {
-            true => _ = self.kernel.start(self.prober),
-            false => self.kernel.judge_mut().checks.progress.clear(),
+            true => _ = self.kernel.start(self.nodes.prober),
+            false => self.kernel.observer_mut().checks.progress.clear(),
         }
-        self.kernel.start(self.auditor);
+        self.kernel.start(self.nodes.auditor);
         let mut out_of_sync = expected.in_sync_within.map(|within| (healed + within, partitions.clone()));
         let bound =
             expected.produce_within.max(expected.consume_within).max(expected.in_sync_within.unwrap_or_default());
@@ -142,10 +142,10 @@ impl<'p> Run<'p> {
             if let Some((deadline, waiting)) = &mut out_of_sync
                 && now <= *deadline
             {
-                waiting.retain(|id| !bounds::is_in_sync(self.kernel.judge(), *id, &self.faults.buried));
+                waiting.retain(|id| !bounds::is_in_sync(self.kernel.observer(), *id, &self.faults.buried));
             }
             let in_sync = out_of_sync.as_ref().is_none_or(|(deadline, left)| left.is_empty() || now >= *deadline);
-            let progress = &self.kernel.judge().checks.progress;
+            let progress = &self.kernel.observer().checks.progress;
             let served = in_sync && progress.iter().all(|progress| progress.is_done() || now >= progress.deadline());
             // A later unclean election may lower the end of a log that was to be read.
             let is_news = |targets: &Vec<i64>| {
@@ -166,7 +166,7 @@ impl<'p> Run<'p> {
                 && let Some(targets) = audited
                     .iter()
                     .map(|&id| {
-                        self.kernel.judge().cluster.final_end(&self.kernel, id, now >= committed_by, undrained_at)
+                        self.kernel.observer().cluster.final_end(&self.kernel, id, now >= committed_by, undrained_at)
                     })
                     .collect::<Option<Vec<_>>>()
                 && is_news(&targets)
@@ -176,9 +176,9 @@ impl<'p> Run<'p> {
                     lagging.is_none() || now >= caught_up_by
                 }
             {
-                (asked, self.final_ends_at) = (Some(targets.clone()), Some(now));
-                self.kernel.judge_mut().checks.groups.awaited(audited.iter().copied().zip(targets.iter().copied()));
-                self.kernel.input(self.auditor, NodeInput::Consumer(ConsumerInput::ReadToEnd { targets }));
+                (asked, self.ending.final_ends_at) = (Some(targets.clone()), Some(now));
+                self.kernel.observer_mut().checks.groups.awaited(audited.iter().copied().zip(targets.iter().copied()));
+                self.kernel.input(self.nodes.auditor, NodeInput::Consumer(ConsumerInput::ReadToEnd { targets }));
             }
             if asked.is_some() && self.has_audited() {
                 if let Some((property, why, group, records)) = lagging {
@@ -187,12 +187,12 @@ impl<'p> Run<'p> {
                             records,
                             entity: Some(Entity::Group(group.group.as_str().into())),
                         }));
-                    self.is_stuck = true;
+                    self.ending.is_stuck = true;
                     let within = expected.group_within;
                     let detail =
                         format!("{why}, {within:?} after the cluster was healed at {} s", self.names.seconds(healed));
                     let cause =
-                        group.map_or(Vec::new(), |group| self.kernel.judge().checks.deliveries.recent(&group.group));
+                        group.map_or(Vec::new(), |group| self.kernel.observer().checks.deliveries.recent(&group.group));
                     let detail = detail + &group.and_then(slow_polls).unwrap_or_default();
                     self.extra.push(Violation {
                         property,
@@ -211,7 +211,7 @@ impl<'p> Run<'p> {
                     }
                 }
                 self.find_hanging_offsets();
-                self.audited = true;
+                self.ending.audited = true;
                 break;
             }
             if self.find_stuck_stable_offset() {
@@ -224,29 +224,36 @@ impl<'p> Run<'p> {
             }
         }
         let now = self.kernel.now();
-        let unserved: Vec<_> =
-            self.kernel.judge().checks.progress.iter().flat_map(|progress| progress.finish(now, &self.names)).collect();
+        let unserved: Vec<_> = self
+            .kernel
+            .observer()
+            .checks
+            .progress
+            .iter()
+            .flat_map(|progress| progress.finish(now, &self.names))
+            .collect();
         self.extra.extend(unserved);
         let left = out_of_sync.into_iter().flat_map(|(_, left)| left);
-        self.extra.extend(left.map(|id| bounds::not_in_sync(self.kernel.judge(), id, now, &expected, &self.names)));
+        self.extra.extend(left.map(|id| bounds::not_in_sync(self.kernel.observer(), id, now, &expected, &self.names)));
     }
 
     /// The high watermarks that are below their log ends.
     fn trailing_high_watermarks(&self, partitions: &[TopicIdPartition], since: Time) -> Vec<i64> {
-        let end = |id, overdue| self.kernel.judge().cluster.final_end(&self.kernel, id, overdue, since);
+        let end = |id, overdue| self.kernel.observer().cluster.final_end(&self.kernel, id, overdue, since);
         partitions.iter().filter(|id| end(**id, false).is_none()).filter_map(|id| end(*id, true)).collect()
     }
 
     /// Reports a transaction that hangs in one of these partitions.
     fn find_hanging(&mut self, among: impl Fn(TopicIdPartition) -> bool) {
-        let observer = self.kernel.judge();
+        let observer = self.kernel.observer();
         let excuses = |case: Case<'_>| observer.checks.invariants.truth().excuses(Property::HangingTransaction, case);
         // In any other topic it stops consumers, which is reported whatever has caused it.
         let is_excused = |id, name: Option<&Str>| {
             self.names.of_topic(id) == Some("__consumer_offsets")
                 && (excuses(Case::TransactionsIn(id)) || excuses(Case::DecisionOf(name)))
         };
-        let counts = |id, name: Option<&Str>| among(id) && !observer.gone.contains(&id.topic) && !is_excused(id, name);
+        let counts =
+            |id, name: Option<&Str>| among(id) && !observer.known.gone.contains(&id.topic) && !is_excused(id, name);
         self.extra.extend(observer.checks.transactions.first_hanging(self.kernel.now(), counts, &self.names));
     }
 
@@ -274,17 +281,17 @@ impl<'p> Run<'p> {
     /// Lets the applications finish what they have begun, and ends them.
     async fn settle_apps(&mut self) {
         for node in self.app_nodes() {
-            if !self.kernel.judge().returned.contains(&node) {
+            if !self.kernel.observer().returned.contains(&node) {
                 self.kernel.apply(Fault::Restart { node });
             }
         }
-        self.run_to(self.kernel.now() + self.settle).await;
+        self.run_to(self.kernel.now() + self.test.settle).await;
         self.end_apps();
     }
 
     /// Finds the topics that applications have made, so that the auditor reads them as well.
     fn find_made_topics(&mut self) {
-        if self.apps.is_empty() && self.embedded().is_none() {
+        if self.test.apps.is_empty() && self.embedded().is_none() {
             return;
         }
         let Some(image) = self.newest_image() else { return };
@@ -292,8 +299,11 @@ impl<'p> Run<'p> {
         let topics: Vec<_> = image.topics().filter(|topic| !known(&topic.name)).cloned().collect();
         for topic in topics {
             self.names.topic(topic.id, &topic.name);
-            self.kernel.judge_mut().checks.invariants.name_topic(topic.id, &topic.name);
-            self.made.borrow_mut().extend(topic.partitions.keys().map(|partition| (topic.name.clone(), *partition)));
+            self.kernel.observer_mut().checks.invariants.name_topic(topic.id, &topic.name);
+            self.test
+                .made
+                .borrow_mut()
+                .extend(topic.partitions.keys().map(|partition| (topic.name.clone(), *partition)));
         }
     }
 
@@ -326,21 +336,25 @@ impl<'p> Run<'p> {
     }
 
     pub(super) fn is_drained(&self) -> bool {
-        self.producers.iter().chain([&self.prober]).all(|&node| self.kernel.machine(node).is_none_or(Node::is_drained))
+        self.nodes
+            .producers
+            .iter()
+            .chain([&self.nodes.prober])
+            .all(|&node| self.kernel.machine(node).is_none_or(Node::is_drained))
             && self.undrained().next().is_none()
     }
 
     /// Writes again to partitions that may have lost the first probe. An unclean election may remove what was written
     /// since the healing before any client has read it.
     fn probe_again(&mut self) {
-        let Some(Node::Producer(prober)) = self.kernel.machine(self.prober) else { return };
+        let Some(Node::Producer(prober)) = self.kernel.machine(self.nodes.prober) else { return };
         let next = prober.counters().sent + prober.counters().rejected;
-        let progress = &self.kernel.judge().checks.progress;
+        let progress = &self.kernel.observer().checks.progress;
         let waiting: SortedSet<_> = progress.iter().flat_map(|progress| progress.waiting()).collect();
         let unclean =
             |name: &Str| self.plan.topics.iter().any(|topic| topic.name == name.as_ref() && topic.unclean_election);
         // Retention may have deleted the probe before the consumer found the leader.
-        let deleted = |id: TopicIdPartition| self.kernel.judge().cluster.committed(&self.kernel, id).0 > 0;
+        let deleted = |id: TopicIdPartition| self.kernel.observer().cluster.committed(&self.kernel, id).0 > 0;
         // A broker that lags behind may have taken the probe for the deleted topic of the same name.
         let renewed = |id: TopicIdPartition| self.faults.renewed.contains(&id.topic);
         let again = build::all_partitions(self.plan).into_iter().filter(|(name, partition)| {
@@ -349,7 +363,7 @@ impl<'p> Run<'p> {
         });
         let again: Vec<_> = (next..).zip(again).map(|(n, partition)| build::probe(self.plan, n, partition)).collect();
         if !again.is_empty() && prober.is_drained() {
-            self.kernel.input(self.prober, NodeInput::Producer(ProducerInput::SendToo(again)));
+            self.kernel.input(self.nodes.prober, NodeInput::Producer(ProducerInput::SendToo(again)));
         }
     }
 
@@ -359,7 +373,7 @@ impl<'p> Run<'p> {
             Workload::Group(group) => Some(group),
             _ => None,
         });
-        for (group, (_, nodes)) in groups.zip(&self.groups) {
+        for (group, (_, nodes)) in groups.zip(&self.nodes.groups) {
             let members: Vec<_> = nodes
                 .iter()
                 .filter_map(|&node| match self.kernel.machine(node) {
@@ -399,6 +413,9 @@ impl<'p> Run<'p> {
                 if !members.iter().any(|member| member.has_reached(&partition, *target)) {
                     let position = members.iter().filter_map(|member| member.position(&partition)).max();
                     let at = match position {
+                        Some(position) if position >= *target => {
+                            format!("has fetched all of {topic}/{} but has not finished processing it", id.partition)
+                        }
                         Some(position) => format!("has read {topic}/{} to {position} of {target}", id.partition),
                         None => format!("does not read {topic}/{}", id.partition),
                     };
@@ -411,9 +428,9 @@ impl<'p> Run<'p> {
 
     /// A registry that has not read its topic to the end or still has something to do, and why.
     fn lagging_registry(&self, partitions: &[TopicIdPartition], targets: &[i64]) -> Option<Lagging<'p>> {
-        let topic = self.kernel.judge().checks.schemas.as_ref()?.topic?;
+        let topic = self.kernel.observer().checks.schemas.as_ref()?.topic?;
         let (_, &end) = partitions.iter().zip(targets).find(|(id, _)| id.topic == topic)?;
-        self.registries.iter().find_map(|&node| {
+        self.nodes.registries.iter().find_map(|&node| {
             let Some(Node::Registry(app, _)) = self.kernel.machine(node) else { return None };
             let (registry, name) = (app.registry(), self.names.of_node(node));
             let why = match registry.position() {
@@ -427,7 +444,7 @@ impl<'p> Run<'p> {
     }
 
     fn has_audited(&self) -> bool {
-        matches!(self.kernel.machine(self.auditor), Some(Node::Consumer(auditor)) if auditor.has_reached_end())
+        matches!(self.kernel.machine(self.nodes.auditor), Some(Node::Consumer(auditor)) if auditor.has_reached_end())
     }
 }
 

@@ -45,6 +45,6 @@ impl Run<'_> {
         self.outboxes
             .iter()
             .map(|(node, _)| *node)
-            .filter(|node| !self.kernel.judge().checks.outboxes.is_drained(*node))
+            .filter(|node| !self.kernel.observer().checks.outboxes.is_drained(*node))
     }
 }

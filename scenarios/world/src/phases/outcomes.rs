@@ -24,9 +24,9 @@ impl Run<'_> {
         promises: &Promises,
         measured: &[Measured],
     ) -> Vec<PropertyRecord> {
-        let (expect, observer) = (&self.plan.expect, self.kernel.judge());
-        let mut seen = observer.warm_up.clone();
-        seen.add(&observer.reached);
+        let (expect, observer) = (&self.plan.expect, self.kernel.observer());
+        let mut seen = observer.tallies.warm_up.clone();
+        seen.add(&observer.tallies.reached);
         let excused = observer.checks.excused();
         let record = |&property: &Property| {
             let (mut subject, mut cases) = property.cases(&seen);
@@ -72,7 +72,7 @@ impl Run<'_> {
                 _ if let Some((_, what)) = by_cluster.filter(|_| cases > 0) => {
                     (Outcome::Held, format!("{} × {what}", thousands(cases)))
                 }
-                _ if !self.audited
+                _ if !self.ending.audited
                     && self.serving().is_none_or(|serving| serving.probes)
                     && matches!(property.kind(), PropertyKind::Validation | PropertyKind::Liveness) =>
                 {
@@ -111,7 +111,7 @@ impl Run<'_> {
     }
 
     pub(super) fn why_off(&self, property: Property) -> Option<&'static str> {
-        let (expect, observer) = (&self.plan.expect, self.kernel.judge());
+        let (expect, observer) = (&self.plan.expect, self.kernel.observer());
         Some(match property {
             _ if expect.must.contains(&property) => "in `must`",
             _ if expect.allow.contains(&property) => "in `allow`",
@@ -126,7 +126,7 @@ impl Run<'_> {
 
     /// The clients or settings of which a property speaks, if the run lacks them.
     pub(super) fn lacks(&self, property: Property, promises: &Promises) -> Option<&'static str> {
-        let (plan, seen) = (self.plan, |kind| self.kernel.judge().reached.count(kind) > 0);
+        let (plan, seen) = (self.plan, |kind| self.kernel.observer().tallies.reached.count(kind) > 0);
         let mut groups = plan.workloads.iter().filter_map(|workload| match workload {
             Workload::Group(group) => Some(group),
             _ => None,
@@ -164,7 +164,7 @@ impl Run<'_> {
                 "an outbox, or a listener with `in_order`",
             ),
             Property::NonmonotonicSend => (!promises.ordered.is_empty() || seen(ObsKind::TransactionBegun), ORDERED),
-            Property::OwnProperty => (self.has_watches, "a property of a Rust test"),
+            Property::OwnProperty => (self.test.has_watches, "a property of a Rust test"),
             Property::ReplicasSpread => (!plan.cluster.racks.is_empty(), "racks"),
             Property::RetainedAsSet => (
                 promises.kept.values().any(|kept| kept.age.is_some() || kept.bytes.is_some()),

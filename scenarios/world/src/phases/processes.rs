@@ -12,13 +12,13 @@ use crate::real::{Nodes, ProcessControl, Processes, take_news};
 
 impl Observer {
     pub(crate) fn process_control(&self) -> Option<Rc<dyn ProcessControl>> {
-        self.attachment.as_ref()?.process_control()
+        self.outside.attachment.as_ref()?.process_control()
     }
 }
 
 impl Run<'_> {
     pub(super) fn processes(&self) -> Option<Rc<dyn Processes>> {
-        self.kernel.judge().processes.clone()
+        self.kernel.observer().outside.processes.clone()
     }
 
     /// Like `Kernel::run_until`, with the processes taking their turns on the way.
@@ -34,7 +34,7 @@ impl Run<'_> {
             let until = due.map_or(limit, |due| due.min(limit));
             let ran = if processes.is_waiting() { Ran::Interrupted } else { self.kernel.run_until(until) };
             processes.see(self.kernel.now());
-            let observer = self.kernel.judge();
+            let observer = self.kernel.observer();
             let concerns_phases = self.kernel.stop().is_some()
                 || observer.triggers.has_fired()
                 || observer.requests.borrow().has_fresh()
@@ -52,7 +52,7 @@ impl Run<'_> {
 
     /// Ends the run early if its processes cannot go on. Returns true the first time.
     pub(super) fn reaches_limit_of_processes(&mut self) -> bool {
-        let control = self.kernel.judge().process_control().filter(|_| self.limit.is_none());
+        let control = self.kernel.observer().process_control().filter(|_| self.limit.is_none());
         let Some(why) = control.and_then(|control| control.limit()) else { return false };
         (self.limit, self.until) = (Some(why), Some(self.kernel.now().since(self.zero)));
         self.end_serving();
@@ -61,22 +61,22 @@ impl Run<'_> {
 
     /// Tells the processes and the checks of the topics that were created or deleted. Requests name topics, and checks need ids.
     fn name_topics_of_programs(&mut self, processes: &dyn Processes) {
-        let observer = self.kernel.judge();
-        let known = (observer.partitions.len(), observer.gone.len());
-        if std::mem::replace(&mut self.topics_named_at, known) == known {
+        let observer = self.kernel.observer();
+        let known = (observer.known.partitions.len(), observer.known.gone.len());
+        if std::mem::replace(&mut self.looks.topics_named_at, known) == known {
             return;
         }
         let topics = newest(&self.kernel).into_iter().flat_map(|image| image.topics());
         let topics = Vec::from_iter(topics.map(|topic| (topic.name.clone(), topic.id)));
         for (name, id) in &topics {
-            self.kernel.judge_mut().checks.invariants.name_topic(*id, name);
+            self.kernel.observer_mut().checks.invariants.name_topic(*id, name);
         }
         processes.facts().borrow_mut().topics = topics.into_iter().collect();
     }
 
     /// Ends the processes. The trace then covers what they have done.
     pub(super) fn finish_processes(&mut self) {
-        let Some(processes) = self.kernel.judge().process_control() else { return };
+        let Some(processes) = self.kernel.observer().process_control() else { return };
         self.take_findings();
         self.processes().iter().for_each(|processes| processes.conclude());
         for digest in [processes.finish(self.zero)].into_iter().chain(self.real().and_then(|real| real.files_digest()))

@@ -22,12 +22,12 @@ const ABORTS_WITHIN: Span = Span::from_secs(5);
 
 impl Run<'_> {
     pub(super) fn real(&self) -> Option<Rc<dyn RealCluster>> {
-        self.kernel.judge().real.clone()
+        self.kernel.observer().outside.real.clone()
     }
 
     pub(crate) async fn placement(mut self) -> BTreeMap<(Str, i32), Vec<i32>> {
         self.warm_up().await;
-        let partitions = self.kernel.judge().partitions.iter();
+        let partitions = self.kernel.observer().known.partitions.iter();
         partitions
             .filter_map(|(id, state)| Some(((self.names.of_topic(*id)?.into(), id.partition), state.replicas.clone())))
             .collect()
@@ -39,7 +39,7 @@ impl Run<'_> {
         while self.run_until(self.kernel.now() + STEP).await != Ran::Stopped {
             self.consult_program();
             // After a fault of the start, a broker that does not come up is a violation.
-            let is_open = self.kernel.judge().open || !self.faults.log.happened.is_empty();
+            let is_open = self.kernel.observer().open || !self.faults.log.happened.is_empty();
             if is_open {
                 self.faults.revive_all(&mut self.kernel);
             }
@@ -67,11 +67,11 @@ impl Run<'_> {
         }
         let limit = self.kernel.now() + STEP.times(50);
         loop {
-            let (since, before) = (self.kernel.now(), self.kernel.judge().observed);
+            let (since, before) = (self.kernel.now(), self.kernel.observer().tallies.observed);
             self.run_to(since + STEP.times(3)).await;
-            let observer = self.kernel.judge();
+            let observer = self.kernel.observer();
             let is_led = |id: &TopicIdPartition| observer.cluster.final_end(&self.kernel, *id, true, since).is_some();
-            if observer.observed == before && observer.partitions.keys().all(is_led)
+            if observer.tallies.observed == before && observer.known.partitions.keys().all(is_led)
                 || self.kernel.now() >= limit
                 || self.kernel.stop().is_some()
             {
@@ -87,7 +87,7 @@ impl Run<'_> {
         for (node, _) in
             self.plan_producers().into_iter().filter(|(_, own)| own.client.is_some() && own.acks != Acks::None)
         {
-            self.kernel.judge_mut().checks.history.note_waiting_producer(node);
+            self.kernel.observer_mut().checks.history.note_waiting_producer(node);
         }
         self.learn_topics();
         attached.facts().borrow_mut().names = Some(self.names.clone());
@@ -95,7 +95,7 @@ impl Run<'_> {
 
     /// Reports a last stable offset that still lags when every transaction must have timed out. Returns whether there is one.
     pub(super) fn find_stuck_stable_offset(&mut self) -> bool {
-        let Some((real, since)) = self.real().zip(self.final_ends_at) else { return false };
+        let Some((real, since)) = self.real().zip(self.ending.final_ends_at) else { return false };
         let timeouts =
             self.plan.workloads.iter().zip(self.plan.workloads.iter().map(Workload::client_settings)).filter_map(
                 |(workload, given)| match workload {
@@ -141,7 +141,7 @@ impl Run<'_> {
         let Some(attached) = self.attachment() else { return };
         for (property, partition, detail) in std::mem::take(&mut attached.facts().borrow_mut().findings) {
             let at = self.kernel.now();
-            self.kernel.judge_mut().found(Violation {
+            self.kernel.observer_mut().found(Violation {
                 property,
                 partition,
                 at,
@@ -163,7 +163,7 @@ impl Run<'_> {
             // Retention may have moved a log start since the last poll.
             self.run_to(self.kernel.now() + STEP.times(5)).await;
         }
-        self.kernel.judge_mut().open = false;
+        self.kernel.observer_mut().open = false;
         real.perform(Order::Examine);
         self.hub.iter().for_each(|hub| hub.take_news(&mut self.kernel));
         self.take_findings();

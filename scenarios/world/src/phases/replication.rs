@@ -19,10 +19,10 @@ impl Run<'_> {
         if !self.is_measured() || plan.workloads.is_empty() || plan.topics.iter().all(|topic| topic.replication == 1) {
             return;
         }
-        let is_real = self.real().is_some();
-        let longest = if is_real { build::broker_settings(plan).replica_fetch_backoff } else { WARM_UP_LIMIT };
+        let is_polled = self.real().is_some();
+        let longest = if is_polled { build::broker_settings(plan).replica_fetch_backoff } else { WARM_UP_LIMIT };
         let limit = self.kernel.now() + longest.min(WARM_UP_LIMIT);
-        while self.kernel.now() < limit && (is_real || !self.have_followers_fetched()) {
+        while self.kernel.now() < limit && (is_polled || !self.have_followers_fetched()) {
             if self.run_until(self.kernel.now() + STEP).await == Ran::Stopped {
                 return;
             }
@@ -53,7 +53,7 @@ impl Run<'_> {
     }
 
     fn have_followers_fetched(&self) -> bool {
-        self.kernel.judge().partitions.iter().all(|(id, state)| {
+        self.kernel.observer().known.partitions.iter().all(|(id, state)| {
             let leader = state.leader.try_into().ok().and_then(|leader| self.kernel.machine(NodeId(leader)));
             let Some(Node::Broker(leader)) = leader else { return false };
             let leading = leader.replicas().and_then(|replicas| replicas.get(*id)?.leading());

@@ -17,8 +17,8 @@ impl Run<'_> {
 
     /// Notes what has happened to topics, before their history is checked.
     pub(super) fn note_topic_events(&mut self) {
-        let (observer, now) = (self.kernel.judge(), self.kernel.now());
-        let deleted = observer.gone.iter().map(|topic| RunEvent::DeletedTopic(*topic));
+        let (observer, now) = (self.kernel.observer(), self.kernel.now());
+        let deleted = observer.known.gone.iter().map(|topic| RunEvent::DeletedTopic(*topic));
         let recreated = self.faults.renewed.iter().map(|topic| RunEvent::RecreatedTopic(*topic));
         let mut all = Vec::from_iter(
             deleted.chain(recreated).chain(observer.program_events(self.plan)).map(|event| (now, event)),
@@ -34,6 +34,6 @@ impl Run<'_> {
     }
 
     fn note(&mut self, all: Vec<(Time, RunEvent)>) {
-        all.into_iter().for_each(|(at, event)| self.kernel.judge_mut().checks.invariants.note(at, event));
+        all.into_iter().for_each(|(at, event)| self.kernel.observer_mut().checks.invariants.note(at, event));
     }
 }

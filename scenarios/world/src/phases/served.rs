@@ -56,7 +56,7 @@ pub(super) struct Served {
 
 impl Run<'_> {
     pub(super) fn serving(&self) -> Option<Serving> {
-        self.kernel.judge().reported.as_ref().map(|reported| reported.serving)
+        self.kernel.observer().outside.reported.as_ref().map(|reported| reported.serving)
     }
 
     pub(super) fn whole_plan(&self) -> &Plan {
@@ -109,7 +109,7 @@ impl Run<'_> {
         for (name, id) in &self.faults.ids {
             if self.names.of_topic(TopicIdPartition { topic: *id, partition: 0 }).is_none() {
                 self.names.topic(*id, name);
-                self.kernel.judge_mut().triggers.name_topic(*id, name);
+                self.kernel.observer_mut().triggers.name_topic(*id, name);
             }
         }
     }
@@ -134,8 +134,10 @@ impl Run<'_> {
 
     /// The acknowledged records that the leaders' logs lack, where those take the place of the final reads.
     pub(super) fn lost_by_logs(&self, measures: &crate::findings::Measures) -> Option<u64> {
-        if self.kernel.judge().hears_brokers() {
-            return Some(self.kernel.judge().lost_acknowledgements().iter().map(|one| one.subjects.len() as u64).sum());
+        if self.kernel.observer().hears_brokers() {
+            return Some(
+                self.kernel.observer().lost_acknowledgements().iter().map(|one| one.subjects.len() as u64).sum(),
+            );
         }
         let lost = measures.cases.iter().filter(|((property, _), _)| *property == Property::LostWrite);
         self.serving()
@@ -149,8 +151,10 @@ impl Run<'_> {
 
     /// Heals the cluster and reads it, as far as a check needs that: a test should not wait for it otherwise.
     pub(super) async fn end_program(&mut self) {
-        let (observer, plan) = (self.kernel.judge(), self.plan);
-        let Some(reported) = observer.reported.as_ref().filter(|_| self.limit.is_none() && self.until.is_none()) else {
+        let (observer, plan) = (self.kernel.observer(), self.plan);
+        let Some(reported) =
+            observer.outside.reported.as_ref().filter(|_| self.limit.is_none() && self.until.is_none())
+        else {
             return;
         };
         let (serving, id_of) = (reported.serving, |name: &str| observer.cluster.topic_id(&self.kernel, name));
@@ -172,13 +176,14 @@ impl Run<'_> {
         let compares_files = !self.can().has(Feature::Internals);
         let Some(within) = serving.in_sync_within.or(compares_files.then_some(SETTLES_WITHIN)) else { return };
         self.faults.heal(plan, &mut self.kernel);
-        self.kernel.judge_mut().triggers = Default::default();
+        self.kernel.observer_mut().triggers = Default::default();
         self.await_brokers().await;
-        let healed = *self.healed.insert(self.kernel.now());
-        let lags = |run: &Self, id: TopicIdPartition| !is_in_sync(run.kernel.judge(), id, &run.faults.buried);
+        let healed = *self.ending.healed.insert(self.kernel.now());
+        let lags = |run: &Self, id: TopicIdPartition| !is_in_sync(run.kernel.observer(), id, &run.faults.buried);
         let is_settled = |run: &Self| {
-            let observer = run.kernel.judge();
+            let observer = run.kernel.observer();
             observer
+                .known
                 .partitions
                 .keys()
                 .all(|id| !lags(run, *id) && observer.cluster.final_end(&run.kernel, *id, false, healed).is_some())
@@ -186,8 +191,8 @@ impl Run<'_> {
         while !is_settled(self) && self.kernel.now() < healed + within && self.kernel.stop().is_none() {
             self.run_to(self.kernel.now() + STEP).await;
         }
-        let (observer, now) = (self.kernel.judge(), self.kernel.now());
-        let late = observer.partitions.keys().filter(|id| serving.in_sync_within.is_some() && lags(self, **id));
+        let (observer, now) = (self.kernel.observer(), self.kernel.now());
+        let late = observer.known.partitions.keys().filter(|id| serving.in_sync_within.is_some() && lags(self, **id));
         self.extra.extend(Vec::from_iter(
             late.map(|id| not_in_sync(observer, *id, now, &plan.expect.eventually, &self.names)),
         ));
@@ -197,7 +202,7 @@ impl Run<'_> {
 impl Served {
     /// Removes the anomalies of properties that need a workload. A program's losses are found in the brokers' logs instead.
     pub(super) fn keep_checked(observer: &Observer, found: &mut Vec<Violation>) {
-        let Some(reported) = &observer.reported else { return };
+        let Some(reported) = &observer.outside.reported else { return };
         found.retain(|one| match one.property {
             Property::LostWrite => one.partition.is_none_or(|id| observer.is_of_workloads(id)),
             property => property.kind() != PropertyKind::Validation || reported.serving.checks(property),
@@ -206,7 +211,7 @@ impl Served {
 
     /// Adds the records that were acknowledged to a program, and that the last leaders lack.
     pub(super) fn add_losses(&mut self, observer: &Observer, found: &mut Vec<Violation>) {
-        let Some(reported) = &observer.reported else { return };
+        let Some(reported) = &observer.outside.reported else { return };
         let is_of_program = |one: &Violation| !one.partition.is_some_and(|id| observer.is_of_workloads(id));
         for lost in observer.lost_acknowledgements().into_iter().filter(is_of_program) {
             match reported.serving.names_lost_write || reported.serving.probes {

@@ -48,8 +48,8 @@ impl Run<'_> {
             return;
         }
         let brokers = self.faults.brokers.iter().flat_map(|node| OF_BROKERS.map(|id| (*node, id)));
-        let clients = self.producers.iter().chain(&self.consumers).copied().chain(self.faults.members());
-        let clients = clients.filter(|node| !self.registries.contains(node));
+        let clients = self.nodes.producers.iter().chain(&self.nodes.consumers).copied().chain(self.faults.members());
+        let clients = clients.filter(|node| !self.nodes.registries.contains(node));
         for (node, id) in Vec::from_iter(brokers.chain(clients.flat_map(|node| OF_CLIENTS.map(|id| (node, id))))) {
             // A classic rebalance restarts these timers of all members at once, so they share their phase.
             let first = self.first_of_classic_group(node).filter(|_| id.class == timers::GROUP_MEMBER);
@@ -80,7 +80,11 @@ impl Run<'_> {
         let (plan, period) = (self.plan, self.plan.cluster.retention_check);
         let has_retention = plan.topics.iter().any(|topic| topic.retention_ms.or(topic.retention_bytes).is_some());
         let is_due = period <= plan.duration && self.kernel.now() < self.zero + period.times(2);
-        if has_retention && is_due && self.audited && plan.cluster.is_settled() && self.can().has(Feature::BrokerState)
+        if has_retention
+            && is_due
+            && self.ending.audited
+            && plan.cluster.is_settled()
+            && self.can().has(Feature::BrokerState)
         {
             self.run_to(self.zero + period.times(2)).await;
         }
@@ -91,7 +95,7 @@ impl Run<'_> {
     }
 
     fn first_of_classic_group(&self, member: NodeId) -> Option<NodeId> {
-        let (name, members) = self.groups.iter().find(|(_, members)| members.contains(&member))?;
+        let (name, members) = self.nodes.groups.iter().find(|(_, members)| members.contains(&member))?;
         let is_classic = |workload: &Workload| matches!(workload, Workload::Group(own) if own.group == *name && matches!(own.protocol, Protocol::Classic | Protocol::Upgrade));
         self.plan.workloads.iter().any(is_classic).then_some(members[0])
     }

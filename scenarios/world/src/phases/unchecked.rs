@@ -65,7 +65,7 @@ impl Run<'_> {
 
     /// Why a run passes although it has lost or duplicated records. An excuse has a note of its own.
     pub(super) fn allowed_harm(&self, figures: &KeyFigures, found: &[Violation]) -> Vec<String> {
-        let (plan, excused) = (self.plan, self.kernel.judge().checks.excused());
+        let (plan, excused) = (self.plan, self.kernel.observer().checks.excused());
         let has_no_acks =
             plan.workloads.iter().any(|one| matches!(one, Workload::Producer(own) if own.acks == Acks::None));
         let of_loss = has_no_acks.then_some("with acks=0 no broker has acknowledged them");

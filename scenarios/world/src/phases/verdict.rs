@@ -16,7 +16,7 @@ use tribunal_sim::Stop;
 use super::{FolderOf, Run};
 use crate::build::{self, ADMIN};
 use crate::checks::coverage::Coverage;
-use crate::checks::service::{self, ClientNodes};
+use crate::checks::service;
 use crate::findings::subjects::{excuse_records, subject_record};
 use crate::findings::{Measures, saturation_note};
 use crate::internal::{Trial, Violation};
@@ -27,7 +27,7 @@ use crate::recording::spool::{Contents, MAX_EXPLAINED, Spool};
 
 impl Run<'_> {
     /// Judges what needs the whole run, and writes the folder.
-    pub(super) fn judge(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
+    pub(super) fn into_trial(mut self, folder: FolderOf<'_>) -> Result<Trial, ReportError> {
         let now = self.kernel.now();
         for (zombie, was) in &self.faults.zombies {
             self.names.node(*zombie, &format!("old b{}", was.0));
@@ -48,53 +48,55 @@ impl Run<'_> {
         }
         let trace_hash = self.kernel.trace_hash();
         let mut promises = Promises {
-            final_polls: self.audited,
-            final_ends_at: self.final_ends_at,
-            auditor: self.audited.then_some(self.auditor),
-            idempotent: self.idempotent.clone(),
+            final_polls: self.ending.audited,
+            final_ends_at: self.ending.final_ends_at,
+            auditor: self.ending.audited.then_some(self.nodes.auditor),
+            idempotent: self.nodes.idempotent.clone(),
             renewed: self.faults.renewed.clone(),
             compacted: compacted(self.plan, &self.faults.ids),
-            read_committed: self.read_committed.clone(),
+            read_committed: self.nodes.read_committed.clone(),
             cycles: CYCLES.iter().any(|property| self.plan.expect.names(*property)),
-            pipelines: pipelines(self.plan, &self.faults.ids, self.is_stuck),
+            pipelines: pipelines(self.plan, &self.faults.ids, self.ending.is_stuck),
             ..Promises::default()
         };
-        let nodes = ClientNodes { producers: &self.producers, consumers: &self.consumers, groups: &self.groups };
-        service::promise(&mut promises, self.plan, &nodes, self.zero, &self.kernel);
+        service::promise(&mut promises, self.plan, &self.nodes, self.zero, &self.kernel);
         for node in self.attachment().iter().flat_map(|attached| attached.facts().borrow().unordered.clone()) {
             promises.ordered.remove(&node);
-            self.kernel.judge_mut().checks.history.note_unordered_producer(node);
+            self.kernel.observer_mut().checks.history.note_unordered_producer(node);
         }
-        if self.answer.is_some() || self.plan.expect.names(Property::ReaderSkipped) {
-            promises.readers.extend(self.consumers.iter().map(|node| (*node, None)));
+        if self.output.answer.is_some() || self.plan.expect.names(Property::ReaderSkipped) {
+            promises.readers.extend(self.nodes.consumers.iter().map(|node| (*node, None)));
             promises.readers.extend(
-                self.groups.iter().flat_map(|(group, members)| members.iter().map(|node| (*node, Some(group.clone())))),
+                self.nodes
+                    .groups
+                    .iter()
+                    .flat_map(|(group, members)| members.iter().map(|node| (*node, Some(group.clone())))),
             );
-            promises.readers.extend(self.kernel.judge().clients.readers());
+            promises.readers.extend(self.kernel.observer().clients.readers());
             promises.readers.extend(std::mem::take(&mut self.served.results.readers));
         }
-        let clients = self.kernel.judge().clients.clone();
+        let clients = self.kernel.observer().clients.clone();
         clients.promise(&mut promises);
-        self.kernel.judge().reported.iter().for_each(|reported| reported.clients.promise(&mut promises));
+        self.kernel.observer().outside.reported.iter().for_each(|reported| reported.clients.promise(&mut promises));
         clients.name(&mut self.names);
         let topics = service::topics(self.plan, &self.faults.ids);
         promises.kept = topics.into_iter().filter_map(|(id, facts)| Some((id, facts.kept?))).collect();
         // This makes room for the analysis of the history. Only the text of a broken invariant needs the disks.
-        if self.has_spilled && self.kernel.judge().violations.is_empty() {
+        if self.output.has_spilled && self.kernel.observer().failures.violations.is_empty() {
             self.kernel.discard_disks();
         }
-        let observer = self.kernel.judge_mut();
+        let observer = self.kernel.observer_mut();
         promises.by_age.extend(observer.checks.service.iter().flat_map(|service| service.deleted_by_age()));
-        let mut violations = std::mem::take(&mut observer.violations);
-        let mut seen_at = std::mem::take(&mut observer.seen_at);
+        let mut violations = std::mem::take(&mut observer.failures.violations);
+        let mut seen_at = std::mem::take(&mut observer.failures.seen_at);
         observer.finish_watches(now);
-        violations.append(&mut observer.violations);
+        violations.append(&mut observer.failures.violations);
         let (judgement, sends) = observer.checks.finish_and_count(
             now,
-            self.audited && !self.is_stuck,
+            self.ending.audited && !self.ending.is_stuck,
             Some(&promises).filter(|_| self.limit.is_none()),
             &self.names,
-            self.answer.as_ref().map(|_| self.prober),
+            self.output.answer.as_ref().map(|_| self.nodes.prober),
         );
         observer.calls.finish(&mut observer.checks.found.violations);
         let mut late = std::mem::take(&mut observer.checks.found.violations);
@@ -118,8 +120,8 @@ impl Run<'_> {
         // The other anomalies of a history follow from a loss, and the first violation names a hunt's failure.
         late.sort_by_key(|one| one.property != Property::LostWrite);
         violations.append(&mut late);
-        if let Some(schemas) = observer.checks.schemas.take().filter(|_| self.audited) {
-            let registries = self.registries.iter().filter_map(|&node| match self.kernel.machine(node) {
+        if let Some(schemas) = observer.checks.schemas.take().filter(|_| self.ending.audited) {
+            let registries = self.nodes.registries.iter().filter_map(|&node| match self.kernel.machine(node) {
                 Some(Node::Registry(registry, _)) => Some((node, registry.registry().state())),
                 _ => None,
             });
@@ -146,25 +148,25 @@ impl Run<'_> {
         }
         notes.extend(self.real_notes());
         notes.append(&mut self.faults.operations.notes);
-        notes.extend(self.kernel.judge().external.iter().flat_map(|checks| checks.borrow().traffic_notes()));
+        notes.extend(self.kernel.observer().outside.external.iter().flat_map(|checks| checks.borrow().traffic_notes()));
         let refused = crate::faults::operations::refused_changes(&self.kernel);
         // A failed run does not show its limit.
         notes.extend(refused.clone().filter(|_| !violations.is_empty()));
         // The final reads take all the bandwidth that they can get.
         let final_reads =
-            self.kernel.saturations().filter(|one| one.link.contains(&self.auditor)).map(|one| one.since).min();
+            self.kernel.saturations().filter(|one| one.link.contains(&self.nodes.auditor)).map(|one| one.since).min();
         let saturations = self.kernel.saturations().filter(|one| final_reads.is_none_or(|at| one.since < at));
         notes.extend(saturation_note(self.plan, saturations, &self.names));
-        notes.extend(self.kernel.judge().safer.notes(self.real().as_deref()));
+        notes.extend(self.kernel.observer().tallies.safer.notes(self.real().as_deref()));
         let mut measures = Measures::default();
         for one in &violations {
             *measures.cases.entry((one.property, one.partition)).or_default() += one.subjects.len().max(1) as u64;
         }
         tribunal_model::Violation::count(&mut violations, &mut seen_at);
         let figures = self.key_figures(&promises, sends, &judgement.accounts, &mut measures);
-        notes.extend(self.kernel.judge_mut().counts.note_figures(figures.as_ref()));
-        violations.extend(self.kernel.judge().counts.exceeded(now));
-        let objectives = self.kernel.judge_mut().checks.objectives.take().filter(|_| !self.is_cut_short());
+        notes.extend(self.kernel.observer_mut().tallies.counts.note_figures(figures.as_ref()));
+        violations.extend(self.kernel.observer().tallies.counts.exceeded(now));
+        let objectives = self.kernel.observer_mut().checks.objectives.take().filter(|_| !self.is_cut_short());
         measures.missed = objectives.map_or(Vec::new(), |objectives| objectives.finish_with_onsets(now, &self.names));
         let measured = Vec::from_iter(measures.missed.iter().map(|(one, _)| one.clone()));
         measures.missed.retain(|(one, _)| one.violation.is_some());
@@ -173,10 +175,11 @@ impl Run<'_> {
         notes.extend(
             idle.map(|one| format!("the objective for {} had nothing to measure", one.objective.measure.name())),
         );
-        let deviations = self.faults.deviations(self.plan, &self.kernel.judge().requests.borrow().triggered);
+        let deviations = self.faults.deviations(self.plan, &self.kernel.observer().requests.borrow().triggered);
         notes.extend(deviations.protected);
         // A violation may end a run before its faults are due. A served run has named them with their origins.
-        notes.extend(deviations.missed.into_iter().filter(|_| self.healed.is_some() && self.serving().is_none()));
+        notes
+            .extend(deviations.missed.into_iter().filter(|_| self.ending.healed.is_some() && self.serving().is_none()));
         let unmeasured = deviations.unmeasured.filter(|_| measured.len() > measures.missed.len());
         let unmeasured =
             unmeasured.map(|fault| format!("the objectives were measured without {fault} as it is written"));
@@ -190,17 +193,17 @@ impl Run<'_> {
             violations.push(violation);
         }
         let folder = folder(&told)?;
-        let is_hunted = self.kernel.judge().coverage.is_some();
-        let is_wanted = is_hunted || self.answer.is_some() || folder.is_some();
+        let is_hunted = self.kernel.observer().records.coverage.is_some();
+        let is_wanted = is_hunted || self.output.answer.is_some() || folder.is_some();
         let outcomes = if is_wanted { self.outcomes(&told[..of_cluster], &promises, &measured) } else { Vec::new() };
         let passes = told.len() == of_cluster && outcomes.iter().all(|one| one.outcome != Outcome::Violated);
-        if passes && self.answer.is_some() && !self.is_cut_short() {
+        if passes && self.output.answer.is_some() && !self.is_cut_short() {
             notes.extend(figures.iter().flat_map(|figures| self.allowed_harm(figures, &told)));
             notes.extend(self.unchecked_notes(&outcomes, &promises));
         }
-        let excused = excuse_records(self.kernel.judge().checks.excused());
+        let excused = excuse_records(self.kernel.observer().checks.excused());
         if let Some(folder) = &folder {
-            let spool = self.spool.take().unwrap_or_else(|| Spool::new(folder))?.add(
+            let spool = self.output.spool.take().unwrap_or_else(|| Spool::new(folder))?.add(
                 Contents::of(&self.kernel),
                 &self.names,
                 self.zero,
@@ -225,22 +228,23 @@ impl Run<'_> {
         }
         if !self.can().has(crate::capabilities::Feature::BrokerState) {
             // A causal chain needs the brokers' own events.
-        } else if !self.has_spilled {
+        } else if !self.output.has_spilled {
             Observations::new(&self.kernel, &self.names, self.zero).explain(
                 &violations[..of_cluster],
                 &seen_at,
                 &mut told[..of_cluster],
             );
         } else if self.size() <= MAX_EXPLAINED {
-            self.is_explainable.set(self.limit.is_none());
+            self.output.is_explainable.set(self.limit.is_none());
         } else if !told.is_empty() {
             notes.push(format!("a run of over {} events gets no causal chain: shorten it", thousands(MAX_EXPLAINED)));
         }
-        if let Some((mut answer, cell)) = self.answer(figures, &measures, &violations, &told).zip(self.answer.as_ref())
+        if let Some((mut answer, cell)) =
+            self.answer(figures, &measures, &violations, &told).zip(self.output.answer.as_ref())
         {
-            let observer = self.kernel.judge();
-            (answer.errors, answer.excused) = (observer.errors.records(), excused.clone());
-            let identities = |one| observer.identities.of(one, observer.checks.invariants.truth());
+            let observer = self.kernel.observer();
+            (answer.errors, answer.excused) = (observer.tallies.errors.records(), excused.clone());
+            let identities = |one| observer.records.identities.of(one, observer.checks.invariants.truth());
             answer.subjects =
                 violations.iter().map(|one| subject_record(one.property, identities(one), &self.names)).collect();
             // The answer of a failure is stored again later, with its causes and remedies.
@@ -254,20 +258,20 @@ impl Run<'_> {
         }
         // A specification fails first, but the harm that follows says more to a user.
         told.sort_by_key(|one| tribunal_oracles::SPECIFICATIONS.contains(&one.property));
-        let observer = self.kernel.judge_mut();
-        let (marks, acks, activities) = observer.coverage.take().map(Coverage::finish).unwrap_or_default();
-        let observer = self.kernel.judge();
+        let observer = self.kernel.observer_mut();
+        let (marks, acks, activities) = observer.records.coverage.take().map(Coverage::finish).unwrap_or_default();
+        let observer = self.kernel.observer();
         Ok(Trial {
             violations: told,
             marks,
             acks,
             simulated: now.since(Time(0)),
-            operations: observer.operations,
+            operations: observer.tallies.operations,
             faults: self.faults.count,
             events: self.kernel.stats().events,
             struck: self.faults.log.struck(self.zero),
             trace_hash,
-            reached: observer.reached.iter().filter(|(_, count)| *count > 0).map(|(kind, _)| kind).collect(),
+            reached: observer.tallies.reached.iter().filter(|(_, count)| *count > 0).map(|(kind, _)| kind).collect(),
             limit: self.limit.or(self.served.limit).or(refused).or(unmeasured),
             notes,
             outcomes: if is_hunted { outcomes } else { Vec::new() },
@@ -281,12 +285,12 @@ impl Run<'_> {
         let (plan, end) = (self.plan, self.kernel.now());
         let role = |node: NodeId| match node {
             ADMIN => Role::Admin,
-            _ if node == self.prober => Role::Prober,
-            _ if node == self.auditor => Role::Auditor,
+            _ if node == self.nodes.prober => Role::Prober,
+            _ if node == self.nodes.auditor => Role::Auditor,
             _ if self.faults.zombies.contains_key(&node) => Role::Zombie,
-            _ if node > self.auditor || self.producers.contains(&node) => Role::Producer,
-            _ if self.consumers.contains(&node) => Role::Consumer,
-            _ if self.groups.iter().any(|(_, members)| members.contains(&node)) => Role::Consumer,
+            _ if node > self.nodes.auditor || self.nodes.producers.contains(&node) => Role::Producer,
+            _ if self.nodes.consumers.contains(&node) => Role::Consumer,
+            _ if self.nodes.groups.iter().any(|(_, members)| members.contains(&node)) => Role::Consumer,
             _ => Role::Broker,
         };
         let node = |id: u32| NodeRecord {
@@ -301,14 +305,14 @@ impl Run<'_> {
             replication: topic.replication,
             min_insync: topic.min_insync,
         };
-        let reached = self.kernel.judge().reached.iter().filter(|(_, count)| *count > 0);
+        let reached = self.kernel.observer().tallies.reached.iter().filter(|(_, count)| *count > 0);
         folder.write_run(&RunRecord {
             format: RUN_FORMAT,
             about: plan.about.clone(),
             zero_ns: self.zero.0,
-            healed_s: self.healed.map(|healed| records::seconds(healed, self.zero)),
+            healed_s: self.ending.healed.map(|healed| records::seconds(healed, self.zero)),
             end_s: records::seconds(end, self.zero),
-            nodes: (0..=self.auditor.0 + (self.faults.apps.len() + self.faults.zombies.len()) as u32)
+            nodes: (0..=self.nodes.auditor.0 + (self.faults.apps.len() + self.faults.zombies.len()) as u32)
                 .map(node)
                 .collect(),
             read_committed: read_committed.iter().map(|node| self.names.of_node(*node)).collect(),

@@ -222,10 +222,10 @@ pub(crate) fn take_news(attachment: &dyn Attachment, kernel: &mut crate::faults:
     for (node, news) in all {
         match news {
             News::Exited => kernel.report_exit(node),
-            News::Observed(obs) if kernel.judge().keeps(&obs) => {
+            News::Observed(obs) if kernel.observer().keeps(&obs) => {
                 kernel.report(node, &crate::Report { obs, client: None })
             }
-            news => kernel.judge_mut().hear(now, node, news),
+            news => kernel.observer_mut().hear(now, node, news),
         }
     }
 }

@@ -38,13 +38,13 @@ pub(crate) const REFUSED: &str = "refused";
 /// Notes what a recorded run needs for those steps.
 pub(crate) fn note_step(observer: &mut Observer, step: &Step<'_, Node>, event: &Event<Packet, NodeInput>) {
     if let Node::Broker(_) = step.machine {
-        observer.lost_files.before_step(step.at, step.node, step.disk, matches!(event, Event::Start));
+        observer.records.lost_files.before_step(step.at, step.node, step.disk, matches!(event, Event::Start));
     }
     if let Event::Msg { conn, msg: Packet(message), .. } = event
         && let Message::Response { body, .. } = &**message
         && observer.open
     {
-        observer.refusals.note(step.at, *conn, body, observer.checks.invariants.truth().names());
+        observer.records.refusals.note(step.at, *conn, body, observer.checks.invariants.truth().names());
     }
 }
 
@@ -103,8 +103,8 @@ impl<'r> Observations<'r> {
     }
 
     pub(crate) fn new(kernel: &'r SimKernel, names: &'r Names, zero: Time) -> Observations<'r> {
-        let record = kernel.judge().record.as_deref().unwrap_or_default();
-        Observations { observer: Some(kernel.judge()), ..Observations::of(kernel.trace(), record, names, zero) }
+        let record = kernel.observer().records.record.as_deref().unwrap_or_default();
+        Observations { observer: Some(kernel.observer()), ..Observations::of(kernel.trace(), record, names, zero) }
     }
 
     /// The observations of a recorded trace.
@@ -220,10 +220,10 @@ impl<'r> Observations<'r> {
         let Some(observer) = self.observer else { return };
         let known = told.event.map(|event| story.last_causes(event));
         // A replica can violate an invariant by what it lacks, before any node has heard from it.
-        let files = observer.lost_files.behind(violation, until, self.names);
+        let files = observer.records.lost_files.behind(violation, until, self.names);
         let is_before =
             |at: Time, node| at <= until && known.as_ref().is_none_or(|known| known.get(&node) >= Some(&at));
-        let refusals = observer.refusals.behind(violation, is_before, self.names);
+        let refusals = observer.records.refusals.behind(violation, is_before, self.names);
         if files.is_empty() && refusals.is_empty() {
             return;
         }

@@ -43,13 +43,13 @@ pub(crate) struct Contents<'a> {
 impl<'a> Contents<'a> {
     /// What the kernel has recorded since [`forget`].
     pub(crate) fn of(kernel: &'a SimKernel) -> Contents<'a> {
-        let observer = kernel.judge();
+        let observer = kernel.observer();
         Contents {
             trace: kernel.trace(),
             trace_hash: kernel.trace_hash(),
-            observed: observer.record.as_deref().unwrap_or_default(),
+            observed: observer.records.record.as_deref().unwrap_or_default(),
             inferred: &[],
-            series: observer.series.as_ref(),
+            series: observer.records.series.as_ref(),
             history: &observer.checks.history,
             ends: &observer.clients.ends,
             may_compress: true,
@@ -130,9 +130,9 @@ impl Spool {
 /// Drops what has been recorded.
 pub(crate) fn forget(kernel: &mut SimKernel) {
     kernel.clear_trace();
-    let observer = kernel.judge_mut();
-    observer.record.iter_mut().for_each(|record| *record = Vec::new());
-    observer.series.iter_mut().for_each(records::Series::clear);
+    let observer = kernel.observer_mut();
+    observer.records.record.iter_mut().for_each(|record| *record = Vec::new());
+    observer.records.series.iter_mut().for_each(records::Series::clear);
 }
 
 fn failed(folder: &RunFolder) -> impl FnOnce(io::Error) -> ReportError {

@@ -86,7 +86,7 @@ impl ReplayedRun<'_> {
     /// Writes the folder; `path` is the path of the schedule's file.
     pub(crate) fn write(&self, script: &Script, folder: &RunFolder, path: &str) -> Result<(), ReportError> {
         let (names, zero) = (self.names(), self.zero);
-        let Some(recorded) = &self.kernel.judge().recorded else { return Ok(()) };
+        let Some(recorded) = &self.kernel.observer().recorded else { return Ok(()) };
         let trace = self.kernel.trace();
         self.write_scene(folder, recorded, &names)?;
         let broken: Vec<Violation> = match self.kernel.stop() {

@@ -227,7 +227,7 @@ impl Stage {
     fn name_topic(&mut self, name: &'static str) {
         let active = self.active();
         if let Some(id) = active.and_then(|active| active.image().topic_id(&Str::from_static(name))) {
-            self.kernel.judge_mut().truth.invariants.name_topic(id, name);
+            self.kernel.observer_mut().truth.invariants.name_topic(id, name);
         }
     }
 

@@ -138,8 +138,8 @@ impl Line {
 
 /// Delivers the messages that may go on.
 pub(super) fn pump(kernel: &mut SimKernel) {
-    let Some(mut gate) = kernel.judge_mut().gate.take() else { return };
-    let armed = kernel.judge().requests.clone();
+    let Some(mut gate) = kernel.observer_mut().gate.take() else { return };
+    let armed = kernel.observer().requests.clone();
     gate.has_news = false;
     for (&conn, line) in &mut gate.lines {
         while let Some(step) = { line.next(conn, &armed.borrow(), kernel) } {
@@ -157,13 +157,13 @@ pub(super) fn pump(kernel: &mut SimKernel) {
         }
     }
     let due: Vec<_> = gate.late.extract_if(.., |(ticket, ..)| armed.borrow().is_released(*ticket)).collect();
-    kernel.judge_mut().gate = Some(gate);
+    kernel.observer_mut().gate = Some(gate);
     for (_, incarnation, conn, Packet(message)) in due {
         // A connection ends with its broker's process.
         if kernel.incarnation(conn.acceptor) == incarnation {
             // The excuses know the request by the connection on which it was sent.
             let now = kernel.now();
-            kernel.judge_mut().checks.excuses.arrived(now, conn, &message);
+            kernel.observer_mut().checks.excuses.arrived(now, conn, &message);
             deliver_alone(kernel, (conn.initiator, conn.acceptor, conn.lane), *message);
         }
     }
@@ -171,7 +171,7 @@ pub(super) fn pump(kernel: &mut SimKernel) {
 
 /// Delivers a request on a connection that the network does not have, so that its response goes nowhere.
 pub(crate) fn deliver_alone(kernel: &mut SimKernel, (peer, acceptor, lane): (NodeId, NodeId, Lane), message: Message) {
-    let Some(gate) = &mut kernel.judge_mut().gate else { return };
+    let Some(gate) = &mut kernel.observer_mut().gate else { return };
     gate.made_up += 1;
     let conn = ConnId { initiator: peer, acceptor, lane, attempt: u32::MAX - gate.made_up };
     kernel.inject(acceptor, Event::Up { conn, peer, inbound: true });

@@ -32,8 +32,13 @@ impl Faults {
         if self.program.as_ref().is_some_and(|program| program.serving().feeds) {
             clients.retain(|node| !self.producers.contains(node));
         }
-        kernel.judge().attachment.iter().for_each(|attached| attached.facts().borrow_mut().clients.extend(&clients));
-        kernel.judge().requests.borrow_mut().add_clients(clients);
+        kernel
+            .observer()
+            .outside
+            .attachment
+            .iter()
+            .for_each(|attached| attached.facts().borrow_mut().clients.extend(&clients));
+        kernel.observer().requests.borrow_mut().add_clients(clients);
     }
 
     /// Arms the plan's fault `index`, or performs its `release`.
@@ -47,7 +52,7 @@ impl Faults {
         if let Some(lasts) = request.lasts {
             self.schedule(kernel, kernel.now() + lasts, Task::Disarm(index));
         }
-        let armed = &mut *kernel.judge().requests.borrow_mut();
+        let armed = &mut *kernel.observer().requests.borrow_mut();
         if request.release == Some(true) {
             armed.faults.retain(|fault| fault.rule.api != request.api);
             armed.waiting.retain(|_, held| held.api != request.api);
@@ -64,7 +69,7 @@ impl Faults {
 
     /// Lets one affected request go on. With `None`, ends every request fault.
     pub(crate) fn release(&self, kernel: &SimKernel, ticket: Option<u64>) {
-        let armed = &mut *kernel.judge().requests.borrow_mut();
+        let armed = &mut *kernel.observer().requests.borrow_mut();
         match ticket {
             Some(ticket) => _ = armed.waiting.remove(&ticket),
             None => (armed.faults, armed.waiting, armed.fresh) = Default::default(),
@@ -73,7 +78,7 @@ impl Faults {
 
     /// Takes up the newly affected requests, and moves those that may go on.
     pub(crate) fn serve_requests(&mut self, plan: &Plan, kernel: &mut SimKernel) {
-        let armed = kernel.judge().requests.clone();
+        let armed = kernel.observer().requests.clone();
         let fresh = std::mem::take(&mut armed.borrow_mut().fresh);
         // Service bounds do not run for a node whose requests are affected.
         for affected in armed.borrow().waiting.values().chain(fresh.iter().map(|(_, affected)| affected)) {
@@ -129,10 +134,10 @@ impl Faults {
 
 /// Removes a client from its groups, as its session timeout would.
 fn expire_sessions(kernel: &mut SimKernel, client_id: &str) {
-    let members = kernel.judge().requests.borrow().members.clone();
+    let members = kernel.observer().requests.borrow().members.clone();
     for ((_, group_id), (broker, member_id)) in members.into_iter().filter(|((id, _), _)| id == client_id) {
         for (version, body) in leave_requests(group_id, member_id) {
-            kernel.judge().cluster.clone().send(kernel, broker, version, body);
+            kernel.observer().cluster.clone().send(kernel, broker, version, body);
         }
     }
 }

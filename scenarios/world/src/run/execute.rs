@@ -44,19 +44,19 @@ pub trait World: Sync {
         false
     }
 
-    /// Whether its brokers are real processes. A run then takes wall-clock time, and another process may get another result.
-    fn is_real(&self) -> bool {
+    /// Whether a run takes wall-clock time, so that it does not repeat from its seed.
+    fn runs_in_real_time(&self) -> bool {
         false
     }
 
     /// Whether a run starts other programs, and so takes a second or more. Searches then try few runs.
     fn starts_programs(&self) -> bool {
-        self.is_real()
+        self.runs_in_real_time()
     }
 
     /// Whether those programs include the brokers, so that a run takes tens of seconds.
     fn starts_brokers(&self) -> bool {
-        self.is_real()
+        self.runs_in_real_time()
     }
 }
 

@@ -218,7 +218,7 @@ impl Lab {
 
     /// The reports since the last call: (microseconds, node, what).
     pub fn take(&mut self) -> Vec<(u64, u32, Saw)> {
-        let seen = core::mem::take(&mut self.kernel.judge_mut().seen);
+        let seen = core::mem::take(&mut self.kernel.observer_mut().seen);
         seen.into_iter().map(|(at, node, saw)| (at.0 / 1_000, node.0, saw)).collect()
     }
 

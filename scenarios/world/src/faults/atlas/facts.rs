@@ -8,17 +8,24 @@ use crate::node::Node;
 
 /// Whether the logs show that a leader has committed records without the copies that it has promised.
 pub(super) fn lacks_copies(kernel: &SimKernel, id: TopicIdPartition) -> bool {
-    kernel.judge().checks.service.as_ref().is_some_and(|service| service.has_too_few_copies(id))
+    kernel.observer().checks.service.as_ref().is_some_and(|service| service.has_too_few_copies(id))
 }
 
 /// The members of the ISR in the newest committed state.
 pub(super) fn in_sync(kernel: &SimKernel, id: TopicIdPartition) -> impl Iterator<Item = NodeId> {
-    kernel.judge().partitions.get(&id).into_iter().flat_map(|state| &state.isr).map(|&member| NodeId(member as u32))
+    kernel
+        .observer()
+        .known
+        .partitions
+        .get(&id)
+        .into_iter()
+        .flat_map(|state| &state.isr)
+        .map(|&member| NodeId(member as u32))
 }
 
 /// Whether the leader's own ISR lacks `member`, or the change that the leader has asked for.
 pub(super) fn is_being_removed(kernel: &SimKernel, id: TopicIdPartition, member: NodeId) -> bool {
-    let leader = kernel.judge().partitions.get(&id).and_then(|state| u32::try_from(state.leader).ok());
+    let leader = kernel.observer().known.partitions.get(&id).and_then(|state| u32::try_from(state.leader).ok());
     let Some(Node::Broker(broker)) = leader.and_then(|leader| kernel.machine(NodeId(leader))) else { return false };
     let Some(partition) = broker.replicas().and_then(|replicas| replicas.get(id)) else { return false };
     let (member, asked) = (member.0 as i32, partition.leading().and_then(|leading| leading.pending.as_ref()));
@@ -44,10 +51,10 @@ pub(super) fn known(kernel: &SimKernel, voter: NodeId) -> Option<Known> {
 
 /// Whether `node` runs under its newest registration.
 pub(super) fn is_registered(kernel: &SimKernel, node: NodeId) -> bool {
-    kernel.judge().cluster.is_registered(kernel, node)
+    kernel.observer().cluster.is_registered(kernel, node)
 }
 
 /// The newest broker epoch of `node` that any broker knows.
 pub(super) fn broker_epoch(kernel: &SimKernel, node: NodeId) -> i64 {
-    kernel.judge().cluster.broker_epoch(kernel, node)
+    kernel.observer().cluster.broker_epoch(kernel, node)
 }

@@ -56,7 +56,7 @@ impl Control<'_, '_> {
 
     /// Ends the safety phase. `clients` are those of the program.
     pub fn end(&mut self, mut clients: WireClients) {
-        if let Some(reported) = &mut self.0.kernel.judge_mut().reported {
+        if let Some(reported) = &mut self.0.kernel.observer_mut().outside.reported {
             clients.weak.extend(reported.clients.weak.iter());
             reported.clients = clients;
         }
@@ -76,7 +76,7 @@ impl Control<'_, '_> {
     /// Has each producer send the further records with these numbers, a few milliseconds apart. A producer of given
     /// records sends what `copy` makes of those.
     pub fn feed_more(&mut self, numbers: Range<u64>, copy: &mut dyn FnMut(ProducerRecord) -> Option<ProducerRecord>) {
-        for &node in &self.0.producers {
+        for &node in &self.0.nodes.producers {
             if let Some(Node::Producer(producer)) = self.0.kernel.machine(node) {
                 let more = producer.continuation(numbers.clone(), Span::from_millis(4), copy);
                 self.0.kernel.input(node, NodeInput::Producer(ProducerInput::SendToo(more)));
@@ -89,6 +89,7 @@ impl Control<'_, '_> {
         self.0.is_drained()
             && self
                 .0
+                .nodes
                 .producers
                 .iter()
                 .all(|node| self.0.kernel.machine(*node).is_some() || self.0.faults.buried.contains(node))
@@ -102,13 +103,13 @@ impl Control<'_, '_> {
 
     /// Adds to the history what a client of the program has done.
     pub fn record(&mut self, at: Time, client: NodeId, operation: ClientObs) {
-        self.0.kernel.judge_mut().observe_request(at, client, operation);
+        self.0.kernel.observer_mut().observe_request(at, client, operation);
     }
 
     /// Shows the checks a request of the program.
     pub fn produce(&mut self, request: &tribunal_protocol::messages::ProduceRequest) {
         let clock = self.0.kernel.clock(crate::build::ADMIN);
-        crate::checks::expiry::note_batches(&mut self.0.kernel.judge_mut().checks.invariants, request, clock);
+        crate::checks::expiry::note_batches(&mut self.0.kernel.observer_mut().checks.invariants, request, clock);
     }
 
     /// The simulated brokers that run.
@@ -149,7 +150,7 @@ impl Control<'_, '_> {
 
     /// Notes that such a client does nothing more, as far as the history goes.
     pub fn forget(&mut self, client: NodeId) {
-        let (now, observer) = (self.0.kernel.now(), self.0.kernel.judge_mut());
+        let (now, observer) = (self.0.kernel.now(), self.0.kernel.observer_mut());
         observer.checks.objectives.iter_mut().for_each(|objectives| objectives.on_stop(now, client));
         observer.clients.ends.entry(client).or_insert(now);
     }
@@ -230,13 +231,20 @@ impl Control<'_, '_> {
 
     /// The violations so far, in sentences.
     pub fn violations(&self) -> Vec<String> {
-        self.0.kernel.judge().violations.iter().map(|one| format!("{}: {}", one.property, one.detail)).collect()
+        self.0
+            .kernel
+            .observer()
+            .failures
+            .violations
+            .iter()
+            .map(|one| format!("{}: {}", one.property, one.detail))
+            .collect()
     }
 
     /// The topics, each with its number of partitions.
     pub fn topics(&mut self) -> Vec<(String, usize)> {
         self.0.learn_topics();
-        let count = |topic| self.0.kernel.judge().partitions.keys().filter(|id| id.topic == topic).count();
+        let count = |topic| self.0.kernel.observer().known.partitions.keys().filter(|id| id.topic == topic).count();
         self.0
             .faults
             .ids
@@ -249,7 +257,7 @@ impl Control<'_, '_> {
     /// The topics that have a partition with only one replica.
     pub fn unreplicated_topics(&mut self) -> Vec<String> {
         self.0.learn_topics();
-        let partitions = &self.0.kernel.judge().partitions;
+        let partitions = &self.0.kernel.observer().known.partitions;
         let has_one = |topic| partitions.iter().any(|(id, state)| id.topic == topic && state.replicas.len() == 1);
         self.0.faults.ids.iter().filter(|(_, id)| has_one(**id)).map(|(name, _)| name.to_string()).collect()
     }
@@ -272,7 +280,7 @@ impl Control<'_, '_> {
 
     /// Whether no fault keeps a broker from working, and all that run serve and are in sync.
     pub fn is_well(&self) -> bool {
-        let (kernel, observer) = (&self.0.kernel, self.0.kernel.judge());
+        let (kernel, observer) = (&self.0.kernel, self.0.kernel.observer());
         let is_mild = |index: &usize| {
             matches!(
                 self.plan().faults[*index].action,
@@ -287,7 +295,7 @@ impl Control<'_, '_> {
             self.0.faults.brokers.iter().partition(|node| matches!(kernel.mode(**node), Mode::Down | Mode::Off));
         self.0.temporary().iter().all(is_mild)
             && up.iter().all(|node| observer.cluster.is_registered(kernel, *node))
-            && observer.partitions.keys().all(|id| is_in_sync(observer, *id, &down))
+            && observer.known.partitions.keys().all(|id| is_in_sync(observer, *id, &down))
     }
 }
 
@@ -303,6 +311,6 @@ impl Run<'_> {
                 && !outlasts_healing(&self.whole_plan().faults[one.fault].action)
                 && self.why_idle(one).is_none()
         });
-        lasting.map(|one| one.fault).chain(self.kernel.judge().requests.borrow().active()).collect()
+        lasting.map(|one| one.fault).chain(self.kernel.observer().requests.borrow().active()).collect()
     }
 }

@@ -31,7 +31,7 @@ impl Run<'_> {
 
     pub(super) fn news(&mut self) -> Vec<String> {
         let (mut lines, told, active) = (Vec::new(), &self.served.told, self.active());
-        let armed = self.kernel.judge().requests.borrow();
+        let armed = self.kernel.observer().requests.borrow();
         for &fault in &armed.triggered[told.triggered..] {
             lines.push(format!("{} is armed{}", self.describe(fault), self.origin(fault)));
         }
@@ -142,7 +142,7 @@ impl Run<'_> {
 
     /// The other faults, in sentences.
     pub(super) fn without_effect(&self) -> Vec<String> {
-        let armed = self.kernel.judge().requests.borrow();
+        let armed = self.kernel.observer().requests.borrow();
         let sentences = self.whole_plan().faults.iter().enumerate().filter_map(|(index, fault)| {
             let (name, line, origin) = (fault.action.name(), fault.line, self.origin(index));
             Some(match self.happened(index) {

@@ -64,9 +64,9 @@ fn losses(before: &Listing, after: &Listing) -> Vec<(Loss, String)> {
 impl LostFiles {
     /// Lists the files of a broker that a fault is about to stop.
     pub(crate) fn before_stop(kernel: &mut SimKernel, node: NodeId) {
-        if kernel.judge().record.is_some() {
+        if kernel.observer().records.record.is_some() {
             let files = listing(kernel.disk(node));
-            kernel.judge_mut().lost_files.before.entry(node).or_insert(files);
+            kernel.observer_mut().records.lost_files.before.entry(node).or_insert(files);
         }
     }
 

@@ -164,7 +164,7 @@ fn a_bound_runs_only_without_faults_and_overload() {
 
 #[test]
 fn only_an_unclean_leader_begins_below_its_predecessor() {
-    let then = |high_watermark, is_unclean| {
+    let then = |high_watermark, is_unclean: bool| {
         violated(|checks| {
             poll(checks, 1, &[1], [5, 0, 0]);
             poll(checks, 2, &[1], [high_watermark, 0, 0]);

@@ -1,0 +1,60 @@
+//! The parts of a run's state.
+
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
+
+use tribunal_contract::{Span, Time};
+use tribunal_oracles::Images;
+use tribunal_protocol::Str;
+use tribunal_reports::{Answer, ReportError, RunFolder};
+
+use crate::app::AppSpec;
+use crate::recording::spool::Spool;
+
+/// What a Rust test has added to the run.
+#[derive(Default)]
+pub(crate) struct TestApps {
+    pub(super) apps: Vec<AppSpec>,
+    /// How long applications go on after the faults have ended.
+    pub(super) settle: Span,
+    /// The partitions of topics that applications have made. The auditor reads them too.
+    pub(super) made: Rc<RefCell<Vec<(Str, i32)>>>,
+    pub(super) has_watches: bool,
+}
+
+/// How far the run has come after its faults.
+#[derive(Default)]
+pub(crate) struct Ending {
+    pub(super) healed: Option<Time>,
+    pub(super) audited: bool,
+    /// When the auditor was last told the ends to read to.
+    pub(super) final_ends_at: Option<Time>,
+    /// Whether a group has not caught up.
+    pub(super) is_stuck: bool,
+}
+
+/// The state of the checks that run at a steady interval.
+#[derive(Default)]
+pub(crate) struct Looks {
+    /// The time at which service is judged next. None before the workload begins.
+    pub(super) next_look: Option<Time>,
+    /// The number of partitions at the last look.
+    pub(super) named_partitions: usize,
+    /// The numbers of partitions and of deleted topics when simulated processes were last told of the topics.
+    pub(super) topics_named_at: (usize, usize),
+    pub(super) images: Images,
+}
+
+/// Where the results go.
+#[derive(Default)]
+pub(crate) struct Output {
+    pub(super) folder: Option<RunFolder>,
+    /// The files that a long run has begun to write.
+    pub(super) spool: Option<Result<Spool, ReportError>>,
+    /// Whether a part of the record has left memory.
+    pub(super) has_spilled: bool,
+    /// Whether a second run that keeps its trace could explain the violations.
+    pub(crate) is_explainable: Rc<Cell<bool>>,
+    /// Where the answer goes, if somebody wants it.
+    pub(super) answer: Option<Rc<Cell<Answer>>>,
+}
