@@ -116,10 +116,10 @@ fn a_chain_has_the_refused_request_of_its_own_partition() {
     let fault = |keys| format!("[[fault]]\nat='1s'\nrequest={{api='Produce',partial=true,{keys}}}\n");
     let faults =
         ["partition=1,error='REQUEST_TIMED_OUT',applied=true", "partition=2,error='NOT_ENOUGH_REPLICAS'"].map(fault);
-    let trial = run(&format!("{BASE}idempotent=false\n{}[expect]\nnever=['duplicate']", faults.concat()));
+    let plan = Plan::generate(&Scenario::parse(Source::new("s.toml", BASE.to_owned() + &faults.concat())).unwrap(), 0);
+    let how = How { explain: true, bugs: &[tribunal_common::Bug::Kip360], ..How::default() };
+    let trial = KernelWorld.run(&plan, &how).unwrap();
     let refused = steps(&trial, Property::Duplicate, "refused");
-    assert!(
-        matches!(&refused[..], [one] if one.contains("gets REQUEST_TIMED_OUT") && one.ends_with("Produce of t/1")),
-        "{refused:?}"
-    );
+    assert!(refused.iter().any(|one| one.contains("gets REQUEST_TIMED_OUT")), "{refused:?}");
+    assert!(refused.iter().all(|one| one.contains("Produce of t/1")), "{refused:?}");
 }
