@@ -131,7 +131,7 @@ impl CallChecks {
         match message {
             Message::Request { body: RequestBody::OffsetCommit(request), .. } => {
                 client.is_commit_new = true;
-client.auto_commits.is_in_flight = true;
+                client.auto_commits.is_in_flight = true;
                 client.commit.clear();
                 for (topic, all) in
                     request.topics.iter().filter_map(|one| Some((names.id_of(&one.name)?, &one.partitions)))
@@ -144,7 +144,7 @@ client.auto_commits.is_in_flight = true;
             }
             Message::Response { body, .. } if crate::error_of(body).is_none() => match body {
                 ResponseBody::OffsetCommit(_) => {
-client.auto_commits.is_in_flight = false;
+                    client.auto_commits.is_in_flight = false;
                     for (partition, offset) in client.commit.drain(..) {
                         client.reads.entry(partition).or_default().stored = Some(offset);
                     }

@@ -122,8 +122,8 @@ impl AutoCommits {
         stored: &impl Fn(TopicIdPartition) -> Option<i64>,
     ) -> Finding {
         if self.is_in_flight {
- return Ok(());
-}
+            return Ok(());
+        }
         let due = self.due.get_or_insert_with(|| Due { offsets: self.processed.clone(), since: at, heartbeats: 0 });
         due.heartbeats += u8::from(at.since(due.since) > interval && due.heartbeats != HEARTBEATS);
         if self.taken.is_empty() {
