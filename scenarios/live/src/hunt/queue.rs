@@ -15,7 +15,7 @@ const PER_OCCURRENCE: u32 = 20;
 /// What a fault adds that resembles one that has failed or was slow.
 pub(super) const RESEMBLES: u32 = 200;
 /// What a fault adds whose topic no delivery compares, such as a framework's status topic.
-const SIDE_TOPIC: u32 = 200;
+pub(super) const SIDE_TOPIC: u32 = 200;
 /// The number of survived faults whose pairs are enumerated.
 const PAIRED: usize = 12;
 /// The number of seeds in a row without a new schedule that ends the hunt.
@@ -60,7 +60,10 @@ impl Queue {
             let checked = &self.checked_topics;
             let is_aside = !checked.is_empty() && selector.topic.as_ref().is_some_and(|topic| !checked.contains(topic));
             for (rank, fault) in suited(example, self.scope) {
-                let rank = rank + u32::from(is_aside) * SIDE_TOPIC;
+                // An error takes little time, so a delivery's input gets one even if restarts use up a short budget.
+                let is_at_input =
+                    !self.checked_topics.is_empty() && selector.api == "Fetch" && matches!(fault, Fault::Error(_));
+                let rank = if is_at_input { rank / 4 } else { rank } + u32::from(is_aside) * SIDE_TOPIC;
                 let rounds = match fault {
                     // Only the first request of a class has its time in `example`, and only in a run without faults.
                     Fault::Below(..) => usize::from(after.is_empty()),

@@ -4,7 +4,7 @@ use tribunal_contract::SortedSet;
 
 use super::coverage::Kind;
 use super::faults::Fault;
-use super::queue::{RESEMBLES, Schedule, is_fair};
+use super::queue::{RESEMBLES, SIDE_TOPIC, Schedule, is_fair};
 use super::targets::{Class, Injection, Selector};
 use crate::service::sequence::Step;
 
@@ -131,7 +131,8 @@ impl Singles {
             one.is_postponed = self.postponed.contains(&(one.injection.selector.clone(), one.injection.fault.family()));
             let repeats = if matches!(one.step, Some(Step::Middle | Step::Last)) { REPEATS } else { 0.0 };
             let seconds = self.can_feed.then(|| self.turn_seconds(&one).unwrap_or(self.healthy_s + 2.0));
-            let later = match !one.has_missed && met.insert(meeting(&one.injection)) {
+            let is_side_kill = one.rank >= SIDE_TOPIC && Kind::of(one.injection.fault) == Kind::Kill;
+            let later = match !one.has_missed && !is_side_kill && met.insert(meeting(&one.injection)) {
                 // Restarts of a service that starts slowly must leave time for the other kinds.
                 true => one.rank * seconds.map_or(0, |seconds| (seconds / SLOW_TURN) as u32),
                 false => MET + seconds.map_or(0, |seconds| (seconds * PER_SECOND + repeats) as u32),
