@@ -8,12 +8,15 @@ use tribunal_protocol::Uuid;
 
 use super::clients::Clients;
 
+/// A group, and partitions that it has read.
+type GroupReads = (String, SortedSet<i32>);
+
 #[derive(Default)]
 pub(super) struct Readers {
     /// The node of each reader, with its group.
     pub(super) groups: SortedMap<NodeId, Option<String>>,
     /// For each client and topic: the groups in the order of their last OffsetFetch, with the partitions that each has read since.
-    resuming: SortedMap<(NodeId, Uuid), Vec<(String, SortedSet<i32>)>>,
+    resuming: SortedMap<(NodeId, Uuid), Vec<GroupReads>>,
     /// For each consumer and partition: its readers with their positions, the most recent one last.
     positions: SortedMap<(NodeId, TopicIdPartition), Vec<(NodeId, i64)>>,
 }

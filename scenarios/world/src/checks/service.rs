@@ -199,6 +199,12 @@ pub(crate) fn follow_settings(service: &mut Service, plan: &Plan, ids: &BTreeMap
     }
 }
 
+/// Whether the age of a topic's records follows from the times at which they were sent.
+pub(crate) fn has_ages(plan: &Plan, topic: &Topic) -> bool {
+    let from_file = producers(plan).any(|producer| producer.topic == topic.name && producer.file.is_some());
+    !from_file && !plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)))
+}
+
 /// Values of `retention.ms`, and of `retention.bytes`.
 type Retentions = (Vec<Option<u64>>, Vec<Option<u64>>);
 
@@ -206,9 +212,7 @@ type Retentions = (Vec<Option<u64>>, Vec<Option<u64>>);
 /// the brokers' clocks say nothing about time, `retention.ms` may delete any record and need not delete one.
 /// `known` are the settings that brokers have now; without them, any of the plan may be in effect.
 fn kept(plan: &Plan, topic: &Topic, known: Option<Retentions>) -> Kept {
-    let from_file = producers(plan).any(|producer| producer.topic == topic.name && producer.file.is_some());
-    let clocks_change = plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)));
-    let tells_time = !from_file && !clocks_change;
+    let tells_time = has_ages(plan, topic);
     if !topic.cleanup.deletes() {
         return Kept::default();
     }

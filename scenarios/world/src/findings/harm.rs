@@ -148,7 +148,7 @@ fn sentence(property: Property, cases: u64, place: &str, group: &str) -> Option<
     let times = if cases == 1 { "once".to_owned() } else { count(cases, "time") };
     Some(match property {
         P::AbortedRead => format!("consumers got {records} of {place} whose send had failed or was aborted"),
-        P::CommittedOffsetsKept => format!("{group} lost committed offsets, so it may repeat or skip records"),
+        P::CommittedOffsetsKept => format!("{group} has lost or wrong committed offsets, so it may repeat or skip records"),
         P::CompactionBelowHighWatermark => {
             format!("compaction of {place} covered uncommitted records, so it may delete a key's last committed value")
         }
