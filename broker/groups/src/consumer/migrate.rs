@@ -91,11 +91,14 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Whether every partition of the subscribed topics has an owner.
+    /// Whether every partition of the subscribed topics has an owner, and no member has one of another topic.
     fn is_all_assigned(&self) -> bool {
         let (mut counts, mut owned) = (BTreeMap::new(), 0);
         for member in self.next.members.values() {
-            self.next.topics_of(member, self.topics, &mut counts);
+            let subscribed = self.next.topics_of(member, self.topics, &mut counts);
+            if member.assigned.keys().any(|topic| !subscribed.contains(topic)) {
+                return false;
+            }
             owned += member.assigned.values().map(BTreeSet::len).sum::<usize>();
         }
         owned >= counts.values().map(|count| *count as usize).sum()

@@ -112,6 +112,7 @@ impl Conclusion {
                 .filter(|figures| figures.acknowledged > 0 || figures.lost > Some(0))
                 .map(|figures| figures.line()),
         );
+        self.summary.extend(tribunal_reports::ExcuseRecord::line(&answer.excused));
         let timeouts = answer.figures.as_ref().and_then(|figures| tribunal_world::internal::waits_note(plan, figures));
         self.summary.extend(timeouts.map(|note| format!("note: {note}")));
         run.notes.push(VIEWPOINT.to_owned());

@@ -17,7 +17,7 @@ use tribunal_model::{
 };
 use tribunal_oracles::{CallChecks, Oracles, Rules, Schemas, View};
 use tribunal_protocol::{Message, Str, Uuid};
-use tribunal_sim::{Judge, Machines, Step};
+use tribunal_sim::{Machines, Step};
 
 use self::known_cluster::KnownCluster;
 use self::parts::{Failures, Outside, Records, Tallies};
@@ -30,7 +30,6 @@ use crate::cluster::{Cluster, Simulated};
 use crate::faults::triggers::Triggers;
 use crate::internal::{EndsAt, How, counts};
 use crate::node::{Node, NodeInput, Packet};
-use crate::real::{Attachment, Processes};
 use crate::recording::explain::{LostFiles, Refusals};
 use crate::recording::records::Series;
 use crate::requests::{Armed, Gate};

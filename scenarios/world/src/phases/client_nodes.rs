@@ -10,7 +10,6 @@ use tribunal_protocol::Str;
 
 use crate::build::{self, ClientConfig};
 use crate::checks::reported::ACKS_ALL;
-use crate::real::Attachment;
 
 /// The nodes of a run's clients, by what they do.
 pub(crate) struct ClientNodes {

@@ -20,7 +20,7 @@ use crate::checks::reported::ACKS_ONE;
 use crate::faults::Faults;
 use crate::hosted::{Hub, Lent};
 use crate::internal::How;
-use crate::real::{Attachment, Program};
+use crate::real::Attachment;
 use crate::run::Monitor;
 use crate::stand_in::TopicIds;
 

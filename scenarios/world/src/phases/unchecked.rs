@@ -76,7 +76,11 @@ impl Run<'_> {
         let has_no_acks =
             plan.workloads.iter().any(|one| matches!(one, Workload::Producer(own) if own.acks == Acks::None));
         let of_loss = has_no_acks.then_some("with acks=0 no broker has acknowledged them");
-        let of_copies = Some("`duplicate` checks only idempotent producers");
+        let of_loss = (self.served.results.lost > 0).then_some("their delivery promises only at-most-once").or(of_loss);
+        let of_copies = Some(match self.served.results.duplicated > Some(0) && !plan.live.deliveries.is_empty() {
+            true => "no delivery forbids them with the guarantee at-most-once or exactly-once",
+            false => "`duplicate` checks only idempotent producers",
+        });
         let harms = [
             (figures.lost, "lost record", Property::LostWrite, of_loss),
             (figures.duplicated, "duplicate", Property::Duplicate, of_copies),

@@ -12,7 +12,6 @@ use crate::capabilities::Feature;
 use crate::checks::bounds::Counts;
 use crate::checks::service::{self, LOOK};
 use crate::node::Node;
-use crate::real::{Attachment, Program};
 
 impl Run<'_> {
     /// Returns whether the cluster came up with every replica in sync.

@@ -8,13 +8,11 @@ use tribunal_oracles::Oracles;
 use tribunal_protocol::{ApiKey, Message, Uuid};
 use tribunal_sim::{Judge, Lifecycle, Machines, Step};
 
-use crate::app::Watch;
 use crate::checks::activities::{Activity, error_of};
 use crate::checks::client_errors::SeenError;
 use crate::checks::coverage::Known;
 use crate::faults::triggers::Scene;
 use crate::node::{Node, NodeInput, Packet, Report};
-use crate::real::{Attachment, Processes, RealCluster};
 
 impl Judge<Node> for Observer {
     type Violation = Ended;

@@ -6,7 +6,6 @@ use tribunal_common::{Obs, PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet};
 use tribunal_protocol::{Str, Uuid};
 
-use crate::cluster::Cluster;
 use crate::faults::eligible::Eligible;
 
 #[derive(Default)]

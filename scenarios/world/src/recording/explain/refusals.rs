@@ -16,6 +16,7 @@ const CLOSE: Span = Span::from_secs(1);
 
 pub(crate) struct Refusals {
     all: VecDeque<Refusal>,
+    brokers: u32,
     /// The errors that the plan's request faults give.
     injected: Vec<(ApiKey, ErrorCode)>,
     /// When each node last got a response of an API without an error.
@@ -47,7 +48,12 @@ impl Refusals {
             Action::Request(request) => Some((request.api, request.error?)),
             _ => None,
         });
-        Refusals { all: VecDeque::new(), injected: injected.collect(), succeeded: SortedMap::new() }
+        Refusals {
+            all: VecDeque::new(),
+            brokers: plan.cluster.nodes(),
+            injected: injected.collect(),
+            succeeded: SortedMap::new(),
+        }
     }
 
     pub(crate) fn note(&mut self, at: Time, conn: ConnId, response: &ResponseBody, names: &Names) {
@@ -60,7 +66,9 @@ impl Refusals {
         let mut errors = by_partition(response, names);
         errors.extend(errors.is_empty().then_some((None, first)));
         for (partition, code) in errors {
-            let is_of_quorum = [lanes::QUORUM, lanes::QUORUM_FETCH].contains(&conn.lane);
+            // Applications number their lanes as they like.
+            let is_of_quorum =
+                conn.initiator.0 <= self.brokers && [lanes::QUORUM, lanes::QUORUM_FETCH].contains(&conn.lane);
             let partition = is_of_quorum.then_some(tribunal_common::METADATA_LOG).or(partition);
             self.all.push_back(Refusal {
                 at,
