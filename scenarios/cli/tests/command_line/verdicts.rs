@@ -160,12 +160,13 @@ fn a_response_is_not_taken_for_the_one_that_a_fault_has_dropped() {
 #[test]
 fn an_outcome_names_the_cases_that_its_check_left_out() {
     let clock = "[[fault]]\nat='1s'\nclock={broker='broker 1',offset='1s'}";
-    for (more, expected) in [("", [false, false]), ("[cluster]\nfuzz_clients=1", [true, false]), (clock, [false, true])]
-    {
+    let disk = "[[fault]]\nat='1s'\ndisk={broker='leader:t/0',fail='append'}";
+    // A moved clock that causes no anomaly needs no excuse.
+    for (more, expected) in [("", [false, false]), (disk, [true, false]), (clock, [false, false])] {
         let (_, folder) = run("gaps", &format!("{TOPIC}{}idempotent=true\n{more}", PRODUCER.replace("20s", "2s")), 0);
         let verdict: Value = serde_json::from_slice(&fs::read(folder.join("verdict.json")).unwrap()).unwrap();
         let of = |name| verdict["properties"].as_array().unwrap().iter().find(|one| one["property"] == name).unwrap();
         let leaves_out = |name| of(name)["detail"].as_str().unwrap().contains("; left out: ");
-        assert_eq!(["sequences-contiguous", "fetch-spec"].map(leaves_out), expected, "{more}");
+        assert_eq!(["files-agree", "producer-spec"].map(leaves_out), expected, "{more}");
     }
 }

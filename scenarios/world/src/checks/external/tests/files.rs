@@ -87,7 +87,7 @@ fn clients_and_offsets_agree_with_an_aborted_transaction() {
     };
     assert_eq!(with(1, 2, &told(TransactionOutcome::Aborted), false), []);
     for (epoch, stable, reports, property) in [
-        (0, 0, vec![], TransactionEpochs),
+        (0, 2, vec![], TransactionEpochs),
         (1, 0, vec![], LastStableOffset),
         (1, 2, vec![polled(0, 0)], TransactionIsolation),
         (1, 2, told(TransactionOutcome::Committed), TransactionAtomicity),
