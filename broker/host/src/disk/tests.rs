@@ -76,6 +76,8 @@ fn lost_appends_fail_every_later_turn_and_change() {
 
 /// Uses so many other files that no earlier one has a descriptor.
 fn use_other_files(files: &mut Files) {
+    // As a broker does. Several of these tests run at once, and 1,024 descriptors are too few for them.
+    crate::file_limit::raise_file_limit();
     for n in 0..3 * MOST_OPEN {
         files.create(&format!("other/{n}")).unwrap();
     }
