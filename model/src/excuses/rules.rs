@@ -1,4 +1,4 @@
-//! Every exemption from a property. `model/tests/properties/excuse_rows.rs` requires two tests of each row.
+//! The named exemptions from properties. `model/tests/properties/excuse_rows.rs` requires two tests of each row.
 
 use crate::Property::{self, *};
 
