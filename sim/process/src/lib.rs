@@ -1,7 +1,7 @@
 //! Runs unmodified programs deterministically: one thread at a time, on a simulated clock, with every choice drawn from a seed.
 //!
 //! The caller starts commands with [`Processes::spawn`], calls [`Processes::run`] with its own time, and carries the connections
-//! that [`Event`]s announce. Every system call of a program stops its thread. The call is then emulated, passed on to Linux,
+//! that [`Event`]s announce. Nearly every system call of a program stops its thread. The call is then emulated, passed on to Linux,
 //! or refused by name. This crate knows nothing of Kafka, and its API is for Tribunal's own crates.
 //!
 //! | for | open |
@@ -10,10 +10,12 @@
 //! | which thread runs, and what its calls cost | `linux/schedule.rs` |
 //! | `ptrace`, and the memory of a program | `linux/tracee.rs` |
 //! | clock readings without a system call | `linux/shared_page.rs` |
+//! | the calls that need no stop | `linux/shortcuts.rs` |
 //! | threads, child processes and signals | `linux/calls/processes.rs`, `linux/calls/signals.rs`, `linux/calls/futex.rs` |
 //! | pipes, sockets and waiting for them | `linux/objects.rs`, `linux/calls/sockets.rs`, `linux/calls/poll.rs` |
 //! | files, `/proc` and the temporary folder | `linux/calls/files.rs`, `linux/calls/metadata.rs`, `linux/paths.rs` |
 //! | hosts, their disks and their faults | `linux/hosts.rs`, `linux/disk.rs`, `linux/calls/storage.rs` |
+//! | saving a process, and starting copies of it | `linux/snapshot.rs` |
 //! | names, and servers outside the run | `linux/dns.rs`, `linux/outside.rs` |
 //! | threads that spin or block | `linux/watchdog.rs` |
 //! | the first call at which two runs differ | `log.rs` |
@@ -29,7 +31,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::time::Duration;
 
-use tribunal_contract::Time;
+use tribunal_contract::{Span, Time};
 use tribunal_sim::Seed;
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -40,6 +42,9 @@ pub use self::unsupported::Processes;
 
 /// The path at which programs see [`Settings::temporary`]. It is the same in every run, because programs print and hash paths.
 pub const TEMPORARY: &str = "/tribunal-tmp";
+
+/// By how much the monotonic clock of a run for a snapshot is behind that of other runs. It must not last longer.
+pub const BEFORE_RUNS: Span = Span::from_secs(100);
 
 /// The surroundings of a run's programs.
 #[derive(Clone, Debug)]
@@ -60,6 +65,8 @@ pub struct Settings {
     pub remote: Vec<SocketAddrV4>,
     /// The processor time after which a thread without a system call ends the run.
     pub spin_limit: Duration,
+    /// Whether a process will be saved. Its copies must then meet neither an earlier time nor its inode numbers again.
+    pub is_for_snapshot: bool,
 }
 
 impl Settings {
@@ -75,6 +82,7 @@ impl Settings {
             hosts: Vec::new(),
             remote: Vec::new(),
             spin_limit,
+            is_for_snapshot: false,
         }
     }
 }

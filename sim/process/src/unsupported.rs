@@ -27,9 +27,18 @@ impl Processes {
         Err(Processes::check_platform().expect_err("no platform of this file is supported"))
     }
 
+    pub fn can_restore(_: &Path) -> bool {
+        false
+    }
+
+    pub fn save(self, _: Tree, _: &Path) -> std::io::Result<()> {
+        match self {}
+    }
+
     unreachable_methods! {
         add_host(&mut Self, &Path, DiskConfig, &[(String, PathBuf)]) -> std::io::Result<Host>;
         apply(&mut Self, Host, Fault) -> std::io::Result<()>;
+        can_save(&Self, Tree) -> bool;
         close_input(&mut Self, Tree) -> ();
         connect_to(&mut Self, u16) -> Option<Socket>;
         connected(&mut Self, Socket) -> ();
@@ -46,6 +55,7 @@ impl Processes {
         occupy(&mut Self, Host) -> ();
         quit(&mut Self, Tree) -> ();
         receive(&mut Self, Socket, &[u8]) -> ();
+        restore(&mut Self, Tree, &Path) -> std::io::Result<()>;
         run(&mut Self, Time) -> Result<Option<Time>, Unsupported>;
         set_clock(&mut Self, Tree, u64) -> ();
         set_paused(&mut Self, Tree, bool) -> ();

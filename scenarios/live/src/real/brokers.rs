@@ -146,12 +146,12 @@ impl Cluster {
     }
 
     /// Writes a broker's configuration, and returns the command that starts it.
-    pub(super) fn command(&self, node: &Node) -> Result<Command, String> {
+    pub(super) fn command(&self, node: &Node) -> Result<super::Launch, String> {
         if let Some(release) = self.release() {
             return release.command(self, node);
         }
         if let Kind::Adapter(adapter) = &self.brokers.kind {
-            return adapter.command(self, node);
+            return adapter.command(self, node).map(super::Launch::of);
         }
         let cluster = &self.plan.cluster;
         let child = ChildConfig {
@@ -181,6 +181,6 @@ impl Cluster {
             .args(["--child", &serde_json::to_string(&child).expect("it has plain values"), "--data"])
             .arg(node.visible(&node.data()));
         command.arg("--config-file").arg(node.write_config(&settings::properties(self, node, Vec::new()))?);
-        Ok(command)
+        Ok(super::Launch::of(command))
     }
 }

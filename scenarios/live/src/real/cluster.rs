@@ -173,11 +173,14 @@ impl Cluster {
     ) -> Result<(Trial, Answer), String> {
         // The run polls every client's sockets, and tokio's budget would starve the last ones.
         let run = tokio::task::unconstrained(real::answer(self.clone(), program, &self.plan, how, wants_answer));
-        let (trial, answer) = tokio::select! {
+        let (mut trial, answer) = tokio::select! {
             biased;
             ended = run => ended.map_err(|error| error.to_string())?,
             why = self.supervise() => return Err(why),
         };
+        if how.coverage {
+            self.add_marks(&mut trial);
+        }
         if !self.may_have_had_faults() {
             let why = trial.violations.first().map_or("the cluster is not up", |violation| &violation.detail);
             let why = self.view.borrow().refusal.clone().unwrap_or(why.to_owned());
@@ -309,22 +312,22 @@ impl Cluster {
 
     fn start(&self, node: &Node) -> Result<(), String> {
         self.kill(node);
-        let (mut command, path) = (self.command(node)?, node.log());
+        let (mut launch, path) = (self.command(node)?, node.log());
         let log = fs::File::options().create(true).append(true).open(&path).map_err(at(&path))?;
         let log_start = log.metadata().map_err(at(&path))?.len();
         let spawned = if let Some(hosts) = &self.hosts {
             self.links.borrow_mut().turn_on(node.id);
             self.changed.notify_waiters();
-            command.current_dir(node.visible(&node.folder));
-            let spawned = hosts.event_loop.supervisor.programs.spawn_broker(node.id, hosts.of(node), &command, log);
+            launch.command.current_dir(node.visible(&node.folder));
+            let spawned = hosts.event_loop.supervisor.programs.spawn_broker(node.id, hosts.of(node), &launch, log);
             spawned.map(|process| (None, Process::of_simulated(process)))
         } else {
-            command.stdin(Stdio::null()).stdout(log.try_clone().map_err(at(&path))?).stderr(log);
+            launch.command.stdin(Stdio::null()).stdout(log.try_clone().map_err(at(&path))?).stderr(log);
             node.note_synced();
-            Process::spawn(&mut command).and_then(|process| Ok((Some(Watchdog::of_process(&process)?), process)))
+            Process::spawn(&mut launch.command).and_then(|process| Ok((Some(Watchdog::of_process(&process)?), process)))
         };
         let (_watchdog, process) =
-            spawned.map_err(|error| format!("cannot run {}: {error}", command.get_program().display()))?;
+            spawned.map_err(|error| format!("cannot run {}: {error}", launch.command.get_program().display()))?;
         let min_segment = match self.release().map(|release| release.number) {
             Some(number) if number >= (4, 1) => None,
             Some((3, _)) => Some(14),
@@ -341,6 +344,7 @@ impl Cluster {
     }
 
     fn kill(&self, node: &Node) {
+        self.read_last_log_lines(node);
         node.running.take();
         // This also takes back a crash that was still to come.
         self.apply_to_host(Fault::Crash { node: node.id }).unwrap_or_else(|why| self.fail(why));

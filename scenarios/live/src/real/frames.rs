@@ -97,7 +97,10 @@ impl Cluster {
     ) {
         self.drivers.get(sender).iter().for_each(|driver| driver.see_exchange(request, response));
         let mut is_ok = true;
-        response.for_each_error(&mut |_| is_ok = false);
+        response.for_each_error(&mut |code| {
+            is_ok = false;
+            self.view.borrow_mut().errors.insert((request.api_key(), code));
+        });
         match (request, response) {
             (RequestBody::Produce(request), ResponseBody::Produce(response)) => {
                 self.see_produce((sender, broker), is_foreign, request, response)
@@ -156,6 +159,7 @@ impl Cluster {
         request: &ProduceRequest,
         response: &ProduceResponse,
     ) {
+        *self.view.borrow_mut().produced.entry(broker).or_default() += 1;
         let results = produce_results(&self.facts.borrow(), request, response);
         for result in results {
             let ProduceResult { partition, error, batch, .. } = result;

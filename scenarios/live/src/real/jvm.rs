@@ -68,10 +68,6 @@ impl Jvm {
         Ok(Jvm { home: Some(home.ok_or("Java does not name its folder: set JAVA_HOME to an OpenJDK")?.into()), ..self })
     }
 
-    pub(super) fn without_options(&self) -> Jvm {
-        Jvm { home: self.home.clone(), ..Jvm::default() }
-    }
-
     /// The same for a process that inherits no variables, and finds its home at this path.
     pub(super) fn isolated(&self, home: &Path) -> Jvm {
         Jvm { home: Some(home.to_owned()), given: [&self.inherited[..], &self.given].concat(), inherited: Vec::new() }
@@ -97,6 +93,8 @@ impl Jvm {
     pub(super) fn command(&self, more: &[String]) -> Command {
         let decided: Vec<_> = self.given.iter().chain(&self.inherited).map(|option| subject(option)).collect();
         let is_open = |option: &&str| match subject(option) {
+            // It must come before the options that need it.
+            Subject::Named("UnlockDiagnosticVMOptions") => true,
             named @ Subject::Named(_) => !decided.contains(&named),
             exclusive => !decided.contains(&exclusive) && !decided.contains(&Subject::File),
         };
@@ -139,6 +137,7 @@ mod tests {
             ("-XX:MaxRAMPercentage=50", "-Xms96m -Xmx384m"),
             ("-XX:+UsePerfData", "-XX:-UsePerfData"),
             ("@options", "-Xms96m -Xmx384m -XX:+UseSerialGC"),
+            ("-XX:+UnlockDiagnosticVMOptions", ""),
             ("-XX:+DisableExplicitGC", ""),
         ] {
             let command = Jvm { inherited: vec![option.into()], ..Jvm::default() }.command(&[]);

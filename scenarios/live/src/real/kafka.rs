@@ -6,6 +6,8 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use tribunal_contract::NodeId;
+use tribunal_process::Processes;
 use tribunal_protocol::Uuid;
 use tribunal_sim::stable_hash;
 
@@ -13,7 +15,7 @@ use super::cluster::Cluster;
 use super::jvm::Jvm;
 use super::logs::copy_tree;
 use super::node::{LOG_CONFIG, Listener, Node};
-use super::simulated::run_tool;
+use super::simulated::{Launch, WARM_UP, run_tool, save_warm_jvm};
 use super::{at, settings};
 use crate::cache::{self, Maven, publish};
 
@@ -25,6 +27,9 @@ const CLASS_LIST: &str = "classes.txt";
 
 /// The archive of those classes, in its entry of the cache.
 const ARCHIVE: &str = "classes.jsa";
+
+/// The only file in the entry of a snapshot that cannot be made. It says why.
+const NO_SNAPSHOT: &str = "failure.txt";
 
 /// Where a simulated process finds Java.
 const JAVA_HOME: &str = "/tribunal-java";
@@ -85,15 +90,10 @@ impl Release {
         Ok(Release { jvm: self.jvm.with_real_home()?, is_simulated: true, ..self })
     }
 
-    pub(super) fn without_options(&self) -> Release {
-        Release { jvm: self.jvm.without_options(), ..self.clone() }
-    }
-
     /// The folders that a simulated process needs, each after a path that is the same on every computer.
     pub(super) fn mounts(&self) -> Vec<(String, PathBuf)> {
         let mut all = vec![(format!("/tribunal-kafka-{}", self.version), self.libs.clone())];
         all.extend(self.jvm.home.clone().map(|home| (JAVA_HOME.to_owned(), home)));
-        all.extend(self.has_archive().then(|| (format!("/tribunal-classes-{}", self.version), self.archive())));
         all
     }
 
@@ -101,6 +101,9 @@ impl Release {
         self.jvm.check()?;
         if !self.has_jars() {
             self.download()?;
+        }
+        if self.is_simulated {
+            return self.save_jvm();
         }
         // A JVM may crash on a damaged archive. The next run makes another.
         if !cache::is_intact(&self.archive()) {
@@ -146,22 +149,57 @@ impl Release {
     /// A JVM ignores an archive if the jars have been written since it was made.
     fn archive(&self) -> PathBuf {
         let written = self.libs.metadata().and_then(|libs| libs.modified()).ok();
-        if !self.is_simulated {
-            return self.cached("archive", (&self.jvm.home, written));
-        }
+        self.cached("archive", (&self.jvm.home, written))
+    }
+
+    fn snapshot(&self) -> PathBuf {
         // A simulated JVM sees no file times, so it would not notice a rebuilt jar.
         let files = super::logs::entries(&self.libs)
             .into_iter()
             .chain(self.jvm.home.iter().map(|home| home.join("lib/modules")));
         let times = Vec::from_iter(files.map(|file| file.metadata().and_then(|file| file.modified()).ok()));
-        self.cached("simulated-archive", (&self.jvm.home, times, env!("CARGO_PKG_VERSION")))
+        self.cached("snapshot", (&self.jvm.home, times, env!("CARGO_PKG_VERSION"), WARM_UP))
     }
 
-    pub(super) fn has_archive(&self) -> bool {
+    /// Adds the snapshot of a warmed-up JVM to the cache, unless that has a usable one.
+    fn save_jvm(&self) -> Result<(), String> {
+        let Some(home) = self.jvm.home.as_ref().filter(|_| !self.jvm.has_options()) else { return Ok(()) };
+        let entry = self.snapshot();
+        if !entry.join(NO_SNAPSHOT).exists() && !Processes::can_restore(&entry) {
+            let _ = fs::remove_dir_all(&entry);
+        }
+        if !cache::is_intact(&entry) {
+            eprintln!("warming up a JVM for Kafka {}, so that later runs start faster", self.version);
+            publish(&entry, |scratch, part| {
+                let node = Node::simulated(NodeId(1), scratch, self.mounts(), false)?;
+                let saved = save_warm_jvm(self.java(&node, Vec::new())?, (home, &self.libs), &node, part)?;
+                saved.or_else(|why| fs::write(part.join(NO_SNAPSHOT), why).map_err(at(part)))
+            })?;
+        }
+        if entry.join(NO_SNAPSHOT).exists() {
+            let reason = tribunal_language::text::one_line(entry.join(NO_SNAPSHOT).display());
+            eprintln!(
+                "note: brokers start slowly, because no JVM could be warmed up; see {reason}, and delete it to try again"
+            );
+        }
+        Ok(())
+    }
+
+    fn has_archive(&self) -> bool {
         self.archive().exists()
     }
 
-    fn main(&self, node: &Node, mut options: Vec<String>) -> Result<Command, String> {
+    /// The command up to its class.
+    fn main(&self, node: &Node, options: Vec<String>) -> Result<Launch, String> {
+        // A saved JVM has the options with which it started.
+        let suits = self.is_simulated && options.is_empty() && !self.jvm.has_options();
+        let snapshot = suits.then(|| self.snapshot()).filter(|entry| !entry.join(NO_SNAPSHOT).exists());
+        let mut command = self.java(node, options)?;
+        command.arg("-cp").arg(node.visible(&self.libs.join("*")));
+        Ok(Launch { command, snapshot })
+    }
+
+    fn java(&self, node: &Node, mut options: Vec<String>) -> Result<Command, String> {
         let visible = node.visible(&node.folder);
         let folder = visible.display();
         // A killed JVM leaves its unpacked native libraries behind.
@@ -174,7 +212,6 @@ impl Release {
         options.extend(self.is_simulated.then(|| "-XX:-UseDynamicNumberOfCompilerThreads".to_owned()));
         let jvm = if self.is_simulated { &self.jvm.isolated(JAVA_HOME.as_ref()) } else { &self.jvm };
         let mut command = jvm.command(&options);
-        command.arg("-cp").arg(node.visible(&self.libs.join("*")));
         if self.is_simulated {
             command.current_dir(visible).env("TZ", "UTC");
         }
@@ -182,14 +219,14 @@ impl Release {
     }
 
     /// Runs one of Kafka's or Java's tools. The inner error has its output if it fails.
-    fn run_tool(&self, tool: Command, node: &Node) -> Result<Result<(), String>, String> {
+    fn run_tool(&self, tool: Launch, node: &Node) -> Result<Result<(), String>, String> {
         match self.is_simulated {
-            true => run_tool(&tool, node),
-            false => cache::run(tool, &node.folder).map_err(|error| format!("cannot run Java: {error}")),
+            true => run_tool(&tool, node, None),
+            false => cache::run(tool.command, &node.folder).map_err(|error| format!("cannot run Java: {error}")),
         }
     }
 
-    pub(super) fn command(&self, cluster: &Cluster, node: &Node) -> Result<Command, String> {
+    pub(super) fn command(&self, cluster: &Cluster, node: &Node) -> Result<Launch, String> {
         let votes = cluster.plan.cluster.voter_number(node.id.0).is_some();
         let (roles, first) = match votes {
             _ if cluster.is_dedicated(node.id) => ("controller", 2),
@@ -227,6 +264,7 @@ impl Release {
             cluster.changed_disk(node, Ok(()))?;
         }
         let classes = match self.archive().join(ARCHIVE) {
+            _ if self.is_simulated => None,
             archive if archive.exists() => Some(format!("-XX:SharedArchiveFile={}", node.visible(&archive).display())),
             // An archive depends on the options of the JVM that makes it, and other runs share it.
             _ if self.jvm.has_options() || self.has_archive() => None,
@@ -235,7 +273,7 @@ impl Release {
         // The cleaner allocates its buffer at the start, in the old generation, which is two thirds of the heap.
         let heap =
             number("log.cleaner.dedupe.buffer.size").map(|bytes| format!("-Xmx{}m", 384 + (bytes >> 20) * 3 / 2));
-        let mut command = self.main(node, classes.into_iter().chain(heap).collect())?;
+        let Launch { mut command, snapshot } = self.main(node, classes.into_iter().chain(heap).collect())?;
         command.arg("kafka.Kafka").arg(config);
         let dirs = cluster.plan.cluster.log_dirs.filter(|_| !cluster.is_dedicated(node.id));
         if dirs.is_some() {
@@ -243,7 +281,7 @@ impl Release {
             let [real, visible] = [node.data(), node.visible(&node.data())].map(|path| path.display().to_string());
             command.args(settings.iter().map(|setting| setting.replace(&real, &visible)));
         }
-        Ok(command)
+        Ok(Launch { command, snapshot })
     }
 
     /// Caches the classes that a broker has loaded, which shortens later starts. A JVM that cannot make or use them does without.
@@ -253,14 +291,10 @@ impl Release {
         drop(publish(&self.archive(), |_, part| {
             fs::write(&list, sorted(&classes)).map_err(at(&list))?;
             let mut dump = self.main(node, Vec::new())?;
-            dump.arg("-Xshare:dump").arg(format!("-XX:SharedClassListFile={}", node.visible(&list).display()));
-            dump.arg(format!("-XX:SharedArchiveFile={}", node.visible(&made).display()));
-            match self.run_tool(dump, node)? {
-                Ok(()) => copy_tree(&made, &part.join(ARCHIVE)).map_err(at(part)),
-                // A simulated dump would fail again, so the entry stays empty.
-                Err(_) if self.is_simulated => Ok(()),
-                failed => failed,
-            }
+            dump.command.arg("-Xshare:dump").arg(format!("-XX:SharedClassListFile={}", node.visible(&list).display()));
+            dump.command.arg(format!("-XX:SharedArchiveFile={}", node.visible(&made).display()));
+            self.run_tool(dump, node)??;
+            copy_tree(&made, &part.join(ARCHIVE)).map_err(at(part))
         }));
     }
 
@@ -269,12 +303,20 @@ impl Release {
     fn format(&self, cluster: &Cluster, node: &Node, config: &Path) -> Result<(), String> {
         let transaction_version = cluster.plan.cluster.transaction_version;
         let settings = (Vec::from_iter(settings::given(cluster)), cluster.plan.cluster.broker_settings().0);
-        let (formatted, data) =
-            (self.cached("formatted", (transaction_version, settings, &self.jvm, self.is_simulated)), node.data());
+        let (formatted, data) = (
+            self.cached(
+                "formatted",
+                (transaction_version, settings, &self.jvm, self.is_simulated.then(|| self.snapshot())),
+            ),
+            node.data(),
+        );
         if !cache::is_intact(&formatted) {
             let mut tool = self.main(node, Vec::new())?;
-            tool.args(["kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID, "--config"]).arg(config);
-            tool.args((self.number.0 >= 4).then(|| format!("--feature=transaction.version={transaction_version}")));
+            tool.command
+                .args(["kafka.tools.StorageTool", "format", "--cluster-id", CLUSTER_ID, "--config"])
+                .arg(config);
+            tool.command
+                .args((self.number.0 >= 4).then(|| format!("--feature=transaction.version={transaction_version}")));
             self.run_tool(tool, node)?
                 .map_err(|said| format!("Kafka {} cannot format its storage:{said}", self.version))?;
             publish(&formatted, |_, part| copy_tree(&data, part).map_err(at(part)))?;

@@ -41,6 +41,10 @@ pub(crate) fn find(data: &Path, folder: &str) -> PathBuf {
     all(data).into_iter().map(|dir| dir.join(folder)).find(|path| path.exists()).unwrap_or_else(|| data.join(folder))
 }
 
+pub(super) fn has_any_failed(data: &Path) -> bool {
+    all(data).iter().any(|dir| dir.is_file())
+}
+
 /// Whether faults have left a broker no directory, for which Kafka halts.
 pub(crate) fn have_all_failed(data: &Path) -> bool {
     all(data).iter().all(|dir| dir.is_file())

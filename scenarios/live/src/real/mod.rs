@@ -8,6 +8,7 @@
 //! | processes and their faults | `cluster.rs`, `node.rs` |
 //! | faults of links and requests | `proxy.rs`, `links.rs` |
 //! | observations, from polls and from frames | `monitor.rs`, `frames.rs` |
+//! | coverage and uncaught exceptions, from Kafka's log lines | `log_lines.rs` |
 //! | lost tails, and the comparison of replicas | `logs.rs` |
 //! | the final requests to running brokers | `examination.rs` |
 //! | brokers as simulated processes | `simulated/mod.rs` |
@@ -22,6 +23,7 @@ mod jvm;
 mod kafka;
 mod links;
 pub(crate) mod log_dirs;
+mod log_lines;
 mod logs;
 mod monitor;
 mod node;
@@ -37,12 +39,13 @@ mod world;
 pub use self::brokers::{Brokers, ChildConfig};
 pub(crate) use self::cluster::{Cluster, block_on};
 pub(crate) use self::frames::produce_results;
+pub(crate) use self::log_lines::parts_of_log_line;
 pub(crate) use self::logs::copy_tree;
 pub(crate) use self::monitor::Caller;
 pub use self::overhead::proxy_overhead;
 pub use self::served::Access;
 pub(crate) use self::settings::use_segment_bytes;
-pub(crate) use self::simulated::{SPIN_LIMIT, add_addresses};
+pub(crate) use self::simulated::{Launch, SPIN_LIMIT, add_addresses};
 pub use self::world::RealWorld;
 pub(crate) use self::world::set_signatures;
 pub use crate::compat::{Ready, Served, Session};

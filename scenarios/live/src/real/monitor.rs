@@ -15,7 +15,7 @@ use tribunal_protocol::messages::describe_quorum_request::{DescribeQuorumRequest
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use tribunal_protocol::messages::metadata_response::{MetadataResponse, MetadataResponsePartition};
 use tribunal_protocol::messages::{ApiVersionsRequest, MetadataRequest};
-use tribunal_protocol::{Frames, RequestBody, ResponseBody, Str, Uuid, decode_response, encode_request};
+use tribunal_protocol::{ApiKey, Frames, RequestBody, ResponseBody, Str, Uuid, decode_response, encode_request};
 use tribunal_records::BatchHeader;
 use tribunal_security::Io;
 use tribunal_server::faults::INTERNAL_CLIENT;
@@ -29,6 +29,8 @@ use crate::clock::{self, sleep};
 use crate::drivers::DrivenCluster;
 
 const POLL: Duration = Duration::from_millis(100);
+/// The most polls in a row that an idle broker is spared.
+const SPARED_POLLS: u32 = 4;
 /// The timestamps by which ListOffsets names the ends of a log.
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -47,6 +49,11 @@ pub(super) struct View {
     /// When each broker last responded.
     polled: SortedMap<NodeId, Instant>,
     pub(super) unfenced: SortedSet<i32>,
+    /// The number of Produce requests to which each broker has responded.
+    pub(super) produced: SortedMap<NodeId, u64>,
+    /// The errors in responses.
+    pub(super) errors: SortedSet<(ApiKey, i16)>,
+    pub(super) log_lines: super::log_lines::LogLines,
 }
 
 /// A connection with one request at a time.
@@ -103,6 +110,18 @@ impl Cluster {
         }
     }
 
+    /// Puts off a poll of a simulated Kafka broker while `activity` stays what it was at the last two polls. Polls would otherwise
+    /// be half of the requests of a run with a light workload.
+    async fn wait_while_idle(&self, earlier: &mut [u64; 2], activity: impl Fn() -> u64) {
+        for _ in 0..SPARED_POLLS {
+            if self.hosts.is_none() || self.brokers.are_ours() || *earlier != [activity(); 2] {
+                break;
+            }
+            sleep(POLL).await;
+        }
+        *earlier = [earlier[1], activity()];
+    }
+
     async fn poll_process(self: Rc<Self>, id: NodeId) {
         while let Some(node) = self.node(id) {
             let state = match &*node.running.borrow() {
@@ -111,6 +130,7 @@ impl Cluster {
                 _ => ProcessState::Unready,
             };
             self.checks.borrow_mut().see_process(id, state);
+            self.read_log_lines(node);
             sleep(POLL).await;
         }
     }
@@ -119,11 +139,14 @@ impl Cluster {
     async fn poll_broker(&self, node: &Node) -> Option<()> {
         let (started, mut caller) = (node.started()?, Caller::connect(node.own(Listener::Client)).await?);
         let versions = Versions::of(&caller.call(0, ApiVersionsRequest::default().into()).await?)?;
-        let version = versions.choose(tribunal_protocol::ApiKey::Metadata, 12).map_err(|why| self.fail(why)).ok()?;
+        let version = versions.choose(ApiKey::Metadata, 12).map_err(|why| self.fail(why)).ok()?;
         node.versions.replace(Some(versions));
         self.checks.borrow_mut().see_restart(node.id);
         // The leader epoch in which it has taken up each of its partitions, and its topics at the last poll.
         let (mut roles, mut listed) = (SortedMap::new(), SortedSet::new());
+        // Kafka logs each change of its roles and ISRs.
+        let activity = || node.log_length() + self.view.borrow().produced.get(&node.id).unwrap_or(&0);
+        let mut earlier = [0; 2];
         loop {
             let request = MetadataRequest { topics: None, allow_auto_topic_creation: false, ..Default::default() };
             let ResponseBody::Metadata(metadata) = caller.call(version, request.into()).await? else { return None };
@@ -150,6 +173,7 @@ impl Cluster {
                 self.poll_offsets(node.id, &mut caller, &led).await?;
             }
             sleep(POLL).await;
+            self.wait_while_idle(&mut earlier, activity).await;
         }
     }
 
@@ -306,8 +330,12 @@ impl Cluster {
         // Kafka gives a leader without a majority 1.5 fetch timeouts, and its successor needs one to be elected.
         let bound = crate::duration(self.plan.cluster.fetch_timeout) * 2;
         let mut stale: Option<(Instant, u32)> = None;
+        let mut earlier = [0; 2];
         loop {
             sleep(POLL * 2).await;
+            if stale.is_none() {
+                self.wait_while_idle(&mut earlier, || node.log_length()).await;
+            }
             let topics =
                 vec![TopicData { topic_name: "__cluster_metadata".into(), partitions: vec![PartitionData::default()] }];
             let ResponseBody::DescribeQuorum(response) =

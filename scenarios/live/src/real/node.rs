@@ -160,6 +160,17 @@ impl Node {
         self.folder.with_extension("log")
     }
 
+    pub(super) fn log_length(&self) -> u64 {
+        self.log().metadata().map_or(0, |log| log.len())
+    }
+
+    /// Whether a fault may have made its disk return an error or wrong bytes to its present process.
+    pub(super) fn has_faulty_disk(&self) -> bool {
+        let running = self.running.borrow();
+        running.as_ref().and_then(|own| own.process.simulated()).is_some_and(|own| own.has_faulty_disk())
+            || super::log_dirs::has_any_failed(&self.data())
+    }
+
     /// The paths that our broker has logged as safer than Kafka. Only its log outlasts a kill and a wiped disk.
     pub(super) fn safer_paths(&self) -> Vec<SaferPath> {
         let log = fs::read(self.log()).unwrap_or_default();

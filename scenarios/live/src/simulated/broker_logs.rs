@@ -22,11 +22,9 @@ fn lines_of(lines: &[OutputLine], brokers: impl Iterator<Item = u32>) -> impl It
 
 /// The class and the message of a line that reports an error, or that Kafka removes records from a log.
 fn notable(line: &str) -> Option<(&str, &str)> {
-    let (head, message) = line.split_once(" - ")?;
-    let mut words = head.split_whitespace().rev();
-    let (logger, level) = (words.next()?, words.next()?);
+    let (level, class, message) = crate::real::parts_of_log_line(line)?;
     let removes_records = ["Truncating to offset", "invalid bytes"].iter().any(|text| message.contains(text));
-    (level == "ERROR" || removes_records).then_some((logger.rsplit('.').next()?, message))
+    (level == "ERROR" || removes_records).then_some((class, message))
 }
 
 /// Adds the first such line of each class and broker to the steps during which it was logged.

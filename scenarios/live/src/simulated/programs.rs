@@ -126,11 +126,11 @@ impl Programs {
         &self,
         node: NodeId,
         host: Host,
-        command: &Command,
+        launch: &crate::real::Launch,
         log: File,
     ) -> io::Result<SimulatedProcess> {
         let role = Role::Broker(node);
-        let tree = self.change(|processes| processes.spawn_on(host, &role.to_string(), command))?;
+        let tree = self.change(|processes| launch.spawn(processes, host, &role.to_string()))?;
         self.has_brokers.set(true);
         Ok(self.add(tree, role, Some(log)))
     }

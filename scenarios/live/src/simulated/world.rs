@@ -107,21 +107,12 @@ impl DeterministicWorld {
         Vec::from_iter([DeterministicWorld::NAME].into_iter().chain(self.brokers().map(Brokers::name))).join("\n")
     }
 
-    /// Downloads its brokers and archives their classes, unless the cache has them.
+    /// Downloads its brokers and prepares their JVM, unless the cache has them.
     ///
     /// # Errors
     /// What is missing, and what to do.
     pub fn install(&self) -> Result<(), String> {
-        let install = |brokers: &Brokers| {
-            brokers.install()?;
-            brokers.training_runs().into_iter().try_for_each(|(brokers, plan)| {
-                eprintln!("archiving the classes of {}, so that later runs start faster", brokers.name());
-                let world =
-                    DeterministicWorld { brokers: Some(brokers), installed: Ok(()).into(), ..Default::default() };
-                world.once(&plan, &How::default(), false, Echo::Nowhere, None)?.trial.limit.map_or(Ok(()), Err)
-            })
-        };
-        self.installed.get_or_init(|| self.brokers().map_or(Ok(()), install)).clone()
+        self.installed.get_or_init(|| self.brokers().map_or(Ok(()), Brokers::install)).clone()
     }
 
     /// Has the next run print the log lines of these brokers, and perhaps the stacks of all brokers' threads at its early end.
@@ -344,6 +335,7 @@ fn on_processes(
     let (mut trial, answer) = event_loop.block_on(cluster.answer(program, how, wants_answer))?;
     *stacks = cluster.stacks.take();
     set_signatures(&scenario.plan, &mut trial);
+    cluster.name_exceptions(&mut trial);
     Ok((trial, answer))
 }
 

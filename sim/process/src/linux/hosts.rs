@@ -45,6 +45,10 @@ impl HostState {
         self.mounts.iter().find_map(|(visible, real)| Some([real, below(given, visible)?].concat()))
     }
 
+    pub(super) fn fails(&self, operation: DiskOp) -> bool {
+        self.failures.contains_key(&operation)
+    }
+
     /// The error of an operation that a fault makes fail.
     pub(super) fn attempt(&mut self, operation: DiskOp) -> Result<(), Halt> {
         let Some(&(error, repeat)) = self.failures.get(&operation) else { return Ok(()) };

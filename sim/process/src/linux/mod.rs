@@ -9,7 +9,10 @@ mod outside;
 mod paths;
 mod schedule;
 mod shared_page;
+mod shortcuts;
+mod snapshot;
 mod streams;
+mod table;
 mod tracee;
 mod watchdog;
 mod x86_64;
@@ -31,6 +34,7 @@ use self::hosts::HostState;
 use self::objects::{Descriptor, Endpoint, Family, Objects, Peer};
 use self::schedule::{Delay, Scheduler};
 use self::shared_page::SharedPage;
+use self::table::Table;
 use self::tracee::Tracee;
 use self::watchdog::Watchdog;
 use crate::{CallLog, Event, Host, Output, Settings, Tree, Unsupported};
@@ -68,7 +72,7 @@ pub struct Processes {
     /// The thread whose turn it is.
     current: Id,
     last_id: Id,
-    threads: BTreeMap<Id, Thread>,
+    threads: Table<Thread>,
     processes: BTreeMap<Id, Process>,
     trees: Vec<TreeState>,
     hosts: Vec<HostState>,
@@ -186,7 +190,7 @@ impl Processes {
         let tracee = Tracee::spawn(probe.stdin(Stdio::null())).map_err(|error| {
             Unsupported(format!("this system does not let a process control its children with ptrace ({error})"))
         })?;
-        let installed = SharedPage::new().and_then(|page| page.install(tracee, &[], true));
+        let installed = SharedPage::new(false).and_then(|page| page.install(tracee, &[], &shortcuts::filter(false)));
         tracee.signal(libc::SIGKILL);
         tracee.reap();
         installed
@@ -201,7 +205,7 @@ impl Processes {
     pub fn new(settings: Settings) -> Result<Processes, Unsupported> {
         let make = || {
             io::Result::Ok(Processes {
-                page: SharedPage::new()?,
+                page: SharedPage::new(settings.is_for_snapshot)?,
                 // Its thread must not inherit the one processor that the scheduler takes.
                 watchdog: Watchdog::start(settings.spin_limit)?,
                 scheduler: Scheduler::new(settings.seed),
@@ -211,7 +215,7 @@ impl Processes {
                 read: (0, 0),
                 current: 0,
                 last_id: 100,
-                threads: BTreeMap::new(),
+                threads: Table::new(),
                 processes: BTreeMap::new(),
                 trees: Vec::new(),
                 hosts: Vec::new(),
@@ -279,7 +283,8 @@ impl Processes {
         let tracee = Tracee::spawn(real.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()))?;
         let earlier = self.trees.iter().filter(|tree| tree.name == name).count();
         let mut random = Draws(self.settings.seed.fork(name).index(earlier as u64), 0);
-        if let Err(error) = self.prepare_program(tracee, &random.bytes(16), true) {
+        // The reads of a user's program stay in the log of calls, where they explain why two runs differ.
+        if let Err(error) = self.prepare_program(tracee, &random.bytes(16), &shortcuts::filter(host.is_some())) {
             tracee.signal(libc::SIGKILL);
             tracee.reap();
             return Err(error);
@@ -324,8 +329,8 @@ impl Processes {
     }
 
     /// Does what [`SharedPage::install`] does, and hides the real path of a temporary program or script from it.
-    fn prepare_program(&mut self, tracee: Tracee, random: &[u8], is_first: bool) -> io::Result<()> {
-        for address in self.page.install(tracee, random, is_first)? {
+    fn prepare_program(&mut self, tracee: Tracee, random: &[u8], filter: &[u64]) -> io::Result<()> {
+        for address in self.page.install(tracee, random, filter)? {
             let real = tracee.read_string(address).unwrap_or_default();
             let mut visible = self.files.visible_path(&real);
             if visible != real && visible.len() <= real.len() {
@@ -380,26 +385,26 @@ impl Processes {
     }
 
     fn name_thread(&mut self, id: Id, name: String) {
-        let Some(thread) = self.threads.get_mut(&id) else { return };
+        let Some(thread) = self.threads.get_mut(id) else { return };
         thread.name = name;
         let description = self.describe_thread(id);
         let number = self.log.describe(&description);
-        self.threads.entry(id).and_modify(|thread| thread.description = number);
+        self.threads[id].description = number;
     }
 
     /// Such as `thread 103 (rdk:main) of process 101 of app billing/0`.
     fn describe_thread(&self, id: Id) -> String {
-        let Thread { process, name, .. } = &self.threads[&id];
+        let Thread { process, name, .. } = &self.threads[id];
         let tree = &self.trees[self.processes[process].tree.0].name;
         format!("thread {id} ({}) of process {process} of {tree}", name.escape_debug())
     }
 
     fn thread(&mut self) -> &mut Thread {
-        self.threads.get_mut(&self.current).expect("the thread of a turn exists")
+        &mut self.threads[self.current]
     }
 
     fn process(&mut self) -> &mut Process {
-        self.processes.get_mut(&self.threads[&self.current].process).expect("a thread has a process")
+        self.processes.get_mut(&self.threads[self.current].process).expect("a thread has a process")
     }
 
     fn tree(&mut self) -> &mut TreeState {

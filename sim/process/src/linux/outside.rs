@@ -137,7 +137,7 @@ impl Processes {
 
     pub(super) fn look_outside(&mut self) {
         for id in self.objects.outside.clone() {
-            let waits = |thread| self.threads.get(thread).is_some_and(|thread| thread.waits.is_some());
+            let waits = |thread: &super::Id| self.threads.get(*thread).is_some_and(|thread| thread.waits.is_some());
             let is_awaited = self.objects[id].waiters.iter().any(waits);
             self.read_outside(id, if is_awaited { INTERVAL } else { Duration::ZERO });
         }

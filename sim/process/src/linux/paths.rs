@@ -5,7 +5,6 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use super::calls::Halt::{self, Fails};
-use super::shared_page::BOOT;
 use super::{Id, Processes};
 use crate::Host;
 
@@ -80,7 +79,7 @@ impl Processes {
     }
 
     fn machine_file(&mut self, given: &str) -> Option<String> {
-        let (seconds, memory) = ((BOOT + self.now) / 1_000_000_000, MEMORY >> 10);
+        let (seconds, memory) = ((self.page.boot() + self.now) / 1_000_000_000, MEMORY >> 10);
         Some(match given {
             "/proc/cpuinfo" => "processor\t: 0\nmodel name\t: simulated\ncpu MHz\t\t: 1000\n\n".to_owned(),
             "/proc/loadavg" => "0.00 0.00 0.00 1/1 1\n".to_owned(),
@@ -90,8 +89,10 @@ impl Processes {
                 sizes.into_iter().chain(unused).map(|(name, size)| format!("{name}: {size} kB\n")).collect()
             }
             "/proc/stat" => {
-                let (times, booted) =
-                    (format!("0 0 0 {} 0 0 0 0 0 0", seconds * 100), self.tree().wall_offset.saturating_sub(BOOT));
+                let (times, booted) = (
+                    format!("0 0 0 {} 0 0 0 0 0 0", seconds * 100),
+                    self.tree().wall_offset.saturating_sub(self.page.boot()),
+                );
                 format!("cpu  {times}\ncpu0 {times}\nctxt 0\nbtime {}\n", booted / 1_000_000_000)
             }
             "/proc/sys/kernel/random/uuid" | "/proc/sys/kernel/random/boot_id" => {
@@ -125,7 +126,7 @@ impl Processes {
         if let Some((thread, rest)) = entry.strip_prefix("task/").and_then(|rest| rest.split_once('/')) {
             (id, entry) = (thread.parse().ok()?, rest);
         }
-        let thread = self.threads.get(&id)?;
+        let thread = self.threads.get(id)?;
         let (process, name) = (&self.processes[&thread.process], &thread.name);
         let real = format!("/proc/{}/task/{}/{entry}", process.leader.0, thread.tracee.0);
         let (parent, threads) =

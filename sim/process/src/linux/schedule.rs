@@ -150,7 +150,7 @@ impl Processes {
     }
 
     fn may_run(&self, id: Id) -> bool {
-        let thread = &self.threads[&id];
+        let thread = &self.threads[id];
         let process = &self.processes[&thread.process];
         let tree = &self.trees[process.tree.0];
         let is_busy = tree.host.is_some_and(|host| self.now < self.hosts[host.0].busy_until);
@@ -179,7 +179,7 @@ impl Processes {
 
     /// Returns whether the thread has waited.
     pub(super) fn end_wait(&mut self, id: Id) -> bool {
-        let waits = self.threads.get_mut(&id).and_then(|thread| thread.waits.take());
+        let waits = self.threads.get_mut(id).and_then(|thread| thread.waits.take());
         if let Some(Some(until)) = waits {
             self.scheduler.timers.remove(&(until, Timer::Wait(id)));
         }
@@ -224,7 +224,7 @@ impl Processes {
     fn is_to_be_delayed(&mut self) -> bool {
         let tree = self.process().tree;
         let delay = self.trees[tree.0].delay.as_ref();
-        delay.is_some_and(|delay| self.now < delay.until && delay.means(&self.threads[&self.current].name))
+        delay.is_some_and(|delay| self.now < delay.until && delay.means(&self.threads[self.current].name))
     }
 
     /// The end of the current thread's delay, if that begins here.
@@ -247,6 +247,7 @@ impl Processes {
         }
         let (tracee, wall_offset) = (self.thread().tracee, self.tree().wall_offset);
         self.page.set_clock(self.now + self.fraction(), wall_offset, readings as i64);
+        self.page.set_thread(self.current);
         self.watchdog.watch(tracee);
         let stop = self.run_through_signals();
         self.watchdog.rest();
@@ -266,8 +267,12 @@ impl Processes {
     fn run_through_signals(&mut self) -> Result<Stop, Halt> {
         let (tracee, mut signal) = (self.thread().tracee, 0);
         loop {
-            tracee.resume(signal);
+            match self.may_fail_read() {
+                true => tracee.resume_to_call(signal),
+                false => tracee.resume(signal),
+            }
             signal = match tracee.wait() {
+                Stop::Returned => self.review_read().map(|()| 0)?,
                 Stop::Signalled(libc::SIGSEGV) if self.read_counter()? => 0,
                 Stop::Signalled(number) => self.on_signal(number)?,
                 stop => return Ok(stop),
@@ -281,7 +286,7 @@ impl Processes {
         let registers = tracee.registers().map_err(|_| self.lost())?;
         let code = tracee.read(registers.instruction(), 3).unwrap_or_default();
         let (now, readings) = self.page.clock();
-        let counter = super::shared_page::BOOT + now;
+        let counter = self.page.boot() + now;
         let Some(after) = registers.after_counter_reading(&code, counter) else { return Ok(false) };
         let wall_offset = self.tree().wall_offset;
         self.page.set_clock(now + COUNTER_READING, wall_offset, readings);

@@ -5,7 +5,7 @@
 
 use std::io;
 
-use super::tracee::{SharedMemory, Stop, Tracee};
+use super::tracee::{SharedMemory, Tracee};
 use super::x86_64::{CALL_AND_TRAP, CLOCK_FUNCTIONS, ELF_MACHINE, clock_code};
 
 const PAGE: usize = 4_096;
@@ -14,7 +14,8 @@ pub(super) const START: u64 = 0x7000_0000_0000;
 /// The offset of its code, and the address.
 const CODE: u64 = 0x400;
 pub(super) const CODE_START: u64 = START + CODE;
-/// The address of three words: the run's time, the offset of the wall clock, and the readings left before a system call.
+/// The address of five words: the run's time, the offset of the wall clock, the readings left before a system call, the id of
+/// the thread that runs, and the offset of the monotonic clock.
 pub(super) const DATA: u64 = START + PAGE as u64;
 /// The places for the arguments of a call that we make for a program.
 const SLOTS: usize = 2;
@@ -23,20 +24,31 @@ const LENGTH: usize = 2 * PAGE + SLOTS * SLOT;
 /// The nanoseconds that a reading adds, so that no two are equal.
 pub(super) const READING: u64 = 1;
 /// What the monotonic clock shows at the start of the run, in nanoseconds. Some libraries take 0 for "never".
-pub(super) const BOOT: u64 = 1_000_000_000_000;
+const BOOT: u64 = 1_000_000_000_000;
 
 pub(super) struct SharedPage(SharedMemory);
 
 impl SharedPage {
-    pub(super) fn new() -> io::Result<SharedPage> {
+    pub(super) fn new(is_for_snapshot: bool) -> io::Result<SharedPage> {
         let (mut memory, image) = (SharedMemory::new(LENGTH)?, vdso());
         memory.bytes()[..image.len()].copy_from_slice(&image);
+        let boot = if is_for_snapshot { BOOT - crate::BEFORE_RUNS.0 } else { BOOT };
+        memory.bytes()[PAGE..].as_chunks_mut::<8>().0[4] = boot.to_ne_bytes();
         Ok(SharedPage(memory))
+    }
+
+    /// What the monotonic clock shows at the start of this run.
+    pub(super) fn boot(&mut self) -> u64 {
+        u64::from_ne_bytes(self.0.bytes()[PAGE..].as_chunks::<8>().0[4])
     }
 
     pub(super) fn set_clock(&mut self, now: u64, wall_offset: u64, readings: i64) {
         let words = self.0.bytes()[PAGE..].as_chunks_mut::<8>().0;
         [words[0], words[1], words[2]] = [now.to_ne_bytes(), wall_offset.to_ne_bytes(), readings.to_ne_bytes()];
+    }
+
+    pub(super) fn set_thread(&mut self, id: super::Id) {
+        self.0.bytes()[PAGE..].as_chunks_mut::<8>().0[3] = i64::from(id).to_ne_bytes();
     }
 
     /// The time after the thread's readings, and the number of readings that it has left.
@@ -55,9 +67,9 @@ impl SharedPage {
     }
 
     /// Prepares a program that stands before its first instruction. `random` replaces the bytes that Linux has given it.
-    /// The first program of a tree also gets the filter that stops each system call, which its descendants inherit.
+    /// The first program of a tree also gets the filter that stops its system calls, which its descendants inherit.
     /// Returns the addresses of the strings in which Linux may have put the path of the program.
-    pub(super) fn install(&self, tracee: Tracee, random: &[u8], is_first: bool) -> io::Result<Vec<u64>> {
+    pub(super) fn install(&self, tracee: Tracee, random: &[u8], filter: &[u64]) -> io::Result<Vec<u64>> {
         let unreadable = || io::Error::other("its memory cannot be read");
         let entry = tracee.registers()?;
         if !entry.is_of_64_bit_program() {
@@ -66,19 +78,7 @@ impl SharedPage {
         let word = |address| tracee.read(address, 8).map(|bytes| super::calls::word(&bytes, 0)).ok_or_else(unreadable);
         let code = word(entry.instruction())?;
         tracee.write_code(entry.instruction(), CALL_AND_TRAP)?;
-        let call = |number, arguments| {
-            tracee.set_registers(&entry.calling(number, arguments))?;
-            tracee.resume(0);
-            loop {
-                match tracee.wait() {
-                    Stop::Signalled(libc::SIGTRAP) => break,
-                    Stop::Exiting | Stop::Gone => return Err(io::Error::other("it has ended")),
-                    _ => tracee.resume(0),
-                }
-            }
-            let result = tracee.registers()?.result();
-            u64::try_from(result).map_err(|_| io::Error::from_raw_os_error(-result as i32))
-        };
+        let call = |number, arguments| tracee.run_to_trap(&entry.calling(number, arguments));
         // Nothing lies below the stack pointer yet.
         let space = entry.stack() - 256;
         tracee.write(space, format!("{}\0", self.0.path()).as_bytes());
@@ -89,10 +89,10 @@ impl SharedPage {
             call(libc::SYS_mmap, [START + offset, length as u64, access, flags, file, offset])?;
         }
         call(libc::SYS_close, [file, 0, 0, 0, 0, 0])?;
-        if is_first {
-            // A `sock_fprog`, and its only instruction.
-            let always_trace = u64::from(libc::BPF_RET) | u64::from(libc::SECCOMP_RET_TRACE) << 32;
-            tracee.write(space, [1, space + 16, always_trace].map(u64::to_ne_bytes).as_flattened());
+        if !filter.is_empty() {
+            // A `sock_fprog`, and its instructions.
+            let program = [&[filter.len() as u64, space + 16], filter].concat();
+            tracee.write(space, &Vec::from_iter(program.into_iter().flat_map(u64::to_ne_bytes)));
             let mode = libc::SECCOMP_SET_MODE_FILTER.into();
             call(libc::SYS_seccomp, [mode, libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW, space, 0, 0, 0])?;
         }

@@ -41,6 +41,14 @@ pub(super) enum Stop {
     Gone,
 }
 
+/// What a thread has besides its memory: a `user_regs_struct`, a `user_fpregs_struct` and the signals that it blocks.
+#[derive(serde::Serialize, serde::Deserialize)]
+pub(super) struct Context(
+    [u64; size_of::<libc::user_regs_struct>() / 8],
+    [[u64; 8]; size_of::<libc::user_fpregs_struct>() / 64],
+    u64,
+);
+
 impl Tracee {
     /// Starts a command, which stops before its first instruction.
     pub(super) fn spawn(command: &mut Command) -> io::Result<Tracee> {
@@ -91,9 +99,10 @@ impl Tracee {
     }
 
     /// A request that reads a plain C value.
-    fn set<T>(self, request: u32, value: &T) -> io::Result<()> {
+    fn set<T>(self, request: u32, address: usize, value: &T) -> io::Result<()> {
         // SAFETY: each caller passes the type that its request reads.
-        checked(unsafe { libc::syscall(libc::SYS_ptrace, request, self.0, 0, std::ptr::from_ref(value)) }).map(drop)
+        checked(unsafe { libc::syscall(libc::SYS_ptrace, request, self.0, address, std::ptr::from_ref(value)) })
+            .map(drop)
     }
 
     pub(super) fn registers(self) -> io::Result<Registers> {
@@ -101,7 +110,33 @@ impl Tracee {
     }
 
     pub(super) fn set_registers(self, registers: &Registers) -> io::Result<()> {
-        self.set(libc::PTRACE_SETREGS as _, &registers.0)
+        self.set(libc::PTRACE_SETREGS as _, 0, &registers.0)
+    }
+
+    pub(super) fn context(self) -> io::Result<Context> {
+        let (general, floating) = (self.get(libc::PTRACE_GETREGS as _, 0)?, self.get(libc::PTRACE_GETFPREGS as _, 0)?);
+        Ok(Context(general, floating, self.blocked_signals()))
+    }
+
+    pub(super) fn set_context(self, Context(general, floating, blocked): &Context) -> io::Result<()> {
+        self.set(libc::PTRACE_SETREGS as _, 0, general)?;
+        self.set(libc::PTRACE_SETFPREGS as _, 0, floating)?;
+        self.set(libc::PTRACE_SETSIGMASK as _, size_of::<u64>(), blocked)
+    }
+
+    /// Lets it run from these registers, through a system call and up to the trap after it. Returns the call's result.
+    pub(super) fn run_to_trap(self, registers: &Registers) -> io::Result<u64> {
+        self.set_registers(registers)?;
+        self.resume(0);
+        loop {
+            match self.wait() {
+                Stop::Signalled(libc::SIGTRAP) => break,
+                Stop::Exiting | Stop::Gone => return Err(io::Error::other("it has ended")),
+                _ => self.resume(0),
+            }
+        }
+        let result = self.registers()?.result();
+        u64::try_from(result).map_err(|_| io::Error::from_raw_os_error(-result as i32))
     }
 
     /// The real id of the thread or process that it has just made.
@@ -120,7 +155,7 @@ impl Tracee {
     }
 
     pub(super) fn set_signal_info(self, info: &[u8; 128]) -> io::Result<()> {
-        self.set(libc::PTRACE_SETSIGINFO as _, info)
+        self.set(libc::PTRACE_SETSIGINFO as _, 0, info)
     }
 
     /// Lets it run, with a signal unless that is 0. A thread that has died shows in the next `wait`.
@@ -130,7 +165,12 @@ impl Tracee {
 
     /// Lets it run until the system call that it has entered returns.
     pub(super) fn resume_call(self) {
-        _ = self.request(libc::PTRACE_SYSCALL as _, 0, 0);
+        self.resume_to_call(0);
+    }
+
+    /// Lets it run until it enters or leaves any system call. Linux reports both as [`Stop::Returned`].
+    pub(super) fn resume_to_call(self, signal: i32) {
+        _ = self.request(libc::PTRACE_SYSCALL as _, 0, signal as u64);
     }
 
     pub(super) fn wait(self) -> Stop {
@@ -183,7 +223,7 @@ impl Tracee {
     }
 
     /// Reads from its memory, as far as that is mapped.
-    fn read_some(self, address: u64, bytes: &mut [u8]) -> usize {
+    pub(super) fn read_some(self, address: u64, bytes: &mut [u8]) -> usize {
         let local = libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() };
         let remote = libc::iovec { iov_base: address as _, iov_len: bytes.len() };
         // SAFETY: `local` describes `bytes`, and Linux checks the remote range.

@@ -3,7 +3,7 @@
 use libc::{AT_FDCWD, AT_SYMLINK_NOFOLLOW, CLONE_VFORK, CLONE_VM, ENOSYS, EPERM, SIGCHLD};
 
 use super::calls::{Arguments, Handler, Timeout};
-use super::shared_page::{BOOT, CODE_START, DATA, READING};
+use super::shared_page::{CODE_START, DATA, READING};
 
 /// The `e_machine` of an ELF file, and the machine that `uname` names.
 pub(super) const ELF_MACHINE: u16 = 62;
@@ -62,6 +62,12 @@ impl Registers {
         self
     }
 
+    /// The same before a `syscall` instruction in the vDSO, which a trap follows.
+    pub(super) fn at_bare_call(mut self) -> Registers {
+        self.0.rip = CODE_START + BARE_CALL;
+        self
+    }
+
     /// The same before a call of `exit` in the vDSO.
     pub(super) fn exiting(mut self) -> Registers {
         (self.0.rip, self.0.rax, self.0.orig_rax) = (CODE_START + BARE_CALL, libc::SYS_exit as u64, u64::MAX);
@@ -111,13 +117,27 @@ impl CloneArguments {
 /// The functions of the vDSO, each with its offset in [`clock_code`].
 pub(super) const CLOCK_FUNCTIONS: [(&str, u64); 3] =
     [("__vdso_clock_gettime", 0x80), ("__vdso_gettimeofday", 0xc0), ("__vdso_time", 0x100)];
-/// The offset of a `syscall` instruction that belongs to no function.
+/// The offset of a `syscall` instruction that belongs to no function. A trap follows it.
 const BARE_CALL: u64 = 0x138;
-const CLOCK_CODE: usize = 0x140;
+/// The offset of the code that replaces [`SYSCALL_FUNCTION`].
+const REPLACED_FUNCTION: u64 = 0x140;
+const CLOCK_CODE: usize = 0x180;
+
+/// The beginning of glibc's function `syscall`: it moves seven arguments into their registers, and makes the call.
+pub(super) const SYSCALL_FUNCTION: &[u8] =
+    b"\x48\x89\xf8\x48\x89\xf7\x48\x89\xd6\x48\x89\xca\x4d\x89\xc2\x4d\x89\xc8\x4c\x8b\x4c\x24\x08\x0f\x05";
+
+/// The same with a jump to its replacement, which gets the address of the `syscall` instruction in r11.
+pub(super) fn jump_to_syscall_function() -> Vec<u8> {
+    // lea r11, [rip + 16]; movabs rax, REPLACEMENT; jmp rax
+    let jump =
+        [&b"\x4c\x8d\x1d\x10\0\0\0\x48\xb8"[..], &(CODE_START + REPLACED_FUNCTION).to_ne_bytes(), b"\xff\xe0"].concat();
+    [&jump, &SYSCALL_FUNCTION[jump.len()..]].concat()
+}
 
 #[allow(unsafe_code, reason = "the code is only copied into programs, and never runs in this process")]
 mod assembly {
-    use super::{BARE_CALL, BOOT, CLOCK_CODE, DATA, READING};
+    use super::{BARE_CALL, CLOCK_CODE, DATA, READING, REPLACED_FUNCTION};
 
     // The first routine takes a clock in r9d. It returns seconds in rax and nanoseconds in rdx, or sets the sign flag if
     // the reading needs a system call: for a clock of processor time, or when the thread has used up its readings.
@@ -136,7 +156,7 @@ mod assembly {
         "sub qword ptr [r8 + 16], 1",
         "js 4f",
         "add qword ptr [r8], {reading}",
-        "movabs rcx, {boot}",
+        "mov rcx, [r8 + 32]",
         "mov eax, 0x21",
         "bt eax, r9d",
         "cmovc rcx, [r8 + 8]",
@@ -195,12 +215,29 @@ mod assembly {
         "jmp 5b",
         ".org tribunal_clock_code + {bare_call}",
         "syscall",
+        "int3",
+        ".org tribunal_clock_code + {replaced_function}",
+        "cmp edi, {gettid}",
+        "jne 3f",
+        "movabs rax, {data}",
+        "mov rax, [rax + 24]",
+        "ret",
+        "3:",
+        "mov rax, rdi",
+        "mov rdi, rsi",
+        "mov rsi, rdx",
+        "mov rdx, rcx",
+        "mov r10, r8",
+        "mov r8, r9",
+        "mov r9, [rsp + 8]",
+        "jmp r11",
         ".org tribunal_clock_code + {length}",
         ".popsection",
         bare_call = const BARE_CALL,
+        replaced_function = const REPLACED_FUNCTION,
+        gettid = const libc::SYS_gettid,
         data = const DATA,
         reading = const READING,
-        boot = const BOOT,
         length = const CLOCK_CODE,
         clock_gettime = const libc::SYS_clock_gettime,
         gettimeofday = const libc::SYS_gettimeofday,
@@ -297,7 +334,7 @@ table! {
     SYS_wait4 => Emulated(|p, [id, status, options, usage, ..]| p.wait4(id as i32, status, options as i32, usage));
     SYS_waitid => Emulated(|p, [kind, id, info, options, ..]| p.waitid(kind as u32, id as i32, info, options as i32));
     SYS_getpid => Emulated(|p, _| p.reply_with_id(|p| p.thread().process));
-    SYS_gettid => Emulated(|p, _| p.reply_with_id(|p| p.current));
+    SYS_gettid => Emulated(|p, _| p.gettid());
     SYS_getppid => Emulated(|p, _| p.reply_with_id(|p| p.process().parent));
     SYS_getpgrp => Emulated(|p, _| p.reply_with_id(|p| p.process().group));
     SYS_getpgid => Emulated(|p, [id, ..]| Ok(p.process_by_id(id as i32)?.group as u64));
@@ -462,7 +499,9 @@ table! {
     SYS_getpriority => Emulated(|_, _| Ok(20));
     SYS_sched_getscheduler SYS_sched_setaffinity SYS_sched_setparam SYS_sched_setscheduler SYS_setpriority
         SYS_ioprio_get SYS_ioprio_set SYS_timer_getoverrun => Ignored;
-    SYS_arch_prctl SYS_brk SYS_madvise SYS_membarrier SYS_mincore SYS_mlock SYS_mlock2 SYS_mlockall
+    // The copy of a saved process could not get its heap's end back. The C library then uses `mmap`.
+    SYS_brk => Emulated(|p, _| if p.host().is_some() { p.free(Ok(0)) } else { p.pass() });
+    SYS_arch_prctl SYS_madvise SYS_membarrier SYS_mincore SYS_mlock SYS_mlock2 SYS_mlockall
         SYS_mprotect SYS_mremap SYS_munlock SYS_munlockall SYS_munmap SYS_pkey_alloc SYS_pkey_free SYS_pkey_mprotect
         SYS_set_robust_list SYS_getegid SYS_geteuid SYS_getgid SYS_getgroups SYS_getresgid SYS_getresuid
         SYS_getuid SYS_getrlimit SYS_setrlimit SYS_setgid SYS_setgroups SYS_setregid SYS_setresgid SYS_setresuid

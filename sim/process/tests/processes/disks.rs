@@ -1,6 +1,5 @@
 //! The disk of a host. Scripts start in it.
 
-use std::collections::BTreeMap;
 use std::fs;
 
 use tribunal_contract::{DiskError, NodeId};
@@ -61,16 +60,17 @@ fn a_crash_keeps_the_page_cache_until_the_power_fails() {
 
 #[test]
 fn each_operation_can_fail_once() {
-    let operations = BTreeMap::from([
+    let operations = [
         (DiskOp::Append, "printf 2 >> a"),
         (DiskOp::Create, "mkdir d"),
         (DiskOp::Open, "cat a"),
         (DiskOp::Read, "cat a"),
+        (DiskOp::Read, "$PROGRAM pread a"),
         (DiskOp::Remove, "rm a"),
         (DiskOp::Rename, "mv a b"),
         (DiskOp::Sync, "sync a"),
         (DiskOp::Truncate, "truncate -s 0 a"),
-    ]);
+    ];
     for (op, command) in operations {
         let fault = Fault::DiskFail { node: NODE, op, error: DiskError::Io, repeat: Repeat::Once };
         let script = format!("printf 1 > a; sleep 1; for try in 1 2; do ({command}) >/dev/null 2>&1; printf $?; done");

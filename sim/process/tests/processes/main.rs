@@ -6,3 +6,4 @@ mod faults;
 mod limits;
 mod programs;
 mod run;
+mod snapshots;

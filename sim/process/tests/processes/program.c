@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <netdb.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +22,38 @@ static void *count(void *letter) {
 static void *replace_program(void *unused) {
     execlp("echo", "echo", "replaced", NULL);
     return unused;
+}
+
+static void *print_ids(void *unused) {
+    char line[32];
+    syscall(SYS_write, 1, line, sprintf(line, "%ld ", syscall(SYS_gettid) - syscall(SYS_getpid)));
+    return unused;
+}
+
+static void handle(int number) {
+    write(1, "handled ", 8);
+}
+
+static void *read_first_letter(void *word) {
+    read(0, word, 1);
+    raise(SIGUSR1);
+    return NULL;
+}
+
+static int prepare_and_wait(const char *program, char *word) {
+    struct timespec before, after;
+    char magic[4] = "";
+    pthread_t reader;
+    int file = open(program, O_RDONLY);
+    read(file, magic, 1);
+    signal(SIGUSR1, handle);
+    sleep(2);
+    clock_gettime(CLOCK_MONOTONIC, &before);
+    pthread_create(&reader, NULL, read_first_letter, word);
+    pthread_join(reader, NULL);
+    clock_gettime(CLOCK_MONOTONIC, &after);
+    read(file, magic, 3);
+    return printf("%s %s %s\n", word, magic, after.tv_sec > before.tv_sec ? "later" : "earlier") < 0;
 }
 
 static void *spin(void *unused) {
@@ -72,6 +105,17 @@ int main(int argc, char **argv) {
         bytes[0] = 'x';
         msync(bytes, 2, MS_SYNC);
         bytes[1] = 'y';
+    } else if (!strcmp(argv[1], "prepared")) {
+        return prepare_and_wait(argv[0], strdup(argv[2]));
+    } else if (!strcmp(argv[1], "pread")) {
+        char byte;
+        return pread(open(argv[2], O_RDONLY), &byte, 1, 0) != 1;
+    } else if (!strcmp(argv[1], "thread-ids")) {
+        pthread_t other;
+        print_ids(NULL);
+        pthread_create(&other, NULL, print_ids, NULL);
+        pthread_join(other, NULL);
+        print_ids(NULL);
     } else if (!strcmp(argv[1], "stat-nothing")) {
         struct stat status;
         if (syscall(SYS_newfstatat, 0, NULL, &status, 0)) printf("%m\n");

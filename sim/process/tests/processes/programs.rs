@@ -102,3 +102,10 @@ fn a_loop_that_waits_for_a_file_lets_time_pass() {
 fn a_stat_without_a_path_fails() {
     assert_eq!(output_of("$PROGRAM stat-nothing"), "Bad address\n");
 }
+
+#[test]
+fn each_thread_gets_its_own_id_when_asking_no_longer_stops_it() {
+    let mut run = Run::on_host("$PROGRAM thread-ids");
+    run.finish();
+    assert_eq!(run.output, "0 1 0 ");
+}

@@ -37,25 +37,30 @@ pub struct Run {
 
 impl Run {
     pub fn start(seed: u64, script: &str) -> Run {
-        Run::new(seed, script, false)
+        Run::new(seed, script, false, false)
     }
 
     /// A script whose working folder is the disk of a host.
     pub fn on_host(script: &str) -> Run {
-        Run::new(1, script, true)
+        Run::new(1, script, true, false)
+    }
+
+    pub fn for_snapshot(script: &str) -> Run {
+        Run::new(1, script, true, true)
     }
 
     pub fn apply(&mut self, fault: Fault) {
         self.processes.apply(self.host.unwrap(), fault).unwrap();
     }
 
-    fn new(seed: u64, script: &str, has_host: bool) -> Run {
+    fn new(seed: u64, script: &str, has_host: bool, is_for_snapshot: bool) -> Run {
         let (folder, mut command) = (TempDir::new().unwrap(), Command::new("sh"));
         command.args(["-c", script]).env("PROGRAM", &*PROGRAM).env("LC_ALL", "C");
         let mut settings = Settings::new(Seed(seed), folder.path().into());
         settings.hosts.push(("broker1".into(), [198, 18, 0, 1].into()));
         settings.remote.push(REMOTE.parse().unwrap());
         settings.spin_limit = Duration::from_millis(500);
+        settings.is_for_snapshot = is_for_snapshot;
         let mut processes = Processes::new(settings).unwrap();
         let host = has_host.then(|| {
             let disk = folder.path().join("disk");

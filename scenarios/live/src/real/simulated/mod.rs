@@ -7,7 +7,7 @@
 //! | hosts, and the faults of their disks and processors | this file |
 //! | addresses, and connects that hang or are refused | `connections.rs` |
 //! | brokers that retry without a pause | `retries.rs` |
-//! | Kafka's tools, and the archive of its classes | `preparation.rs` |
+//! | Kafka's tools, and the saved JVM from which brokers start | `preparation.rs`, `WarmUp.java` |
 
 mod connections;
 mod preparation;
@@ -27,8 +27,8 @@ use tribunal_sim::{Config, Fault};
 
 pub(crate) use self::connections::{add_addresses, connect};
 pub(super) use self::connections::{own_address, proxy_address};
-pub(crate) use self::preparation::SPIN_LIMIT;
-pub(super) use self::preparation::run_tool;
+pub(crate) use self::preparation::{Launch, SPIN_LIMIT};
+pub(super) use self::preparation::{WARM_UP, run_tool, save_warm_jvm};
 pub(super) use self::retries::Retries;
 use super::at;
 use super::cluster::Cluster;

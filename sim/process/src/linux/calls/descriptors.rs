@@ -16,7 +16,8 @@ const LOCK_RETRY: u64 = 1_000_000;
 impl Processes {
     /// The object of a descriptor, if we know it.
     pub(super) fn object_of(&mut self, fd: i32) -> Option<u64> {
-        self.call().held.or_else(|| self.process().descriptors.get(&fd).map(|descriptor| descriptor.object))
+        let held = self.thread().call.as_ref().and_then(|call| call.held);
+        held.or_else(|| self.process().descriptors.get(&fd).map(|descriptor| descriptor.object))
     }
 
     /// Lets a change of an object wake the current call, which concerns no other descriptor.

@@ -48,7 +48,10 @@ impl Files {
             private: private.into_os_string().into_vec(),
             shared: shared.into_os_string().into_vec(),
             private_names: settings.private_names.iter().map(|name| name.clone().into_bytes()).collect(),
-            inodes: Inodes::new(made.duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_nanos() as u64),
+            inodes: Inodes::new(
+                made.duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_nanos() as u64,
+                settings.is_for_snapshot,
+            ),
             has_fifos: false,
             read: BTreeSet::new(),
         })

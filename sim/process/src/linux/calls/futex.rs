@@ -79,7 +79,7 @@ impl Processes {
             self.futexes.leave(thread);
             self.wake(thread);
         }
-        if let Some(waker) = self.threads.get_mut(&self.current).filter(|_| !woken.is_empty()) {
+        if let Some(waker) = self.threads.get_mut(self.current).filter(|_| !woken.is_empty()) {
             waker.idle_calls = 0;
         }
         woken.len() as u64

@@ -6,7 +6,6 @@ use super::time::{SECOND, split};
 use super::{LONGEST, Reply, set};
 use crate::linux::Processes;
 use crate::linux::paths::MEMORY;
-use crate::linux::shared_page::BOOT;
 use crate::linux::x86_64::MACHINE;
 
 impl Processes {
@@ -27,7 +26,7 @@ impl Processes {
 
     pub(in crate::linux) fn sysinfo(&mut self, to: u64) -> Reply {
         let mut info = [0; size_of::<libc::sysinfo>()];
-        set(&mut info, offset_of!(libc::sysinfo, uptime), ((BOOT + self.now) / SECOND).to_ne_bytes());
+        set(&mut info, offset_of!(libc::sysinfo, uptime), ((self.page.boot() + self.now) / SECOND).to_ne_bytes());
         set(&mut info, offset_of!(libc::sysinfo, totalram), MEMORY.to_ne_bytes());
         set(&mut info, offset_of!(libc::sysinfo, freeram), (MEMORY / 2).to_ne_bytes());
         set(&mut info, offset_of!(libc::sysinfo, mem_unit), 1_u32.to_ne_bytes());
@@ -44,7 +43,7 @@ impl Processes {
     pub(in crate::linux) fn times(&mut self, to: u64) -> Reply {
         let ticks = |nanos: u64| nanos / (SECOND / 100);
         let used = ticks(self.process_time());
-        self.store_if_given(to, &[used, 0, 0, 0]).map(|_| ticks(BOOT + self.now))
+        self.store_if_given(to, &[used, 0, 0, 0]).map(|_| ticks(self.page.boot() + self.now))
     }
 
     pub(in crate::linux) fn getcpu(&mut self, results: [u64; 2]) -> Reply {

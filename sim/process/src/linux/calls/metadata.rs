@@ -44,8 +44,8 @@ pub(in crate::linux) struct Inodes {
 }
 
 impl Inodes {
-    pub(super) fn new(began: u64) -> Inodes {
-        Inodes { all: BTreeMap::new(), last: 0, began }
+    pub(super) fn new(began: u64, is_for_snapshot: bool) -> Inodes {
+        Inodes { all: BTreeMap::new(), last: u64::from(is_for_snapshot) << 30, began }
     }
 
     fn get(&mut self, file: FileId) -> &mut Inode {

@@ -271,7 +271,7 @@ impl Processes {
     /// Reads the memory of the current program.
     pub(super) fn load(&self, address: u64, length: u64) -> Result<Vec<u8>, Halt> {
         let length = usize::try_from(length).ok().filter(|length| *length <= LONGEST).ok_or(Fails(libc::EINVAL))?;
-        self.threads[&self.current].tracee.read(address, length).ok_or(Fails(libc::EFAULT))
+        self.threads[self.current].tracee.read(address, length).ok_or(Fails(libc::EFAULT))
     }
 
     /// Writes to the memory of the current program. The result is 0.

@@ -81,7 +81,7 @@ impl Processes {
         }
         self.add_thread((if has(CLONE_THREAD) { own } else { id }, id), tracee, name);
         if has(libc::CLONE_CHILD_CLEARTID) {
-            self.threads.entry(id).and_modify(|thread| thread.clears = arguments.child_id);
+            self.threads[id].clears = arguments.child_id;
         }
         Ok(id)
     }
@@ -127,7 +127,7 @@ impl Processes {
         leader.resume_call();
         self.complete()?;
         let random = self.process().random.bytes(16);
-        self.prepare_program(leader, &random, false).map_err(|error| match error.kind() {
+        self.prepare_program(leader, &random, &[]).map_err(|error| match error.kind() {
             // It cannot open the memory that it is to share with this process.
             ErrorKind::PermissionDenied => {
                 self.unsupported("runs a program as another user, or one that it may not read")
@@ -151,7 +151,7 @@ impl Processes {
     /// Gives the current thread the ids of its process, as Linux has done in its `execve`.
     fn become_leader(&mut self) {
         let leader = self.process().leader;
-        let mut thread = self.threads.remove(&self.current).expect("the thread of a turn exists");
+        let mut thread = self.threads.remove(self.current).expect("the thread of a turn exists");
         thread.tracee = leader;
         self.current = thread.process;
         self.threads.insert(self.current, thread);
@@ -164,8 +164,8 @@ impl Processes {
         }
     }
 
-    fn threads_of(&self, process: Id) -> Vec<Id> {
-        self.threads.iter().filter(|(_, thread)| thread.process == process).map(|(id, _)| *id).collect()
+    pub(super) fn threads_of(&self, process: Id) -> Vec<Id> {
+        self.threads.iter().filter(|(_, thread)| thread.process == process).map(|(id, _)| id).collect()
     }
 
     pub(in crate::linux) fn exit_thread(&mut self, code: i32) -> Reply {
@@ -204,7 +204,7 @@ impl Processes {
         self.end_wait(id);
         self.scheduler.ready.retain(|ready| *ready != id);
         self.futexes.leave(id);
-        let thread = self.threads.remove(&id).expect("the thread exists");
+        let thread = self.threads.remove(id).expect("the thread exists");
         if let Some(call) = &thread.call {
             self.release_held(call);
         }

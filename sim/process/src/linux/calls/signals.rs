@@ -65,9 +65,9 @@ impl Signal {
     }
 }
 
-/// The handler and the flags of each signal that a process has set an action for.
-#[derive(Clone, Default)]
-pub(in crate::linux) struct SignalActions(BTreeMap<i32, (usize, i32)>);
+/// The handler, the flags and the rest of the `struct sigaction` of each signal that a process has set an action for.
+#[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
+pub(in crate::linux) struct SignalActions(BTreeMap<i32, (usize, i32, [u64; 2])>);
 
 #[derive(PartialEq, Eq)]
 enum Effect {
@@ -81,30 +81,37 @@ enum Effect {
 impl SignalActions {
     fn effect(&self, number: i32) -> Effect {
         match (self.0.get(&number).copied().unwrap_or_default(), number) {
-            ((libc::SIG_IGN, _), _) | ((libc::SIG_DFL, _), SIGCHLD | SIGCONT | libc::SIGURG | libc::SIGWINCH) => {
+            ((libc::SIG_IGN, ..), _) | ((libc::SIG_DFL, ..), SIGCHLD | SIGCONT | libc::SIGURG | libc::SIGWINCH) => {
                 Effect::None
             }
-            ((libc::SIG_DFL, _), _) if STOPPING.contains(&number) => Effect::Stops,
-            ((libc::SIG_DFL, _), _) => Effect::Terminates,
-            ((_, flags), _) => Effect::Handled(flags),
+            ((libc::SIG_DFL, ..), _) if STOPPING.contains(&number) => Effect::Stops,
+            ((libc::SIG_DFL, ..), _) => Effect::Terminates,
+            ((_, flags, _), _) => Effect::Handled(flags),
         }
+    }
+
+    /// Each signal with its action, as Linux takes it.
+    pub(in crate::linux) fn structures(&self) -> impl Iterator<Item = (i32, Vec<u8>)> {
+        self.0.iter().map(|(signal, &(handler, flags, [restorer, mask]))| {
+            (*signal, [handler as u64, u64::from(flags as u32), restorer, mask].map(u64::to_ne_bytes).concat())
+        })
     }
 
     /// Whether children vanish at their end, without a wait.
     pub(super) fn discards_children(&self) -> bool {
         self.0
             .get(&SIGCHLD)
-            .is_some_and(|(handler, flags)| *handler == libc::SIG_IGN || flags & libc::SA_NOCLDWAIT != 0)
+            .is_some_and(|(handler, flags, _)| *handler == libc::SIG_IGN || flags & libc::SA_NOCLDWAIT != 0)
     }
 
     /// Whether SIGCHLD also comes when a child stops or goes on.
     fn reports_stops(&self) -> bool {
-        self.0.get(&SIGCHLD).is_none_or(|(_, flags)| flags & libc::SA_NOCLDSTOP == 0)
+        self.0.get(&SIGCHLD).is_none_or(|(_, flags, _)| flags & libc::SA_NOCLDSTOP == 0)
     }
 
     /// A new program has none of the handlers.
     pub(super) fn reset_handlers(&mut self) {
-        self.0.retain(|_, (handler, _)| *handler == libc::SIG_IGN);
+        self.0.retain(|_, (handler, ..)| *handler == libc::SIG_IGN);
     }
 }
 
@@ -118,10 +125,13 @@ fn add(pending: &mut Vec<Signal>, signal: Signal) {
 impl Processes {
     pub(in crate::linux) fn sigaction(&mut self, number: i32, action: u64) -> Reply {
         // The former action may be stored at the same address.
-        let new = (action != 0).then(|| self.load(action, 16)).transpose()?;
+        let new = (action != 0).then(|| self.load(action, 32)).transpose()?;
         self.pass()?;
         if let Some(new) = new {
-            self.process().actions.0.insert(number, (word(&new, 0) as usize, word(&new, 8) as i32));
+            self.process()
+                .actions
+                .0
+                .insert(number, (word(&new, 0) as usize, word(&new, 8) as i32, [word(&new, 16), word(&new, 24)]));
         }
         Ok(0)
     }
@@ -145,7 +155,7 @@ impl Processes {
 
     pub(in crate::linux) fn kill_thread(&mut self, id: Id, number: i32) -> Reply {
         let signal = Signal { number, code: libc::SI_TKILL, source: self.thread().process, value: 0 };
-        self.send_signal(signal, self.threads.contains_key(&id), |p| p.signal_thread(id, signal))
+        self.send_signal(signal, self.threads.contains(id), |p| p.signal_thread(id, signal))
     }
 
     fn send_signal(&mut self, signal: Signal, has_target: bool, send: impl FnOnce(&mut Processes)) -> Reply {
@@ -155,12 +165,12 @@ impl Processes {
             _ if signal.is_valid() => send(self),
             _ => return Err(Fails(EINVAL)),
         }
-        if self.threads.contains_key(&self.current) { Ok(0) } else { Err(Halt::Ended) }
+        if self.threads.contains(self.current) { Ok(0) } else { Err(Halt::Ended) }
     }
 
     /// The signals that a thread does not take now.
     fn mask_of(&self, id: Id) -> u64 {
-        let thread = &self.threads[&id];
+        let thread = &self.threads[id];
         let of_call = thread.call.as_ref().map(|call| (call.mask, call.awaited));
         let (mask, awaited) = of_call.unwrap_or_default();
         mask.unwrap_or_else(|| thread.tracee.blocked_signals()) & !awaited & !UNBLOCKABLE
@@ -171,8 +181,11 @@ impl Processes {
         if signal.number == SIGCONT {
             self.continue_process(id);
         }
-        let mut threads = self.threads.iter().filter(|(_, thread)| thread.process == id).map(|(thread, _)| *thread);
-        match (threads.find(|thread| self.mask_of(*thread) & signal.bit() == 0), self.processes.get_mut(&id)) {
+        let threads = self.threads_of(id);
+        match (
+            threads.into_iter().find(|thread| self.mask_of(*thread) & signal.bit() == 0),
+            self.processes.get_mut(&id),
+        ) {
             (Some(thread), _) => self.signal_thread(thread, signal),
             (None, Some(process)) => add(&mut process.signals, signal),
             (None, None) => {}
@@ -180,7 +193,7 @@ impl Processes {
     }
 
     pub(in crate::linux) fn signal_thread(&mut self, id: Id, signal: Signal) {
-        let Some(thread) = self.threads.get_mut(&id) else { return };
+        let Some(thread) = self.threads.get_mut(id) else { return };
         let process = thread.process;
         add(&mut thread.signals, signal);
         match signal.number {

@@ -99,7 +99,7 @@ impl Processes {
         Ok(result)
     }
 
-    pub(super) fn attempt_read(&mut self, fd: i32) -> Result<(), Halt> {
+    pub(in crate::linux) fn attempt_read(&mut self, fd: i32) -> Result<(), Halt> {
         self.file_on_disk(fd).map_or(Ok(()), |_| self.own_host().attempt(DiskOp::Read))
     }
 
@@ -130,7 +130,7 @@ impl Processes {
         Ok(length)
     }
 
-    fn offset_and_flags(&mut self, fd: i32) -> Option<(u64, i32)> {
+    pub(in crate::linux) fn offset_and_flags(&mut self, fd: i32) -> Option<(u64, i32)> {
         let info = fs::read_to_string(format!("/proc/{}/fdinfo/{fd}", self.thread().tracee.0)).ok()?;
         let field = |name: &str| info.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
         Some((field("pos:")?.parse().ok()?, i32::from_str_radix(field("flags:")?, 8).ok()?))

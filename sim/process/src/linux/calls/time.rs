@@ -8,7 +8,6 @@ use super::Halt::{self, Fails};
 use super::{Reply, Signal, int, word};
 use crate::linux::objects::Kind;
 use crate::linux::schedule::Timer;
-use crate::linux::shared_page::BOOT;
 use crate::linux::{Id, Processes};
 
 pub(super) const SECOND: u64 = 1_000_000_000;
@@ -73,7 +72,7 @@ impl Processes {
                 Some(self.tree().wall_offset)
             }
             ..0 | libc::CLOCK_PROCESS_CPUTIME_ID | libc::CLOCK_THREAD_CPUTIME_ID => None,
-            _ => Some(BOOT),
+            _ => Some(self.page.boot()),
         }
     }
 

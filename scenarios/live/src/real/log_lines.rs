@@ -1,0 +1,168 @@
+//! What Kafka's log lines show: the statements that a run has reached, and the exceptions that nothing has handled.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+
+use tribunal_contract::{NodeId, SortedMap, SortedSet};
+use tribunal_model::Property;
+use tribunal_sim::stable_hash;
+use tribunal_world::internal::{Mark, MarkClass, Trial};
+
+use super::cluster::Cluster;
+use super::node::Node;
+
+/// The number of a message's first words that tell its statement from the others of its class.
+const WORDS: usize = 4;
+/// What the JVM, Kafka's threads and its scheduler print for an exception that ends a thread or a task.
+const UNCAUGHT: [&str; 3] = ["Exception in thread ", "Uncaught exception in ", "]: Error due to"];
+/// The exceptions with which a fault of the disk reaches a thread.
+const OF_DISKS: [&str; 3] = ["IOException", "KafkaStorageException", "CorruptRecordException"];
+
+/// The level, the class and the message of a log line.
+pub(crate) fn parts_of_log_line(line: &str) -> Option<(&str, &str, &str)> {
+    let (head, message) = line.split_once(" - ")?;
+    let mut words = head.split_whitespace().rev();
+    let (logger, level) = (words.next()?, words.next()?);
+    Some((level, logger.rsplit('.').next()?, message))
+}
+
+/// A hash that the lines of one statement share. Names and numbers differ between them, and so does a prefix in brackets.
+fn statement(line: &str) -> Option<u64> {
+    let (level, class, message) = parts_of_log_line(line)?;
+    let text = message.strip_prefix('[').and_then(|rest| rest.split_once(']')).map_or(message, |(_, text)| text);
+    let words = text.split(' ').filter(|word| word.len() < 20 && word.bytes().all(|byte| byte.is_ascii_alphabetic()));
+    Some(stable_hash(&(level, class, Vec::from_iter(words.take(WORDS)))))
+}
+
+#[derive(Debug, PartialEq)]
+struct Uncaught<'t> {
+    /// The class and the message of its innermost cause.
+    exception: &'t str,
+    /// Kafka's innermost method on that cause's stack, with its file and line.
+    place: &'t str,
+    is_of_disk: bool,
+}
+
+impl Uncaught<'_> {
+    /// The exception that the first line of this text announces, if it does.
+    fn at(text: &str) -> Option<Uncaught<'_>> {
+        let (first, rest) = text.split_once('\n')?;
+        UNCAUGHT.iter().find(|start| first.contains(**start))?;
+        let mut lines = rest.lines();
+        let mut exception = match parts_of_log_line(first) {
+            Some(("ERROR", ..)) => lines.next()?,
+            _ => first.strip_prefix(UNCAUGHT[0])?.split_once("\" ")?.1,
+        };
+        let names_disk = |line: &str| OF_DISKS.iter().any(|name| line.contains(name)) || line.contains(".nio.file.");
+        let (mut place, mut is_of_disk) = (None, names_disk(exception));
+        for line in lines.take_while(|line| !line.starts_with(|first: char| first.is_ascii_digit())) {
+            if let Some(cause) = line.strip_prefix("Caused by: ") {
+                (exception, place, is_of_disk) = (cause, None, is_of_disk || names_disk(cause));
+            }
+            place = place.or(line.strip_prefix("\tat ").filter(|method| method.contains("kafka.")));
+        }
+        Some(Uncaught { exception, place: place.unwrap_or("an unknown method"), is_of_disk })
+    }
+
+    /// Such as `NullPointerException` and `Partition.makeLeader`.
+    fn signature(&self) -> Vec<String> {
+        let last_names = |text: &str, count: usize| {
+            let names = Vec::from_iter(text.split([':', '(']).next().unwrap_or_default().split('.'));
+            names[names.len().saturating_sub(count)..].join(".")
+        };
+        vec![last_names(self.exception, 1), last_names(self.place, 2)]
+    }
+}
+
+/// What the brokers' logs have shown so far.
+#[derive(Default)]
+pub(super) struct LogLines {
+    /// For each broker, the bytes that are read, and the length of its log at the last look.
+    read: SortedMap<NodeId, (u64, u64)>,
+    statements: SortedSet<u64>,
+    /// The description of each uncaught exception, by its signature and by whether a fault of the disk explains it.
+    uncaught: SortedMap<(Vec<String>, bool), String>,
+}
+
+impl Cluster {
+    /// Reads the lines that a broker had logged at the last look. By now their stack traces are complete.
+    pub(super) fn read_log_lines(&self, node: &Node) -> Option<()> {
+        let (seen, length) = (&mut self.view.borrow_mut().log_lines, self.release().map(|_| node.log_length())?);
+        let (read, until) = seen.read.entry(node.id).or_default();
+        let until = Some(std::mem::replace(until, length)).filter(|until| *read < *until)?;
+        let mut bytes = vec![0; length.checked_sub(*read)? as usize];
+        File::open(node.log()).ok()?.read_exact_at(&mut bytes, *read).ok()?;
+        // Positions in the text must be those in the file.
+        bytes.iter_mut().filter(|byte| !byte.is_ascii()).for_each(|byte| *byte = b'?');
+        let mut text = str::from_utf8(&bytes).ok()?;
+        while let Some((line, rest)) = text.split_once('\n').filter(|_| *read < until) {
+            seen.statements.extend(statement(line));
+            if let Some(one) = Uncaught::at(text) {
+                let has_cause = one.is_of_disk && node.has_faulty_disk();
+                seen.uncaught.entry((one.signature(), has_cause)).or_insert_with(|| self.report(node, &one, has_cause));
+            }
+            (text, *read) = (rest, *read + line.len() as u64 + 1);
+        }
+        Some(())
+    }
+
+    /// Reads the rest of the log of a process that is about to be forgotten.
+    pub(super) fn read_last_log_lines(&self, node: &Node) {
+        self.read_log_lines(node);
+        self.read_log_lines(node);
+    }
+
+    /// In real time it is only a note, because the run could not be repeated to find its cause.
+    fn report(&self, node: &Node, uncaught: &Uncaught<'_>, has_cause: bool) -> String {
+        let (Uncaught { exception, place, .. }, facts) = (uncaught, &mut *self.facts.borrow_mut());
+        let detail = format!("b{} has an uncaught exception in {place}: {exception:.300}", node.id.0);
+        match node.is_simulated() {
+            _ if has_cause => facts.notes.push(format!("after a fault of its disk, {detail}")),
+            true => facts.findings.push((Property::NoNeedlessStop, None, detail.clone())),
+            false => facts.notes.push(detail.clone()),
+        }
+        detail
+    }
+
+    /// Adds the log statements and the error codes that the run has reached to its coverage.
+    pub(super) fn add_marks(&self, trial: &mut Trial) {
+        let view = self.view.borrow();
+        let hashes = view.log_lines.statements.iter().copied().chain(view.errors.iter().map(stable_hash));
+        trial.marks.extend(hashes.map(|hash| Mark { class: MarkClass::Observation, hash }));
+    }
+
+    /// Lets a hunt tell uncaught exceptions apart by their class and place, whichever faults have led to them.
+    pub(crate) fn name_exceptions(&self, trial: &mut Trial) {
+        for ((signature, _), detail) in &self.view.borrow().log_lines.uncaught {
+            let own = trial.violations.iter_mut().filter(|violation| violation.detail.contains(detail));
+            own.for_each(|violation| violation.signature.tuple.clone_from(signature));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_of_one_statement_count_once() {
+        let of = |message: &str| statement(&format!("7 [main] INFO kafka.cluster.Partition - {message}")).unwrap();
+        let shrinks = of("[Partition orders-0 broker=1] Shrinking ISR from 1,2 to 1");
+        assert_eq!(shrinks, of("[Partition payments-2 broker=3] Shrinking ISR from 3,1,2 to 3,2"));
+        assert_ne!(shrinks, of("[Partition orders-0 broker=1] ISR updated to 1"));
+    }
+
+    #[test]
+    fn an_uncaught_exception_is_named_after_its_innermost_cause() {
+        let stack = "java.lang.RuntimeException: wrapped\n\tat kafka.Outer.run(Outer.scala:1)\nCaused by: java.io.IOException: full\n\
+                     \tat java.base/sun.nio.Files.write(Native Method)\n\tat kafka.log.Log.roll(Log.scala:7)\n\
+                     9 [main] INFO kafka.Other - next\nCaused by: another\n";
+        for head in ["8 [cleaner] ERROR kafka.log.LogCleaner - [cleaner]: Error due to\n", "Exception in thread \"a\" "]
+        {
+            let text = format!("{head}{stack}");
+            let found = Uncaught::at(&text).unwrap();
+            assert_eq!((found.signature().join(" "), found.is_of_disk), ("IOException Log.roll".to_owned(), true));
+        }
+        assert_eq!(Uncaught::at(&format!("8 [handler] ERROR kafka.Replicas - Error processing append\n{stack}")), None);
+    }
+}

@@ -1,0 +1,61 @@
+//! The system calls that need no stop. They would be half of the calls of a Kafka broker, and neither takes simulated time.
+//!
+//! A JVM asks for its thread's id several times for each method that it compiles. Kafka reads the headers of batches one by one,
+//! each with a `pread`.
+
+use tribunal_sim::DiskOp;
+
+use super::Processes;
+use super::calls::{Halt, Reply};
+use super::x86_64::{SYSCALL_FUNCTION, jump_to_syscall_function};
+
+/// The instructions of a seccomp filter, which stops every call unless `pread` is let through.
+pub(super) fn filter(lets_reads_through: bool) -> Vec<u64> {
+    let instruction = |code: u32, skipped_if_equal: u64, value: u32| {
+        u64::from(code) | skipped_if_equal << 16 | u64::from(value) << 32
+    };
+    let stop = instruction(libc::BPF_RET, 0, libc::SECCOMP_RET_TRACE);
+    if !lets_reads_through {
+        return vec![stop];
+    }
+    vec![
+        instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0),
+        instruction(libc::BPF_JMP | libc::BPF_JEQ, 1, libc::SYS_pread64 as u32),
+        stop,
+        instruction(libc::BPF_RET, 0, libc::SECCOMP_RET_ALLOW),
+    ]
+}
+
+impl Processes {
+    /// If the call comes from glibc's function `syscall`, that function gets later answers from the shared page.
+    pub(super) fn gettid(&mut self) -> Reply {
+        let (tracee, after) = (self.thread().tracee, self.call().registers.instruction());
+        let start = after.wrapping_sub(SYSCALL_FUNCTION.len() as u64);
+        if tracee.read(start, SYSCALL_FUNCTION.len()).is_some_and(|code| code == SYSCALL_FUNCTION) {
+            // Other threads can stand only at the `syscall` instruction or after it, which stays in its place.
+            for (address, code) in (start..).step_by(8).zip(jump_to_syscall_function().as_chunks().0) {
+                tracee.write_code(address, u64::from_ne_bytes(*code)).map_err(|_| self.lost())?;
+            }
+        }
+        self.free(Ok(self.current as u64))
+    }
+
+    /// Whether the current thread must also stop before and after the calls that its filter lets through.
+    pub(super) fn may_fail_read(&mut self) -> bool {
+        self.host().is_some_and(|host| host.fails(DiskOp::Read))
+    }
+
+    /// Replaces the result of a `pread` that has just returned, if a fault makes it fail.
+    pub(super) fn review_read(&mut self) -> Result<(), Halt> {
+        let tracee = self.thread().tracee;
+        let registers = tracee.registers().map_err(|_| self.lost())?;
+        // Before a call, the result is ENOSYS.
+        if registers.number() == libc::SYS_pread64
+            && registers.result() >= 0
+            && let Err(Halt::Fails(error)) = self.attempt_read(registers.arguments()[0] as i32)
+        {
+            tracee.set_registers(&registers.returning(-i64::from(error))).map_err(|_| self.lost())?;
+        }
+        Ok(())
+    }
+}
