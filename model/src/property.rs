@@ -98,7 +98,7 @@ tribunal_common::named! {
             G2Item = "g2-item", "Transactions depend on each other in a cycle in which several miss a write of the next (G2-item).";
             GSingle = "g-single", "Transactions depend on each other in a cycle in which one misses a write of the next (G-single).";
             GroupMissed = "group-missed", "A group that commits after processing skips an acknowledged record.";
-            GroupRepeated = "group-repeated", "A group that commits before processing processes a record more than once.";
+            GroupRepeated = "group-repeated", "A group that commits before processing processes a record more than once. Or a client library with automatic commits does so at a clean rebalance.";
             ReaderSkipped = "reader-skipped", "A consumer without a group skips no acknowledged record, even where Kafka lets it.";
             GroupSkipped = "group-skipped", "A group never processes an acknowledged record, for any reason: expired offsets, retention, a start from the latest offset. Kafka allows it, so it is only a note unless the scenario names it.";
             InconsistentOffsets = "inconsistent-offsets", "One offset of a partition holds two values, or a consumer gets a record with another key, timestamp or headers than were sent or read before.";
@@ -131,7 +131,7 @@ tribunal_common::named! {
             NoNeedlessStop = "no-needless-stop", "A broker stops, refuses to start or takes its log directory offline only on command, if its disk has failed since the process started, or after corruption or a failed sync.";
             ReplicasSpread = "replicas-spread", "The controller places the replicas of a new partition on as many racks as it can (KIP-36).";
             RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound. Ages are not checked if clocks jump or timestamps come from a file.";
-            ServedInTime = "served-in-time", "A producer that sends valid records to a partition with enough in-sync replicas has one acknowledged within a bound. With transactions, every other partition must be writable too.";
+            ServedInTime = "served-in-time", "A producer that sends valid records to a partition with enough in-sync replicas has one acknowledged within a bound. With transactions, every other partition must be writable too. While a broker is stopped, a client library goes on reading and ending transactions with the others.";
             StalledFollowerLeaves = "stalled-follower-leaves", "A follower that lacks records and fetches none leaves the ISR within a bound, while its leader can reach the controller.";
             TransactionTimesOut = "transaction-times-out", "A coordinator that can write ends a transaction within a bound after its `transaction.timeout.ms` (KIP-98).";
         }

@@ -1,6 +1,9 @@
 //! Divides a hunt's time among its generators. Time is counted in events, which are the same on every machine.
 
+use tribunal_world::internal::HuntScope;
+
 use crate::space::focus::Focus;
+use crate::space::themes::Theme;
 
 /// Where the scenario of a run comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -13,6 +16,7 @@ pub(super) enum Generator {
     Lasting,
     /// A variation of an earlier run.
     Neighbour,
+    Theme(Theme),
     /// The whole space, in which features meet and traffic may be heavy.
     Whole,
 }
@@ -40,6 +44,28 @@ const SHARES: [(Generator, u64, u64); 19] = [
     (Generator::Whole, 8, 18),
 ];
 
+/// The shares of the runs where they start programs: in a hunt of a client library, and in one of brokers.
+const SHARES_OF_PROGRAMS: [(Generator, u64, u64); 18] = [
+    (Generator::Branch, 10, 10),
+    (Generator::Focus(Focus::Clients), 8, 3),
+    (Generator::Focus(Focus::Compaction), 3, 6),
+    (Generator::Focus(Focus::Groups), 9, 7),
+    (Generator::Focus(Focus::Operations), 2, 9),
+    (Generator::Focus(Focus::Pipeline), 5, 5),
+    (Generator::Focus(Focus::Quorum), 0, 7),
+    (Generator::Focus(Focus::Replication), 0, 9),
+    (Generator::Focus(Focus::Storage), 0, 9),
+    (Generator::Focus(Focus::Transactions), 6, 7),
+    (Generator::Handovers, 2, 3),
+    (Generator::Lasting, 0, 5),
+    (Generator::Neighbour, 4, 4),
+    (Generator::Theme(Theme::CleanRebalances), 12, 1),
+    (Generator::Theme(Theme::LongStop), 20, 3),
+    (Generator::Theme(Theme::OneBroker), 8, 4),
+    (Generator::Theme(Theme::Requests), 28, 10),
+    (Generator::Whole, 0, 3),
+];
+
 /// What drawing, starting and judging a run cost, in events.
 const OVERHEAD: u64 = 1_000;
 /// A run has this part in the moving averages.
@@ -58,28 +84,41 @@ struct Account {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Budget([Account; SHARES.len()]);
+pub(super) struct Budget(Vec<Account>);
 
 impl Default for Budget {
     fn default() -> Budget {
-        Budget(SHARES.map(|(generator, share, thousands)| Account {
-            generator,
-            share,
-            events: thousands * 1_000,
-            new_marks: MOST_NEW * SCALE,
-        }))
+        Budget(
+            SHARES
+                .map(|(generator, share, thousands)| Account {
+                    generator,
+                    share,
+                    events: thousands * 1_000,
+                    new_marks: MOST_NEW * SCALE,
+                })
+                .into(),
+        )
     }
 }
 
 impl Budget {
+    /// The start of programs costs more than events, so all runs count alike.
+    pub(super) fn of_programs(scope: &HuntScope) -> Budget {
+        let all = SHARES_OF_PROGRAMS.into_iter().map(|(generator, of_library, of_brokers)| {
+            let share = if scope.library.is_some() { of_library } else { of_brokers };
+            Account { generator, share, events: OVERHEAD, new_marks: MOST_NEW * SCALE }
+        });
+        Budget(all.filter(|one| one.share > 0).collect())
+    }
+
     /// The generator of a seed. Its share of the time is halved or doubled at most, by the new marks that it finds per event.
     pub(super) fn choose(&self, seed: u64, has_parents: bool) -> Generator {
         let gain = |one: &Account| 1 + one.new_marks * SCALE * SCALE / one.events;
         let usual = self.0.iter().map(gain).sum::<u64>() / self.0.len() as u64;
-        let weights = self.0.map(|one| match one.generator {
+        let weights = Vec::from_iter(self.0.iter().map(|one| match one.generator {
             Generator::Branch | Generator::Neighbour if !has_parents => 0,
-            _ => 1 + one.share * (gain(&one) * SCALE / usual).clamp(SCALE / 2, SCALE * 2) * SCALE / one.events,
-        });
+            _ => 1 + one.share * (gain(one) * SCALE / usual).clamp(SCALE / 2, SCALE * 2) * SCALE / one.events,
+        }));
         // Multiples of the golden ratio spread evenly, so any few consecutive seeds use every generator.
         let place = ((seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32) * weights.iter().sum::<u64>()) >> 32;
         let mut sum = 0;

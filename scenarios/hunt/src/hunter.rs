@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use tribunal_common::ObsKind;
-use tribunal_language::internal::{Scenario, Source};
+use tribunal_language::internal::{Scenario, Seeds};
 use tribunal_reports::HuntExcuses;
 use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
@@ -29,12 +29,20 @@ pub struct Hunted {
     pub failures: Vec<Failure>,
     /// Seeds whose plan ran twice with different traces.
     pub not_deterministic: Vec<u64>,
+    /// The seeds whose programs failed in a way that says nothing about a property, each with the reason. They count as
+    /// inconclusive.
+    pub errors: Vec<(u64, String)>,
     /// The first seed that was not run; none if all were.
     pub go_on_at: Option<u64>,
 }
 
 /// The number of runs in the figures of the record, which bounds its size.
 const KEPT_RUNS: usize = 5_000;
+
+/// The seeds of a round whose runs start programs and repeat. Such a hunt has few runs to learn from.
+const ROUND_OF_PROGRAMS: usize = 16;
+/// A hunt ends if this many runs have all ended in an error.
+const HOPELESS: u64 = 3;
 
 /// Hunts in the given scenarios, or in the whole space and the catalog if none are given. The hunt ends when the seeds
 /// or the budget are used up, or when `stop` is set.
@@ -61,6 +69,14 @@ pub(crate) fn hunt_with(
     reporter: &mut dyn HuntReporter,
 ) -> Result<Hunted, RunError> {
     let mut hunter = Hunter::new(files, options, world);
+    if files.is_empty() {
+        hunter.pool = Pool::new(world.hunt_scope().map_err(RunError::new)?);
+    }
+    let size = match () {
+        () if world.runs_in_real_time() => options.jobs.get(),
+        () if world.starts_programs() => ROUND_OF_PROGRAMS,
+        () => ROUND,
+    };
     (hunter.pool.has_newer_keys, hunter.pool.can_branch) = (has_newer_keys, has_newer_keys && world.can_branch());
     let started = Instant::now();
     let (part, parts) = options.part;
@@ -69,11 +85,11 @@ pub(crate) fn hunt_with(
     loop {
         let spent = options.budget.is_some_and(|budget| started.elapsed() >= budget);
         let found = options.fail_fast && !hunter.failures.is_empty();
-        if spent || found || stop.load(Ordering::Relaxed) {
+        let is_hopeless = hunter.errors.len() as u64 == hunter.shard.runs.max(HOPELESS);
+        if spent || found || is_hopeless || stop.load(Ordering::Relaxed) {
             break;
         }
-        let round: Vec<u64> =
-            seeds.by_ref().take(if world.starts_programs() { options.jobs.get() } else { ROUND }).collect();
+        let round: Vec<u64> = seeds.by_ref().take(size).collect();
         if round.is_empty() {
             break;
         }
@@ -98,6 +114,7 @@ pub(crate) fn hunt_with(
         excuses: hunter.excuses,
         failures: hunter.failures,
         not_deterministic: hunter.not_deterministic,
+        errors: hunter.errors,
         go_on_at,
     })
 }
@@ -112,6 +129,7 @@ struct Hunter<'h> {
     excuses: HuntExcuses,
     failures: Vec<Failure>,
     not_deterministic: Vec<u64>,
+    errors: Vec<(u64, String)>,
 }
 
 /// The result of one seed.
@@ -142,6 +160,7 @@ impl<'h> Hunter<'h> {
             shard: ShardRecord { from, until, part, parts, done_until: from, ..ShardRecord::default() },
             failures: Vec::new(),
             not_deterministic: Vec::new(),
+            errors: Vec::new(),
         }
     }
 
@@ -186,7 +205,15 @@ impl<'h> Hunter<'h> {
             if index != taken || self.options.fail_fast && !self.failures.is_empty() {
                 break;
             }
-            self.take(seeds[index], one?, reporter)?;
+            match one {
+                // The released result has no place for errors.
+                Err(error) if self.world.starts_programs() && self.pool.has_newer_keys => {
+                    self.shard.runs += 1;
+                    self.shard.inconclusive += 1;
+                    self.errors.push((seeds[index], error.to_string()));
+                }
+                one => self.take(seeds[index], one?, reporter)?,
+            }
             taken += 1;
         }
         Ok(taken)
@@ -199,12 +226,7 @@ impl<'h> Hunter<'h> {
         }
         let name = format!("hunt-{seed:x}");
         let invalid = |wrong| RunError::new(format!("seed {seed:#x} drew no valid scenario:\n{wrong}"));
-        let mut draft = if self.world.starts_programs() {
-            let text = self.world.draw(seed, &name).unwrap_or_else(|| space::real::scenario(seed, &name));
-            Draft::new(Scenario::parse(Source::new(&*name, text)).map_err(invalid)?.into(), seed)
-        } else {
-            self.pool.next(seed, &name)
-        };
+        let mut draft = self.pool.next(seed, &name);
         if draft.generator != Some(Generator::Catalog) {
             let path = RunFolder::path_of(&self.options.out, &name, draft.seed).join("scenario.toml");
             draft.scenario =
@@ -224,7 +246,17 @@ impl<'h> Hunter<'h> {
             }
         }
         let plan = Arc::new(plan);
-        let trial = run_caught(self.world, &plan, &How { bugs, coverage: true, ..How::default() })?;
+        let trial = run_caught(self.world, &plan, &How { bugs, coverage: true, ..How::default() });
+        if trial.is_err() && self.files.is_empty() {
+            // The error names this file.
+            let folder = RunFolder::create(&RunFolder::path_of(&self.options.out, &plan.scenario, plan.seed))?;
+            folder.write_text(
+                "scenario.toml",
+                &Scenario { seeds: Seeds { start: plan.seed, end: plan.seed + 1 }, ..(*draft.scenario).clone() }
+                    .to_toml(),
+            )?;
+        }
+        let trial = trial?;
         let mut same = true;
         if self.options.check_determinism {
             same = run_caught(self.world, &plan, &How { bugs, ..How::default() })?.trace_hash == trial.trace_hash;

@@ -6,6 +6,5 @@ pub use crate::failure::Failure;
 pub use crate::hunter::{Hunted, hunt};
 pub use crate::shrink::chunks::{Start, remove_chunks};
 pub use crate::shrink::shrunk::{Shrunk, shrink, shrink_while};
-pub use crate::space::episodes::scenario_of_episodes;
 pub use crate::space::whole::{draw, written};
 pub use crate::sweep::request::SweepRequest;

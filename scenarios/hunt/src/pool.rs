@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use tribunal_language::internal::{Branch, Plan, Scenario, Timing};
 use tribunal_language::plan::Stream;
-use tribunal_world::internal::{Activities, Activity, Mark, Trial};
+use tribunal_world::internal::{Activities, Activity, HuntScope, Mark, Trial};
 
 use crate::budget::{Budget, Generator};
 use crate::catalog::Catalog;
 use crate::mutate;
 use crate::space::draws::Draws;
 use crate::space::reactions::{Moment, Reaction};
-use crate::space::{handovers, lasting, whole};
+use crate::space::{handovers, lasting, limits, themes, whole};
 
 /// The number of runs that are kept for each activity and each generator, and of those that have neighbours.
 const KEPT: usize = 12;
@@ -26,7 +26,7 @@ const MOST_BRANCHES: usize = 4;
 /// A run that a hunt has chosen.
 #[derive(Clone, Debug)]
 pub(super) struct Draft {
-    /// `None` for a user's file, and on real brokers.
+    /// `None` for a user's file.
     pub(super) generator: Option<Generator>,
     pub(super) scenario: Arc<Scenario>,
     /// The plan's seed. A branch has that of the run that it continues.
@@ -80,6 +80,8 @@ pub(super) struct Pool {
     /// Whether plans may have the keys that their released form lacks, and branches.
     pub(super) has_newer_keys: bool,
     pub(super) can_branch: bool,
+    /// `None` in a world that starts no programs.
+    scope: Option<HuntScope>,
     catalog: Catalog,
     budget: Budget,
     marks: BTreeSet<Mark>,
@@ -93,8 +95,27 @@ pub(super) struct Pool {
 }
 
 impl Pool {
+    pub(super) fn new(scope: Option<HuntScope>) -> Pool {
+        Pool { budget: scope.as_ref().map(Budget::of_programs).unwrap_or_default(), scope, ..Pool::default() }
+    }
+
     /// The run of a seed in a hunt without files.
     pub(super) fn next(&self, seed: u64, name: &str) -> Draft {
+        let mut draft = self.draw(seed, name);
+        if let Some(scope) = &self.scope {
+            let (scenario, draws) = (Arc::make_mut(&mut draft.scenario), &mut Draws::new(seed, "programs"));
+            match draft.generator {
+                // Its parent is adapted already.
+                Some(Generator::Branch | Generator::Neighbour) => {}
+                Some(Generator::Theme(theme)) => themes::adapt(scenario, Some(theme), scope, draws),
+                _ => themes::adapt(scenario, None, scope, draws),
+            }
+            limits::apply(scenario, scope);
+        }
+        draft
+    }
+
+    fn draw(&self, seed: u64, name: &str) -> Draft {
         let (generator, draws) = (self.budget.choose(seed, !self.parents.0.is_empty()), &mut Draws::new(seed, "hunt"));
         let drawn = |focus, draws: &mut Draws| {
             let mut scenario = whole::draw_with(focus, seed, name);
@@ -114,6 +135,7 @@ impl Pool {
             Generator::Branch | Generator::Neighbour => {
                 mutate::neighbour(&self.parents.pick(draws).draft.scenario, seed, name).into()
             }
+            Generator::Theme(theme) => drawn(Some(theme.focus(draws)), draws),
             Generator::Whole => drawn(None, draws),
         };
         if !matches!(generator, Generator::Branch | Generator::Catalog | Generator::Neighbour) {
@@ -183,7 +205,7 @@ impl Pool {
         let Parent { draft, activities, events } = &*parent;
         activities.pairs.iter().for_each(|pair| *self.pairs.entry(*pair).or_default() += 1);
         if let Some(generator) = draft.generator {
-            self.budget.charge(generator, *events, new.len() as u64);
+            self.budget.charge(generator, if self.scope.is_some() { 0 } else { *events }, new.len() as u64);
             self.by_generator.entry(generator).or_default().push(&parent, KEPT);
         }
         // What a catalog scenario expects may not hold with other faults.
@@ -205,6 +227,54 @@ mod tests {
     use tribunal_world::internal::{How, run_caught};
 
     use super::*;
+
+    #[test]
+    fn what_is_drawn_for_programs_suits_their_world_and_driver() {
+        use tribunal_world::capabilities::Capabilities;
+        use tribunal_world::internal::{Activity, HuntedLibrary, MarkClass, Occurrence};
+        const ALL: &str =
+            "assign auto-commit consumer-protocol idempotence pipeline seek static subscribe transactions";
+        for (capabilities, features) in [
+            (Capabilities::DETERMINISTIC, Some(ALL)),
+            (Capabilities::CHILD_PROCESSES, Some("")),
+            (Capabilities::CHILD_PROCESSES.at_most(1), None),
+            (Capabilities::SIMULATED_PROCESSES, None),
+        ] {
+            let library = features.map(|all| HuntedLibrary {
+                client: "java".parse().unwrap(),
+                features: all.split(' ').map(String::from).collect(),
+            });
+            let mut pool = Pool { has_newer_keys: true, ..Pool::new(Some(HuntScope { capabilities, library })) };
+            let mut with_faults = 0;
+            for seed in 0..30 {
+                let mut draft = pool.next(seed, "drawn");
+                draft.scenario =
+                    whole::written(&draft.scenario, "drawn").unwrap_or_else(|wrong| panic!("{seed}: {wrong}")).into();
+                let plan = Plan::parse(Source::new("plan", draft.plan().to_toml())).unwrap();
+                assert_eq!(capabilities.refusal("it", &plan), None, "{seed}");
+                let driven = Vec::from_iter(plan.workloads.iter().filter(|workload| workload.driver().is_some()));
+                assert_eq!(driven.len(), usize::from(features.is_some()));
+                assert!(
+                    features != Some("")
+                        || matches!(driven[0], tribunal_language::internal::Workload::Producer(own) if !own.is_idempotent())
+                );
+                with_faults += u32::from(!plan.faults.is_empty());
+                let mut trial =
+                    Trial { marks: [Mark { class: MarkClass::Fault, hash: seed }].into(), ..Trial::default() };
+                let once = Occurrence {
+                    count: 1,
+                    at: tribunal_contract::Span::from_secs(1),
+                    node: tribunal_contract::NodeId(1),
+                };
+                trial
+                    .activities
+                    .occurrences
+                    .insert(Activity::Observed(tribunal_common::ObsKind::LeaderElected), vec![once]);
+                pool.take(draft, &mut trial);
+            }
+            assert!(with_faults > 20, "{with_faults}");
+        }
+    }
 
     #[test]
     fn what_is_drawn_from_earlier_runs_is_valid_and_uses_every_generator() {

@@ -37,6 +37,8 @@ pub struct Expect {
     pub protocol_rules: Option<bool>,
     /// The service objectives.
     pub objectives: Objectives,
+    /// The bounds that grow with the timeouts of libraries.
+    pub unwritten: crate::internal::Unwritten,
 }
 
 /// `{ topic = "audit", properties = ["lost-write"] }`
@@ -185,6 +187,7 @@ impl Default for Expect {
             excuses: None,
             protocol_rules: None,
             objectives: Objectives::default(),
+            unwritten: Default::default(),
         }
     }
 }

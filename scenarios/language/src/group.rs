@@ -74,6 +74,8 @@ pub struct Group {
     pub settings_file: Option<String>,
     /// The client library; none is Tribunal's own.
     pub client: Option<Client>,
+    /// The keys for which a library keeps its own defaults.
+    pub unwritten: crate::internal::Unwritten,
     /// `client.rack`.
     pub rack: Option<String>,
 }
@@ -161,6 +163,7 @@ impl Default for Group {
             settings: Settings::default(),
             settings_file: None,
             client: None,
+            unwritten: Default::default(),
             rack: None,
         }
     }

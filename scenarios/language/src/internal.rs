@@ -26,6 +26,7 @@ pub use crate::records::Columns;
 pub use crate::request_action::RequestFault;
 pub use crate::scenario::{Places, Scenario};
 pub use crate::settings::Defaults;
+pub use crate::settings::libraries::Unwritten;
 pub use crate::target::{Target, parse_target};
 pub use crate::timing::Timing;
 pub use crate::topic_action::AlterTopic;

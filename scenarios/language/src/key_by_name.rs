@@ -1,4 +1,6 @@
-//! Sets a key of a table by its name, from a value in TOML.
+//! Sets and gets a key of a table by its name, as a value in TOML.
+
+use std::collections::BTreeMap;
 
 use toml::de::DeValue;
 
@@ -43,6 +45,30 @@ impl Visitor for Setter<'_> {
     fn key<T: Value>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
         if name == self.key {
             self.result = parse(self.text).map(|value| *field = value);
+        }
+    }
+
+    fn required<T: Value>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
+    fn tables<T: Entry>(&mut self, _: &'static str, _: &'static str, _: &mut Vec<T>) {}
+    fn table<T: Keys>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
+}
+
+/// The values in TOML of those optional keys that have one.
+pub(crate) fn get(table: &mut impl Keys, names: &[&'static str]) -> BTreeMap<String, String> {
+    let mut getter = Getter { names, texts: BTreeMap::new() };
+    table.keys(&mut getter);
+    getter.texts
+}
+
+struct Getter<'n> {
+    names: &'n [&'static str],
+    texts: BTreeMap<String, String>,
+}
+
+impl Visitor for Getter<'_> {
+    fn key<T: Value>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
+        if self.names.contains(&name) {
+            self.texts.extend(field.write().map(|text| (name.to_owned(), text)));
         }
     }
 

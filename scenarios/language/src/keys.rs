@@ -365,6 +365,8 @@ pub(crate) struct Writer {
     out: String,
     /// The keys of the inline table that is being written, if any.
     inline: Option<Vec<String>>,
+    /// The keys that are not written.
+    pub(crate) left_out: Vec<&'static str>,
 }
 
 impl Writer {
@@ -380,7 +382,7 @@ impl Writer {
     }
 
     fn line(&mut self, name: &str, text: Option<String>) {
-        let Some(text) = text else { return };
+        let Some(text) = text.filter(|_| !self.left_out.contains(&name)) else { return };
         match &mut self.inline {
             Some(entries) => entries.push(format!("{name} = {text}")),
             None => self.out += &format!("{name} = {text}\n"),

@@ -171,7 +171,7 @@ impl Scenario {
             topics: self.topics.clone(),
             workloads,
             faults,
-            expect: self.expect.clone(),
+            expect: self.expect.for_libraries(&self.workloads),
             sweep: SweepKeys::default(),
             live: self.live.clone(),
         }

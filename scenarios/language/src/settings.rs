@@ -7,6 +7,7 @@
 mod brokers;
 mod defaults;
 mod file;
+pub(crate) mod libraries;
 mod names;
 mod topics;
 
@@ -109,7 +110,11 @@ impl crate::internal::Plan {
         let rack = CLIENT_RACK.to_owned();
         let selects_replicas = Scope::Broker.known("replica.selector.class").is_some_and(&has);
         names.extend((!selects_replicas && self.workloads.iter().any(|one| one.rack().is_some())).then_some(&rack));
-        names.into_iter().cloned().collect()
+        let mut names = BTreeSet::from_iter(names.into_iter().cloned());
+        for workload in self.workloads.iter().filter(|workload| workload.driver().is_none()) {
+            names.extend(workload.settings_of_library().0.into_keys());
+        }
+        names.into_iter().collect()
     }
 }
 
@@ -158,6 +163,8 @@ struct Resolver<'c> {
     is_kafka: bool,
     /// Whether the file has any setting by Kafka's name.
     has_settings: bool,
+    /// Whether the table that is being resolved names a client, whose library may have settings of its own.
+    has_client: bool,
     ignored: BTreeSet<String>,
     files: file::Files,
 }
@@ -173,11 +180,13 @@ pub(crate) fn resolve(
 ) {
     let is_kafka = cluster.defaults == Some(Defaults::Kafka);
     let ignored = BTreeSet::from_iter(cluster.ignored_settings.drain(..));
-    let mut resolver = Resolver { cx, is_kafka, has_settings: false, ignored, files: file::Files::new() };
+    let mut resolver =
+        Resolver { cx, is_kafka, has_settings: false, has_client: false, ignored, files: file::Files::new() };
     let of_brokers = resolver.brokers(cluster, workloads, live);
     resolver.topics(topics, cluster, &of_brokers);
     for (index, workload) in workloads.iter_mut().enumerate() {
         let path = format!("workload[{index}]");
+        resolver.has_client = resolver.cx.has(&format!("{path}.client"));
         match workload {
             Workload::Producer(producer) => {
                 let own = producer.transaction_timeout;
@@ -211,6 +220,9 @@ pub(crate) fn resolve(
     if is_kafka || resolver.has_settings {
         defaults::allow_for_timeouts(resolver.cx, cluster, workloads, &mut expect.eventually);
     }
+    if !is_kafka {
+        libraries::note_unwritten(resolver.cx, workloads, expect);
+    }
     cluster.ignored_settings = Vec::from_iter(resolver.ignored);
 }
 
@@ -243,6 +255,20 @@ impl Resolver<'_> {
         self.apply(path, scope, table, all);
     }
 
+    fn meaning(&self, scope: Scope, name: &str, value: &str) -> Result<Meaning, String> {
+        Ok(match scope.meaning(name, value)? {
+            meaning if matches!(scope, Scope::Broker | Scope::Topic) => meaning,
+            Meaning::Ignored if libraries::is_kept(name, value, false) => Meaning::Unsimulated,
+            // A file often has the settings of producers and consumers together.
+            Meaning::Unknown
+                if self.has_client && !names::is_of_clients(name) && libraries::is_kept(name, value, true) =>
+            {
+                Meaning::Unsimulated
+            }
+            meaning => meaning,
+        })
+    }
+
     fn default(&self, value: &str) -> Given {
         Given { value: value.to_owned(), range: self.cx.span("cluster.defaults"), origin: None }
     }
@@ -260,7 +286,7 @@ impl Resolver<'_> {
         }
         self.has_settings |= !all.is_empty();
         all.retain(|name, given| {
-            match scope.meaning(name, &given.value) {
+            match self.meaning(scope, name, &given.value) {
                 Err(why) => self.refuse(name, given, why),
                 // A suggestion costs far more than reading a name.
                 Ok(Meaning::Unknown) if self.cx.is_full() => {}
@@ -286,7 +312,7 @@ impl Resolver<'_> {
         }
         let mut passed = Settings::default();
         for (name, given) in all {
-            match scope.meaning(&name, &given.value) {
+            match self.meaning(scope, &name, &given.value) {
                 Ok(Meaning::Key(key, text)) if !self.cx.has(&format!("{path}.{key}")) => {
                     self.cx.spans.insert(format!("{path}.{key}"), given.range.clone());
                     key_by_name::set(table, key, &text).unwrap_or_else(|why| self.refuse(&name, &given, why));

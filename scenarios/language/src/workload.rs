@@ -155,6 +155,7 @@ impl Entry for Workload {
             Workload::Registry(_) => Kind::Registry,
         };
         writer.key("kind", "", &mut kind);
+        writer.left_out = self.keys_left_to_library();
         match self {
             Workload::Consumer(consumer) => consumer.clone().keys(writer),
             Workload::Group(group) => {
@@ -164,6 +165,7 @@ impl Entry for Workload {
             Workload::Producer(producer) => producer.clone().keys(writer),
             Workload::Registry(registry) => registry.clone().keys(writer),
         }
+        writer.left_out.clear();
     }
 
     fn list<V: Visitor>(v: &mut V) {

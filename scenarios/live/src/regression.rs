@@ -7,7 +7,7 @@ use std::path::Path;
 
 use tribunal_language::internal::{Action, Plan};
 use tribunal_reports::{Answer, ReportError};
-use tribunal_world::internal::{How, Trial, World};
+use tribunal_world::internal::{How, HuntScope, Trial, World};
 
 use crate::DeterministicWorld;
 
@@ -55,8 +55,8 @@ impl<W: Borrow<DeterministicWorld> + Sync> World for WithRegressions<W> {
         self.0.borrow().answer(plan, how).map(|(trial, answer)| (checked(plan, trial), answer))
     }
 
-    fn draw(&self, seed: u64, name: &str) -> Option<String> {
-        self.0.borrow().draw(seed, name)
+    fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
+        self.0.borrow().hunt_scope()
     }
 
     fn starts_brokers(&self) -> bool {

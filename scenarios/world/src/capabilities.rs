@@ -159,6 +159,11 @@ impl Capabilities {
         if brokers < self.max_brokers { Capabilities { max_brokers: brokers, ..self } } else { self }
     }
 
+    /// The size of its largest cluster.
+    pub fn max_brokers(self) -> u32 {
+        self.max_brokers
+    }
+
     /// Whether the world has a feature.
     pub fn has(self, feature: Feature) -> bool {
         self.lacks & 1 << feature as u64 == 0

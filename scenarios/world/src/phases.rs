@@ -9,6 +9,7 @@ mod liveness;
 mod long;
 mod machines;
 mod oracles;
+mod outage;
 mod outboxes;
 mod outcomes;
 mod parts;
@@ -210,6 +211,7 @@ impl<'p> Run<'p> {
         self.name_internal_topics();
         self.note_disturbances();
         self.look_externally();
+        self.describe_outage();
         self.take_findings();
         self.consult_oracles();
         self.examine_rewritten();

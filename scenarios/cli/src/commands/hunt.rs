@@ -30,6 +30,8 @@ use super::{Exit, complain, hunt_text, json, print, say_error};
 pub(super) const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
 /// The number of seeds of a hunt without seeds. No budget lasts for so many.
 const MANY: u64 = 1 << 32;
+/// The number of runs whose error is printed. The summary counts them all.
+const SHOWN_ERRORS: usize = 5;
 
 /// Hunts, shrinks the finds, and reports the result.
 pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>) -> Exit {
@@ -75,6 +77,9 @@ fn done(
     progress.bar.finish_and_clear();
     // The record is saved before anything else is done with the finds.
     hunted.record.write_with(&hunted.excuses, file)?;
+    for (seed, why) in hunted.errors.iter().take(SHOWN_ERRORS) {
+        say_error(format!("seed {seed:#x} has no verdict: {why}"), output);
+    }
     if !args.no_shrink && !hunted.failures.is_empty() {
         shrink_all(&mut hunted, &options, args, world)?;
         hunted.record.write_with(&hunted.excuses, file)?;
@@ -97,6 +102,7 @@ fn done(
     }
     Ok(match () {
         () if !hunted.not_deterministic.is_empty() => Exit::NotDeterministic,
+        () if !hunted.errors.is_empty() && hunted.errors.len() as u64 == hunted.record.runs_done() => Exit::Failed,
         () => exit_of(&hunted.record),
     })
 }

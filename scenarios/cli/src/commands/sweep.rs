@@ -102,7 +102,7 @@ fn scenarios(paths: &[PathBuf], clients: &[Client]) -> Result<Vec<Scenario>, sel
 
 fn one(request: &SweepRequest, args: &SweepArgs, world: &dyn World) -> Result<Exit, Box<dyn std::error::Error>> {
     let bar = ProgressBar::with_draw_target(Some(request.runs()?), ProgressDrawTarget::stderr());
-    let outcome = request.run(world, &|| bar.inc(1))?;
+    let (outcome, notes) = request.run_with_notes(world, &|| bar.inc(1))?;
     bar.finish_and_clear();
     let page = outcome.comparison.write(&request.out, ReportOptions { png: args.png })?;
     match args.output.message_format {
@@ -111,9 +111,17 @@ fn one(request: &SweepRequest, args: &SweepArgs, world: &dyn World) -> Result<Ex
                 &request.scenario,
                 0,
             ));
-            print(&(shown(&outcome) + &super::terminal::notes(&timeouts)));
+            print(
+                &(shown(&outcome)
+                    + &super::terminal::notes(
+                        notes.iter().chain(timeouts.iter().filter(|note| !notes.contains(note))),
+                    )),
+            );
         }
-        MessageFormat::Json => outcome.comparison.groups.iter().for_each(|group| record(&outcome, group)),
+        MessageFormat::Json => {
+            outcome.comparison.groups.iter().for_each(|group| record(&outcome, group));
+            notes.iter().for_each(|note| super::output::note(format!("note: {note}")));
+        }
     }
     say_written(&page, args.output);
     Ok(Exit::of(&outcome.summary))

@@ -336,7 +336,7 @@ impl Chosen<'_> {
         self.deterministic()
             .map_or_else(|| self.brokers().map_or(Ok(()), Brokers::install), DeterministicWorld::install)?;
         // Both calls install drivers. The run reports a driver that does not start.
-        world.draw(0, "");
+        _ = world.hunt_scope();
         for scenario in scenarios {
             _ = RealWorld::driver_refusal(&Subject::Seed(scenario.clone(), 0).plan());
         }

@@ -189,7 +189,11 @@ impl Search<'_> {
         // The causal chain is found out only for candidates that break the same property, because most do not and it
         // needs a recorded run.
         let how = How { bugs: self.bugs, ends_at: self.ends_at(), until: self.horizon(plan), ..How::default() };
-        let trial = self.run(plan, &how)?;
+        let trial = match self.run(plan, &how) {
+            // A driver may crash in a candidate.
+            Err(_) if plan.workloads.iter().any(|workload| workload.driver().is_some()) => return Ok(None),
+            trial => trial?,
+        };
         let [violations, ..] = judge(&plan.expect, trial.violations);
         // What the end of a shortened run shows, the whole run may not.
         let is_early = |at: i64| how.until.is_none_or(|until| at < until.0 as i64);

@@ -139,8 +139,14 @@ pub(super) fn of_clients(scenario: &Scenario, draws: &mut Draws) -> Action {
         times: draws.pick(&[1, 1, 3, 12]),
         ..RequestFault::default()
     };
-    Action::Request(match (draws.below(4), api) {
-        (0, _) | (_, FindCoordinator) => RequestFault { close: true, applied: draws.percent(60), ..request },
+    Action::Request(with_effect(request, draws))
+}
+
+/// Draws what happens to the chosen requests of a client.
+pub(super) fn with_effect(request: RequestFault, draws: &mut Draws) -> RequestFault {
+    let api = request.api;
+    match (draws.below(4), api) {
+        (0, _) | (_, ApiKey::FindCoordinator) => RequestFault { close: true, applied: draws.percent(60), ..request },
         (1, _) => RequestFault {
             delay: Some(Span::from_millis(draws.pick(&[100, 2_500]))),
             applied: draws.percent(50),
@@ -151,7 +157,7 @@ pub(super) fn of_clients(scenario: &Scenario, draws: &mut Draws) -> Action {
             let applied = matches!(error, ErrorCode::RequestTimedOut | ErrorCode::NotEnoughReplicasAfterAppend);
             RequestFault { error: Some(error), applied, ..request }
         }
-    })
+    }
 }
 
 /// Errors that a broker may send at any time, and after which a client tries again.

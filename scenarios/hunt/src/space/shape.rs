@@ -42,7 +42,8 @@ impl Shape {
             unclean: topic.unclean_election,
         });
         Shape {
-            brokers: scenario.cluster.brokers,
+            // Some faults need two. `limits.rs` drops those that name a broker which the cluster lacks.
+            brokers: scenario.cluster.brokers.max(2),
             later: scenario.cluster.join_later,
             controllers: scenario.cluster.controllers,
             topics: topics.collect(),

@@ -37,6 +37,18 @@ impl SweepRequest {
     /// # Errors
     /// If the scenario has no sweep, or a folder cannot be written or read.
     pub fn run(&self, world: &dyn World, done: &(dyn Fn() + Sync)) -> Result<SweepOutcome, RunError> {
+        self.run_with_notes(world, done).map(|(outcome, _)| outcome)
+    }
+
+    /// The same, with the notes of the first run of each point that has a client library.
+    ///
+    /// # Errors
+    /// As for [`SweepRequest::run`].
+    pub fn run_with_notes(
+        &self,
+        world: &dyn World,
+        done: &(dyn Fn() + Sync),
+    ) -> Result<(SweepOutcome, Vec<String>), RunError> {
         self.runs()?;
         let sweep = self.sweep()?;
         let points = self.points(sweep)?;
@@ -66,8 +78,12 @@ impl SweepRequest {
             summary: Summary { requested: runs.len() as u64, ..Summary::default() },
             violated: Vec::new(),
         };
+        let mut notes = Vec::new();
         for ((point, seed), result) in results.into_inner().unwrap_or_else(PoisonError::into_inner) {
             let (run, group) = result?;
+            if seed == seeds[0] && points[point].workloads.iter().any(|workload| workload.driver().is_some()) {
+                notes.extend(Vec::from_iter(run.notes.iter().filter(|note| !notes.contains(*note)).cloned()));
+            }
             outcome.summary.count(run.verdict);
             if run.verdict == Verdict::Violated {
                 let what: Vec<&str> = run.violations.iter().map(|violation| violation.property.name()).collect();
@@ -75,7 +91,7 @@ impl SweepRequest {
             }
             outcome.comparison.groups[point].merge(group);
         }
-        Ok(outcome)
+        Ok((outcome, notes))
     }
 
     /// The number of runs.

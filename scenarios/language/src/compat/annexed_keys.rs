@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::annex::{TOPIC, Texts};
 use crate::internal::{Action, Cluster, Expect, Fault, Plan, Scenario, ScenarioFault, Topic, Workload};
 use crate::key_by_name;
-use crate::keys::{Entry, Keys, Value, Visitor};
+use crate::keys::Keys;
 
 type Names = &'static [&'static str];
 
@@ -109,30 +109,11 @@ trait Table {
 
 impl<T: Keys> Table for T {
     fn texts(&mut self, names: Names) -> BTreeMap<String, String> {
-        let mut getter = Getter { names, texts: BTreeMap::new() };
-        self.keys(&mut getter);
-        getter.texts
+        key_by_name::get(self, names)
     }
 
     fn set(&mut self, key: &str, text: &str) {
         // As in the release, a wrong value counts as none.
         _ = key_by_name::set(self, key, text);
     }
-}
-
-struct Getter {
-    names: Names,
-    texts: BTreeMap<String, String>,
-}
-
-impl Visitor for Getter {
-    fn key<T: Value>(&mut self, name: &'static str, _: &'static str, field: &mut T) {
-        if self.names.contains(&name) {
-            self.texts.extend(field.write().map(|text| (name.to_owned(), text)));
-        }
-    }
-
-    fn required<T: Value>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
-    fn tables<T: Entry>(&mut self, _: &'static str, _: &'static str, _: &mut Vec<T>) {}
-    fn table<T: Keys>(&mut self, _: &'static str, _: &'static str, _: &mut T) {}
 }

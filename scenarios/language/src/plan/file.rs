@@ -236,7 +236,7 @@ impl PlanKeys {
             cluster: self.cluster,
             clock_offsets: self.clock_offsets,
             topics: self.topics,
-            workloads: self.workloads,
+            workloads: self.workloads.into_iter().map(Workload::with_assumed_timeouts).collect(),
             faults: self.faults.into_iter().filter_map(once).collect(),
             expect: self.expect,
             live: self.live,

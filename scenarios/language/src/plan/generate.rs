@@ -7,7 +7,7 @@ use crate::internal::{
     Action, After, Clock, Corrupt, Corruption, Crash, Cut, Direction, DiskErrorKind, DiskFault, DiskLoss,
     DiskOperation, Elect, Election, Fault, FaultKind, FullDisk, Offset, Partition, Pause, Plan, Power, RandomFaults,
     Reassign, Reset, RestartLoop, Scenario, ScenarioFault, Shape, Shutdown, SlowCpu, SlowDisk, SlowLink, SpanRange,
-    StallDisk, Stop, Target, Timing, Trigger,
+    StallDisk, Stop, Target, Timing, Trigger, Workload,
 };
 
 /// The maximum number of faults from one `random` table, so that a mistake in `mean_interval` does not exhaust the
@@ -50,9 +50,9 @@ impl Plan {
             cluster,
             clock_offsets,
             topics,
-            workloads: scenario.workloads.clone(),
+            workloads: scenario.workloads.iter().cloned().map(Workload::with_assumed_timeouts).collect(),
             faults,
-            expect: scenario.expect.clone(),
+            expect: scenario.expect.for_libraries(&scenario.workloads),
             found: None,
             live: scenario.live.clone(),
         }

@@ -12,8 +12,8 @@ use crate::files;
 /// The number of a file's settings without an effect that are listed. Every plan has that list. Kafka has fewer settings.
 const MAX_LISTED: usize = 400;
 
-/// The entries with an effect, by the file's canonical path and the kind of table.
-pub(super) type Files = BTreeMap<(PathBuf, Scope), Result<Vec<Property>, String>>;
+/// The entries with an effect, by the file's canonical path, the kind of table, and whether that names a client.
+pub(super) type Files = BTreeMap<(PathBuf, Scope, bool), Result<Vec<Property>, String>>;
 
 impl Resolver<'_> {
     /// The settings with an effect in a table's file.
@@ -22,7 +22,7 @@ impl Resolver<'_> {
             return Ok(Givens::new());
         };
         let path = Path::new(self.cx.source.name()).parent().unwrap_or(Path::new("")).join(&file);
-        let key = (path.canonicalize().unwrap_or_else(|_| path.clone()), scope);
+        let key = (path.canonicalize().unwrap_or_else(|_| path.clone()), scope, self.has_client);
         if !self.files.contains_key(&key) {
             let entries = self.load(&path, &file, scope);
             self.files.insert(key.clone(), entries);
@@ -44,7 +44,8 @@ impl Resolver<'_> {
         let last: BTreeMap<_, _> = entries.into_iter().map(|entry| (entry.name.clone(), entry)).collect();
         let (mut used, mut unused) = (Vec::new(), 0);
         for mut entry in last.into_values() {
-            let Ok(meaning @ (Meaning::Ignored | Meaning::Unknown)) = scope.meaning(&entry.name, &entry.value) else {
+            let Ok(meaning @ (Meaning::Ignored | Meaning::Unknown)) = self.meaning(scope, &entry.name, &entry.value)
+            else {
                 // What is left of an overlong value is still refused, unless the table overrides it.
                 entry.value.truncate(entry.value.ceil_char_boundary(MAX_LENGTH + 1));
                 used.push(entry);

@@ -213,6 +213,11 @@ pub fn is_name(text: &str) -> bool {
         && known.any(|name| name.split('.').next() == Some(first))
 }
 
+/// Whether some kind of workload has a setting.
+pub(super) fn is_of_clients(name: &str) -> bool {
+    [Scope::Producer, Scope::Pipeline].into_iter().flat_map(Scope::names).any(|known| known == name)
+}
+
 /// Whether a broker setting decides how topics behave that do not say.
 pub(super) fn is_topic_default(name: &str) -> bool {
     name == "log.flush.scheduler.interval.ms"

@@ -45,6 +45,8 @@ pub struct Consumer {
     pub settings_file: Option<String>,
     /// The client library; none is Tribunal's own.
     pub client: Option<Client>,
+    /// The keys for which a library keeps its own defaults.
+    pub unwritten: crate::internal::Unwritten,
     /// `client.rack`.
     pub rack: Option<String>,
 }
@@ -102,6 +104,7 @@ impl Default for Consumer {
             settings: Settings::default(),
             settings_file: None,
             client: None,
+            unwritten: Default::default(),
             rack: None,
         }
     }

@@ -95,6 +95,8 @@ pub struct Producer {
     pub settings_file: Option<String>,
     /// The client library; none is Tribunal's own.
     pub client: Option<Client>,
+    /// The keys for which a library keeps its own defaults.
+    pub unwritten: crate::internal::Unwritten,
 }
 
 /// The acknowledgement that a producer waits for.
@@ -189,6 +191,7 @@ impl Default for Producer {
             settings: Settings::default(),
             settings_file: None,
             client: None,
+            unwritten: Default::default(),
         }
     }
 }

@@ -24,13 +24,19 @@ function take(given, name) {
   return value;
 }
 
+/** The library would let an undefined option replace its default. @type {(options: Message) => Message} */
+const defined = (options) => Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+/** The settings that the library has in another form. @type {Record<string, string>} */
+const translated = {};
+
 /** @type {(given: Message) => any} */
 const client = (given) =>
   new Kafka({
     brokers: take(given, "bootstrap.servers").split(","),
     clientId: take(given, "client.id"),
     requestTimeout: take(given, "request.timeout.ms"),
-    retry: { initialRetryTime: take(given, "retry.backoff.ms"), maxRetryTime: take(given, "retry.backoff.max.ms") },
+    connectionTimeout: take(given, "socket.connection.setup.timeout.ms"),
+    retry: defined({ initialRetryTime: take(given, "retry.backoff.ms"), maxRetryTime: take(given, "retry.backoff.max.ms") }),
     logLevel: logLevel.WARN,
     logCreator: () => (/** @type {Message} */ entry) => console.error(JSON.stringify(entry.log)),
   });
@@ -38,12 +44,14 @@ const client = (given) =>
 class Writer {
   /** The open transaction. @type {any} */
   transaction;
-  /** Its sends. @type {Promise<unknown>[]} */
+  /** The first one, until the application begins it. @type {any} */
+  first;
+  /** The sends of the open one. @type {Promise<unknown>[]} */
   sends = [];
 
   /** @param {Message} given */
   constructor(given) {
-    const [idempotent, compression] = [take(given, "enable.idempotence"), take(given, "compression.type")];
+    const [idempotent, compression] = [take(given, "enable.idempotence"), take(given, "compression.type") ?? "none"];
     if (compression !== "none" && compression !== "gzip") throw new Error(`${compression} needs another package`);
     this.options = {
       acks: take(given, "acks"),
@@ -53,11 +61,11 @@ class Writer {
     this.isTransactional = "transactional.id" in given;
     const inFlight = "max.in.flight.requests.per.connection";
     const retries = take(given, "retries");
+    if (idempotent && !(inFlight in given)) translated["enable.idempotence"] = "idempotent with maxInFlightRequests = 1, as its manual requires";
     this.producer = client(given).producer({
       idempotent,
-      // The manual requires this limit for its exactly-once guarantees.
-      maxInFlightRequests: idempotent && given[inFlight] > 1 ? 1 : take(given, inFlight),
-      retry: { retries: retries === 2 ** 31 - 1 ? Number.MAX_SAFE_INTEGER : retries },
+      maxInFlightRequests: take(given, inFlight) ?? (idempotent ? 1 : undefined),
+      retry: defined({ retries: retries === 2 ** 31 - 1 ? Number.MAX_SAFE_INTEGER : retries }),
       transactionalId: take(given, "transactional.id"),
       transactionTimeout: take(given, "transaction.timeout.ms"),
       metadataMaxAge: take(given, "metadata.max.age.ms"),
@@ -68,7 +76,8 @@ class Writer {
   /** @param {Message} request */
   async send({ topic, partition, key, value, timestamp, headers }) {
     const named = Object.create(null);
-    for (const one of headers) (named[one.key] ??= []).push(toBytes(one.value));
+    // Versions before 2.0 take no list of values.
+    for (const one of headers) named[one.key] = one.key in named ? [named[one.key], toBytes(one.value)].flat() : toBytes(one.value);
     const messages = [{ partition, key: toBytes(key), value: toBytes(value), timestamp, headers: named }];
     const sent = (this.transaction ?? this.producer).send({ topic, messages, ...this.options });
     if (this.transaction) this.sends.push(sent);
@@ -97,16 +106,19 @@ class Reader {
     this.assign = assign;
     // The library has no `assign`. A group of one, which commits as it reads, stands for it.
     this.group = take(given, "group.id") ?? given["client.id"];
-    this.most = take(given, "max.poll.records");
+    this.most = take(given, "max.poll.records") ?? Infinity;
     this.subscription = { topics: subscribe ?? [assign[0].topic], fromBeginning: take(given, "auto.offset.reset") === "earliest" };
     this.commits = {
       autoCommit: take(given, "enable.auto.commit") || !subscribe,
       autoCommitInterval: take(given, "auto.commit.interval.ms"),
     };
     if (given["partition.assignment.strategy"] === "roundrobin") take(given, "partition.assignment.strategy");
-    // The request timeout also bounds a SyncGroup, which waits for a dead leader's session. The setting then counts as ignored.
-    const isTooShort = given["request.timeout.ms"] <= given["session.timeout.ms"];
-    if (isTooShort) given["request.timeout.ms"] += given["session.timeout.ms"];
+    // The request timeout also bounds a SyncGroup, which waits for a dead leader's session.
+    if (given["request.timeout.ms"] <= given["session.timeout.ms"]) {
+      given["request.timeout.ms"] += given["session.timeout.ms"];
+      translated["request.timeout.ms"] = `${given["request.timeout.ms"]} in groups, to outlast a SyncGroup`;
+    }
+    if ("max.poll.interval.ms" in given) translated["max.poll.interval.ms"] = "rebalanceTimeout";
     this.consumer = client(given).consumer({
       groupId: this.group,
       sessionTimeout: take(given, "session.timeout.ms"),
@@ -120,12 +132,12 @@ class Reader {
       maxWaitTimeInMs: take(given, "fetch.max.wait.ms"),
       readUncommitted: take(given, "isolation.level") === "read_uncommitted",
     });
-    if (isTooShort) given["request.timeout.ms"] = null;
   }
 
   async start() {
     const { GROUP_JOIN, REBALANCING, CRASH } = this.consumer.events;
-    this.consumer.on(REBALANCING, () => this.release("revoked"));
+    // Versions before 1.16 lack this event.
+    if (REBALANCING) this.consumer.on(REBALANCING, () => this.release("revoked"));
     this.consumer.on(CRASH, (/** @type {Message} */ { payload }) => {
       this.release("lost");
       if (!payload.restart) this.crash = payload.error;
@@ -137,7 +149,8 @@ class Reader {
       write({ event: "assigned", partitions: this.owned });
     });
     await this.consumer.connect();
-    await this.consumer.subscribe(this.subscription);
+    const { topics, fromBeginning } = this.subscription;
+    for (const topic of topics) await this.consumer.subscribe({ topic, fromBeginning });
     await this.consumer.run({ ...this.commits, eachBatch: (/** @type {Message} */ batch) => this.handle(batch) });
   }
 
@@ -204,13 +217,14 @@ const operations = {
     }
     await writer?.producer.connect();
     // The library fences earlier producers only with its first transaction, which must precede the fetch of offsets.
-    if (writer?.isTransactional) await (await writer.producer.transaction()).abort();
+    if (writer?.isTransactional) writer.first = await writer.producer.transaction();
     await reader?.start();
-    return { ignored: Object.keys({ ...request.producer, ...request.consumer }) };
+    return { ignored: Object.keys({ ...request.producer, ...request.consumer }), translated };
   },
   send: (request) => writer.send(request),
   async begin_transaction() {
-    writer.transaction = await writer.producer.transaction();
+    writer.transaction = writer.first ?? (await writer.producer.transaction());
+    writer.first = undefined;
     writer.sends = [];
   },
   async commit_transaction({ offsets }) {
@@ -234,7 +248,7 @@ const operations = {
   },
 };
 
-write({ protocol: 1, library: `kafkajs ${require("kafkajs/package.json").version}`, supports: SUPPORTS });
+write({ protocol: 1, library: `kafkajs ${require("kafkajs/package.json").version}`, supports: SUPPORTS, groups_headers: true });
 readline
   .createInterface({ input: process.stdin })
   .on("line", async (line) => {

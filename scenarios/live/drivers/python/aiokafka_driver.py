@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import importlib.util
 import json
 import logging
 import os
@@ -9,39 +10,43 @@ import sys
 from typing import Any
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener, TopicPartition, __version__, errors
-from aiokafka.coordinator.assignors.range import RangePartitionAssignor
-from aiokafka.coordinator.assignors.roundrobin import RoundRobinPartitionAssignor
-from aiokafka.coordinator.assignors.sticky.sticky_assignor import StickyPartitionAssignor
 from protocol import POLL_SECONDS, Message, contents, polled, rebalanced, write
 
 # Its automatic commits cover records that are still being processed, and its transactions carry no generation (KIP-447).
-SUPPORTS = "assign commit-outcome idempotence ordering pipeline seek static subscribe transactions"
+SUPPORTS = "assign commit-outcome idempotence ordering pipeline seek subscribe transactions"
 ASSIGNORS = {
-    "range": RangePartitionAssignor,
-    "roundrobin": RoundRobinPartitionAssignor,
-    "sticky": StickyPartitionAssignor,
+    "range": ("range", "RangePartitionAssignor"),
+    "roundrobin": ("roundrobin", "RoundRobinPartitionAssignor"),
+    "sticky": ("sticky.sticky_assignor", "StickyPartitionAssignor"),
 }
-# The library raises assertions for calls in a wrong state.
-ERRORS = (errors.KafkaError, AssertionError, asyncio.TimeoutError)
+# Before 0.9 the library took its assignors from kafka-python.
+PACKAGE = "aiokafka" if importlib.util.find_spec("aiokafka.coordinator") else "kafka"
+# The last two are for calls in a wrong state.
+ERRORS = (errors.KafkaError, asyncio.TimeoutError, errors.IllegalOperation, AssertionError)
 CLOSE_SECONDS = 5
 
 
-def translated(client: Any, given: Message, ignored: list[str]) -> Message:
+def translated(client: Any, given: Message, opened: Message) -> Message:
     config: Message = {}
+    how = opened["translated"]
     for name, value in given.items():
         own = "max_batch_size" if name == "batch.size" else name.replace(".", "_")
         if own not in client.__init__.__kwdefaults__:
-            ignored.append(name)
+            opened["ignored"].append(name)
         elif name == "partition.assignment.strategy":
-            config[own] = [ASSIGNORS[value]]
+            module, assignor = ASSIGNORS[value]
+            config[own] = [getattr(importlib.import_module(f"{PACKAGE}.coordinator.assignors.{module}"), assignor)]
         elif (name, value) != ("compression.type", "none"):
             config[own] = value
-    if "group.id" in given:
+    if "batch.size" in given:
+        how["batch.size"] = "max_batch_size"
+    if "max.poll.interval.ms" in given:
+        how["max.poll.interval.ms"] = "max_poll_interval_ms and rebalance_timeout_ms"
         config["rebalance_timeout_ms"] = given["max.poll.interval.ms"]
         # The one request timeout also bounds a JoinGroup.
-        if given["request.timeout.ms"] <= given["max.poll.interval.ms"]:
+        if given.get("request.timeout.ms", sys.maxsize) <= given["max.poll.interval.ms"]:
             config["request_timeout_ms"] += given["max.poll.interval.ms"]
-            ignored.append("request.timeout.ms")
+            how["request.timeout.ms"] = f"{config['request_timeout_ms']} in groups, to outlast a JoinGroup"
     return config
 
 
@@ -50,7 +55,7 @@ def offsets(request: Message) -> dict[TopicPartition, int]:
 
 
 def failure(error: BaseException) -> Message:
-    fatal = isinstance(error, errors.ProducerFenced | errors.OutOfOrderSequenceNumber | errors.ProducerClosed)
+    fatal = isinstance(error, errors.ProducerFenced | errors.OutOfOrderSequenceNumber | errors.ProducerClosed | errors.IllegalOperation)
     return {"outcome": "unknown", "error": repr(error), "code": getattr(error, "errno", None), "fatal": fatal}
 
 
@@ -71,12 +76,12 @@ class Driver(ConsumerRebalanceListener):  # type: ignore[misc, unused-ignore]
 
     async def open(self, request: Message) -> Message:
         await self.close(request)
-        ignored: list[str] = []
+        opened: Message = {"ignored": [], "translated": {}}
         try:
             if given := request.get("producer"):
-                self.producer = AIOKafkaProducer(**translated(AIOKafkaProducer, given, ignored))
+                self.producer = AIOKafkaProducer(**translated(AIOKafkaProducer, given, opened))
             if given := request.get("consumer"):
-                self.consumer = AIOKafkaConsumer(**translated(AIOKafkaConsumer, given, ignored))
+                self.consumer = AIOKafkaConsumer(**translated(AIOKafkaConsumer, given, opened))
                 self.group = given.get("group.id")
         except (ValueError, RuntimeError) as error:
             return {"outcome": "unsupported", "error": str(error)}
@@ -86,11 +91,11 @@ class Driver(ConsumerRebalanceListener):  # type: ignore[misc, unused-ignore]
             await client.start()
         if "assign" in request:
             self.consumer.assign([TopicPartition(**one) for one in request["assign"]])
-        return {"ignored": ignored}
+        return opened
 
     async def send(self, request: Message) -> None:
         def delivered(future: asyncio.Future[Any]) -> None:
-            if error := future.exception():
+            if error := asyncio.CancelledError() if future.cancelled() else future.exception():
                 write(id=request["id"], **failure(error))
             else:
                 write(id=request["id"], outcome="ok", offset=getattr(future.result(), "offset", None))
@@ -145,7 +150,8 @@ async def main() -> None:
     logging.basicConfig(level=logging.WARNING)
     driver, lines = Driver(), asyncio.StreamReader(limit=sys.maxsize)
     await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(lines), sys.stdin)
-    write(protocol=1, library=f"aiokafka {__version__}", supports=SUPPORTS.split())
+    static = ["static"] if "group_instance_id" in AIOKafkaConsumer.__init__.__kwdefaults__ else []
+    write(protocol=1, library=f"aiokafka {__version__}", supports=SUPPORTS.split() + static)
     async for line in lines:
         request = json.loads(line)
         try:

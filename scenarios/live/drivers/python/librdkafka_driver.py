@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import sys
 import threading
 from typing import Any
@@ -17,28 +18,50 @@ RENAMED = {
     "fetch.max.wait.ms": "fetch.wait.max.ms",
     "max.request.size": "message.max.bytes",
     "metadata.max.age.ms": "topic.metadata.refresh.interval.ms",
+    "receive.buffer.bytes": "socket.receive.buffer.bytes",
     "request.timeout.ms": "socket.timeout.ms",
+    "send.buffer.bytes": "socket.send.buffer.bytes",
 }
+# The first version with each feature that not all have.
+SINCE = {"consumer-protocol": 0x020A0000}
 
 
-def translated(given: Message, ignored: list[str]) -> Message:
-    config = {RENAMED.get(name, name): value for name, value in given.items()}
-    config.pop("max.poll.records", None)
-    if config.pop("max.block.ms", None) is not None:
-        ignored.append("max.block.ms")
+def created(client: Any, given: Message, opened: Message) -> Any:
+    """A client with the given settings. `opened` gets those that it lacks, and those that it has in another form."""
+    names = {RENAMED.get(name, name): name for name in given if name != "max.poll.records" and RENAMED.get(name) not in given}
+    config = {own: given[name] for own, name in names.items()}
+    how = {name: own for own, name in names.items() if own != name}
+    opened["ignored"] += [name for name in given if RENAMED.get(name) in given]
+
+    def drop(own: str) -> None:
+        del config[own]
+        how.pop(names[own], None)
+        opened["ignored"].append(names[own])
+
     if config.get("partition.assignment.strategy") == "sticky":
-        del config["partition.assignment.strategy"]
-        ignored.append("partition.assignment.strategy")
-    if "acks" in config:
-        config["request.timeout.ms"] = given["request.timeout.ms"]
+        drop("partition.assignment.strategy")
     if "buffer.memory" in config:
         config["queue.buffering.max.kbytes"] = max(config.pop("buffer.memory") // 1024, 1)
+        how["buffer.memory"] = "queue.buffering.max.kbytes"
+    # Java's value for the size that the system chooses.
+    config |= {own: 0 for own, value in config.items() if own.endswith(".buffer.bytes") and value == -1}
     # The library refuses timeouts above that of the transaction, and derives its own.
-    for name in ("delivery.timeout.ms", "request.timeout.ms"):
-        if "transactional.id" in given and given[name] > given["transaction.timeout.ms"]:
-            del config[RENAMED.get(name, name)]
-            ignored.append(name)
-    return config
+    for own in ("delivery.timeout.ms", "socket.timeout.ms"):
+        if "transactional.id" in given and config.get(own, 0) > given.get("transaction.timeout.ms", 60_000):
+            drop(own)
+    if client is Producer and "request.timeout.ms" in given:
+        config["request.timeout.ms"] = given["request.timeout.ms"]
+    while True:
+        try:
+            made = client(config)
+        except KafkaException as error:
+            lacked = re.match(r'No such configuration property: "(.+)"', error.args[0].str())
+            if not lacked or lacked[1] not in names:
+                raise
+            drop(lacked[1])
+        else:
+            opened["translated"] |= how
+            return made
 
 
 def places(items: list[Message]) -> list[TopicPartition]:
@@ -62,16 +85,16 @@ class Driver:
 
     def open(self, request: Message) -> Message:
         self.close(request)
-        ignored: list[str] = []
+        opened: Message = {"ignored": [], "translated": {}}
         if given := request.get("producer"):
-            self.producer = Producer(translated(given, ignored))
+            self.producer = created(Producer, given, opened)
             threading.Thread(target=self.report_deliveries, args=[self.producer], daemon=True).start()
             if "transactional.id" in given:
                 self.producer.init_transactions()
         if given := request.get("consumer"):
             self.settings = given
             own = {"group.id": given["client.id"], "enable.auto.offset.store": False}
-            self.consumer = Consumer(own | translated(given, ignored))
+            self.consumer = created(Consumer, own | given, opened)
             if "assign" in request:
                 self.consumer.assign(places(request["assign"]))
             else:
@@ -81,7 +104,7 @@ class Driver:
                     on_revoke=lambda _, partitions: rebalanced("revoked", partitions),
                     on_lost=lambda _, partitions: rebalanced("lost", partitions),
                 )
-        return {"ignored": ignored}
+        return opened
 
     def report_deliveries(self, producer: Producer) -> None:
         while self.producer is producer:
@@ -131,7 +154,7 @@ class Driver:
     def poll(self, _: Message) -> Message:
         self.store_processed()
         # A wait for a whole batch would delay its first record, and two calls could have a rebalance between them.
-        found = self.consumer.consume(self.settings["max.poll.records"], 0) or self.consumer.consume(1, POLL_SECONDS)
+        found = self.consumer.consume(self.settings.get("max.poll.records", 500), 0) or self.consumer.consume(1, POLL_SECONDS)
         self.polled = [one for one in found if one.error() is None]
         if found and not self.polled:
             return failure(found[0].error())
@@ -164,7 +187,8 @@ class Driver:
 
 
 def main(driver: Driver) -> None:
-    write(protocol=1, library=f"librdkafka {libversion()[0]}", supports=SUPPORTS.split())
+    name, number = libversion()
+    write(protocol=1, library=f"librdkafka {name}", supports=[one for one in SUPPORTS.split() if number >= SINCE.get(one, 0)])
     for request in map(json.loads, sys.stdin):
         try:
             response = getattr(driver, request["op"])(request)

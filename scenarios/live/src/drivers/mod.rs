@@ -9,10 +9,13 @@
 //! | messages and processes | `protocol.rs`, `settings.rs`, `pipe.rs` |
 //! | what a client calls, and when | `workload.rs` |
 //! | from reports to observations | `sends.rs`, `reads.rs` |
+//! | progress while a broker is stopped, and repeats at clean rebalances | `progress.rs`, `handovers.rs` |
 //! | what the library's requests show | `wire.rs` |
 
+mod handovers;
 mod install;
 mod pipe;
+mod progress;
 mod protocol;
 mod reads;
 mod sends;
@@ -30,10 +33,12 @@ use rustix::process::Signal;
 use tribunal_common::{Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, Time, TimerId};
 use tribunal_language::internal::{Action, Client, Fault, Plan};
+use tribunal_model::Property;
 use tribunal_protocol::{Str, Uuid};
 use tribunal_reports::words::count;
 use tribunal_world::Duty;
 use tribunal_world::capabilities::Capabilities;
+use tribunal_world::internal::{HuntScope, HuntedLibrary};
 use tribunal_world::real::{
     Attachment, ClientCall, DrivenClient, LibraryEvidence, News, Work, driven_clients, driver_refusal,
 };
@@ -44,6 +49,9 @@ use self::pipe::Pipe;
 use self::wire::Wire;
 pub(crate) use self::workload::Workload;
 use crate::process::Role;
+
+/// A client that never opens, and fails so often without a fault, does not fit its driver.
+const FAILED_OPENS: u32 = 3;
 
 /// What drivers need of their run.
 pub(crate) trait DrivenCluster: Attachment {
@@ -65,12 +73,12 @@ pub(crate) trait DrivenCluster: Attachment {
     }
 }
 
-/// The text of the scenario with which a hunt tests a library.
-pub(crate) fn scenario_for(client: &Client, seed: u64, name: &str, can: Capabilities) -> String {
-    // The run reports a driver that does not start.
-    let hello = installed(client).ok().map(|installed| installed.hello);
-    let supports = |feature: &str| hello.as_ref().is_some_and(|hello| hello.supports(feature));
-    crate::hunt::library_scenario(seed, name, client, &supports, can)
+/// What a hunt may draw. It installs the driver of the hunted library.
+pub(crate) fn hunt_scope(client: Option<&Client>, capabilities: Capabilities) -> Result<HuntScope, String> {
+    let library = |client: &Client| {
+        installed(client).map(|own| HuntedLibrary { client: client.clone(), features: own.hello.supports })
+    };
+    Ok(HuntScope { capabilities, library: client.filter(|client| **client != Client::Own).map(library).transpose()? })
 }
 
 /// Installs the drivers of a plan. Returns what one of them does not support.
@@ -79,6 +87,13 @@ pub(crate) fn refusal(plan: &Plan, can: Capabilities) -> Result<Option<String>, 
     for one in &all {
         let hello = installed(&one.client)?.hello;
         let members = all.iter().filter(|other| group_of(&other.work) == group_of(&one.work)).count();
+        if hello.groups_headers && settings::has_scattered_header(plan, &one.workload) {
+            let what = "the order of these records' headers, because its library groups them by name";
+            return Ok(Some(format!(
+                "the driver `{}` cannot keep {what}: change the records or the `client`",
+                one.client
+            )));
+        }
         if let Some((_, what)) = settings::needs(one, members).into_iter().find(|(feature, _)| !hello.supports(feature))
         {
             return Ok(Some(format!(
@@ -114,20 +129,45 @@ pub(crate) struct Driver {
     wire: RefCell<Wire>,
     /// The settings that the library lacks.
     ignored: RefCell<BTreeSet<String>>,
+    /// The settings that it has under another name or with another value.
+    translated: RefCell<BTreeMap<String, String>>,
+    shared: Rc<Shared>,
     /// The errors after which its client was replaced.
     replaced_after: RefCell<Vec<String>>,
+}
+
+/// The checks that the members of a group have in common. Any other client has its own.
+#[derive(Debug, Default)]
+struct Shared {
+    handovers: RefCell<handovers::Handovers>,
+    progress: RefCell<progress::Progress>,
 }
 
 impl Drivers {
     /// Starts the first process of each, with its log in `folder`.
     pub(crate) fn start(plan: &Plan, folder: &Path, can: Capabilities) -> Result<Drivers, String> {
         refusal(plan, can)?.map_or(Ok(()), Err)?;
-        let mut all = BTreeMap::new();
+        let (mut all, mut groups) = (BTreeMap::new(), BTreeMap::<Str, Rc<Shared>>::new());
         for driven in driven_clients(plan) {
             let (installed, log) = (installed(&driven.client)?, folder.join(format!("driver-{}.log", driven.node.0)));
-            let (cluster, first, running, zero, wire, ignored, replaced_after) = Default::default();
-            let driver =
-                Driver { driven, installed, log, cluster, first, running, zero, wire, ignored, replaced_after };
+            let (cluster, first, running, zero, wire, ignored, translated, replaced_after) = Default::default();
+            let shared = group_of(&driven.work)
+                .map(|group| groups.entry(group.clone()).or_default().clone())
+                .unwrap_or_default();
+            let driver = Driver {
+                driven,
+                installed,
+                log,
+                cluster,
+                first,
+                running,
+                zero,
+                wire,
+                ignored,
+                translated,
+                shared,
+                replaced_after,
+            };
             driver.first.replace(Some(driver.spawn()?));
             all.insert(driver.driven.node, Rc::new(driver));
         }
@@ -141,6 +181,7 @@ impl Drivers {
     pub(crate) fn attach(&self, cluster: &Rc<dyn DrivenCluster>) {
         for (node, driver) in &self.0 {
             driver.cluster.get_or_init(|| Rc::downgrade(cluster));
+            cluster.facts().borrow_mut().driven.push(*node);
             let (Work::Producer(own), hello) = (&driver.driven.work, &driver.installed.hello) else { continue };
             if !hello.supports("ordering") {
                 cluster.facts().borrow_mut().unordered.push(*node);
@@ -179,9 +220,19 @@ impl Drivers {
             let without = if ignored.is_empty() {
                 String::new()
             } else {
-                format!("; settings without effect there: {}", Vec::from_iter(ignored).join(", "))
+                format!("; settings without effect there: {}", Vec::from_iter(ignored.iter().cloned()).join(", "))
             };
             notes.push(format!("{} used {library:.80}{without}", count(own().count() as u64, "client")));
+            let given =
+                BTreeSet::from_iter(own().flat_map(|driver| settings::given(&driver.driven, driver.cluster().plan())));
+            let given = Vec::from_iter(given.difference(&ignored).cloned());
+            notes.extend(
+                (!given.is_empty())
+                    .then(|| format!("{library:.80} keeps its own defaults, except for {}", given.join(", "))),
+            );
+            let translated = BTreeSet::from_iter(own().flat_map(|driver| driver.translated.borrow().clone()));
+            let translated = Vec::from_iter(translated.iter().map(|(name, how)| format!("{name:.80} as {how:.120}")));
+            notes.extend((!translated.is_empty()).then(|| format!("{library:.80} gets {}", translated.join("; "))));
             let errors = Vec::from_iter(own().flat_map(|driver| driver.replaced_after.borrow().clone()));
             notes.extend(errors.first().map(|first| {
                 format!(
@@ -203,7 +254,12 @@ impl Drivers {
     pub(crate) fn unconnected(&self) -> Option<String> {
         self.0.values().find_map(|driver| {
             let why = "never connected to a broker: it must use the `bootstrap.servers` and `client.id` that it gets";
-            driver.wire.borrow().is_overdue().then(|| driver.error(why))
+            let (wire, errors) = (driver.wire.borrow(), driver.replaced_after.borrow());
+            if wire.is_overdue() {
+                return Some(driver.error(why));
+            }
+            let error = errors.last().filter(|_| !wire.has_opened && wire.undisturbed_open_failures >= FAILED_OPENS)?;
+            Some(driver.error(&format!("cannot open this version of its library, even without a fault: {error:.300}")))
         })
     }
 }
@@ -233,8 +289,18 @@ impl Driver {
         format!("the driver `{}` of {} {why}", self.driven.client, self.driven.name)
     }
 
+    fn is_past_faults(&self, now: Time) -> bool {
+        let cluster = self.cluster();
+        cluster.plan().faults.is_empty() || self.zero.get().is_some_and(|zero| now > zero + cluster.plan().duration)
+    }
+
     fn called(&self, call: ClientCall) {
         self.cluster().facts().borrow_mut().calls.push(call);
+    }
+
+    fn report(&self, property: Property, partition: Option<TopicIdPartition>, detail: String) {
+        self.wire.borrow_mut().violated.push(property);
+        self.cluster().facts().borrow_mut().findings.push((property, partition, detail));
     }
 
     /// Adds a note to the verdict, once.

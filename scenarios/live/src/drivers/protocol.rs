@@ -10,7 +10,9 @@ pub(super) const VERSION: u32 = 1;
 pub(crate) struct Hello {
     pub(super) protocol: u32,
     pub(super) library: String,
-    supports: Vec<String>,
+    pub(super) supports: Vec<String>,
+    #[serde(default)]
+    pub(super) groups_headers: bool,
 }
 
 impl Hello {
@@ -71,6 +73,8 @@ pub(super) struct Response {
     pub(super) rewound: bool,
     #[serde(default)]
     pub(super) ignored: Vec<String>,
+    #[serde(default)]
+    pub(super) translated: std::collections::BTreeMap<String, String>,
     #[serde(default)]
     pub(super) records: Vec<Record>,
 }

@@ -31,14 +31,18 @@ impl Reads {
         driver: &Driver,
         fx: &mut DynFx<'_>,
     ) -> Result<(), String> {
+        if event == Change::Assigned {
+            driver.shared.progress.borrow_mut().assigned();
+        }
         for place in &partitions {
             if event == Change::Assigned {
                 let id = driver.partition(&place.topic, place.partition)?;
                 self.next.remove(&id);
                 self.fetched.remove(&id);
                 self.owned.insert(place.clone());
-            } else {
-                self.owned.remove(place);
+            } else if self.owned.remove(place) && event == Change::Revoked {
+                let id = driver.partition(&place.topic, place.partition)?;
+                self.next.get(&id).into_iter().for_each(|next| driver.hand_over(id, *next));
             }
         }
         let Some(group) = group_of(&driver.driven.work).cloned() else { return Ok(()) };
@@ -82,8 +86,12 @@ impl Reads {
         }
         for record in records {
             let (partition, offset) = (driver.partition(&record.topic, record.partition)?, i64::from(record.offset));
+            driver.shared.progress.borrow_mut().polled(partition);
             match self.next.insert(partition, offset + 1) {
-                None => fx.observe(Obs::Client(ClientObs::Assigned { partition, offset })),
+                None => {
+                    driver.take_over(partition, &record.topic, offset);
+                    fx.observe(Obs::Client(ClientObs::Assigned { partition, offset }));
+                }
                 Some(next) if let Some(truncated) = driver.wire.borrow_mut().take_reset(partition, next, offset) => {
                     fx.observe(Obs::Client(ClientObs::Reset { partition, offset, truncated }));
                 }

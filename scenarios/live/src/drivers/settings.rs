@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 use tribunal_client::group::{Assignor, GroupProtocol};
 use tribunal_client::{Acks, ConsumerConfig, Isolation, NetConfig, OffsetReset, ProducerConfig};
+use tribunal_language::internal::{Client, Defaults, Plan, Workload};
 use tribunal_world::apps::{CommitMode, MemberAppConfig};
 use tribunal_world::real::{DrivenClient, Work};
 
@@ -34,8 +35,59 @@ pub(super) fn needs(client: &DrivenClient, members: usize) -> Vec<(&'static str,
     all.into_iter().filter(|(.., is_used)| *is_used).map(|(feature, what, _)| (feature, what)).collect()
 }
 
+/// Whether a workload writes or reads a record in which a header's name returns after another name.
+pub(super) fn has_scattered_header(plan: &Plan, own: &Workload) -> bool {
+    plan.workloads.iter().any(|workload| {
+        let Workload::Producer(producer) = workload else { return false };
+        let is_met =
+            if let Workload::Producer(_) = own { workload == own } else { own.topics().contains(&producer.topic) };
+        is_met
+            && producer.records.iter().any(|record| {
+                let mut names = Vec::from_iter(record.headers.iter().map(|(name, _)| name));
+                names.dedup();
+                // JavaScript also moves names that are numbers to the front.
+                std::collections::BTreeSet::from_iter(&names).len() < names.len()
+                    || !names.is_sorted_by_key(|name| name.parse::<u32>().unwrap_or(u32::MAX))
+            })
+    })
+}
+
+/// The settings that say who a client is.
+const IDENTITY: [&str; 4] = ["bootstrap.servers", "client.id", "client.rack", "group.id"];
+
+fn keeps_defaults(driven: &DrivenClient, plan: &Plan) -> bool {
+    matches!(driven.client, Client::Library(..)) && plan.cluster.defaults != Some(Defaults::Kafka)
+}
+
+/// The names of the settings that replace a library's defaults. Empty if it gets every setting.
+pub(super) fn given(driven: &DrivenClient, plan: &Plan) -> Vec<String> {
+    let fields = open(driven, plan, "", None, false);
+    let names =
+        ["consumer", "producer"].into_iter().filter_map(|role| fields[role].as_object()).flat_map(|own| own.keys());
+    names.filter(|name| keeps_defaults(driven, plan) && !IDENTITY.contains(&name.as_str())).cloned().collect()
+}
+
 /// The fields of `open`. `topic` is the one that it writes to.
-pub(super) fn open(driven: &DrivenClient, bootstrap: &str, topic: Option<&str>, has_restarted: bool) -> Value {
+pub(super) fn open(
+    driven: &DrivenClient,
+    plan: &Plan,
+    bootstrap: &str,
+    topic: Option<&str>,
+    has_restarted: bool,
+) -> Value {
+    let mut fields = with_every_setting(driven, bootstrap, topic, has_restarted);
+    for role in ["consumer", "producer"] {
+        let Some(Value::Object(settings)) = fields.get_mut(role) else { continue };
+        if keeps_defaults(driven, plan) {
+            settings.retain(|name, _| IDENTITY.contains(&name.as_str()) || !driven.workload.is_left_to_library(name));
+        }
+        let further = driven.workload.settings_of_library().0.into_iter();
+        settings.extend(further.map(|(name, text)| (name, text.parse().unwrap_or(Value::String(text)))));
+    }
+    fields
+}
+
+fn with_every_setting(driven: &DrivenClient, bootstrap: &str, topic: Option<&str>, has_restarted: bool) -> Value {
     let net = |own: &NetConfig| {
         json!({
             "bootstrap.servers": bootstrap,

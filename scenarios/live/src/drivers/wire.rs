@@ -30,6 +30,14 @@ pub(super) struct Wire {
     pub(super) calling: Option<(&'static str, Instant)>,
     /// Whether a producer has been reported for a call that does not complete.
     pub(super) is_stalled: bool,
+    /// Whether `open` has ever succeeded, and how often it has failed while no fault could be active.
+    pub(super) has_opened: bool,
+    pub(super) undisturbed_open_failures: u32,
+    /// What the checks of its driver have reported.
+    pub(super) violated: Vec<tribunal_model::Property>,
+    pub(super) uses_coordinator: bool,
+    /// Whether a coordinator has refused its last commit, or has evicted it since.
+    is_refused: bool,
     has_connected: bool,
     has_new_heartbeat: bool,
     /// The APIs with requests in versions that our codec lacks. Nothing is concluded from their absence.
@@ -81,6 +89,7 @@ impl Driver {
                     .for_each(|(partition, bytes)| self.see_sent(partition, bytes));
             }
         }
+        self.wire.borrow_mut().uses_coordinator |= api == ApiKey::FindCoordinator;
         if body.is_none() && self.wire.borrow_mut().unreadable.insert(api) && api != ApiKey::ApiVersions {
             self.note(format!(
                 "{} version {version} is newer than Tribunal reads, so it gets no injected errors",
@@ -140,8 +149,15 @@ impl Driver {
             {
                 (wire.member, wire.has_new_heartbeat) = ((request.member_id.clone(), response.member_epoch), true);
             }
-            (_, ResponseBody::Heartbeat(response)) => wire.has_new_heartbeat |= response.error_code == 0,
+            (_, ResponseBody::Heartbeat(response)) => {
+                wire.has_new_heartbeat |= response.error_code == 0;
+                wire.is_refused |= ![0, ErrorCode::RebalanceInProgress.code()].contains(&response.error_code);
+            }
             (RequestBody::OffsetCommit(request), ResponseBody::OffsetCommit(response)) => {
+                wire.is_refused = partitions!(response.topics).any(|(_, one)| one.error_code != 0);
+                if wire.is_refused {
+                    self.shared.handovers.borrow_mut().excuse();
+                }
                 let stored = partitions!(response.topics).filter(|(_, one)| one.error_code == 0);
                 let stored =
                     Vec::from_iter(stored.filter_map(|(topic, one)| {
@@ -222,6 +238,16 @@ impl Wire {
             || [ApiKey::ConsumerGroupHeartbeat, ApiKey::Heartbeat].iter().any(|api| self.unreadable.contains(api))
     }
 
+    /// Whether the coordinator may have kept it from committing.
+    pub(super) fn may_lack_commit(&self) -> bool {
+        self.is_refused || self.unreadable.contains(&ApiKey::OffsetCommit)
+    }
+
+    /// The offset up to which it may have read a partition.
+    pub(super) fn position(&self, id: TopicIdPartition) -> i64 {
+        if self.unreadable.contains(&ApiKey::Fetch) { i64::MAX } else { self.fetched.get(&id).copied().unwrap_or(0) }
+    }
+
     pub(super) fn is_overdue(&self) -> bool {
         !self.has_connected && self.opened.is_some_and(|at| clock::since(at) > CONNECTS_WITHIN)
     }
@@ -269,6 +295,7 @@ impl Wire {
                 clock::since(since).as_secs()
             ));
         }
+        evidence.violated.extend(&self.violated);
         evidence.has_stalled |= self.is_stalled;
         evidence.unstored.extend(self.unstored.iter().map(|(partition, _)| partition));
     }

@@ -26,6 +26,9 @@ pub(super) const RECEIVED: TimerId = TimerId { class: timers::WORKLOAD, index: 0
 const DUE: TimerId = TimerId { class: timers::WORKLOAD, index: 1 };
 /// When the client starts, has processed its records, or has backed off.
 const WAITED: TimerId = TimerId { class: timers::WORKLOAD, index: 2 };
+/// When to check its progress.
+const CHECK: TimerId = TimerId { class: timers::WORKLOAD, index: 4 };
+const CHECK_INTERVAL: Span = Span::from_secs(1);
 const BACKOFF: Span = Span::from_millis(100);
 /// Further records wait in the application, which bounds the memory for a driver that does not read.
 const MAX_PENDING: usize = 100_000;
@@ -105,6 +108,14 @@ impl Machine for Workload {
             Event::Start => self.start(now, &driver.driven.work, fx),
             Event::Timer(WAITED) => self.is_waiting = false,
             Event::Timer(Seeks::TIMER) => self.is_seek_due = true,
+            Event::Timer(CHECK) if self.stage != Stage::Ended => {
+                fx.set_timer(CHECK, CHECK_INTERVAL, CHECK_INTERVAL);
+                // A producer without a call or a send under way waits for its next record.
+                if matches!(self.stage, Stage::Idle | Stage::Writing(_)) && self.sends.pending.is_empty() {
+                    driver.shared.progress.borrow_mut().served();
+                }
+                driver.check_progress();
+            }
             _ => {}
         }
         if driver.wire.borrow_mut().take_heartbeat() {
@@ -117,7 +128,7 @@ impl Machine for Workload {
         let taken = received.map_or(Ok(()), |message| match message? {
             Message::Hello(_) => Ok(()),
             Message::Rebalance(change) => self.reads.rebalanced(change, &driver, fx),
-            Message::Response(response) => self.responded(response, &driver, fx),
+            Message::Response(response) => self.responded(now, response, &driver, fx),
         });
         if let Err(why) = taken.and_then(|()| self.advance(now, &driver.driven.work, fx)) {
             self.stage = Stage::Ended;
@@ -175,6 +186,7 @@ impl Workload {
             Work::Member(own) => own.start_after,
         };
         self.seeks.iter().for_each(|seeks| seeks.schedule(after, fx));
+        fx.set_timer(CHECK, after + CHECK_INTERVAL, after + CHECK_INTERVAL);
         self.wait((after, after), fx);
     }
 
@@ -228,7 +240,13 @@ impl Workload {
         let bootstrap = self.driver.cluster().bootstrap_servers();
         self.call_with(
             Call::Open,
-            settings::open(&self.driver.driven, &bootstrap, topic.as_deref(), self.has_restarted),
+            settings::open(
+                &self.driver.driven,
+                self.driver.cluster().plan(),
+                &bootstrap,
+                topic.as_deref(),
+                self.has_restarted,
+            ),
         );
         self.open_id = self.last_id;
         self.driver.wire.borrow_mut().opened.get_or_insert_with(clock::now);
@@ -358,12 +376,15 @@ impl Workload {
         self.finish();
     }
 
-    fn responded(&mut self, response: Response, driver: &Driver, fx: &mut DynFx<'_>) -> Result<(), String> {
+    fn responded(&mut self, now: Time, response: Response, driver: &Driver, fx: &mut DynFx<'_>) -> Result<(), String> {
         let error = response.error.clone().unwrap_or_default();
         let call = match self.stage {
             _ if response.outcome == Outcome::Unsupported => return Err(format!("refuses the workload: {error:.500}")),
             Stage::Calling(call, id) if id == response.id => call,
             _ if self.sends.report(&response, driver, fx) => {
+                if response.outcome == Outcome::Ok {
+                    driver.shared.progress.borrow_mut().served();
+                }
                 self.awaits_since = None;
                 return Ok(());
             }
@@ -386,9 +407,20 @@ impl Workload {
                 response.fatal,
             ));
         }
+        match (call, response.outcome == Outcome::Ok) {
+            (Call::Open, true) => driver.wire.borrow_mut().has_opened = true,
+            (Call::Open, false) if driver.is_past_faults(now) => {
+                driver.wire.borrow_mut().undisturbed_open_failures += 1
+            }
+            (Call::AbortTransaction | Call::CommitTransaction, true) => driver.shared.progress.borrow_mut().served(),
+            _ => {}
+        }
         match (call, response.outcome) {
             (Call::Close, _) => self.stage = Stage::Closed,
-            (Call::Open, Outcome::Ok) => driver.ignored.borrow_mut().extend(response.ignored),
+            (Call::Open, Outcome::Ok) => {
+                driver.ignored.borrow_mut().extend(response.ignored);
+                driver.translated.borrow_mut().extend(response.translated);
+            }
             (Call::Seek, Outcome::Ok) if let Some(target) = self.target => self.reads.moved(target, driver, fx),
             (Call::Poll, Outcome::Ok) => {
                 self.reads.polled(response.records, driver, fx)?;

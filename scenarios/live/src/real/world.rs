@@ -13,7 +13,7 @@ use tribunal_model::{Property, PropertyKind};
 use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::WORLD_FILE;
-use tribunal_world::internal::{EndsAt, How, Signature, Trial, World, counts};
+use tribunal_world::internal::{EndsAt, How, HuntScope, Signature, Trial, World, counts};
 
 use super::cluster::{Cluster, block_on};
 use super::logs::copy_tree;
@@ -173,8 +173,8 @@ impl World for RealWorld {
         Ok((self.run(plan, &How { folder: Some(&folder), ..*how })?, folder.read_answer()?))
     }
 
-    fn draw(&self, seed: u64, name: &str) -> Option<String> {
-        Some(drivers::scenario_for(self.client.as_ref()?, seed, name, self.brokers.capabilities()))
+    fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
+        drivers::hunt_scope(self.client.as_ref(), self.brokers.capabilities()).map(Some)
     }
 
     fn runs_in_real_time(&self) -> bool {

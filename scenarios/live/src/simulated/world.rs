@@ -16,7 +16,7 @@ use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_sim::{Seed, stable_hash};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::WORLD_FILE;
-use tribunal_world::internal::{EndsAt, How, RunOutcome, Trial, World};
+use tribunal_world::internal::{EndsAt, How, HuntScope, RunOutcome, Trial, World};
 use tribunal_world::real::{self, simulate};
 
 use super::conductor::Conductor;
@@ -374,10 +374,8 @@ impl World for DeterministicWorld {
         self.answered(plan, how, true)
     }
 
-    fn draw(&self, seed: u64, name: &str) -> Option<String> {
-        let of_library =
-            self.client.as_ref().map(|client| drivers::scenario_for(client, seed, name, self.capabilities()));
-        of_library.or_else(|| self.brokers().map(|_| tribunal_hunt::internal::scenario_of_episodes(seed, name)))
+    fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
+        drivers::hunt_scope(self.client.as_ref(), self.capabilities()).map(Some)
     }
 
     fn starts_brokers(&self) -> bool {

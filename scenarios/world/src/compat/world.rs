@@ -54,6 +54,12 @@ impl internal::World for Adapted<'_> {
         self.0.as_working().is_some_and(internal::World::can_branch)
     }
 
+    fn hunt_scope(&self) -> Result<Option<internal::HuntScope>, String> {
+        let real =
+            internal::HuntScope { capabilities: crate::capabilities::Capabilities::CHILD_PROCESSES, library: None };
+        self.0.as_working().map_or(Ok(self.0.is_real().then_some(real)), internal::World::hunt_scope)
+    }
+
     fn starts_programs(&self) -> bool {
         self.0.as_working().map_or(self.0.is_real(), internal::World::starts_programs)
     }

@@ -86,7 +86,9 @@ impl Facts<'_> {
         let property = lead.told.property;
         // Its detail names the client, which the usual sentence would hide.
         let is_of_client = lead.found.node.is_some_and(|node| node.0 > self.plan.cluster.nodes());
-        if property == Property::NoProgress && (self.libraries.has_stalled || is_of_client) {
+        if property == Property::NoProgress && (self.libraries.has_stalled || is_of_client)
+            || self.libraries.violated.contains(&property) && lead.found.node.is_none()
+        {
             return None;
         }
         let places: SortedSet<_> =

@@ -43,6 +43,8 @@ pub(crate) struct Looks {
     /// The numbers of partitions and of deleted topics when simulated processes were last told of the topics.
     pub(super) topics_named_at: (usize, usize),
     pub(super) images: Images,
+    /// A hash of the stopped brokers, the leaders and the ISRs, and when it last changed.
+    pub(super) leadership: (u64, Time),
 }
 
 /// Where the results go.

@@ -1,7 +1,9 @@
 //! The clients of a plan that run through real client libraries. `tribunal-live` has their drivers.
 
+use std::collections::BTreeMap;
+
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::internal::{Action, Client, From, Plan, Workload};
 
 use crate::apps::{ClientOptions, ConsumerAppConfig, MemberAppConfig, ProducerAppConfig};
@@ -28,6 +30,8 @@ pub struct DrivenClient {
     pub client: Client,
     /// What it does.
     pub work: Work,
+    /// The table that it belongs to.
+    pub workload: Workload,
     /// Its further settings.
     pub options: ClientOptions,
     /// `client.rack`.
@@ -41,23 +45,53 @@ pub struct LibraryEvidence {
     pub unstored: Vec<TopicIdPartition>,
     /// Whether a call of a producer has not completed after the last fault.
     pub has_stalled: bool,
+    /// The properties that drivers have reported. Their own sentences name the client.
+    pub violated: Vec<tribunal_model::Property>,
     /// A sentence for each kind of difference.
     pub details: Vec<String>,
+}
+
+/// A time in which some brokers are stopped, no leader changes, and all other nodes are undisturbed.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Outage {
+    /// Its start.
+    pub since: Time,
+    /// Its length so far.
+    pub lasts: Span,
+    /// The names of the stopped brokers.
+    pub stopped: Vec<String>,
+    /// Whether the host of one does not even refuse connections.
+    pub is_silent: bool,
+    /// The high watermarks of the partitions that have a leader.
+    pub ends: BTreeMap<TopicIdPartition, i64>,
+    /// Whether every group has a coordinator that can write.
+    pub serves_groups: bool,
+    /// Whether every transaction has one, and every partition accepts writes.
+    pub serves_transactions: bool,
 }
 
 /// The clients that have a driver.
 pub fn driven_clients(plan: &Plan) -> Vec<DrivenClient> {
     let workloads = plan.workloads.iter().filter(|workload| workload.outbox().is_none());
-    let drivers = workloads.flat_map(|workload| vec![workload.driver(); workload.clients() as usize]);
-    let all = (plan.cluster.nodes() + 1..).zip(build::clients(plan)).zip(drivers);
-    Vec::from_iter(all.filter_map(|((node, build::Client { name, config, options, rack }), driver)| {
+    let workloads = workloads.flat_map(|workload| vec![workload; workload.clients() as usize]);
+    let all = (plan.cluster.nodes() + 1..).zip(build::clients(plan)).zip(workloads);
+    Vec::from_iter(all.filter_map(|((node, build::Client { name, config, options, rack }), workload)| {
         let work = match config {
             ClientConfig::Consumer(config) => Work::Consumer(config),
             ClientConfig::Member(config) => Work::Member(config),
             ClientConfig::Producer(config) => Work::Producer(config),
             ClientConfig::Listener(..) | ClientConfig::Registry(_) => return None,
         };
-        Some(DrivenClient { node: NodeId(node), name, client: driver?.clone(), work, options, rack })
+        Some(DrivenClient {
+            node: NodeId(node),
+            name,
+            client: workload.driver()?.clone(),
+            work,
+            workload: workload.clone(),
+            options,
+            rack,
+        })
     }))
 }
 

@@ -25,7 +25,7 @@ use tribunal_protocol::{Message, RequestBody, Str, Uuid};
 use tribunal_reports::{Answer, ReportError};
 use tribunal_sim::Fault;
 
-pub use self::drivers::{DrivenClient, LibraryEvidence, Work, driven_clients, driver_refusal};
+pub use self::drivers::{DrivenClient, LibraryEvidence, Outage, Work, driven_clients, driver_refusal};
 pub use self::processes::{Nodes, ProcessControl, Processes, simulate};
 pub use self::program::{Program, Serving, Signal, aimed_at_app};
 pub(crate) use self::support::{is_checked, is_observed, notes};
@@ -154,6 +154,10 @@ pub struct Facts {
     pub guests: BTreeMap<String, NodeId>,
     /// The nodes of the workloads whose requests faults can select.
     pub clients: BTreeSet<NodeId>,
+    /// The nodes of the clients that have a driver.
+    pub driven: Vec<NodeId>,
+    /// What the cluster offers them now, if brokers are stopped and nothing else is wrong.
+    pub outage: Option<Outage>,
     /// The producers whose library promises no order.
     pub unordered: Vec<NodeId>,
     /// The calls of the driven client whose step is under way.

@@ -14,6 +14,7 @@ use tribunal_reports::{Answer, ReportError, ReportOptions, RunFolder, write_repo
 
 use super::folders::Folders;
 use super::hints::hints;
+use super::hunt_scope::HuntScope;
 use super::outcome::{RunOutcome, Summary, Trial, Verdict, Violation};
 use super::panics::caught;
 use super::request::{RunRequest, Subject};
@@ -34,9 +35,12 @@ pub trait World: Sync {
         Ok((self.run(plan, how)?, how.folder.map(RunFolder::read_answer).transpose()?.unwrap_or_default()))
     }
 
-    /// The text of the scenario that a hunt runs for a seed, if this world has scenarios of its own.
-    fn draw(&self, _seed: u64, _name: &str) -> Option<String> {
-        None
+    /// The limits of the scenarios that a hunt draws. `None` for the whole space.
+    ///
+    /// # Errors
+    /// If the driver of the hunted library cannot be installed or started.
+    fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
+        Ok(None)
     }
 
     /// Whether it runs plans with branches.
@@ -72,8 +76,8 @@ impl World for Refined<'_> {
         self.0.starts_programs()
     }
 
-    fn draw(&self, seed: u64, name: &str) -> Option<String> {
-        self.0.draw(seed, name)
+    fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
+        self.0.hunt_scope()
     }
 
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {

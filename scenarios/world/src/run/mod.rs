@@ -6,6 +6,7 @@
 pub(crate) mod execute;
 mod folders;
 mod hints;
+pub(crate) mod hunt_scope;
 mod marks;
 mod monitor;
 pub(crate) mod outcome;

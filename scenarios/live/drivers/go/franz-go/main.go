@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,9 @@ import (
 )
 
 const supports = "assign auto-commit commit-outcome cooperative idempotence ordering pipeline seek shared-pipeline static subscribe transactions"
+
+// Older versions have no name for this error.
+const transactionAbortable int16 = 120
 
 type driver struct {
 	client *kgo.Client
@@ -92,11 +96,11 @@ func (d *driver) open(request *protocol.Request) protocol.Response {
 	}
 	options := []kgo.Opt{kgo.WithLogger(kgo.BasicLogger(os.Stderr, kgo.LogLevelInfo, nil))}
 	isTransactional := request.Producer["transactional.id"] != nil
-	if request.Producer != nil {
-		options = append(options, producerOptions(request.Producer)...)
-	}
 	if request.Consumer != nil {
 		options = append(options, d.consumerOptions(request)...)
+	}
+	if request.Producer != nil {
+		options = append(options, producerOptions(request.Producer)...)
 	}
 	var err error
 	if request.Producer == nil || request.Consumer == nil {
@@ -115,46 +119,75 @@ func (d *driver) open(request *protocol.Request) protocol.Response {
 	return request.Opened()
 }
 
-func commonOptions(given protocol.Settings) []kgo.Opt {
-	age := given.Millis("metadata.max.age.ms")
-	return []kgo.Opt{
-		kgo.SeedBrokers(strings.Split(given.Text("bootstrap.servers"), ",")...),
-		kgo.ClientID(given.Text("client.id")),
-		kgo.RequestTimeoutOverhead(given.Millis("request.timeout.ms")),
-		kgo.RetryBackoffFn(given.Backoff()),
-		kgo.MetadataMaxAge(age),
-		// This is the default, which must not exceed the maximum.
-		kgo.MetadataMinAge(min(age, 5*time.Second)),
+// millis is the option for a duration, if that setting is given.
+func millis[O kgo.Opt](given protocol.Settings, name string, option func(time.Duration) O) []kgo.Opt {
+	if !given.Has(name) {
+		return nil
 	}
+	return []kgo.Opt{option(given.Millis(name))}
+}
+
+// number is the same for a count or a size.
+func number[N int | int32, O kgo.Opt](given protocol.Settings, name string, option func(N) O) []kgo.Opt {
+	if !given.Has(name) {
+		return nil
+	}
+	return []kgo.Opt{option(N(given.Number(name)))}
+}
+
+func commonOptions(given protocol.Settings) []kgo.Opt {
+	options := slices.Concat(
+		[]kgo.Opt{kgo.SeedBrokers(strings.Split(given.Text("bootstrap.servers"), ",")...), kgo.ClientID(given.Text("client.id"))},
+		millis(given, "request.timeout.ms", kgo.RequestTimeoutOverhead),
+		millis(given, "connections.max.idle.ms", kgo.ConnIdleTimeout),
+		millis(given, "socket.connection.setup.timeout.ms", kgo.DialTimeout),
+	)
+	if backoff := given.Backoff(); backoff != nil {
+		options = append(options, kgo.RetryBackoffFn(backoff))
+	}
+	if age := given.Millis("metadata.max.age.ms"); age > 0 {
+		// The default of the minimum must not exceed the maximum.
+		options = append(options, kgo.MetadataMaxAge(age), kgo.MetadataMinAge(min(age, 5*time.Second)))
+	}
+	return options
 }
 
 func producerOptions(given protocol.Settings) []kgo.Opt {
-	timeout := time.Duration(given["request.timeout.ms"].(float64)) * time.Millisecond
 	acks := map[int]kgo.Acks{-1: kgo.AllISRAcks(), 0: kgo.NoAck(), 1: kgo.LeaderAck()}
 	codecs := map[string]kgo.CompressionCodec{
 		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(),
 		"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 	}
-	options := append(commonOptions(given),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProduceRequestTimeout(timeout),
-		kgo.RequiredAcks(acks[given.Number("acks")]),
-		kgo.ProducerBatchCompression(codecs[given.Text("compression.type")]),
-		kgo.ProducerBatchMaxBytes(int32(given.Number("max.request.size"))),
-		kgo.ProducerLinger(given.Millis("linger.ms")),
-		kgo.RecordRetries(given.Number("retries")),
-		kgo.RecordDeliveryTimeout(given.Millis("delivery.timeout.ms")),
-		kgo.MaxBufferedBytes(given.Number("buffer.memory")),
+	options := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RequiredAcks(acks[given.Number("acks")])}
+	if half := given.Millis("request.timeout.ms") / 2; half > 0 {
+		// The library waits for the sum of the two.
+		options = append(options, kgo.ProduceRequestTimeout(half), kgo.RequestTimeoutOverhead(half))
+		protocol.Translated["request.timeout.ms"] = "ProduceRequestTimeout and RequestTimeoutOverhead in producers, half each"
+	}
+	if codec := given.Text("compression.type"); codec != "" {
+		options = append(options, kgo.ProducerBatchCompression(codecs[codec]))
+	}
+	if given.Has("max.request.size") {
+		protocol.Translated["max.request.size"] = "ProducerBatchMaxBytes"
+	}
+	options = slices.Concat(options, commonOptions(given),
+		number(given, "max.request.size", kgo.ProducerBatchMaxBytes),
+		millis(given, "linger.ms", kgo.ProducerLinger),
+		number(given, "retries", kgo.RecordRetries),
+		millis(given, "delivery.timeout.ms", kgo.RecordDeliveryTimeout),
+		number(given, "buffer.memory", kgo.MaxBufferedBytes),
+		millis(given, "transaction.timeout.ms", kgo.TransactionTimeout),
 	)
 	const inFlight = "max.in.flight.requests.per.connection"
 	if !given.Flag("enable.idempotence") {
-		options = append(options, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(given.Number(inFlight)))
+		options = append(options, kgo.DisableIdempotentWrite())
+		options = append(options, number(given, inFlight, kgo.MaxProduceRequestsInflightPerBroker)...)
 	} else if given[inFlight] == 5.0 {
 		// With idempotence that limit is fixed.
 		delete(given, inFlight)
 	}
 	if id := given.Text("transactional.id"); id != "" {
-		options = append(options, kgo.TransactionalID(id), kgo.TransactionTimeout(given.Millis("transaction.timeout.ms")))
+		options = append(options, kgo.TransactionalID(id))
 	}
 	return options
 }
@@ -166,13 +199,12 @@ func (d *driver) consumerOptions(request *protocol.Request) []kgo.Opt {
 	if given.Text("auto.offset.reset") == "latest" {
 		start = start.AtEnd()
 	}
-	options := append(commonOptions(given),
-		kgo.ConsumeResetOffset(start),
-		kgo.FetchMaxWait(given.Millis("fetch.max.wait.ms")),
-		kgo.Rack(given.Text("client.rack")),
-		kgo.FetchMinBytes(int32(given.Number("fetch.min.bytes"))),
-		kgo.FetchMaxBytes(int32(given.Number("fetch.max.bytes"))),
-		kgo.FetchMaxPartitionBytes(int32(given.Number("max.partition.fetch.bytes"))),
+	options := slices.Concat(commonOptions(given),
+		[]kgo.Opt{kgo.ConsumeResetOffset(start), kgo.Rack(given.Text("client.rack"))},
+		millis(given, "fetch.max.wait.ms", kgo.FetchMaxWait),
+		number(given, "fetch.min.bytes", kgo.FetchMinBytes),
+		number(given, "fetch.max.bytes", kgo.FetchMaxBytes),
+		number(given, "max.partition.fetch.bytes", kgo.FetchMaxPartitionBytes),
 	)
 	if given.Text("isolation.level") == "read_committed" {
 		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
@@ -194,10 +226,6 @@ func (d *driver) consumerOptions(request *protocol.Request) []kgo.Opt {
 	options = append(options,
 		kgo.ConsumerGroup(given.Text("group.id")),
 		kgo.ConsumeTopics(request.Subscribe...),
-		kgo.Balancers(balancers[given.Text("partition.assignment.strategy")]),
-		kgo.SessionTimeout(given.Millis("session.timeout.ms")),
-		kgo.HeartbeatInterval(given.Millis("heartbeat.interval.ms")),
-		kgo.RebalanceTimeout(given.Millis("max.poll.interval.ms")),
 		kgo.RequireStableFetchOffsets(),
 		kgo.OnPartitionsAssigned(report("assigned")),
 		kgo.OnPartitionsLost(report("lost")),
@@ -209,6 +237,18 @@ func (d *driver) consumerOptions(request *protocol.Request) []kgo.Opt {
 			protocol.Rebalanced("revoked", topics)
 		}),
 	)
+	if name := given.Text("partition.assignment.strategy"); name != "" {
+		options = append(options, kgo.Balancers(balancers[name]))
+	}
+	if given.Has("max.poll.interval.ms") {
+		protocol.Translated["max.poll.interval.ms"] = "RebalanceTimeout"
+	}
+	options = slices.Concat(options,
+		millis(given, "session.timeout.ms", kgo.SessionTimeout),
+		millis(given, "heartbeat.interval.ms", kgo.HeartbeatInterval),
+		millis(given, "max.poll.interval.ms", kgo.RebalanceTimeout),
+		millis(given, "auto.commit.interval.ms", kgo.AutoCommitInterval),
+	)
 	if id := given.Text("group.instance.id"); id != "" {
 		options = append(options, kgo.InstanceID(id))
 	}
@@ -217,7 +257,7 @@ func (d *driver) consumerOptions(request *protocol.Request) []kgo.Opt {
 		// The session aborts a transaction that a rebalance interrupts.
 		return options
 	case d.autoCommit:
-		return append(options, kgo.BlockRebalanceOnPoll(), kgo.AutoCommitInterval(given.Millis("auto.commit.interval.ms")))
+		return append(options, kgo.BlockRebalanceOnPoll())
 	default:
 		return append(options, kgo.BlockRebalanceOnPoll(), kgo.DisableAutoCommit())
 	}
@@ -253,7 +293,7 @@ func (d *driver) commitTransaction() protocol.Response {
 		return result(err)
 	}
 	err := d.client.EndTransaction(background, kgo.TryCommit)
-	if errors.Is(err, kerr.OperationNotAttempted) || errors.Is(err, kerr.TransactionAbortable) {
+	if errors.Is(err, kerr.OperationNotAttempted) || result(err)["code"] == transactionAbortable {
 		return protocol.Result(err, "fail")
 	}
 	return result(err)

@@ -86,8 +86,11 @@ func (r *Request) Opened() Response {
 			ignored = append(ignored, name)
 		}
 	}
-	return Response{"ignored": ignored}
+	return Response{"ignored": ignored, "translated": Translated}
 }
+
+// Translated says for a setting in which other form the library has it.
+var Translated = map[string]string{}
 
 // Settings are by Kafka's names. Reading one removes it.
 type Settings map[string]any
@@ -105,9 +108,32 @@ func (s Settings) Millis(name string) time.Duration {
 	return time.Duration(s.Number(name)) * time.Millisecond
 }
 
-// Backoff takes the settings of the time between retries.
+// Has says whether a setting is given and not yet taken.
+func (s Settings) Has(name string) bool { return s[name] != nil }
+
+// SetNumber takes a setting into a field, if it is given.
+func SetNumber[T int | int32](s Settings, name string, field *T) {
+	if s.Has(name) {
+		*field = T(s.Number(name))
+	}
+}
+
+// SetMillis does the same for a duration.
+func (s Settings) SetMillis(name string, field *time.Duration) {
+	if s.Has(name) {
+		*field = s.Millis(name)
+	}
+}
+
+// Backoff takes the settings of the time between retries. It is nil if neither is given.
 func (s Settings) Backoff() func(retries int) time.Duration {
-	least, most := s.Millis("retry.backoff.ms"), s.Millis("retry.backoff.max.ms")
+	if !s.Has("retry.backoff.ms") && !s.Has("retry.backoff.max.ms") {
+		return nil
+	}
+	least, most := 100*time.Millisecond, time.Second
+	s.SetMillis("retry.backoff.ms", &least)
+	most = max(most, least)
+	s.SetMillis("retry.backoff.max.ms", &most)
 	return func(retries int) time.Duration { return min(least<<min(max(retries-1, 0), 16), most) }
 }
 

@@ -3,6 +3,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"log"
 	"strings"
 	"time"
@@ -99,36 +100,45 @@ func newConfig(given protocol.Settings) ([]string, *sarama.Config) {
 	config, backoff := sarama.NewConfig(), given.Backoff()
 	config.Version = sarama.V3_3_0_0
 	config.ClientID = given.Text("client.id")
-	config.Net.ReadTimeout = given.Millis("request.timeout.ms")
-	config.Metadata.RefreshFrequency = given.Millis("metadata.max.age.ms")
-	config.Producer.Retry.BackoffFunc = func(retries, _ int) time.Duration { return backoff(retries) }
-	config.Consumer.Retry.BackoffFunc = backoff
+	given.SetMillis("request.timeout.ms", &config.Net.ReadTimeout)
+	given.SetMillis("socket.connection.setup.timeout.ms", &config.Net.DialTimeout)
+	given.SetMillis("metadata.max.age.ms", &config.Metadata.RefreshFrequency)
+	if backoff != nil {
+		config.Producer.Retry.BackoffFunc = func(retries, _ int) time.Duration { return backoff(retries) }
+		config.Consumer.Retry.BackoffFunc = backoff
+	}
 	return strings.Split(given.Text("bootstrap.servers"), ","), config
 }
 
 func newProducer(given protocol.Settings) (sarama.AsyncProducer, error) {
+	hasTimeout := given.Has("request.timeout.ms")
 	brokers, config := newConfig(given)
 	own := &config.Producer
-	own.Return.Successes, own.Partitioner, own.Timeout = true, sarama.NewManualPartitioner, config.Net.ReadTimeout
+	own.Return.Successes, own.Partitioner = true, sarama.NewManualPartitioner
+	if hasTimeout {
+		own.Timeout = config.Net.ReadTimeout
+	}
 	own.RequiredAcks = sarama.RequiredAcks(given.Number("acks"))
 	own.Idempotent = given.Flag("enable.idempotence")
-	own.MaxMessageBytes = given.Number("max.request.size")
-	if own.Retry.Max = mostRetries; given["retries"].(float64) <= mostRetries {
-		own.Retry.Max = given.Number("retries")
+	protocol.SetNumber(given, "max.request.size", &own.MaxMessageBytes)
+	if protocol.SetNumber(given, "retries", &own.Retry.Max); own.Retry.Max > mostRetries {
+		own.Retry.Max = mostRetries
+		protocol.Translated["retries"] = fmt.Sprint(mostRetries, ", because it keeps state for each")
 	}
-	if own.Flush.Frequency = given.Millis("linger.ms"); own.Flush.Frequency > 0 {
-		own.Flush.Bytes = given.Number("batch.size")
+	if given.SetMillis("linger.ms", &own.Flush.Frequency); own.Flush.Frequency > 0 {
+		protocol.SetNumber(given, "batch.size", &own.Flush.Bytes)
 	}
-	// The library requires one request in flight for idempotence.
 	const inFlight = "max.in.flight.requests.per.connection"
-	if config.Net.MaxOpenRequests = 1; !own.Idempotent || given[inFlight] == 1.0 {
-		config.Net.MaxOpenRequests = given.Number(inFlight)
+	if protocol.SetNumber(given, inFlight, &config.Net.MaxOpenRequests); own.Idempotent && config.Net.MaxOpenRequests != 1 {
+		config.Net.MaxOpenRequests = 1
+		protocol.Translated[inFlight] = "1, which it requires for idempotence"
 	}
-	if own.Transaction.ID = given.Text("transactional.id"); own.Transaction.ID != "" {
-		own.Transaction.Timeout = given.Millis("transaction.timeout.ms")
-	}
-	if err := own.Compression.UnmarshalText([]byte(given.Text("compression.type"))); err != nil {
-		return nil, sarama.ConfigurationError(err.Error())
+	own.Transaction.ID = given.Text("transactional.id")
+	given.SetMillis("transaction.timeout.ms", &own.Transaction.Timeout)
+	if codec := given.Text("compression.type"); codec != "" {
+		if err := own.Compression.UnmarshalText([]byte(codec)); err != nil {
+			return nil, sarama.ConfigurationError(err.Error())
+		}
 	}
 	producer, err := sarama.NewAsyncProducer(brokers, config)
 	if err != nil {

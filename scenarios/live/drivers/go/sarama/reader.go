@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log"
 	"time"
@@ -33,14 +34,17 @@ type batch struct {
 
 func (r *reader) start(request *protocol.Request) error {
 	given := request.Consumer
-	r.group, r.pollLimit, r.autoCommit = given.Text("group.id"), given.Number("max.poll.records"), given.Flag("enable.auto.commit")
+	r.group, r.pollLimit, r.autoCommit = given.Text("group.id"), 500, given.Flag("enable.auto.commit")
+	protocol.SetNumber(given, "max.poll.records", &r.pollLimit)
 	r.batches = make(chan *batch)
 	r.ctx, r.cancel = context.WithCancel(context.Background())
+	hasBothTimeouts := given.Has("request.timeout.ms") && given.Has("max.poll.interval.ms")
 	brokers, config := newConfig(given)
 	config.RackID = given.Text("client.rack")
 	own := &config.Consumer
-	own.MaxWaitTime = given.Millis("fetch.max.wait.ms")
-	own.Fetch.Min, own.Fetch.Default = int32(given.Number("fetch.min.bytes")), int32(given.Number("max.partition.fetch.bytes"))
+	given.SetMillis("fetch.max.wait.ms", &own.MaxWaitTime)
+	protocol.SetNumber(given, "fetch.min.bytes", &own.Fetch.Min)
+	protocol.SetNumber(given, "max.partition.fetch.bytes", &own.Fetch.Default)
 	if given.Text("auto.offset.reset") == "earliest" {
 		own.Offsets.Initial = sarama.OffsetOldest
 	}
@@ -50,22 +54,25 @@ func (r *reader) start(request *protocol.Request) error {
 	if request.Assign != nil {
 		return r.assign(brokers, config, request.Assign)
 	}
-	if own.Offsets.AutoCommit.Enable = r.autoCommit; r.autoCommit {
-		own.Offsets.AutoCommit.Interval = given.Millis("auto.commit.interval.ms")
-	}
+	own.Offsets.AutoCommit.Enable = r.autoCommit
+	given.SetMillis("auto.commit.interval.ms", &own.Offsets.AutoCommit.Interval)
 	strategies := map[string]sarama.BalanceStrategy{
 		"range": sarama.NewBalanceStrategyRange(), "roundrobin": sarama.NewBalanceStrategyRoundRobin(),
 		"sticky": sarama.NewBalanceStrategySticky(),
 	}
-	own.Group.Rebalance.GroupStrategies = []sarama.BalanceStrategy{strategies[given.Text("partition.assignment.strategy")]}
-	own.Group.Rebalance.Timeout = given.Millis("max.poll.interval.ms")
-	own.Group.Session.Timeout = given.Millis("session.timeout.ms")
-	own.Group.Heartbeat.Interval = given.Millis("heartbeat.interval.ms")
+	if name := given.Text("partition.assignment.strategy"); name != "" {
+		own.Group.Rebalance.GroupStrategies = []sarama.BalanceStrategy{strategies[name]}
+	}
+	if given.Has("max.poll.interval.ms") {
+		own.Group.Rebalance.Timeout = given.Millis("max.poll.interval.ms")
+		protocol.Translated["max.poll.interval.ms"] = "Rebalance.Timeout"
+	}
+	given.SetMillis("session.timeout.ms", &own.Group.Session.Timeout)
+	given.SetMillis("heartbeat.interval.ms", &own.Group.Heartbeat.Interval)
 	own.Group.InstanceId = given.Text("group.instance.id")
-	// The one read timeout also bounds a JoinGroup, so the setting counts as ignored.
-	if config.Net.ReadTimeout <= own.Group.Rebalance.Timeout {
+	if hasBothTimeouts && config.Net.ReadTimeout <= own.Group.Rebalance.Timeout {
 		config.Net.ReadTimeout += own.Group.Rebalance.Timeout
-		given["request.timeout.ms"] = nil
+		protocol.Translated["request.timeout.ms"] = fmt.Sprint(config.Net.ReadTimeout.Milliseconds(), " in groups, to outlast a JoinGroup")
 	}
 	group, err := sarama.NewConsumerGroup(brokers, r.group, config)
 	if err != nil {

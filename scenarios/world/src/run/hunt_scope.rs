@@ -1,0 +1,30 @@
+//! What a hunt may draw for a world that starts programs.
+
+use tribunal_language::internal::Client;
+
+use crate::capabilities::Capabilities;
+
+/// The limits of drawn scenarios.
+#[derive(Clone, Debug)]
+pub struct HuntScope {
+    /// What the world can do.
+    pub capabilities: Capabilities,
+    /// `None` if the hunt tests the brokers.
+    pub library: Option<HuntedLibrary>,
+}
+
+/// The library that a hunt tests.
+#[derive(Clone, Debug)]
+pub struct HuntedLibrary {
+    /// Its driver.
+    pub client: Client,
+    /// The features that the driver declares.
+    pub features: Vec<String>,
+}
+
+impl HuntedLibrary {
+    /// Whether the driver has a feature of docs/driver-protocol.md.
+    pub fn supports(&self, feature: &str) -> bool {
+        self.features.iter().any(|own| own == feature)
+    }
+}
