@@ -264,7 +264,11 @@ impl<'h> Hunter<'h> {
         let [violations, ..] = judge(&plan.expect, trial.violations.clone());
         let mut failure = None;
         if !violations.is_empty() {
-            let (violation, hash) = explained(&plan, bugs, EndsAt::None, self.world)?;
+            // Brokers in other processes show no causal chain, so a second run would add nothing.
+            let (violation, hash) = match self.world.starts_brokers() {
+                true => (None, trial.trace_hash),
+                false => explained(&plan, bugs, EndsAt::None, self.world)?,
+            };
             same &= hash == trial.trace_hash;
             let violation = violation.unwrap_or_else(|| violations[0].clone());
             failure = Some(Failure { scenario: draft.scenario.clone(), plan, violation, folder: None });

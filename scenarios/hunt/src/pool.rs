@@ -244,7 +244,8 @@ mod tests {
                 client: "java".parse().unwrap(),
                 features: all.split(' ').map(String::from).collect(),
             });
-            let mut pool = Pool { has_newer_keys: true, ..Pool::new(Some(HuntScope { capabilities, library })) };
+            let mut pool =
+                Pool { has_newer_keys: true, ..Pool::new(Some(HuntScope { capabilities, library, is_upgrade: true })) };
             let mut with_faults = 0;
             for seed in 0..30 {
                 let mut draft = pool.next(seed, "drawn");

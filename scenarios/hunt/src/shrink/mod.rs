@@ -204,6 +204,9 @@ impl Search<'_> {
         if !self.holds_without_bugs(plan)? {
             return Ok(None);
         }
+        if self.world.starts_brokers() {
+            return Ok(broken.filter(|violation| self.is_same(violation)));
+        }
         self.events += RECORDING * trial.events;
         let (violation, _) = explained(plan, self.bugs, self.ends_at(), self.world)?;
         Ok(violation.filter(|violation| self.is_same(violation)))

@@ -1,7 +1,7 @@
 //! Shrinking where a run starts programs. It takes seconds, so only large parts are tried, each once.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Plan, Producer, Workload};
+use tribunal_language::internal::{Plan, Producer, Trigger, Workload};
 use tribunal_world::run::RunError;
 
 use super::Search;
@@ -11,9 +11,15 @@ use super::chunks::{Start, remove_chunks};
 const MAX_RUNS: u64 = 30;
 /// The same where only the clients are processes.
 const MAX_SIMULATED_RUNS: u64 = 150;
+/// A period with faults is not narrowed below this, and the run goes on for so long after it.
+const SHORT_PERIOD: Span = Span::from_secs(8);
+const AFTERWARDS: Span = Span::from_secs(4);
 
 pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
     search.max_runs = search.max_runs.min(if search.world.starts_brokers() { MAX_RUNS } else { MAX_SIMULATED_RUNS });
+    if search.world.starts_brokers() && search.best.live == Default::default() {
+        narrow_period(search)?;
+    }
     let mut chunk = search.best.faults.len().div_ceil(2);
     while chunk > 0 {
         let faults = search.best.faults.clone();
@@ -26,6 +32,46 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
         input(search)?;
     }
     if search.world.runs_in_real_time() { Ok(()) } else { super::plain::lengths(search) }
+}
+
+/// Keeps only the faults of a part of the run. This comes first, because it makes all later runs cheaper.
+fn narrow_period(search: &mut Search<'_>) -> Result<(), RunError> {
+    let mut length = search.best.duration.min(Span(search.violation.at.max(0) as u64));
+    if length + AFTERWARDS < search.best.duration {
+        search.change(|plan| keep_period(plan, Span::ZERO, length))?;
+    }
+    while length > SHORT_PERIOD && search.best.faults.len() > super::FEW_FAULTS {
+        // The two parts overlap, so that faults which need each other are together in one of them.
+        let part = Span::from_millis(length.as_millis() * 3 / 5);
+        if !search.change(|plan| keep_period(plan, Span::ZERO, part))?
+            && !search.change(|plan| keep_period(plan, Span::from_millis((length - part).as_millis()), part))?
+        {
+            break;
+        }
+        length = part;
+    }
+    Ok(())
+}
+
+/// Drops the timed faults outside a period, and moves that period to the start of the run.
+fn keep_period(plan: &mut Plan, start: Span, length: Span) {
+    plan.faults.retain_mut(|fault| match &mut fault.trigger {
+        Trigger::At(at) if (start..=start + length).contains(at) => {
+            *at = *at - start;
+            true
+        }
+        trigger => !matches!(trigger, Trigger::At(_)),
+    });
+    shorten(plan, plan.duration.min(Span::from_millis((length + AFTERWARDS).as_millis())));
+}
+
+fn shorten(plan: &mut Plan, duration: Span) {
+    plan.duration = duration;
+    for workload in &mut plan.workloads {
+        if let Workload::Producer(producer) = workload {
+            producer.lasts = producer.lasts.map(|lasts| lasts.min(duration - producer.start.min(duration)));
+        }
+    }
 }
 
 fn input(search: &mut Search<'_>) -> Result<(), RunError> {
@@ -44,15 +90,7 @@ fn input(search: &mut Search<'_>) -> Result<(), RunError> {
         }
     };
     while search.change(halve_records)? {}
-    let halve = |plan: &mut Plan| {
-        plan.duration = Span::from_millis(plan.duration.as_millis() / 2);
-        for workload in &mut plan.workloads {
-            if let Workload::Producer(producer) = workload {
-                producer.lasts =
-                    producer.lasts.map(|lasts| lasts.min(plan.duration - producer.start.min(plan.duration)));
-            }
-        }
-    };
+    let halve = |plan: &mut Plan| shorten(plan, Span::from_millis(plan.duration.as_millis() / 2));
     while search.best.duration > Span::from_secs(4) && search.change(halve)? {}
     Ok(())
 }

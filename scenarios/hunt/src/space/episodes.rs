@@ -1,19 +1,224 @@
 //! What a scenario gains on brokers that are simulated processes.
+//!
+//! Starting and checking a cluster costs as much as many faults, so further episodes follow the drawn faults. In an episode a
+//! broker is hindered, an operator changes something, and a broker stops while that is under way. Each part may be missing.
 
 use tribunal_contract::Span;
-use tribunal_language::internal::{Action, ProcessFault, Scenario, Target};
+use tribunal_language::internal::{
+    Action, After, AlterBroker, Fault, KafkaAction, ProcessFault, Rate, RequestFault, Scenario, ScenarioFault, Target,
+    Workload,
+};
+use tribunal_protocol::ApiKey;
+use tribunal_world::capabilities::Feature;
 use tribunal_world::internal::HuntScope;
 
+use super::actions::{Kind, action};
 use super::draws::Draws;
+use super::incidents::{self, Choices};
 use super::themes::add;
+use super::{Shape, faults, requests};
+
+/// The milliseconds of a run after which no episode begins, and those between two episodes.
+const LAST_EPISODE: u64 = 45_000;
+const RECOVERY: u64 = 2_000;
+/// The records of a producer in one second. Each takes a broker milliseconds of real time.
+const MOST_PER_SECOND: u32 = 4;
 
 /// Parts of the names of Kafka's threads. The empty one is any thread.
-const THREADS: [&str; 6] = ["", "ReplicaFetcher", "data-plane", "kafka-", "quorum-control", "broker-"];
+const THREADS: [&str; 9] = [
+    "",
+    "-metadat",
+    "-raft-io",
+    "ReplicaFetcher",
+    "broker-",
+    "data-plane",
+    "data-plane",
+    "kafka-scheduler",
+    "quorum-control",
+];
+
+/// Values at the ends of their ranges, and those with which a short run takes paths that a long one would.
+const AT_THE_START: Choices = &[
+    ("compression.type", &["gzip"]),
+    ("log.flush.offset.checkpoint.interval.ms", &["1000"]),
+    ("log.index.size.max.bytes", &["1024"]),
+    ("log.roll.ms", &["3000"]),
+    ("log.segment.delete.delay.ms", &["0"]),
+    ("max.incremental.fetch.session.cache.slots", &["0", "8"]),
+    ("metadata.log.max.record.bytes.between.snapshots", &["2048"]),
+    ("num.network.threads", &["2"]),
+    ("num.recovery.threads.per.data.dir", &["1", "4"]),
+    ("num.replica.fetchers", &["2"]),
+];
+
+/// What an operator may change on running brokers. Kafka lets a number of threads at most double or halve.
+const DYNAMIC: Choices = &[
+    ("background.threads", &["6", "10"]),
+    ("log.cleaner.backoff.ms", &["300", "2000"]),
+    ("log.cleaner.threads", &["1", "2"]),
+    ("log.index.interval.bytes", &["0", "4096"]),
+    ("log.roll.ms", &["2000", "600000"]),
+    ("num.io.threads", &["4", "8"]),
+    ("num.network.threads", &["1", "2"]),
+    ("num.replica.fetchers", &["1", "2"]),
+];
+
+#[derive(Clone, Copy)]
+enum Part {
+    Of(Kind),
+    DelayedThread,
+    LostPackets,
+    /// A few requests fail.
+    Requests,
+    Settings,
+    /// A share of the requests that write is late, so that some meet a later transaction or leader.
+    LateWrites(ApiKey),
+    /// The followers of a partition get no responses.
+    StalledFollowers,
+}
+
+use Kind::*;
+use Part::*;
+
+const HINDRANCES: [Part; 17] = [
+    DelayedThread,
+    DelayedThread,
+    LateWrites(ApiKey::AlterPartition),
+    LateWrites(ApiKey::EndTxn),
+    LateWrites(ApiKey::Produce),
+    LateWrites(ApiKey::WriteTxnMarkers),
+    LostPackets,
+    Of(Cut),
+    Of(Isolate),
+    Of(Isolate),
+    Of(Pause),
+    Of(Shutdown),
+    Of(SlowDisk),
+    Of(SlowLink),
+    Of(StallDisk),
+    Requests,
+    StalledFollowers,
+];
+const CHANGES: [Part; 10] = [
+    Of(AlterTopic),
+    Of(DeleteRecords),
+    Of(Elect),
+    Of(Reassign),
+    Of(Reassign),
+    Of(Recreate),
+    Of(Recreate),
+    Of(Reset),
+    Requests,
+    Settings,
+];
+const STOPS: [Part; 9] = [
+    Of(Crash),
+    Of(Disk),
+    Of(FullDisk),
+    Of(LostDisk),
+    Of(PowerLoss),
+    Of(PowerLoss),
+    Of(PowerLoss),
+    Of(Shutdown),
+    Of(Shutdown),
+];
 
 /// Extends a newly drawn scenario. [`super::limits::apply`] then removes what the world refuses, and lets the run outlast its faults.
-pub(crate) fn extend(scenario: &mut Scenario, draws: &mut Draws, _: &HuntScope) {
-    let of = draws.pick(&[&Target::Any, &Target::Controller]).clone();
-    let what = ProcessFault { of, delayed_thread: Some(draws.pick(&THREADS).to_owned()), ..ProcessFault::default() };
-    let lasts = Span::from_millis(draws.pick(&[500, 2_000, 4_000]));
-    add(scenario, draws.below(scenario.duration.as_millis()), Action::Process { what, lasts });
+pub(crate) fn extend(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntScope) {
+    prepare(scenario, draws, scope);
+    // A run has only some kinds of faults, so that a frequent failure does not hide the others in every run.
+    let [hindrances, changes, stops] = [(&HINDRANCES[..], 4), (&CHANGES, 3), (&STOPS, 2)]
+        .map(|(all, count)| Vec::from_iter((0..count).map(|_| draws.pick(all))));
+    let (shape, mut at) = (Shape::of(scenario), scenario.duration.as_millis());
+    if scope.is_upgrade {
+        add(scenario, draws.below(LAST_EPISODE / 2), draws.sample(action(&shape, Restarts, false)));
+    }
+    while at < LAST_EPISODE {
+        let (broker, lasts) =
+            (draws.sample(faults::broker(&shape, false)), draws.pick(&[600, 1_500, 3_000, 3_000, 8_000]));
+        let changed = at + lasts / 2 + draws.below(lasts / 2);
+        let stopped = changed + draws.pick(&[0, 20, 100, 600]);
+        let parts = [(&hindrances, at, 100), (&hindrances, at, 50), (&changes, changed, 90), (&stops, stopped, 50)];
+        for (parts, time, percent) in parts {
+            let span = Span::from_millis((at + lasts).saturating_sub(time) + 600);
+            let drawn = draws.pick(parts).draw(scenario, &shape, span, draws);
+            let Some(mut action) = drawn.filter(|_| draws.percent(percent)) else { continue };
+            if !matches!(action, Action::Request(_))
+                && let [target] = &mut action.targets_mut()[..]
+                && draws.percent(70)
+            {
+                target.clone_from(&broker);
+            }
+            add(scenario, time, action);
+        }
+        at += lasts + RECOVERY;
+    }
+    super::keep_topics(scenario);
+}
+
+fn prepare(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntScope) {
+    // Later episodes need every broker.
+    scenario.faults.retain(|fault| {
+        let ScenarioFault::Once(Fault { action, .. }) = fault else { return true };
+        !matches!(action, Action::Crash { restart: After::Never, .. } | Action::Shutdown { restart: After::Never, .. })
+    });
+    for workload in &mut scenario.workloads {
+        let slow = Rate { count: MOST_PER_SECOND, per: Span::from_secs(1) };
+        if let Workload::Producer(own) = workload {
+            (own.at, own.rate) = (None, own.rate.filter(|rate| rate.interval() > slow.interval()).or(Some(slow)));
+        }
+    }
+    // Idle fetches would be most of the run.
+    let cluster = &mut scenario.cluster;
+    cluster.replica_fetch_wait = Span::from_millis(500).min(Span(cluster.replica_lag.0 / 2));
+    cluster.request_timeout = cluster.request_timeout.max(Span::from_secs(1));
+    if scope.capabilities.has(Feature::KafkaFiles) {
+        incidents::draw(&mut cluster.settings, AT_THE_START, draws);
+    }
+}
+
+impl Part {
+    fn draw(self, scenario: &Scenario, shape: &Shape, lasts: Span, draws: &mut Draws) -> Option<Action> {
+        let process = ProcessFault { of: Target::Any, ..ProcessFault::default() };
+        Some(match self {
+            Of(Cut | Reassign | Reset | SlowLink) | StalledFollowers if shape.brokers == 1 => return None,
+            Of(kind) => with_length(draws.sample(action(shape, kind, false)), lasts),
+            DelayedThread => {
+                let delayed_thread = Some(draws.pick(&THREADS).to_owned());
+                Action::Process { what: ProcessFault { delayed_thread, ..process }, lasts }
+            }
+            LostPackets => Action::Process { what: ProcessFault { packet_loss: 20, ..process }, lasts },
+            Requests => requests::any(scenario, draws),
+            LateWrites(api) => {
+                let is_sent = api == ApiKey::AlterPartition || requests::coordinated(scenario).1;
+                let api = if is_sent { api } else { ApiKey::Produce };
+                let late = Some(Span::from_millis(200 + draws.below(1_500)));
+                Action::Request(RequestFault { api, late, percent: Some(50), times: 6, ..RequestFault::default() })
+            }
+            StalledFollowers => {
+                let partition = draws.sample(faults::partition(shape));
+                let (topic, from) = (Some(partition.topic.clone()), Some(Target::Followers(partition)));
+                let fetches = RequestFault { api: ApiKey::Fetch, topic, from, ..RequestFault::default() };
+                Action::Request(RequestFault { delay: Some(lasts), times: shape.brokers * 2, ..fetches })
+            }
+            Settings => {
+                let ((name, values), mut alter) = (draws.pick(DYNAMIC), AlterBroker::default());
+                alter.settings.set(name, draws.pick(values));
+                Action::Kafka { what: KafkaAction::AlterBroker(alter), lasts: None }
+            }
+        })
+    }
+}
+
+fn with_length(mut action: Action, length: Span) -> Action {
+    if let Action::Partition { heal: After::Span(lasts), .. }
+    | Action::Pause { lasts, .. }
+    | Action::Shutdown { restart: After::Span(lasts), .. }
+    | Action::SlowDisk { lasts, .. }
+    | Action::SlowLink { lasts, .. }
+    | Action::StallDisk { lasts, .. } = &mut action
+    {
+        *lasts = length;
+    }
+    action
 }

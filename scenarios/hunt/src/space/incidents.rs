@@ -16,7 +16,7 @@ const FAILING_REQUESTS: u64 = 20;
 const FLUSH_INTERVALS: u64 = 15;
 const CRASHING_PRODUCER: u64 = 8;
 
-type Choices = &'static [(&'static str, &'static [&'static str])];
+pub(super) type Choices = &'static [(&'static str, &'static [&'static str])];
 
 const OF_BROKERS: Choices = &[
     ("controller.quorum.retry.backoff.ms", &["5", "100"]),
@@ -65,7 +65,7 @@ const OF_MEMBERS: Choices = &[("fetch.min.bytes", &["500"]), ("max.partition.fet
 const OF_PIPELINES: Choices =
     &[("batch.size", &["1024"]), ("delivery.timeout.ms", &["10000"]), ("linger.ms", &["0", "20"])];
 
-fn draw(settings: &mut Settings, choices: Choices, draws: &mut Draws) {
+pub(super) fn draw(settings: &mut Settings, choices: Choices, draws: &mut Draws) {
     for (name, values) in choices {
         if draws.percent(20) {
             settings.set(name, draws.pick(values));

@@ -26,6 +26,10 @@ pub(crate) fn apply(scenario: &mut Scenario, scope: &HuntScope) {
     cluster(scenario, can);
     workloads(scenario, can);
     faults.retain(|fault| scope.library.is_none() || libraries::is_fair(&fault.action, scenario));
+    // Kafka needs an operator to recover from these.
+    faults.retain(|fault| {
+        !can.has(Feature::KafkaRequests) || !matches!(fault.action, Action::Corrupt(_) | Action::Unregister(_))
+    });
     let least = scenario.duration;
     let outlast = |scenario: &mut Scenario, faults: &[Fault]| {
         super::set_duration(scenario, faults.iter().map(end).fold(least, Span::max));

@@ -78,7 +78,11 @@ pub(crate) fn hunt_scope(client: Option<&Client>, capabilities: Capabilities) ->
     let library = |client: &Client| {
         installed(client).map(|own| HuntedLibrary { client: client.clone(), features: own.hello.supports })
     };
-    Ok(HuntScope { capabilities, library: client.filter(|client| **client != Client::Own).map(library).transpose()? })
+    Ok(HuntScope {
+        capabilities,
+        is_upgrade: false,
+        library: client.filter(|client| **client != Client::Own).map(library).transpose()?,
+    })
 }
 
 /// Installs the drivers of a plan. Returns what one of them does not support.

@@ -103,6 +103,10 @@ impl Brokers {
         both.into_iter().flatten()
     }
 
+    pub(crate) fn is_upgrade(&self) -> bool {
+        self.releases().count() > 1
+    }
+
     /// The value of `--world`.
     pub fn name(&self) -> &str {
         &self.name

@@ -10,6 +10,7 @@ use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_host::lock;
 use tribunal_language::internal::{Action, Client, Plan, Workload};
 use tribunal_model::{Property, PropertyKind};
+use tribunal_protocol::ApiKey;
 use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::WORLD_FILE;
@@ -20,6 +21,9 @@ use super::logs::copy_tree;
 use super::{Brokers, at};
 use crate::drivers;
 use crate::process::{Watchdog, scratch};
+
+/// More kinds of faults than these do not name a failure, because hardly two runs would have the same ones.
+const MOST_KINDS: usize = 4;
 
 /// A world of real brokers.
 pub struct RealWorld {
@@ -129,7 +133,11 @@ pub(crate) fn set_signatures(plan: &Plan, trial: &mut Trial) {
     for violation in trial.violations.iter_mut().filter(|one| one.program_property().is_none()) {
         // Many faults lead a library to the same wrong records, whereas a stall follows from its request.
         let roles = driven_roles(plan).filter(|_| violation.property.kind() == PropertyKind::Validation);
-        violation.signature.tuple = roles.unwrap_or_else(|| injected.clone());
+        violation.signature.tuple = roles.unwrap_or_else(|| match injected.len() {
+            ..=MOST_KINDS => injected.clone(),
+            _ if violation.property.kind() == PropertyKind::Validation => late_transaction_ends(plan),
+            _ => Vec::new(),
+        });
     }
 }
 
@@ -142,6 +150,15 @@ fn injected(plan: &Plan, trial: &Trial) -> Vec<String> {
         }
     });
     names.collect::<SortedSet<_>>().into_iter().map(str::to_owned).collect()
+}
+
+/// The APIs that end a transaction, and whose requests the plan delivers late. Each harms records in the same ways.
+fn late_transaction_ends(plan: &Plan) -> Vec<String> {
+    let is_late = |api: &ApiKey| {
+        let mut actions = plan.faults.iter().map(|fault| &fault.action);
+        actions.any(|action| matches!(action, Action::Request(own) if own.api == *api && own.late.is_some()))
+    };
+    [ApiKey::EndTxn, ApiKey::WriteTxnMarkers].into_iter().filter(is_late).map(|api| api.name().to_owned()).collect()
 }
 
 /// What client libraries do in a plan, if it has any.

@@ -367,7 +367,8 @@ impl World for DeterministicWorld {
     }
 
     fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
-        drivers::hunt_scope(self.client.as_ref(), self.capabilities()).map(Some)
+        let is_upgrade = self.brokers().is_some_and(Brokers::is_upgrade);
+        Ok(Some(HuntScope { is_upgrade, ..drivers::hunt_scope(self.client.as_ref(), self.capabilities())? }))
     }
 
     fn starts_brokers(&self) -> bool {

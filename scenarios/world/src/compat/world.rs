@@ -55,8 +55,11 @@ impl internal::World for Adapted<'_> {
     }
 
     fn hunt_scope(&self) -> Result<Option<internal::HuntScope>, String> {
-        let real =
-            internal::HuntScope { capabilities: crate::capabilities::Capabilities::CHILD_PROCESSES, library: None };
+        let real = internal::HuntScope {
+            capabilities: crate::capabilities::Capabilities::CHILD_PROCESSES,
+            library: None,
+            is_upgrade: false,
+        };
         self.0.as_working().map_or(Ok(self.0.is_real().then_some(real)), internal::World::hunt_scope)
     }
 

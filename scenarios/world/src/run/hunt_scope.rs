@@ -11,6 +11,8 @@ pub struct HuntScope {
     pub capabilities: Capabilities,
     /// `None` if the hunt tests the brokers.
     pub library: Option<HuntedLibrary>,
+    /// Whether a rolling restart brings another release of the brokers.
+    pub is_upgrade: bool,
 }
 
 /// The library that a hunt tests.
