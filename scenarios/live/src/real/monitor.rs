@@ -114,7 +114,8 @@ impl Cluster {
     /// be half of the requests of a run with a light workload.
     async fn wait_while_idle(&self, earlier: &mut [u64; 2], activity: impl Fn() -> u64) {
         for _ in 0..SPARED_POLLS {
-            if self.hosts.is_none() || self.brokers.are_ours() || *earlier != [activity(); 2] {
+            let is_starting = self.facts.borrow().names.is_none();
+            if self.hosts.is_none() || self.brokers.are_ours() || is_starting || *earlier != [activity(); 2] {
                 break;
             }
             sleep(POLL).await;

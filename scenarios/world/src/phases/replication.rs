@@ -10,6 +10,7 @@ use tribunal_sim::Ran;
 
 use super::{Run, STEP, WARM_UP_LIMIT};
 use crate::build;
+use crate::capabilities::Feature;
 use crate::node::Node;
 
 impl Run<'_> {
@@ -33,7 +34,7 @@ impl Run<'_> {
     /// Whether the run's times are a result. Other runs do not wait: they have the legacy timing, or would spend wall-clock time.
     fn is_measured(&self) -> bool {
         let cluster = &self.plan.cluster;
-        cluster.is_settled() && self.real().is_none()
+        cluster.is_settled() && (self.real().is_none() || self.can().has(Feature::Repeatable))
             || cluster.defaults == Some(Defaults::Kafka)
             || cluster.calibration.is_some()
             || cluster.dedicated() > 0
