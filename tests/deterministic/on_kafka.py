@@ -141,12 +141,14 @@ def benchmark(args: argparse.Namespace) -> Iterator[str]:
     """Compares a run and a hunt with those in real time. The first run in each world fills the cache."""
     worlds = [world(args.releases[0])[:2], world(args.releases[0])]
     run = ["run", "leader-crash-keeps-acknowledged-records", "--no-report"]
-    _, _, real, simulated = (tribunal(args, "benchmark", *run, *flags) for flags in worlds * 2)
+    for flags in worlds:
+        tribunal(args, "benchmark", "run", "latest-is-before-an-open-transaction", *flags)
+    real, simulated = (tribunal(args, "benchmark", *run, *flags) for flags in worlds)
     rates = []
     for flags in worlds:
-        ran = tribunal(args, "benchmark", "hunt", *flags, "--seeds", "0..4", "--no-shrink")
+        ran = tribunal(args, "benchmark", "hunt", *flags, "--seeds", "0..4", "--no-shrink", "--no-report", "-j", "2")
         record = json.loads((args.work / "benchmark" / ran.text.split("record: ")[-1].split()[0]).read_text())
-        rates.append(sum(one["faults"] for one in record["runs"]) * 3600 / ran.wall_s)
+        rates.append(sum(one["faults"] for one in record["runs"].values()) * 3600 / ran.wall_s)
     print(f"CPU seconds of a run: {real.cpu_s:.0f} in real time, {simulated.cpu_s:.0f} simulated, in {simulated.memory_mib} MiB")
     print(f"faults per hour of a hunt: {rates[0]:.0f} in real time, {rates[1]:.0f} simulated")
     if real.code or simulated.code or simulated.cpu_s > MOST_CPU_RATIO * real.cpu_s or simulated.memory_mib > MOST_MEMORY_MIB:

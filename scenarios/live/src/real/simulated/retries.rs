@@ -10,7 +10,7 @@ use tribunal_sim::stable_hash;
 
 /// The number of earlier exchanges with which one is compared, and the repeats in a row that get no delay.
 const REMEMBERED: usize = 8;
-const LONGEST_DELAY: Duration = Duration::from_millis(32);
+const LONGEST_DELAY: Duration = Duration::from_millis(100);
 /// A repeat after this time has had a pause.
 const PAUSE: Duration = Duration::from_millis(150);
 /// A longer exchange carries records, so it is no refusal.
