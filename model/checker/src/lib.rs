@@ -14,13 +14,14 @@
 //! | progress of a state after its faults have ended | `world/progress.rs` |
 //! | questions about nodes, in the checker and in the kernel | `cluster.rs` |
 //! | configurations | `config.rs` |
-//! | operations in a fixed order | `config/operations.rs`, `world/operations.rs` |
+//! | operations in a fixed order | `config/operations.rs`, `world/operations.rs`, `compat.rs` |
 //! | searches and their results | `search.rs`, `estimate.rs`, `explore.rs` |
 //! | counterexamples as steps for another world | `script.rs` |
 //!
 //! The checker knows neither the kernel nor the parts of a broker that its configurations do not use.
 
 pub mod cluster;
+mod compat;
 pub mod config;
 mod disk;
 pub mod estimate;

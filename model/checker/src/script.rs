@@ -14,13 +14,6 @@ use crate::world::{Action, Budget, State, World};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Step {
-    /// The request of an administrator arrives.
-    Admin {
-        /// The controller or the broker that gets it.
-        node: u32,
-        /// What it asks for.
-        operation: Operation,
-    },
     /// The response at the head of a connection arrives at the initiator.
     Answer {
         /// The initiator of the connection.
@@ -137,7 +130,7 @@ pub enum Step {
         /// The path of the file.
         path: String,
     },
-    /// A timer fires.
+    /// A timer fires, or the administrator's request arrives that [`Operation::of_timer`] gives.
     Timer {
         /// The node.
         node: u32,
@@ -232,15 +225,16 @@ fn step(state: &State, ages: &Ages, action: Action) -> Step {
         Action::Heal(a, b) => Step::Heal { a: a.0, b: b.0 },
         Action::Heartbeat(node) => Step::Heartbeat { node: node.0 },
         Action::Metadata(node) => Step::Metadata { node: node.0 },
-        Action::Operate(operation) => {
+        Action::Timer(_, id, _) if let Some(operation) = Operation::of_timer(id) => {
+            let request_to = |node| Step::Timer { node, class: id.class, index: id.index };
             // Its node follows those of the brokers.
             let controller = state.feeds.len() as u32;
             match operation {
-                Operation::DeleteRecords(id) => Step::Admin { node: id.into(), operation },
+                Operation::DeleteRecords(id) => request_to(id.into()),
                 Operation::Fence(id) => Step::Timer { node: controller, class: timers::SESSION, index: id.into() },
                 Operation::Produce(id) => Step::Produce { node: id.into(), record: state.ordered_record() },
                 Operation::Unfence(id) => Step::Heartbeat { node: id.into() },
-                _ => Step::Admin { node: controller, operation },
+                _ => request_to(controller),
             }
         }
         Action::PowerLoss(node) => Step::PowerLoss { node: node.0 },

@@ -185,6 +185,9 @@ impl Member for Active {
     type Input = PartInput;
 
     fn on_timer<D: Disk, F: Fx>(&mut self, id: TimerId, io: &mut Io<'_, D, F>) {
+        if let Some((version, body)) = Operation::of_timer(id).and_then(admin::request) {
+            return self.ask(version, body, io);
+        }
         let Active { controller, end, published, .. } = self;
         controller.on_timer(id, &mut Writer { end, published }, io);
     }
@@ -233,10 +236,7 @@ impl Member for Active {
                     self.register(broker, STRANGER, -1, io);
                 }
             }
-            PartInput::Admin(operation) if let Some((version, body)) = admin::request(operation) => {
-                self.ask(version, body, io)
-            }
-            PartInput::ElectPreferred => self.on_input(PartInput::Admin(Operation::ElectPreferred), io),
+            PartInput::ElectPreferred => self.on_timer(Operation::ElectPreferred.timer(), io),
             PartInput::Create(name, leader) => self.create(name, leader, io),
             _ => {}
         }

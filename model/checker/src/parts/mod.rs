@@ -18,7 +18,6 @@ use tribunal_controller::MetadataImage;
 use tribunal_protocol::{Message, MetadataRecord};
 use tribunal_records::{BatchBuilder, BatchOptions};
 
-use crate::config::Operation;
 use crate::hash::Fingerprint;
 use crate::remembered::Once;
 
@@ -34,8 +33,6 @@ pub type MetadataBatch = Arc<Vec<(i64, MetadataRecord)>>;
 /// An input: a client's operation, or what a part outside the configuration would do.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum PartInput {
-    /// To the controller or a replica: the request of an administrator.
-    Admin(Operation),
     /// To a voter: append the record of this number if it leads.
     Append(u8),
     /// To a member of a group: commit this offset of every partition that it owns.

@@ -30,8 +30,6 @@ pub enum Action {
     Heal(NodeId, NodeId),
     /// A broker applies the next committed metadata.
     Metadata(NodeId),
-    /// The next operation of `start` or `sequence` happens.
-    Operate(Operation),
     /// The host of a node loses power.
     PowerLoss(NodeId),
     /// A client produces a record to this broker, which believes to be the leader; or this producer sends one.
@@ -44,7 +42,7 @@ pub enum Action {
     Start(NodeId),
     /// The sync at this position of a node's disk completes.
     Sync(NodeId, u8),
-    /// A timer of a node fires.
+    /// A timer of a node fires, or the operation happens that [`Operation::of_timer`] gives.
     Timer(NodeId, TimerId, u16),
 }
 
@@ -67,7 +65,7 @@ impl fmt::Display for Action {
             Action::Heartbeat(node) => write!(f, "the controller hears from b{}", node.0),
             Action::Heal(a, b) => write!(f, "b{} and b{} reach each other again", a.0, b.0),
             Action::Metadata(node) => write!(f, "b{} applies the next metadata", node.0),
-            Action::Operate(operation) => operation.fmt(f),
+            Action::Timer(_, id, _) if let Some(operation) = Operation::of_timer(*id) => operation.fmt(f),
             Action::PowerLoss(node) => write!(f, "b{} loses power", node.0),
             Action::Produce(node) => write!(f, "a client produces to b{}", node.0),
             Action::Reset(on, lost) => {

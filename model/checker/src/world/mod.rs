@@ -30,6 +30,7 @@ use tribunal_protocol::Message;
 
 use crate::cluster::Cluster;
 use crate::config::CheckConfig;
+use crate::config::Operation;
 use crate::hash::Hashed;
 use crate::judge::{Bench, Judged};
 use crate::node::{Happening, NOW, Out, Outcome, Rules};
@@ -150,7 +151,9 @@ impl World {
                 let batch = feed.remove(0);
                 self.happen(state, node, Happening::Input(PartInput::Metadata(batch)), 0);
             }
-            Action::Operate(operation) => self.operate(state, operation)?,
+            Action::Timer(_, id, _) if let Some(operation) = Operation::of_timer(id) => {
+                self.operate(state, operation)?
+            }
             Action::PowerLoss(node) => {
                 spend(state, Budget::PowerLosses)?;
                 self.end_process(state, node, Some(true));

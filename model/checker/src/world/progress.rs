@@ -70,7 +70,7 @@ impl World {
 
     fn runs_on(&self, state: &State, mut happens: impl FnMut(&State, Action)) -> Option<Arc<Violation>> {
         let mut state = Self::unlimited(state);
-        state.cuts = 0;
+        state.heal_cuts();
         let (mut progress, mut clock) = (Progress::default(), Clock::default());
         for turn in 0..Progress::BOUND {
             // Violations of other properties are left to the search.

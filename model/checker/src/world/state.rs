@@ -95,12 +95,10 @@ pub struct State {
     pub wires: Vec<Wire>,
     /// For each broker, the committed metadata that it has not received yet.
     pub feeds: Vec<Vec<MetadataBatch>>,
-    /// The cut links: bit `lower * 8 + higher` for a pair of nodes.
+    /// The cut links: bit `lower * 8 + higher` for a pair of nodes. The highest byte counts the operations of `start` and `sequence`.
     pub cuts: u64,
     /// The remaining budgets.
     pub budgets: Budgets,
-    /// How many operations of `start` and `sequence` have happened.
-    pub(crate) operations: u8,
     /// The state of the properties.
     pub truth: Hashed<Truth>,
     /// The first violation. Nothing happens after it.
@@ -156,7 +154,7 @@ impl Hash for State {
         hasher.write_u64(self.cuts);
         self.budgets.hash(hasher);
         self.truth.hash(hasher);
-        hasher.write_u8(self.operations << 1 | u8::from(self.violation.is_some()));
+        hasher.write_u8(self.violation.is_some().into());
     }
 }
 
@@ -165,7 +163,7 @@ impl PartialEq for State {
         self.nodes == other.nodes
             && self.wires == other.wires
             && self.feeds == other.feeds
-            && (self.cuts, self.budgets, self.operations) == (other.cuts, other.budgets, other.operations)
+            && (self.cuts, self.budgets) == (other.cuts, other.budgets)
             && self.truth == other.truth
             && self.violation.is_some() == other.violation.is_some()
     }

@@ -2,3 +2,4 @@
 
 mod configurations;
 mod kip320;
+mod released;

@@ -2,6 +2,7 @@
 //! and disks, judged by the same properties.
 
 use tribunal_checker::cluster::Cluster;
+use tribunal_checker::config::Operation;
 use tribunal_checker::node::{NOW, Rules};
 use tribunal_checker::parts::{MetadataBatch, Part, PartInput, TOPIC};
 use tribunal_checker::{CheckConfig, Step, Truth};
@@ -273,10 +274,6 @@ impl Stage {
             older,
         };
         let done = match step {
-            Step::Admin { node, operation } => {
-                self.kernel.input(NodeId(*node), PartInput::Admin(*operation));
-                true
-            }
             Step::Answer { from, to, lane, older } => self.kernel.deliver_at(place(*from, *to, *lane, *older), false),
             Step::Append { node, record } => {
                 self.kernel.input(NodeId(*node), PartInput::Append(*record));
@@ -329,7 +326,13 @@ impl Stage {
             }
             Step::Sync { node, path } => self.kernel.complete_sync(NodeId(*node), path, true),
             Step::Timer { node, class, index } => {
-                self.kernel.fire(NodeId(*node), TimerId { class: *class, index: *index })
+                let (node, id) = (NodeId(*node), TimerId { class: *class, index: *index });
+                if Operation::of_timer(id).is_some() {
+                    self.kernel.inject(node, Event::Timer(id));
+                    true
+                } else {
+                    self.kernel.fire(node, id)
+                }
             }
         };
         self.settle();
