@@ -41,8 +41,10 @@ class Load:
         where = ["--bootstrap", bootstrap, "--topic", TOPIC, "--partitions",
                  ",".join(map(str, range(PARTITIONS))), "--rate", str(RATE), "--seconds", str(seconds)]
         self.files = {name: folder / f"{name}.acked" for name in ("librdkafka", "java")}
+        # A restarted leader can refuse one batch for its small ISR, and the next for its sequence number. librdkafka then bumps its
+        # epoch and writes stored batches again, on Kafka too (docs/found-bugs.md). So only Java has several batches in flight.
         commands = {
-            "librdkafka": [PYTHON, HERE / "clients/python/confluent.py", "load", *where, "--prefix", "librdkafka-"],
+            "librdkafka": [PYTHON, HERE / "clients/python/confluent.py", "load", *where, "--prefix", "librdkafka-", "--one-batch"],
             "java": java("Interop", "load", *where, "--prefix", "java-", heap="256m"),
         }
         self.processes = {}

@@ -6,6 +6,9 @@ from confluent_kafka import OFFSET_BEGINNING, OFFSET_END, Consumer, KafkaExcepti
 
 import line
 
+# So many records of a load always fit into one batch.
+BATCH_RECORDS = 1_000
+
 
 def produce(args):
     producer = Producer({
@@ -65,8 +68,12 @@ def consume(args):
 
 
 def load(args):
+    """With `--one-batch`, records linger until a flush sends them, and no more are added until it has ended.
+
+    `max.in.flight=1` would not do: librdkafka still builds the next request, and sends it before a retry.
+    """
     producer = Producer({
-        "bootstrap.servers": args.bootstrap, "enable.idempotence": True, "linger.ms": 5,
+        "bootstrap.servers": args.bootstrap, "enable.idempotence": True, "linger.ms": 30_000 if args.one_batch else 5,
         "message.timeout.ms": line.DELIVERY * 1000, "request.timeout.ms": 5_000, "reconnect.backoff.max.ms": 200,
         "retry.backoff.max.ms": 200, "queue.buffering.max.messages": 1_000_000, "log_level": 2,
     })
@@ -75,11 +82,16 @@ def load(args):
         if error is None:
             line.acknowledged(message.partition(), message.offset(), message.value().decode())
 
+    def flush() -> None:
+        if producer.flush(line.DELIVERY):
+            line.fail("not everything was delivered or failed")
+
     for wait, partition, value in line.paced(args):
         producer.poll(wait)
         producer.produce(args.topic, value=value, partition=partition, on_delivery=delivered)
-    if producer.flush(line.DELIVERY):
-        line.fail("not everything was delivered or failed")
+        if args.one_batch and (wait or len(producer) >= BATCH_RECORDS):
+            flush()
+    flush()
 
 
 def group(args, **more):

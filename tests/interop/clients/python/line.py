@@ -67,6 +67,7 @@ def arguments():
     load.add_argument("--rate", type=int, required=True)
     load.add_argument("--seconds", type=int, required=True)
     load.add_argument("--prefix", required=True)
+    load.add_argument("--one-batch", action="store_true", help="confluent.py: one batch of a partition at a time")
     member = commands.add_parser("member")
     member.add_argument("--protocol", choices=["classic", "consumer"], default="classic")
     transact = commands.add_parser("transact")
