@@ -168,6 +168,11 @@ impl<A: Check, B: Check> Checks<A, B> {
         self.invariants.truth().excused().with(&self.found.excused)
     }
 
+    /// Removes from `promises` the ages of records and tombstones that an excuse covers, and counts its cases.
+    pub fn excuse_ages(&self, promises: &mut Promises, names: &Names) {
+        self.history.excuse_ages(promises, names, self.invariants.truth(), self.has_truth);
+    }
+
     /// Ends every check. Without `promises` the history is not analysed.
     pub fn finish(&mut self, at: Time, is_complete: bool, promises: Option<&Promises>, names: &Names) -> Judgement {
         self.finish_and_count(at, is_complete, promises, names, None).0
@@ -192,6 +197,7 @@ impl<A: Check, B: Check> Checks<A, B> {
         self.found.violations.append(&mut judgement.violations);
         self.found.excused.append(&mut judgement.excused);
         each!(self, |check| Check::finish(check, &end, &mut self.found));
+        self.found.violations.retain(|one| !self.listeners.is_excused(one, self.invariants.truth()));
         if is_complete {
             self.deliveries.totals =
                 self.deliveries.count_skipped(at, &self.groups, names, self.invariants.truth(), &mut self.found);
@@ -298,6 +304,7 @@ impl Check for Outboxes {
 
     fn finish(&mut self, end: &End<'_>, found: &mut Findings) {
         found.violations.extend(Outboxes::finish(self, end.names));
+        found.excused.extend(self.excused(end.names));
     }
 }
 

@@ -145,6 +145,13 @@ impl Groups {
         Groups { retention: Some(Retention::new(least)), ..self }
     }
 
+    /// A fault moves a clock by at most `shift`. One broker's clock stamps a commit, and another one's may let it expire.
+    pub fn on_clock_fault(&mut self, shift: Span) {
+        if let Some(Retention { clock_shift, .. }) = &mut self.retention {
+            *clock_shift = Span(clock_shift.0.saturating_add(shift.0));
+        }
+    }
+
     /// Judges a group too that only an application knows. Nothing is said about when it commits.
     pub fn add(&mut self, group: &Str) {
         if !self.promises.iter().any(|promise| promise.group == *group) {
@@ -268,7 +275,11 @@ impl Groups {
                         "{group}: offsets of {topic} expire, although all were committed after {since} s and must be kept \
                          for {kept:.3} s"
                     );
-                    return seen(Property::CommittedOffsetsKept, detail);
+                    if at.since(oldest) < retention.least - retention.clock_shift {
+                        return seen(Property::CommittedOffsetsKept, detail);
+                    }
+                    let event = format!("faults have moved clocks by up to {:?}", retention.clock_shift);
+                    self.excused.push(Excuse::MovedClock.applies(Property::CommittedOffsetsKept, event));
                 }
                 self.groups.entry(group.clone()).or_default().expired.insert(topic.clone());
                 Ok(())

@@ -10,7 +10,7 @@
 //! | an invariant: a file each | `invariants/replication`, `invariants/quorum` |
 //! | a validation of what clients saw: a file each | `history` |
 //! | the ground truth: logs, leaders and commits | `truth` |
-//! | each excuse, as a row with its event, scope and source | `excuses/rules.rs`, `excuses/cases.rs` |
+//! | every exemption, as a row with its event, scope and source | `excuses/rules.rs`, `excuses/cases.rs` |
 //! | the subjects of a violation, with their epochs | `identities.rs` |
 //! | consumer groups: owners, commits, what was processed | `groups.rs` |
 //! | transactions: markers, epochs, isolation | `transactions.rs`, `transactions/ledger.rs` |

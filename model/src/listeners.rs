@@ -10,7 +10,7 @@ use tribunal_protocol::{ErrorCode, Str};
 
 use self::attempts::Attempts;
 use self::letters::Content;
-use crate::{Names, Property, Violation};
+use crate::{Case, Names, Property, Truth, Violation};
 
 /// The promise of the listeners of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -27,7 +27,7 @@ pub struct ListenerPromise {
 
 /// The judge of the listeners of a run. Without listeners it costs nothing.
 ///
-/// The contents of records are those that the auditor reads at the end. So it judges only topics that keep their records.
+/// The contents of records are those that the auditor reads at the end.
 #[derive(Clone, Debug, Default)]
 pub struct Listeners {
     promises: Vec<ListenerPromise>,
@@ -125,6 +125,15 @@ impl Listeners {
             }
         }
         violations
+    }
+
+    /// Whether this is a listener's anomaly, and an event in the partitions of its group excuses it.
+    pub(crate) fn is_excused(&self, violation: &Violation, truth: &Truth) -> bool {
+        let Some((id, member)) = violation.partition.zip(violation.node) else { return false };
+        let steps = self.steps.values().filter(|steps| steps.iter().any(|step| step.node == member)).flatten();
+        let places = steps.flat_map(|step| step.to.into_iter().chain([step.from]));
+        let partitions = SortedSet::from_iter(places.map(|(partition, _)| partition).chain([id]));
+        truth.excuses(violation.property, Case::Listener(&Vec::from_iter(partitions)))
     }
 
     /// The violation of a record that is not the same in its next topic. It has a subject only if a size limit explains that.

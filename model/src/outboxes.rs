@@ -9,7 +9,7 @@ use bytes::Bytes;
 use tribunal_common::{ClientObs, OutboxObs};
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 
-use crate::{Names, Property, Violation};
+use crate::{Excuse, Excused, Names, Property, Violation};
 
 /// The times in the table are whole milliseconds.
 const ROUNDING: Span = Span::from_millis(1);
@@ -23,7 +23,7 @@ pub struct OutboxPromise {
     pub is_transactional: bool,
     /// The least wait before each attempt after the first. There are no more attempts than these.
     pub waits: Vec<Span>,
-    /// Whether attempts and waits are judged. With several pollers, a failure after the end of a lease is not noted.
+    /// Whether attempts and waits are promised. With several pollers, a failure after the end of a lease is not noted.
     pub counts_attempts: bool,
     /// Whether later messages with the key of one that has failed for good stay in the table.
     pub stops_key: bool,
@@ -55,6 +55,9 @@ struct Outbox {
     drained: Option<Time>,
     /// The ends of the pauses of its process.
     resumed: Vec<Time>,
+    is_clock_moved: bool,
+    /// The excused cases, each with its event as a predicate to the application's name.
+    excused: Vec<Excused>,
     /// The first case of each property that breaks on the way, without the application's name.
     broken: SortedMap<Property, (Time, String)>,
 }
@@ -93,11 +96,11 @@ impl Outboxes {
         }
     }
 
-    /// Notes that the clock of a process jumps or drifts. Leases and back-offs are times of that clock, so they are not judged
-    /// from now on.
+    /// Notes that the clock of a process jumps or drifts. Leases and back-offs are times of that clock, so their anomalies
+    /// are excused from now on.
     pub fn on_clock_fault(&mut self, node: NodeId) {
         if let Some(outbox) = self.0.get_mut(&node) {
-            (outbox.promise.counts_attempts, outbox.promise.exclusive) = (false, Span::ZERO);
+            outbox.is_clock_moved = true;
         }
     }
 
@@ -112,6 +115,12 @@ impl Outboxes {
     /// Whether an application has nothing more to send or report.
     pub fn is_drained(&self, node: NodeId) -> bool {
         self.0.get(&node).is_none_or(|outbox| outbox.drained.is_some())
+    }
+
+    /// The cases that excuses have covered.
+    pub(crate) fn excused(&self, names: &Names) -> impl Iterator<Item = Excused> {
+        let all = self.0.iter().flat_map(|(node, outbox)| outbox.excused.iter().map(move |one| (*node, one)));
+        all.map(|(node, one)| one.rule.applies(one.property, format!("{} {}", names.of_node(node), one.event)))
     }
 
     /// Judges what became of the messages. There is at most one violation for each property and application.
@@ -138,8 +147,21 @@ impl Outboxes {
 
 impl Outbox {
     fn new(promise: OutboxPromise) -> Outbox {
-        let (messages, last, open, born, lives, resumed, broken) = Default::default();
-        Outbox { promise, messages, last, open, born, lives, booked_at: Time(0), drained: None, resumed, broken }
+        let (messages, last, open, born, lives, resumed, excused, broken) = Default::default();
+        Outbox {
+            promise,
+            messages,
+            last,
+            open,
+            born,
+            lives,
+            booked_at: Time(0),
+            drained: None,
+            resumed,
+            is_clock_moved: false,
+            excused,
+            broken,
+        }
     }
 
     fn message(&mut self, value: &Bytes) -> &mut Message {
@@ -150,6 +172,10 @@ impl Outbox {
         match obs {
             ClientObs::Send { id, value: Some(value), .. } => {
                 for (property, what) in self.wrongs_of_a_send(at, value) {
+                    if let Some((rule, event)) = self.excuse(property, at, value) {
+                        self.excused.push(rule.applies(property, event.to_owned()));
+                        continue;
+                    }
                     self.broken.entry(property).or_insert((at, format!("sends {} {what}", shown(value))));
                 }
                 let life = self.born.get(&producer).copied().unwrap_or(self.lives.len());
@@ -190,15 +216,26 @@ impl Outbox {
         }
     }
 
+    /// The excuse for an anomaly of this send, and its event.
+    fn excuse(&self, property: Property, at: Time, value: &Bytes) -> Option<(Excuse, &'static str)> {
+        let follows_pause =
+            |sent: Time| self.resumed.iter().any(|&end| (end..=end + self.promise.exclusive).contains(&sent));
+        let earlier = self.messages.get(value).and_then(|message| message.flying).map(|(since, ..)| since);
+        let rows = [
+            (Excuse::MovedClock, "has a clock that a fault has moved", self.is_clock_moved),
+            (Excuse::PausedPoller, "was paused", earlier.into_iter().chain([at]).any(follows_pause)),
+            (Excuse::SeveralPollers, "has several pollers", !self.promise.counts_attempts),
+        ];
+        let (rule, event, _) =
+            rows.into_iter().find(|(rule, _, is_seen)| *is_seen && rule.properties().contains(&property))?;
+        Some((rule, event))
+    }
+
     /// The promises that a send of this message breaks, each with the end of its sentence.
     fn wrongs_of_a_send(&self, at: Time, value: &Bytes) -> Vec<(Property, String)> {
         let (promise, mut wrongs) = (&self.promise, Vec::new());
         let Some(message) = self.messages.get(value) else { return wrongs };
-        let follows_pause =
-            |sent: Time| self.resumed.iter().any(|&end| (end..=end + promise.exclusive).contains(&sent));
         if let Some((since, ..)) = message.flying.filter(|(since, ..)| at.since(*since) + ROUNDING < promise.exclusive)
-            && !follows_pause(since)
-            && !follows_pause(at)
         {
             wrongs.push((
                 Property::OneSender,
@@ -213,7 +250,7 @@ impl Outbox {
             wrongs.push((Property::KeyOrder, format!("while {} with the same key is not delivered", shown(before))));
         }
         let (life, failures, last) = message.failed;
-        if promise.counts_attempts && life == self.lives.len() && failures > 0 {
+        if life == self.lives.len() && failures > 0 {
             let waited = at.since(last);
             match promise.waits.get(failures - 1) {
                 None => wrongs

@@ -130,7 +130,7 @@ tribunal_common::named! {
             NoNeedlessShrink = "no-needless-shrink", "No replica leaves the ISR while nothing keeps it from its leader and the controller, unless it appends and the leader appends faster.";
             NoNeedlessStop = "no-needless-stop", "A broker stops, refuses to start or takes its log directory offline only on command, if its disk has failed since the process started, or after corruption or a failed sync.";
             ReplicasSpread = "replicas-spread", "The controller places the replicas of a new partition on as many racks as it can (KIP-36).";
-            RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound. Ages are not checked if clocks jump or timestamps come from a file.";
+            RetainedAsSet = "retained-as-set", "Retention deletes only records that `retention.ms` or `retention.bytes` lets go, and deletes them within a bound.";
             ServedInTime = "served-in-time", "A producer that sends valid records to a partition with enough in-sync replicas has one acknowledged within a bound. With transactions, every other partition must be writable too.";
             StalledFollowerLeaves = "stalled-follower-leaves", "A follower that lacks records and fetches none leaves the ISR within a bound, while its leader can reach the controller.";
             TransactionTimesOut = "transaction-times-out", "A coordinator that can write ends a transaction within a bound after its `transaction.timeout.ms` (KIP-98).";

@@ -81,17 +81,17 @@ impl core::fmt::Debug for Bench {
 impl Bench {
     /// Judges the observations of a node.
     pub fn observed(&self, truth: &Hashed<Truth>, node: NodeId, observed: &Hashed<Vec<Obs>>) -> Judged {
-        self.judge(truth, node, &News::Observed(observed))
+        self.after_news(truth, node, &News::Observed(observed))
     }
 
     /// Judges the end of a process.
     pub fn crashed(&self, truth: &Hashed<Truth>, node: NodeId, power: bool) -> Judged {
-        self.judge(truth, node, &News::Crash(power))
+        self.after_news(truth, node, &News::Crash(power))
     }
 
     /// Judges the start of a process.
     pub fn started(&self, truth: &Hashed<Truth>, node: NodeId) -> Judged {
-        self.judge(truth, node, &News::Start)
+        self.after_news(truth, node, &News::Start)
     }
 
     /// Counts observations from now on.
@@ -111,7 +111,7 @@ impl Bench {
         self.reached.lock().map_or(0, |reached| reached.count(kind))
     }
 
-    fn judge(&self, truth: &Hashed<Truth>, node: NodeId, news: &News<'_>) -> Judged {
+    fn after_news(&self, truth: &Hashed<Truth>, node: NodeId, news: &News<'_>) -> Judged {
         let key = key(Fingerprint::of(&(node, news)), truth.fingerprint());
         if let Some(known) = self.known.lock().unwrap_or_else(PoisonError::into_inner).verdicts.get(&key) {
             return known.clone();

@@ -18,12 +18,13 @@ mod controller;
 mod coordinators;
 mod parked;
 mod quorum;
+mod refusals;
 mod replicas;
 
 use tribunal_common::{Obs, TopicIdPartition, lanes};
 use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet, Time};
 use tribunal_core::{Broker, MetadataImage};
-use tribunal_model::{CauseStep, Names, Property, Truth, Violation};
+use tribunal_model::{Case, CauseStep, Names, Property, Truth, Violation};
 use tribunal_protocol::{ApiKey, Message, RequestBody};
 use tribunal_quorum::QuorumView;
 
@@ -54,7 +55,7 @@ const WRITES: &[ApiKey] = {
 type Finding = Result<(), Broken>;
 type Broken = (Property, Option<TopicIdPartition>, String);
 
-/// Gives a file of records in a folder that a power loss could shorten. None once a fault has damaged the disk.
+/// Gives a file of records in a folder that a power loss could shorten.
 type UnsyncedSegment<'s> = &'s dyn Fn(&str) -> Option<String>;
 
 /// What the rules may see of a node before or after a step.
@@ -101,8 +102,9 @@ impl<'s> State<'s> {
         self.broker.replicas().filter(|all| !all.is_offline() && !all.is_closing())
     }
 
-    fn unsynced_segment(&self, folder: &str) -> Option<String> {
-        (self.unsynced_segment)(folder)
+    /// A file of records that is not durable, unless an excuse of this property covers it.
+    fn unsynced_segment(&self, folder: &str, property: Property) -> Option<String> {
+        (self.unsynced_segment)(folder).filter(|_| !self.truth.excuses(property, Case::Disk(self.node)))
     }
 }
 
@@ -129,6 +131,7 @@ pub struct Rules {
     coordinators: coordinators::Coordinators,
     parked: parked::Parked,
     quorum: quorum::Quorum,
+    refusals: refusals::Refusals,
     replicas: replicas::Replicas,
     /// The replicas that were recovered, truncated or cleaned since they were last examined.
     pub rewritten: SortedSet<(NodeId, TopicIdPartition)>,
@@ -169,6 +172,7 @@ impl Rules {
             _ => {}
         }
         self.quorum.observe(node, obs);
+        self.refusals.observe(obs);
         self.replicas.observe(obs);
         self.parked.observe(obs);
     }
@@ -178,6 +182,7 @@ impl Rules {
         self.calls.retain(|conn, _| conn.acceptor != node);
         self.clients.on_stop(node);
         self.quorum.on_stop(node);
+        self.refusals.on_stop(node);
         self.replicas.on_stop(node);
     }
 
@@ -187,6 +192,7 @@ impl Rules {
         self.sent.clear();
         self.arrived = None;
         self.quorum.begin_step();
+        self.refusals.begin_step();
         self.replicas.begin_step();
         self.parked.begin_step();
     }
@@ -200,6 +206,12 @@ impl Rules {
 
     /// A broker is about to get a message.
     pub fn broker_receives(&mut self, view: &NodeView<'_>, conn: ConnId, message: &Message) {
+        if let Message::Response { body, .. } = message
+            && [lanes::CONTROL, lanes::TRANSACTION_CHECK].contains(&conn.lane)
+            && let Some(state) = State::of(view)
+        {
+            self.refusals.receive(&state, conn, body);
+        }
         let Some(state) = is_about_metadata(conn).then(|| State::of(view)).flatten() else { return };
         if self.is_of_quorum(conn) {
             self.quorum.receive(&state, conn, message);
@@ -225,7 +237,7 @@ impl Rules {
             Message::Request { body, .. } if conn.initiator.0 > self.nodes => {
                 self.clients.request(conn.initiator, body)
             }
-            _ => return,
+            _ => return self.refusals.sent(conn, message),
         };
         self.note(finding);
     }
@@ -277,6 +289,7 @@ impl Rules {
                 }
             }
         }
-        self.replicas.stepped(state)
+        self.replicas.stepped(state)?;
+        self.refusals.stepped(state)
     }
 }

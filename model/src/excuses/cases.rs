@@ -2,7 +2,7 @@
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_protocol::Str;
+use tribunal_protocol::{Str, Uuid};
 
 use super::Excuse;
 use crate::truth::Lost;
@@ -26,6 +26,18 @@ pub enum Case<'a> {
     Timer(NodeId),
     /// Timestamps, which any node's clock may have set.
     Timestamps,
+    /// The ages of a topic's records.
+    AgesIn(Uuid),
+    /// The partitions that a listener has read and written.
+    Listener(&'a [TopicIdPartition]),
+    /// The last stable offset, as the producers' reports of their transactions give it.
+    StableOffset,
+    /// A change that an administrator can ask for.
+    Administration,
+    /// The log of this broker's zombie.
+    Zombie(NodeId),
+    /// A time bound that needs these nodes.
+    BoundOf(&'a [NodeId]),
     /// The producers that a partition remembers.
     ProducersIn(TopicIdPartition),
     /// A time bound that holds only if the time of saturated links is not counted.
@@ -66,6 +78,7 @@ enum Cause {
     Loss(TopicIdPartition, Lost),
     Fuzzed(TopicIdPartition),
     RefusedSequence(NodeId),
+    Zombie(NodeId),
 }
 
 /// Our producer doubles its backoff up to the greatest before it numbers its batches anew, which takes less than so many of those.
@@ -75,10 +88,19 @@ impl Truth {
     /// Whether an excuse covers this anomaly, or this case that the check cannot decide. If so, its use is counted.
     #[cold]
     pub fn excuses(&self, property: Property, case: Case<'_>) -> bool {
-        let mut rules = Excuse::ALL.iter().filter(|rule| rule.properties().contains(&property));
-        let Some((rule, cause)) = rules.find_map(|&rule| Some((rule, self.cause(rule, case)?))) else { return false };
+        let Some((rule, cause)) = self.row_for(property, case) else { return false };
         self.uses.count(rule, property, || self.describe(cause));
         true
+    }
+
+    /// The same, without counting.
+    pub(crate) fn would_excuse(&self, property: Property, case: Case<'_>) -> bool {
+        self.row_for(property, case).is_some()
+    }
+
+    fn row_for(&self, property: Property, case: Case<'_>) -> Option<(Excuse, Cause)> {
+        let mut rules = Excuse::ALL.iter().filter(|rule| rule.properties().contains(&property));
+        rules.find_map(|&rule| Some((rule, self.cause(rule, case)?)))
     }
 
     fn cause(&self, rule: Excuse, case: Case<'_>) -> Option<Cause> {
@@ -98,9 +120,23 @@ impl Truth {
                     || self.may_store(id, &Entity::Group(pipeline.name.as_str().into()))
                     || self.may_store_transaction(id, None)
             }),
+            (Excuse::LostListenerRecords, Case::Listener(own)) => loss(&|id, _| own.contains(&id))
+                .or_else(|| own.iter().find_map(|id| self.cause(Excuse::PossibleLoss, Case::Polled(Some(*id))))),
+            (Excuse::AddedPartitions, Case::Listener(own)) => {
+                own.iter().find_map(|id| noted(RunEvent::AddedPartitions(id.topic)))
+            }
+            (Excuse::OldTransactionProtocol, Case::StableOffset) => noted(RunEvent::OldTransactionProtocol),
+            (Excuse::FileTimestamps, Case::AgesIn(topic)) => noted(RunEvent::FileTimestamps(topic)),
+            (Excuse::ProgramAdministration, Case::Administration) => noted(RunEvent::ProgramAdministers),
+            (Excuse::ZombieReplica, Case::Zombie(node)) => Some(Cause::Zombie(node)),
+            (Excuse::LastingFault, Case::BoundOf(nodes)) => {
+                nodes.iter().find_map(|id| noted(RunEvent::LastingFault(*id)))
+            }
             (Excuse::HarmedDisk, Case::Disk(node)) => noted(RunEvent::HarmedDisk(node)),
             (Excuse::MovedClock, Case::Timer(node)) => noted(RunEvent::MovedClock(node)),
-            (Excuse::MovedClock, Case::Timestamps) => any(&|event| matches!(event, RunEvent::MovedClock(_))),
+            (Excuse::MovedClock, Case::AgesIn(_) | Case::Timestamps) => {
+                any(&|event| matches!(event, RunEvent::MovedClock(_)))
+            }
             (Excuse::FuzzedTopic, Case::ProducersIn(id)) => {
                 self.names.of_topic(id)?.starts_with(FUZZED).then_some(Cause::Fuzzed(id))
             }
@@ -160,6 +196,7 @@ impl Truth {
                 names.of_partition(id),
                 names.seconds(since)
             ),
+            Cause::Zombie(node) => format!("the old process of {} runs on", names.of_node(node)),
             Cause::Fuzzed(id) => format!("{} belongs to the API fuzzer", names.of_partition(id)),
             Cause::RefusedSequence(node) => {
                 format!("a leader has refused a sequence number of {}", names.of_node(node))

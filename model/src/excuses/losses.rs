@@ -6,7 +6,7 @@ use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
 use super::Records;
-use crate::{Names, Property, Seen};
+use crate::{Excuse, Names, Property, RunEvent, Seen, Truth, Violation};
 
 #[derive(Debug, Default)]
 pub(super) struct Losses {
@@ -19,8 +19,8 @@ struct Partition {
     /// The offsets that were written in each leader epoch.
     written: SortedMap<i32, Range<i64>>,
     elections: Vec<Election>,
-    /// By leader epoch: when an unclean election happened, and when all replicas were in sync again.
-    unclean: SortedMap<i32, (Time, Option<Time>)>,
+    /// By leader epoch: when an unclean election happened, when all replicas were in sync again, and the excuse for it.
+    unclean: SortedMap<i32, (Time, Option<Time>, Excuse)>,
     weakly_acknowledged: SortedSet<i64>,
     /// The offsets that were compacted elsewhere before a replica had them.
     missed: Vec<(NodeId, Time, Range<i64>)>,
@@ -56,9 +56,9 @@ impl Partition {
     }
 
     /// The elected replica may fail before it leads, and pass its log on in a later epoch.
-    fn is_unclean(&self, election: &Election) -> bool {
-        self.unclean.range(..=election.epoch).next_back().is_some_and(|(epoch, _)| {
-            self.elections.iter().all(|other| !(*epoch..election.epoch).contains(&other.epoch))
+    fn is_unclean(&self, election: &Election, rule: Excuse) -> bool {
+        self.unclean.range(..=election.epoch).next_back().is_some_and(|(epoch, (.., own))| {
+            *own == rule && self.elections.iter().all(|other| !(*epoch..election.epoch).contains(&other.epoch))
         })
     }
 }
@@ -106,9 +106,15 @@ impl Losses {
             Obs::PartitionCommitted { state, .. } => {
                 let unclean = &mut self.partitions.entry(state.partition).or_default().unclean;
                 if state.unclean {
-                    unclean.entry(state.leader_epoch).or_insert((at, None));
+                    unclean.entry(state.leader_epoch).or_insert((at, None, Excuse::UncleanElection));
+                } else if !unclean.contains_key(&state.leader_epoch)
+                    && truth
+                        .partition(state.partition)
+                        .is_some_and(|known| known.is_unsafe_election(state.leader_epoch))
+                {
+                    unclean.insert(state.leader_epoch, (at, None, Excuse::RaisedMinInsync));
                 } else if state.isr.len() == state.replicas.len() {
-                    unclean.range_mut(..=state.leader_epoch).for_each(|(_, (_, until))| _ = until.get_or_insert(at));
+                    unclean.range_mut(..=state.leader_epoch).for_each(|(_, (_, until, _))| _ = until.get_or_insert(at));
                 }
             }
             Obs::LogCleaned { log, to, .. } => {
@@ -144,7 +150,13 @@ impl Losses {
         Some(known.elections.iter().find(|one| known.lacked(one).any(|lost| lost.contains(&offset)))?.text(id, names))
     }
 
-    pub(super) fn unclean(&self, (id, first, last): Records, property: Property, names: &Names) -> Option<String> {
+    pub(super) fn unclean(
+        &self,
+        rule: Excuse,
+        (id, first, last): Records,
+        property: Property,
+        names: &Names,
+    ) -> Option<String> {
         let known = self.partitions.get(&id)?;
         let covers = |one: &&Election| {
             // A member that was beyond the new end reads again from where it is reset to.
@@ -154,19 +166,17 @@ impl Losses {
                 .filter(|(at, _)| *at >= one.at && property == Property::GroupRepeated)
                 .map(|(_, to)| *to)
                 .min();
-            known.is_unclean(one)
+            known.is_unclean(one, rule)
                 && known.lacked(one).any(|lost| first < lost.end && last >= lost.start.min(reset.unwrap_or(i64::MAX)))
         };
         Some(known.elections.iter().find(covers)?.text(id, names))
     }
 
-    pub(super) fn diverged(&self, id: TopicIdPartition, at: Time, names: &Names) -> Option<String> {
-        let (epoch, (since, _)) = self
-            .partitions
-            .get(&id)?
-            .unclean
-            .iter()
-            .find(|(_, (since, until))| *since <= at && until.is_none_or(|until| at <= until))?;
+    pub(super) fn diverged(&self, rule: Excuse, id: TopicIdPartition, at: Time, names: &Names) -> Option<String> {
+        let (epoch, (since, ..)) =
+            self.partitions.get(&id)?.unclean.iter().find(|(_, (since, until, own))| {
+                *own == rule && *since <= at && until.is_none_or(|until| at <= until)
+            })?;
         Some(format!(
             "{} gets the leader of epoch {epoch} from outside its ISR at {} s",
             names.of_partition(id),
@@ -188,4 +198,10 @@ impl Losses {
             offsets.start
         ))
     }
+}
+
+/// The event that lets an eligible leader replica lack committed records.
+pub(super) fn unsafely_eligible(violation: &Violation, truth: &Truth) -> Option<String> {
+    let id = violation.partition.filter(|_| violation.property == Property::ElrHoldsHighWatermark)?;
+    truth.partition(id)?.is_unsafely_eligible(violation.node?).then(|| RunEvent::StaleMinInsync(id).text(truth.names()))
 }

@@ -65,10 +65,15 @@ impl Excuses {
                 let (records, names) = (subject.and_then(|subject| subject.records), truth.names());
                 let event = match rule {
                     Excuse::UnreplicatedWrite => self.losses.unreplicated(records?, names),
-                    Excuse::UncleanElection if subject.is_none() => {
-                        self.losses.diverged(violation.partition?, violation.at, names)
+                    Excuse::RaisedMinInsync if let Some(event) = losses::unsafely_eligible(violation, truth) => {
+                        Some(event)
                     }
-                    Excuse::UncleanElection => self.losses.unclean(records?, violation.property, names),
+                    Excuse::RaisedMinInsync | Excuse::UncleanElection if subject.is_none() => {
+                        self.losses.diverged(rule, violation.partition?, violation.at, names)
+                    }
+                    Excuse::RaisedMinInsync | Excuse::UncleanElection => {
+                        self.losses.unclean(rule, records?, violation.property, names)
+                    }
                     Excuse::MissedTombstone => self.losses.compacted_away(records?, names),
                     Excuse::LateRequest => self.late.covers(records?, names),
                     Excuse::OversizedDeadLetter => records.map(|(id, offset, _)| {

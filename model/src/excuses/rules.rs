@@ -1,4 +1,4 @@
-//! The named exemptions from properties. `model/tests/properties/excuse_rows.rs` requires two tests of each row.
+//! Every exemption from a property. `model/tests/properties/excuse_rows.rs` requires two tests of each row.
 
 use crate::Property::{self, *};
 
@@ -63,6 +63,12 @@ excuses! {
         "A replica outside the ISR is elected.",
         "The records that it lacks, and its partition's replicas until all are in sync again.",
         "unclean.leader.election.enable",
+        [ConsistentRead, Duplicate, ElrHoldsHighWatermark, GroupRepeated, InconsistentOffsets, LeaderCompleteness, LogMatching,
+            LostWrite, NoCommittedRecordLost, NonmonotonicPoll, PollSkip, SendOrder, StrongIsr, Unseen];
+    RaisedMinInsync = "raised-min-insync", false, Kafka,
+        "A leader whose metadata lacks a raised min.insync.replicas shrinks its ISR below it, so the removed replicas stay eligible.",
+        "The records that those replicas lack. If one of them is elected, the same as after an unclean election.",
+        "KIP-966; scenarios/kafka-bugs/raised-min-insync.toml",
         [ConsistentRead, Duplicate, ElrHoldsHighWatermark, GroupRepeated, InconsistentOffsets, LeaderCompleteness, LogMatching,
             LostWrite, NoCommittedRecordLost, NonmonotonicPoll, PollSkip, SendOrder, StrongIsr, Unseen];
     LateRequest = "late-request", false, Kafka,
@@ -133,6 +139,18 @@ excuses! {
         "A pipeline's input, its output, its group's offsets or __transaction_state loses committed records.",
         "The output of that pipeline.", "KIP-98",
         [ExactlyOnce];
+    LostListenerRecords = "lost-listener-records", true, Limit,
+        "A partition that a listener reads or writes loses committed records, or on real brokers may have lost some.",
+        "The attempts and dead letters of that listener.", "the check knows a record by its offset",
+        [AttemptsBounded, DeadLetterIntact, KeyOrder, RetryDelayed];
+    AddedPartitions = "added-partitions", true, Kafka,
+        "A topic that a listener reads or writes gets more partitions.",
+        "The order of that listener's keys.", "CreatePartitions moves keys",
+        [KeyOrder];
+    OldTransactionProtocol = "old-transaction-protocol", true, Kafka,
+        "The cluster has transaction.version 0, with which a late marker can end a transaction early.",
+        "A first position of a read_committed consumer behind a record of an open transaction.", "KAFKA-17754",
+        [OffsetLookup];
     DeletedTopic = "deleted-topic", true, Kafka,
         "A topic is deleted.",
         "The history of its records. For a program, whose requests may name no topic id, also that of a later topic with its name.",
@@ -172,12 +190,37 @@ excuses! {
     HarmedDisk = "harmed-disk", true, Limit,
         "A fault corrupts a broker's disk or makes it fail.",
         "The files, log starts, storage errors and remembered producers of that broker.", "the disk may hold anything",
-        [CompactionSpec, CoordinatorReloads, DeletedAsAsked, ErrorHasCause, FilesAgree, ProducerSpec];
+        [CompactionSpec, CoordinatorReloads, DeletedAsAsked, ErrorHasCause, FilesAgree, ProducerSpec,
+            QuorumMajorityReachedHighWatermark];
     MovedClock = "moved-clock", true, Limit,
         "A fault moves a clock.",
-        "Early timeouts of that node, and on every broker late timeouts and expiry by timestamps.",
+        "Early timeouts, leases and retries of that node. On every broker, late timeouts and the expiry of records, tombstones, offsets and producers.",
         "a timestamp does not say whose clock has set it",
-        [AnswersAgree, CompactionSpec, ErrorHasCause, MembershipSpec, OffsetsSpec, ProducerSpec, TransactionSpec];
+        [AnswersAgree, AttemptsBounded, CommittedOffsetsKept, CompactionSpec, DeletedKeyReturns, ErrorHasCause, FracturedRead,
+            IntPollSkip, LostWrite, MembershipSpec, OffsetLookup, OffsetsSpec, OneSender, PollSkip, ProducerSpec, ReaderSkipped,
+            RetainedAsSet, RetryDelayed, TransactionSpec, Unseen];
+    FileTimestamps = "file-timestamps", true, Limit,
+        "A producer sends the records of a file, which can give their timestamps.",
+        "When retention.ms deletes the records of that topic.", "the check takes a record's age from the time of its send",
+        [RetainedAsSet];
+    PausedPoller = "paused-poller", true, Limit,
+        "The process of an outbox is paused.",
+        "Overlapping sends of which one closely follows the pause.", "a lease can end during a pause",
+        [OneSender];
+    SeveralPollers = "several-pollers", true, Limit,
+        "An outbox has several pollers.",
+        "The number and the delays of its retries.", "a poller whose lease has ended does not store its failure",
+        [AttemptsBounded, RetryDelayed];
+    ZombieReplica = "zombie-replica", true, Limit,
+        "The old process of a broker runs on beside the new one.",
+        "That broker's copy of a committed record.", "the logs of a zombie are not observed",
+        [MinInsyncHeld];
+    LastingFault = "lasting-fault", true, Limit,
+        "On simulated Kafka, a fault corrupts a broker's files or unregisters it, or an operator changes its settings, quotas or log directories.",
+        "The time bounds that need that broker, for the rest of the run.",
+        "Kafka repairs no segment and registers only at its start; a setting can slow it at will",
+        [FollowerRejoins, HighWatermarkAdvances, MajorityElects, NoNeedlessElection, NoNeedlessShrink, NoProgress, ServedInTime,
+            StalledFollowerLeaves];
     FuzzedTopic = "fuzzed-topic", true, Limit,
         "The API fuzzer writes to a topic of its own.",
         "The producers that this topic's partitions remember. producer-spec checks them.", "old timestamps expire a producer early",
@@ -199,6 +242,10 @@ excuses! {
         "A user's program runs beside real brokers.",
         "Early deletions and large batches.", "the program can change topic settings and choose timestamps",
         [FilesAgree, RetainedAsSet];
+    ProgramAdministration = "program-administration", true, Limit,
+        "An application opens an admin client or a raw connection, or a user's program runs beside real brokers.",
+        "Elections of preferred leaders, and the racks of new partitions.", "the program can ask for both",
+        [NoNeedlessElection, ReplicasSpread];
     ProgramCompaction = "program-compaction", true, Limit,
         "A partition of a user's program is compacted, or is not in the scenario.",
         "The gaps in that partition.", "requests do not show what compaction has removed",

@@ -11,6 +11,8 @@ use super::TopicPartition;
 pub(super) struct Retention {
     /// The least time for which a coordinator keeps an offset.
     pub(super) least: Span,
+    /// How far faults may have moved clocks apart.
+    pub(super) clock_shift: Span,
     /// By group and partition: the times before which its first and its newest commit cannot have been sent.
     committed_after: SortedMap<(Str, TopicPartition), (Time, Time)>,
     /// By group: when each coordinator reported its last commit. One that was replaced may do so after its successor.
@@ -24,7 +26,7 @@ pub(super) struct Retention {
 impl Retention {
     pub(super) fn new(least: Span) -> Retention {
         let (committed_after, written, loaded, assigned) = Default::default();
-        Retention { least, committed_after, written, loaded, assigned }
+        Retention { least, clock_shift: Span::ZERO, committed_after, written, loaded, assigned }
     }
 
     pub(super) fn observe(&mut self, at: Time, node: NodeId, obs: &Obs) {

@@ -23,6 +23,7 @@ mod poll_skip;
 mod polled_deletions;
 mod polls;
 mod send_order;
+mod timestamps;
 mod transactions;
 mod unseen;
 mod values;

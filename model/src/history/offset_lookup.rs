@@ -118,7 +118,9 @@ pub(super) fn check(
             excused.push(Excuse::RecreatedTopic.applies(Property::OffsetLookup, event));
             continue;
         }
-        if analysis.excuses(Property::OffsetLookup, Case::Records(id, offset.max(committed))) {
+        if analysis.excuses(Property::OffsetLookup, Case::Records(id, offset.max(committed)))
+            || begin == Begin::Stable && analysis.excuses(Property::OffsetLookup, Case::StableOffset)
+        {
             continue;
         }
         cases.add_of(analysis, Property::OffsetLookup, partition, [offset; 2], || {

@@ -1,6 +1,6 @@
 //! The promises that each observation can break, in the order of the checks: the most telling violation comes first.
 
-use tribunal_common::{BatchMark, ClientObs, Obs, PartitionState, QuorumRole, TopicIdPartition};
+use tribunal_common::{BatchMark, ClientKind, ClientObs, Obs, PartitionState, QuorumRole, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
 
 use super::quorum::{
@@ -15,6 +15,7 @@ use super::replication::{
     sequences_contiguous, strong_isr, valid_high_watermark,
 };
 use super::{Invariants, Verdict};
+use crate::RunEvent;
 use crate::truth::{Cut, QUORUM, Role, Snapshot};
 
 /// The kinds of metadata records about brokers, to tell them apart at one offset.
@@ -79,6 +80,10 @@ impl Invariants {
             ClientObs::Polled { partition, offset, timestamp, key, value } => {
                 let p = self.truth.index(*partition);
                 self.reads.check(&self.truth, p, at, node, *offset, *timestamp, key.as_deref(), value.as_deref())
+            }
+            ClientObs::Opened(ClientKind::Admin | ClientKind::Connection) => {
+                self.truth.note(at, RunEvent::ProgramAdministers);
+                Ok(())
             }
             ClientObs::Acknowledged { partition, offset, .. } if *offset >= 0 && self.acks_all.contains(&node) => {
                 let p = self.truth.index(*partition);
@@ -289,9 +294,7 @@ impl Invariants {
         if before.is_some_and(|before| before.isr.iter().any(|id| !state.isr.contains(id))) {
             partition.shrunk_at = at;
         }
-        if state.unclean {
-            partition.elect_uncleanly(state.leader_epoch);
-        }
+        partition.note_election(state);
         partition.state = Some((offset, state.clone()));
         partition.fewest_replicas = partition.fewest_replicas.min(state.replicas.len());
         if partition.awaits_unclean_leader() {

@@ -7,7 +7,7 @@ use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
 use super::{ending, violation};
-use crate::{Property, Truth, Violation};
+use crate::{Case, Property, Truth, Violation};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Copies {
@@ -31,9 +31,16 @@ impl Copies {
         // A leader may not know yet that a reassignment has added replicas.
         let least = partition.fewest_replicas.min(min_insync as usize);
         // A replica may have lost the records while the fetch that reports them was on its way.
-        let has_had = |node: &NodeId| partition.longest(*node) >= end || self.doubled.contains(node);
+        let has_had = |node: &NodeId| partition.longest(*node) >= end;
         let holders = || partition.replicas().map(|(node, _)| node).filter(has_had);
         if holders().count() >= least || self.scarce.contains_key(&id) {
+            return;
+        }
+        let zombies =
+            || partition.replicas().map(|(node, _)| node).filter(|node| self.doubled.contains(node) && !has_had(node));
+        if holders().count() + zombies().count() >= least
+            && zombies().any(|node| truth.excuses(Property::MinInsyncHeld, Case::Zombie(node)))
+        {
             return;
         }
         let names = &truth.names;

@@ -5,7 +5,7 @@ use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 
 use super::{Limits, Look, Scene, ending, rounded, violation, voters};
 use crate::truth::{Leadership, QUORUM};
-use crate::{CauseStep, Property, Truth, Violation};
+use crate::{Case, CauseStep, Property, Truth, Violation};
 
 /// The leader of a partition, as the newest committed state says.
 #[derive(Clone, Copy, Debug)]
@@ -21,6 +21,7 @@ struct Replaced {
     partition: TopicIdPartition,
     from: i32,
     to: i32,
+    is_preferred: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -55,10 +56,11 @@ impl Elections {
         }
         let before = std::mem::replace(known, new);
         let stays = state.replicas.contains(&before.leader);
-        let is_wanted = !self.never_preferred && state.replicas.first() == Some(&new.leader);
+        let is_preferred = state.replicas.first() == Some(&new.leader);
+        let is_wanted = is_preferred && !self.never_preferred;
         if before.leader >= 0 && before.leader != new.leader && stays && !is_wanted {
             let (partition, from, to) = (state.partition, before.leader, new.leader);
-            self.replaced.push(Replaced { at, partition, from, to });
+            self.replaced.push(Replaced { at, partition, from, to, is_preferred });
         }
     }
 
@@ -108,8 +110,11 @@ impl Elections {
                 "is fenced",
             ));
         }
-        for Replaced { at, partition, from, to } in self.replaced.drain(..) {
+        for Replaced { at, partition, from, to, is_preferred } in self.replaced.drain(..) {
             let Some(since) = calm(from, at) else { continue };
+            if is_preferred && look.excuses(Property::NoNeedlessElection, Case::Administration) {
+                continue;
+            }
             let detail = format!(
                 "{}: {} replaces {}, which nothing has kept from the controller for {:?}",
                 names.of_partition(partition),

@@ -21,7 +21,7 @@ mod timeouts;
 
 use std::collections::BTreeSet;
 
-use tribunal_common::{ClientKind, ClientObs, Obs, QuorumRole, TopicIdPartition};
+use tribunal_common::{Obs, QuorumRole, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_protocol::{Str, Uuid};
 
@@ -206,11 +206,6 @@ impl Service {
     pub fn observe(&mut self, at: Time, node: NodeId, obs: &Obs, truth: &Truth) {
         self.log_starts.observe(at, node, obs);
         match obs {
-            // An application may elect leaders and place replicas as it likes.
-            Obs::Client(ClientObs::Opened(ClientKind::Admin | ClientKind::Connection)) => {
-                self.set_preferred_elections(true);
-                self.set_racks([]);
-            }
             Obs::Client(client) => self.clients.observe(at, node, client),
             Obs::HighWatermark { partition, value, leader: true } => {
                 if let Some(topic) = self.topics.get(&partition.topic).filter(|topic| topic.min_insync > 1) {
@@ -284,7 +279,9 @@ impl Service {
 
     /// Judges what is due at `now`. Each promise is reported once per partition.
     pub fn look(&mut self, now: Time, truth: &Truth, scene: &impl Scene) -> Vec<Violation> {
+        let lasting = Vec::from_iter(truth.lasting_faults());
         let needs_excuse = match () {
+            () if !lasting.is_empty() => Some(Case::BoundOf(&lasting)),
             () if self.allowance > Span::ZERO => Some(Case::BoundWithAllowance),
             () if truth.saturations().any(|(.., end)| now < end + self.limits.settle_replica) => {
                 Some(Case::BoundWithSaturation)
@@ -304,7 +301,7 @@ impl Service {
     }
 
     fn overdue<S: Scene>(&mut self, look: Look<'_, S>) -> Vec<Violation> {
-        let (truth, mut limits) = (look.truth, self.limits);
+        let mut limits = self.limits;
         if !look.is_strict {
             for limit in
                 [&mut limits.elect, &mut limits.high_watermark, &mut limits.in_sync, &mut limits.settle_replica]
@@ -313,7 +310,7 @@ impl Service {
             }
         }
         let mut found: Vec<Violation> = self.copies.scarce.values().cloned().collect();
-        found.extend(self.racks.look(truth));
+        found.extend(self.racks.look(look.truth).filter(|one| !look.excuses(one.property, Case::Administration)));
         self.stops.look(&look, &mut found);
         self.elections.look(&look, &limits, &mut found);
         found.extend(self.brokers.look(&look, &limits));
@@ -363,9 +360,14 @@ impl<'l, S: Scene> Look<'l, S> {
         calm.get(self.truth.quorum.majority() - 1).copied()
     }
 
+    /// Whether an excuse covers an anomaly. A strict look repeats another one, so it counts nothing.
+    fn excuses(&self, property: Property, case: Case<'_>) -> bool {
+        if self.is_strict { self.truth.would_excuse(property, case) } else { self.truth.excuses(property, case) }
+    }
+
     /// Whether a fault of the node's disk excuses a log start that goes back. A released scene notes no events in the truth.
     fn excuses_disk(&self, node: NodeId) -> bool {
-        !self.is_strict && self.truth.excuses(Property::DeletedAsAsked, Case::Disk(node)) || self.scene.is_harmed(node)
+        self.excuses(Property::DeletedAsAsked, Case::Disk(node)) || self.scene.is_harmed(node)
     }
 
     /// The `min.insync.replicas` of a partition that `leader` leads.

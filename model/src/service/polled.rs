@@ -22,6 +22,11 @@ impl<'a> PolledCluster<'a> {
         PolledCluster { truth, undisturbed_since }
     }
 
+    /// Notes an event of the run, which may excuse a bound.
+    pub fn note(&mut self, at: Time, event: RunEvent) {
+        self.truth.note(at, event);
+    }
+
     /// The cases that looks at this cluster have excused.
     pub fn excused(&self) -> &ExcuseUses {
         self.truth.excused()

@@ -9,7 +9,7 @@ use tribunal_protocol::Uuid;
 
 use super::{Limits, Look, Scene, TopicFacts, ending, rounded, violation};
 use crate::truth::{Partition, QUORUM};
-use crate::{Property, Truth, Violation};
+use crate::{Case, Property, Truth, Violation};
 
 /// The records of a topic that retention must keep. If its settings change during the run, each field is the most
 /// tolerant value.
@@ -42,8 +42,9 @@ pub(super) struct Retention {
     moved: Vec<Moved>,
     /// The highest log start that an administrator asked for.
     asked: SortedMap<TopicIdPartition, i64>,
-    /// The leader whose first segment may go, the segment's base offset, and the time since which it may.
-    overdue: SortedMap<TopicIdPartition, (NodeId, i64, Time)>,
+    /// By partition, and by whether age is the reason: the leader whose first segment may go, the segment's base offset, and the
+    /// time since which it may. An excused segment has no time.
+    overdue: SortedMap<(TopicIdPartition, bool), (NodeId, i64, Option<Time>)>,
     /// The times of the deletions that the size of their log does not justify, and that the age of its records may. The log
     /// start does not tell them apart: a later leader with a shorter log may reach the same one.
     pub(super) by_age: BTreeSet<(TopicIdPartition, Time)>,
@@ -81,7 +82,9 @@ impl Retention {
         for partition in &look.truth.partitions[QUORUM + 1..] {
             let kept = topics.get(&partition.id.topic).and_then(|topic| topic.kept);
             let Some(kept) = kept.filter(|kept| kept.oldest.is_some() || kept.largest.is_some()) else { continue };
-            found.extend(self.too_little(look, limits, partition, kept));
+            found.extend(
+                [false, true].into_iter().filter_map(|by_age| self.too_little(look, limits, partition, kept, by_age)),
+            );
         }
     }
 
@@ -115,24 +118,30 @@ impl Retention {
         limits: &Limits,
         partition: &Partition,
         kept: Kept,
+        by_age: bool,
     ) -> Option<Violation> {
         let id = partition.id;
+        let kept = if by_age { Kept { largest: None, ..kept } } else { Kept { oldest: None, ..kept } };
         let leader = partition.state.as_ref().and_then(|(_, state)| Some(NodeId(u32::try_from(state.leader).ok()?)));
         let leader = leader.filter(|leader| !partition.removed && partition.leads(*leader).is_some());
-        let due = leader.and_then(|leader| {
+        let due = leader.filter(|_| kept.oldest.is_some() || kept.largest.is_some()).and_then(|leader| {
             let (base, why) = goes(look, partition, leader, kept)?;
             Some((leader, base, why))
         });
         let Some((leader, base, why)) = due else {
-            self.overdue.remove(&id);
+            self.overdue.remove(&(id, by_age));
             return None;
         };
-        let overdue = self.overdue.entry(id).or_insert((leader, base, look.now));
+        let overdue = self.overdue.entry((id, by_age)).or_insert((leader, base, Some(look.now)));
         if (overdue.0, overdue.1) != (leader, base) {
-            *overdue = (leader, base, look.now);
+            *overdue = (leader, base, Some(look.now));
         }
-        let since = overdue.2.max(look.calm_since(&[leader])?);
+        let since = overdue.2?.max(look.calm_since(&[leader])?);
         let lasts = rounded(look.now.since(since));
+        if lasts > limits.retention && by_age && look.excuses(Property::RetainedAsSet, Case::AgesIn(id.topic)) {
+            overdue.2 = None;
+            return None;
+        }
         (lasts > limits.retention).then(|| {
             let (called, who) = (look.truth.names.of_partition(id), look.truth.names.of_node(leader));
             let detail =

@@ -29,6 +29,18 @@ pub enum RunEvent {
     AskedDeletion(TopicIdPartition),
     /// A broker was told to shut down while it was not registered or did not respond.
     EarlyShutdown(NodeId),
+    /// A fault has affected a polled broker in a way from which it need not recover.
+    LastingFault(NodeId),
+    /// The partition has eligible leader replicas only by a `min.insync.replicas` that its leader's metadata lacks.
+    StaleMinInsync(TopicIdPartition),
+    /// A topic has got more partitions.
+    AddedPartitions(Uuid),
+    /// A topic gets the records of a file.
+    FileTimestamps(Uuid),
+    /// The cluster has `transaction.version` 0.
+    OldTransactionProtocol,
+    /// A program can send the requests of an administrator.
+    ProgramAdministers,
     /// A user's program runs beside polled brokers.
     ProgramRuns,
     /// A user's program has written to a partition.
@@ -56,6 +68,14 @@ impl RunEvent {
             RunEvent::EarlyShutdown(id) => {
                 format!("{} was told to shut down while it was not registered or did not respond", node(id))
             }
+            RunEvent::LastingFault(id) => format!("{} need not recover from a fault", node(id)),
+            RunEvent::StaleMinInsync(id) => {
+                format!("the leader of {} lacked a raised min.insync.replicas", partition(id))
+            }
+            RunEvent::AddedPartitions(id) => format!("{} has got more partitions", topic(id)),
+            RunEvent::FileTimestamps(id) => format!("the records of {} come from a file", topic(id)),
+            RunEvent::OldTransactionProtocol => "the cluster has transaction.version 0".to_owned(),
+            RunEvent::ProgramAdministers => "a program could send the requests of an administrator".to_owned(),
             RunEvent::ProgramRuns => "a program ran, which can change the settings of topics".to_owned(),
             RunEvent::ProgramWrites(id) => format!("the program has written to {}", partition(id)),
             RunEvent::ProgramWritesWeakly(id) => format!("{} has records without acks=all", partition(id)),
@@ -75,11 +95,25 @@ impl Truth {
     pub(crate) fn note(&mut self, at: Time, event: RunEvent) {
         let period = self.events.entry(event).or_insert(Period { first: at, last: at });
         *period = Period { first: period.first.min(at), last: period.last.max(at) };
+        if let RunEvent::StaleMinInsync(id) = event {
+            let p = self.index(id);
+            self.partitions[p].mark_eligible_as_unsafe();
+        }
+    }
+
+    /// The events that the world has noted, each with its first time.
+    pub fn noted(&self) -> impl Iterator<Item = (Time, RunEvent)> {
+        self.events.iter().map(|(event, period)| (period.first, *event))
+    }
+
+    /// The brokers that need not recover from a fault.
+    pub(crate) fn lasting_faults(&self) -> impl Iterator<Item = NodeId> {
+        self.events.keys().filter_map(|event| if let RunEvent::LastingFault(node) = event { Some(*node) } else { None })
     }
 
     /// The time since which neither a fault nor a saturated link has disturbed these nodes. `None` if one does `now`.
     pub(crate) fn undisturbed_since(&self, scene: &impl Scene, nodes: &[NodeId], now: Time) -> Option<Time> {
-        let of_faults = scene.calm_since(nodes)?;
+        let of_faults = scene.calm_since(nodes).filter(|_| !self.lasting_faults().any(|node| nodes.contains(&node)))?;
         let is_among = |process| nodes.iter().any(|node| scene.process_of(*node) == process);
         let own = self.saturations().filter(|(from, to, _)| is_among(*from) && is_among(*to));
         own.map(|(.., end)| end).try_fold(of_faults, |since, end| (end <= now).then(|| since.max(end)))

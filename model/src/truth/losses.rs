@@ -3,7 +3,7 @@
 //! Only this file knows how unclean elections and losses change the meaning of offsets and leader epochs. An election that loses
 //! nothing takes nothing back.
 
-use tribunal_common::TopicIdPartition;
+use tribunal_common::{PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, Time};
 
 use super::{Holding, Partition, Truth};
@@ -57,10 +57,31 @@ impl Partition {
         self.committed.first_void().filter(|_| self.unclean_elections == 1)
     }
 
-    /// The controller has elected the leader of `epoch` from outside the ISR.
-    pub(crate) fn elect_uncleanly(&mut self, epoch: i32) {
-        self.unclean_elections += 1;
-        (self.void_below, self.awaits_unclean_leader) = (epoch, true);
+    /// Takes the newest committed state, whose leader may lack committed records.
+    pub(crate) fn note_election(&mut self, state: &PartitionState) {
+        let is_unsafe = self.unsafe_eligible.contains(&state.leader);
+        self.unsafe_eligible.retain(|id| state.elr.contains(id));
+        if is_unsafe {
+            self.unsafe_election = Some(state.leader_epoch);
+        }
+        if state.unclean || is_unsafe {
+            self.unclean_elections += 1;
+            (self.void_below, self.awaits_unclean_leader) = (state.leader_epoch, true);
+        }
+    }
+
+    pub(super) fn mark_eligible_as_unsafe(&mut self) {
+        self.unsafe_eligible = self.elr().to_vec();
+    }
+
+    /// Whether this replica is eligible only by a `min.insync.replicas` that the leader lacked.
+    pub(crate) fn is_unsafely_eligible(&self, node: NodeId) -> bool {
+        self.unsafe_eligible.contains(&(node.0 as i32))
+    }
+
+    /// Whether such a replica was elected in this leader epoch.
+    pub(crate) fn is_unsafe_election(&self, epoch: i32) -> bool {
+        self.unsafe_election == Some(epoch)
     }
 
     /// Makes `node`'s log the reference for what is committed.

@@ -113,6 +113,10 @@ pub(crate) struct Partition {
     /// Whether an unclean election is committed and its leader has not started yet. Nothing is checked meanwhile.
     pub(super) awaits_unclean_leader: bool,
     pub(super) unclean_elections: u32,
+    /// The eligible leader replicas for which the leader does not wait, because its `min.insync.replicas` is stale.
+    pub(super) unsafe_eligible: Vec<i32>,
+    /// The last leader epoch in which one of them was elected.
+    pub(super) unsafe_election: Option<i32>,
     pub(super) lost: Option<super::Lost>,
     pub(crate) leaderships: Vec<Leadership>,
     pub(crate) cuts: Vec<Cut>,
@@ -150,6 +154,8 @@ impl Partition {
             committed: Committed::default(),
             compaction: Compaction::default(),
             void_below: i32::MIN,
+            unsafe_eligible: Vec::new(),
+            unsafe_election: None,
             awaits_unclean_leader: false,
             unclean_elections: 0,
             lost: None,

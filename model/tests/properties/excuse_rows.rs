@@ -4,9 +4,10 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionState};
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_model::{
-    Case, Excuse, Excuses, Identities, Identity, Kept, Pipeline, Promises, Property, RunEvent, Truth, Violation,
+    Case, Excuse, Excuses, Identities, Identity, Kept, ListenerPromise, Listeners, OutboxPromise, Outboxes, Pipeline,
+    Promises, Property, RunEvent, Truth, Violation,
 };
 use tribunal_protocol::Uuid;
 
@@ -43,6 +44,13 @@ fn every_row_has_a_case_that_needs_it_and_one_that_still_fails() {
             polled_deletions,
             fuzzed_topic,
             of_other_crates,
+            raised_min_insync,
+            ages_of_records,
+            ages_of_tombstones,
+            listeners,
+            outboxes,
+            crate::promises::old_transaction_protocol,
+            crate::service::excused_acts,
         ];
         tests.iter().for_each(|test| test(inside));
         crate::service::excused_bounds(inside);
@@ -83,6 +91,8 @@ fn acknowledged(id: u64, partition: TopicIdPartition, offset: i64) -> Obs {
 
 #[track_caller]
 fn finish(mut run: Run, inside: bool, promises: &Promises, property: Property) {
+    let promises = &mut promises.clone();
+    run.0.excuse_ages(promises, &names());
     run.0.finish(run.1, false, Some(promises), &names());
     Excuses::sift_history(&mut run.0.found.violations, run.0.invariants.truth());
     expect(run.2, inside, run.0.invariants.truth(), property, &run.0.found.violations);
@@ -165,7 +175,7 @@ fn deleted(rule: Excuse, age: u64, bytes: Option<u64>) -> (Run, Promises) {
     run.tell(PRODUCER, [sent(0, "a"), acknowledged(0, ORDERS, 0)]);
     run.1 = Time::from_millis(5_000);
     run.tell(1, [Obs::LogStart { log: ORDERS, start: 1, emptied: false }]);
-    let kept = Kept { age: Some(tribunal_contract::Span::from_secs(age)), bytes, ..Kept::default() };
+    let kept = Kept { age: Some(Span::from_secs(age)), bytes, ..Kept::default() };
     (run, Promises { kept: [(ORDERS.topic, kept)].into(), ..Promises::default() })
 }
 
@@ -200,12 +210,104 @@ fn fuzzed_topic(inside: bool) {
     finish(run, inside, &Promises::default(), Property::SequencesContiguous);
 }
 
-/// The checks of these rows need a broker or a cluster, so the cases are given as those checks report them.
+fn ages_of_records(inside: bool) {
+    let (mut run, promises) = deleted(Excuse::FileTimestamps, 60, None);
+    run.0.invariants.note(Time(0), RunEvent::FileTimestamps(if inside { ORDERS } else { BILLS }.topic));
+    finish(run, inside, &promises, Property::RetainedAsSet);
+}
+
+/// After a clock fault a young tombstone may be gone, but not the last value of a key.
+fn ages_of_tombstones(inside: bool) {
+    for (value, is_moved) in if inside { vec![(None, true)] } else { vec![(None, false), (Some("a".into()), true)] } {
+        let mut run = run(Excuse::MovedClock);
+        run.0.has_truth = false;
+        if is_moved {
+            run.0.invariants.note(Time(0), RunEvent::MovedClock(NodeId(1)));
+        }
+        let send = ClientObs::Send { id: 0, partition: ORDERS, key: Some("gone".into()), value };
+        run.tell(PRODUCER, [Obs::Client(send), acknowledged(0, ORDERS, 1)]);
+        run.tell(20, [polled(0, "b"), polled(2, "c")]);
+        let compacted = [(ORDERS.topic, Span::from_secs(60))].into();
+        finish(
+            run,
+            inside,
+            &Promises { compacted, auditor: Some(NodeId(20)), ..Promises::default() },
+            Property::LostWrite,
+        );
+    }
+}
+
+/// A listener processes a record after a dead letter with its key. Only events of its own topics excuse that.
+fn listeners(inside: bool) {
+    let id = if inside { BILLS } else { OTHER };
+    for (rule, event) in [
+        (Excuse::LostListenerRecords, None),
+        (Excuse::LostListenerRecords, Some(RunEvent::PossibleLoss(Some(id)))),
+        (Excuse::AddedPartitions, Some(RunEvent::AddedPartitions(id.topic))),
+    ] {
+        let (mut run, group, partition) = (run(rule), || "g".into(), ORDERS);
+        run.0.listeners = Listeners::new(vec![ListenerPromise {
+            group: group(),
+            in_order: true,
+            waits: Vec::new(),
+            in_topics: false,
+        }]);
+        match event {
+            Some(event) => run.0.invariants.note(Time(0), event),
+            None => elect(&mut run, id, 2),
+        }
+        let given_up =
+            ClientObs::GivenUp { group: group(), partition, offset: 0, leader_epoch: 0, to: BILLS, to_offset: 3 };
+        let processed = ClientObs::Processed { group: group(), partition, offset: 1, leader_epoch: 0 };
+        run.tell(11, [given_up, processed].map(Obs::Client));
+        let read = |offset| ClientObs::Polled { partition, offset, timestamp: 0, key: Some("k".into()), value: None };
+        run.tell(20, [0, 1].map(read).map(Obs::Client));
+        finish(run, inside, &Promises::default(), Property::KeyOrder);
+    }
+}
+
+/// An outbox sends a message twice at once, or again after its last attempt.
+fn outboxes(inside: bool) {
+    for rule in [Excuse::MovedClock, Excuse::PausedPoller, Excuse::SeveralPollers] {
+        let (mut run, counts_attempts) = (run(rule), rule != Excuse::SeveralPollers);
+        let (waits, exclusive) = (Vec::new(), Span::from_secs(1));
+        let promise = OutboxPromise { is_transactional: false, waits, counts_attempts, stops_key: false, exclusive };
+        run.0.outboxes = Outboxes::new([(NodeId(PRODUCER), promise)]);
+        run.tell(PRODUCER, [sent(0, "a")]);
+        match rule {
+            Excuse::MovedClock => run.0.outboxes.on_clock_fault(NodeId(if inside { PRODUCER } else { 1 })),
+            Excuse::PausedPoller => {
+                run.0.outboxes.on_pause(NodeId(PRODUCER), if inside { run.1 } else { run.1 + exclusive })
+            }
+            _ => run
+                .tell(PRODUCER, inside.then_some(Obs::Client(ClientObs::Failed { id: 0, error: 7, definite: false }))),
+        }
+        run.tell(PRODUCER, [sent(1, "a")]);
+        run.0.finish(run.1, false, None, &names());
+        let is_used = run.0.excused().iter().any(|one| one.rule == rule);
+        assert_eq!((is_used, run.0.found.violations.is_empty()), (inside, inside), "{rule:?}");
+        saw(rule, inside);
+    }
+}
+
+/// The leader commits without broker 2, which is then elected. Only a replica that was eligible at the event is covered.
+fn raised_min_insync(inside: bool) {
+    let mut run = run(Excuse::RaisedMinInsync);
+    let shrunk = |offset, isr: &[i32], elr| with(committed(offset, 1, 0, isr), |state| state.elr = vec![elr]);
+    run.tell(1, [if inside { shrunk(2, &[1], 2) } else { shrunk(2, &[1, 2], 3) }]);
+    run.0.invariants.note(run.1, RunEvent::StaleMinInsync(ORDERS));
+    run.tell(1, [shrunk(3, &[1], 2), exposes(4)]);
+    let mut found = run.0.found.violations.pop().unwrap();
+    assert_eq!(found.property, Property::ElrHoldsHighWatermark);
+    assert_eq!(run.0.excuses.sift(&mut found, run.0.invariants.truth(), &mut Vec::new()), !inside);
+    run.tell(2, [committed(4, 2, 1, &[2]), leads(1, 2)]);
+    assert_eq!(run.excused_offsets(Property::LostWrite), if inside { vec![2, 3] } else { vec![] });
+}
+
+/// The scopes of rows whose checks read real brokers. `scenarios/world/src/checks/external/tests` runs those checks.
 fn of_other_crates(inside: bool) {
     let (node, id, isr) = if inside { (NodeId(1), ORDERS, [1, 4]) } else { (NodeId(2), BILLS, [1, 2]) };
     for (rule, event, property, case) in [
-        (Excuse::HarmedDisk, RunEvent::HarmedDisk(NodeId(1)), Property::FilesAgree, Case::Disk(node)),
-        (Excuse::MovedClock, RunEvent::MovedClock(NodeId(1)), Property::MembershipSpec, Case::Timer(node)),
         (Excuse::EarlyShutdown, RunEvent::EarlyShutdown(NodeId(1)), Property::NoProgress, Case::Shutdown(node)),
         (Excuse::PossibleLoss, RunEvent::PossibleLoss(Some(ORDERS)), Property::ConsistentRead, Case::Polled(Some(id))),
         (

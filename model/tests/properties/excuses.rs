@@ -99,7 +99,7 @@ impl Run {
         self.0.found.violations.iter().rfind(|one| one.property == property).inspect(|_| saw(self.2, false))
     }
 
-    fn excused_offsets(&self, property: Property) -> Vec<i64> {
+    pub(crate) fn excused_offsets(&self, property: Property) -> Vec<i64> {
         (0..12).filter(|offset| self.excuses(property, vec![Subject::between(ORDERS, *offset, *offset)])).collect()
     }
 

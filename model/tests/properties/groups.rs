@@ -351,3 +351,15 @@ fn only_an_abandoned_commit_that_is_written_late_takes_offsets_back() {
     assert_eq!(judged(5, [5, 7]), broken, "the newer commit is lost");
     assert_eq!(judged(4, [7, 5]), broken, "the member has sent its commits out of order");
 }
+
+#[test]
+fn a_moved_clock_excuses_an_early_expiry_only_by_its_shift() {
+    for (shift, expected) in [(4, (Some(Property::CommittedOffsetsKept), 0)), (5, (None, 1))] {
+        let mut fixture = Fixture::new(false);
+        fixture.groups = fixture.groups.with_retention(Span::from_secs(5));
+        fixture.groups.on_clock_fault(Span::from_secs(shift));
+        fixture.takes(A, "a", 1, 0);
+        let found = fixture.add(BROKER, Obs::OffsetsExpired { group: g(), topic: orders(0).0, members: 0 });
+        assert_eq!((found, fixture.groups.excused(&fixture.names).len()), expected);
+    }
+}

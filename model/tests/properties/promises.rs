@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition, TransactionOutcome};
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_model::{Begin, History, Kept, Names, Promises, Property, Violation};
+use tribunal_model::{Begin, Excuse, History, Kept, Names, Promises, Property, RunEvent, Violation};
 
 const P: TopicIdPartition = crate::common::ORDERS;
 const PRODUCER: NodeId = NodeId(8);
@@ -239,17 +239,20 @@ fn a_record_that_another_leader_replaced_is_not_missed() {
     assert_eq!((deleted(false), deleted(true)), (1, 0));
 }
 
+/// A consumer begins at `offset` while the transaction of offset 4 is open.
+fn behind_open_transaction(offset: i64) -> Fixture {
+    let mut fixture = Fixture::new();
+    fixture.add(PRODUCER, ClientObs::TransactionBegun { number: 0 });
+    fixture.acknowledges(0, 4);
+    fixture.add(CONSUMER, ClientObs::Assigned { partition: P, offset });
+    fixture.acknowledges(1, 5);
+    fixture.add(PRODUCER, ClientObs::TransactionEnded { number: 0, outcome: TransactionOutcome::Committed });
+    fixture
+}
+
 #[test]
 fn a_reader_of_committed_records_begins_before_an_open_transaction() {
-    let begins = |offset: i64| {
-        let mut fixture = Fixture::new();
-        fixture.add(PRODUCER, ClientObs::TransactionBegun { number: 0 });
-        fixture.acknowledges(0, 4);
-        fixture.add(CONSUMER, ClientObs::Assigned { partition: P, offset });
-        fixture.acknowledges(1, 5);
-        fixture.add(PRODUCER, ClientObs::TransactionEnded { number: 0, outcome: TransactionOutcome::Committed });
-        fixture.lookup(Begin::Stable, Promises::default())
-    };
+    let begins = |offset| behind_open_transaction(offset).lookup(Begin::Stable, Promises::default());
     assert_eq!(begins(4), None);
     assert!(begins(5).unwrap().ends_with("begins at 5: the transaction of offset 4 is open"));
 }
@@ -283,4 +286,15 @@ fn after_an_unclean_election_a_consumer_goes_back_to_the_divergence() {
     };
     assert_eq!(resets(10), None);
     assert!(resets(0).unwrap().ends_with("goes back to 0 after a truncation, and the logs diverge at 10"));
+}
+
+/// The old protocol excuses a position behind an open transaction, and no other wrong position.
+pub(crate) fn old_transaction_protocol(inside: bool) {
+    let mut fixture = behind_open_transaction(5);
+    fixture.trial.invariants.note(Time(0), RunEvent::OldTransactionProtocol);
+    fixture.polls(P, 0..1);
+    let begins = BTreeMap::from([(CONSUMER, (Time(0), if inside { Begin::Stable } else { Begin::Earliest }))]);
+    let (found, truth) =
+        (fixture.judged(&Promises { begins, ..Promises::default() }), fixture.trial.invariants.truth());
+    crate::excuse_rows::expect(Excuse::OldTransactionProtocol, inside, truth, Property::OffsetLookup, &found);
 }

@@ -685,3 +685,44 @@ pub(crate) fn excused_bounds(inside: bool) {
         assert!(!inside || cluster.looks(20).iter().any(|late| late.property == property), "{rule:?} has an end");
     }
 }
+
+pub(crate) fn excused_acts(inside: bool) {
+    let expect = |mut cluster: Cluster, event: Option<RunEvent>, rule, property| {
+        event.into_iter().for_each(|event| cluster.trial.invariants.note(Time(0), event));
+        let found = cluster.looks(9);
+        crate::excuse_rows::expect(rule, inside, cluster.trial.invariants.truth(), property, &found);
+    };
+    let node = NodeId(if inside { 3 } else { 4 });
+    expect(
+        deleted_on(&[1, 2], &[1, 2, 3]),
+        Some(RunEvent::HarmedDisk(node)),
+        Excuse::HarmedDisk,
+        Property::DeletedAsAsked,
+    );
+
+    let mut stuck = Cluster::new();
+    appends_on_all(&mut stuck);
+    expect(stuck, Some(RunEvent::LastingFault(node)), Excuse::LastingFault, Property::HighWatermarkAdvances);
+
+    let mut elected = Cluster::new();
+    elected.service.set_preferred_elections(false);
+    elected.tells(PRODUCER, Obs::Client(ClientObs::Opened(tribunal_common::ClientKind::Admin)));
+    let state = committed(2, if inside { 3 } else { 2 }, 2, &[1, 2, 3]);
+    elected.tells(1, crate::common::with(state, |state| state.replicas.reverse()));
+    expect(elected, None, Excuse::ProgramAdministration, Property::NoNeedlessElection);
+
+    let mut alone = Cluster::new();
+    alone.service.set_topic(ORDERS.topic, TopicFacts { min_insync: if inside { 2 } else { 3 }, kept: None });
+    alone.service.on_zombie(NodeId(2));
+    [committed(2, 1, 1, &[1]), append(0, 1), crate::common::exposes(1)].into_iter().for_each(|obs| alone.tells(1, obs));
+    expect(alone, None, Excuse::ZombieReplica, Property::MinInsyncHeld);
+
+    // A moved clock excuses a segment that is too old, but not a log that is too large.
+    let mut retained = Cluster::new();
+    appends_on_all(&mut retained);
+    retained.tells(1, crate::common::exposes(1));
+    (retained.world.high_watermark, retained.world.segments) = (1, vec![(0, 100), (1, 100)]);
+    let kept = Kept { oldest: inside.then_some(Span::ZERO), largest: (!inside).then_some(100), ..Kept::default() };
+    retained.service.set_topic(ORDERS.topic, TopicFacts { min_insync: 1, kept: Some(kept) });
+    expect(retained, Some(RunEvent::MovedClock(node)), Excuse::MovedClock, Property::RetainedAsSet);
+}

@@ -215,11 +215,11 @@ impl World {
             state.nodes[node.index()] = outcome.node.clone();
             if matches!(what, Happening::Start) {
                 let judged = self.bench.started(&state.truth, node);
-                judge(state, judged);
+                update_truth(state, judged);
             }
             if !outcome.observed.is_empty() {
                 let judged = self.bench.observed(&state.truth, node, &outcome.observed);
-                judge(state, judged);
+                update_truth(state, judged);
             }
             for out in &outcome.out {
                 self.follow(state, node, out, &mut waiting);
@@ -331,7 +331,7 @@ impl World {
             state.nodes[node.index()] = self.step(state, node, &what, 0).node.clone();
         }
         let judged = self.bench.crashed(&state.truth, node, lost);
-        judge(state, judged);
+        update_truth(state, judged);
         if let Some(feed) = state.feeds.get_mut(node.index()) {
             feed.clear();
         }
@@ -377,7 +377,7 @@ fn heartbeat(state: &State, broker: NodeId) -> Option<Happening> {
     Some(Happening::Input(PartInput::Heartbeat(broker.0 as i32, applied)))
 }
 
-fn judge(state: &mut State, judged: Judged) {
+fn update_truth(state: &mut State, judged: Judged) {
     state.truth = judged.truth;
     if state.violation.is_none() {
         state.violation = judged.violation;

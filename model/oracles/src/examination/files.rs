@@ -17,16 +17,16 @@ pub fn indexes(folder: &Folder, stored: &Stored, interval: u32) -> Finding {
     }
     for (n, segment) in stored.0.iter().enumerate() {
         let stem = format!("{:020}.", segment.base);
-        let judge = |suffix: &str, by: &mut dyn FnMut(&[u8]) -> Finding| {
+        let compare = |suffix: &str, by: &mut dyn FnMut(&[u8]) -> Finding| {
             let name = [&stem, suffix].concat();
             by(folder.0.get(&name).map_or(&[][..], |bytes| bytes))
                 .map_err(|wrong| format!("has a file {name} that {wrong}"))
         };
         let mut indexed = Vec::new();
-        judge("index", &mut |bytes| offsets(segment, bytes, interval as usize).map(|found| indexed = found))?;
+        compare("index", &mut |bytes| offsets(segment, bytes, interval as usize).map(|found| indexed = found))?;
         // Retention and lookups take the age of a closed segment from its last entry.
         indexed.extend(segment.batches.last().filter(|_| n + 1 < stored.0.len()).map(|(position, _)| *position));
-        judge("timeindex", &mut |bytes| times(segment, bytes, &indexed))?;
+        compare("timeindex", &mut |bytes| times(segment, bytes, &indexed))?;
     }
     transaction_indexes(folder, stored)
 }

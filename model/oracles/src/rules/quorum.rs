@@ -130,7 +130,9 @@ impl Quorum {
         if let Some(offset) =
             done.fetched_from.filter(|offset| *offset == own.log_end && *offset > mark && voters.contains(&state.id))
         {
-            let is_durable = offset <= own.flushed && state.unsynced_segment(tribunal_quorum::FOLDER).is_none();
+            let property = tribunal_model::Property::QuorumMajorityReachedHighWatermark;
+            let is_durable =
+                offset <= own.flushed && state.unsynced_segment(tribunal_quorum::FOLDER, property).is_none();
             require!(
                 is_durable,
                 QuorumMajorityReachedHighWatermark,

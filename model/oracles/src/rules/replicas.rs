@@ -158,7 +158,8 @@ fn check_expansion(state: &State<'_>, replica: &Partition) -> Finding {
 
 fn check_high_watermark(state: &State<'_>, replica: &Partition) -> Finding {
     let (id, mark, log) = (replica.id, replica.high_watermark, &replica.log);
-    if let Some(path) = (log.flushed_offset() == log.end_offset()).then(|| state.unsynced_segment(log.dir())).flatten()
+    if log.flushed_offset() == log.end_offset()
+        && let Some(path) = state.unsynced_segment(log.dir(), tribunal_model::Property::FilesAgree)
     {
         return Err((
             tribunal_model::Property::FilesAgree,

@@ -375,6 +375,7 @@ fn run(args: &Asked<'_>) -> Result<(Replayed, f64), Unseen> {
         record.limit = Some(format!("only the events before event {} are replayed", partial.event));
         folder.write_verdict(record)?;
     }
+    verdict.unstruck.iter().for_each(|text| note(format!("note: {text}")));
     verdict.caveat().iter().for_each(|what| note(format!("warning: {what}")));
     let report = folder.as_ref().filter(|_| args.report).map(|folder| write_report(folder, ReportOptions::default()));
     let replayed = Replayed {

@@ -93,7 +93,7 @@ impl Seen {
             operations: operations.count() as u64,
             faults,
             trace_hash: format!("{:#018x}", origin.hash),
-            notes: origin.notes.into_iter().chain([VIEWPOINT.to_owned()]).collect(),
+            notes: origin.notes.into_iter().chain(outcome.notes.clone()).chain([VIEWPOINT.to_owned()]).collect(),
             reached: run.reached.into_keys().collect(),
             bugs: origin.bugs,
             folder: Some(folder.path().display().to_string()),

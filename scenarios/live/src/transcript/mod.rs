@@ -35,7 +35,7 @@ use std::collections::BTreeSet;
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet, Time};
 use tribunal_core::BrokerInput;
-use tribunal_model::{History, Names, Promises, Truth, Violation};
+use tribunal_model::{History, Judgement, Names, Promises, Truth};
 use tribunal_protocol::{Message, RequestBody, ResponseBody, Str, Uuid};
 use tribunal_server::faults::Strike;
 use tribunal_sim::stable_hash;
@@ -242,8 +242,8 @@ impl Transcript {
     }
 
     /// Judges the history by the validations that hold for any program.
-    pub(crate) fn validate(&self, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
-        if self.batches_hold() { Vec::new() } else { self.validate_records(names, truth) }
+    pub(crate) fn validate(&self, names: &Names, truth: Option<&Truth>) -> Judgement {
+        if self.batches_hold() { Judgement::default() } else { self.validate_records(names, truth) }
     }
 
     /// Whether the batches hold without any excuse. Their records then hold too.
@@ -254,10 +254,9 @@ impl Transcript {
         })
     }
 
-    fn validate_records(&self, names: &Names, truth: Option<&Truth>) -> Vec<Violation> {
-        let mut violations = self.history().judge(&self.promises(), names, truth).violations;
-        let clients = self.clients();
-        violations.retain(|violation| clients.blames_brokers(violation));
-        violations
+    fn validate_records(&self, names: &Names, truth: Option<&Truth>) -> Judgement {
+        let mut found = self.history().judge(&self.promises(), names, truth);
+        found.violations.retain(|one| OF_ANY_PROGRAM.contains(&one.property));
+        found
     }
 }

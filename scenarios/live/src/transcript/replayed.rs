@@ -6,7 +6,7 @@ use tribunal_common::Obs;
 use tribunal_contract::{Event, NodeId, SortedMap, Time};
 use tribunal_language::internal::Expect;
 use tribunal_protocol::{Message, RequestBody, Uuid};
-use tribunal_reports::{ReportError, RunFolder, VerdictRecord};
+use tribunal_reports::{ExcuseRecord, ReportError, RunFolder, VerdictRecord};
 use tribunal_server::Report;
 use tribunal_world::internal::{RunOutcome, Trial};
 use tribunal_world::real::{News, RecordedChecks, Serving};
@@ -103,14 +103,16 @@ impl Seen {
 
     fn conclude(mut self, scenario: &LiveScenario, into: Option<(RunFolder, Origin)>) -> Concluded {
         let (truth, judged) = (self.checks.truth(), scenario.serving.is_checked);
-        let of_history = if judged { self.transcript.validate(truth.names(), Some(truth)) } else { Vec::new() };
-        let (found, seen_at) = self.checks.finish(of_history);
+        let of_history = if judged { self.transcript.validate(truth.names(), Some(truth)) } else { Default::default() };
+        self.checks.describe_history(self.transcript.clients(), of_history.excused);
+        let (found, seen_at) = self.checks.finish(of_history.violations);
+        let notes = Vec::from_iter(ExcuseRecord::line(&self.checks.excused()));
         let violations = match &into {
             Some((folder, _)) => self.write_observations(folder, &found, &seen_at)?,
             None => found.iter().map(|one| tribunal_world::tell(one, self.checks.truth().names(), self.zero)).collect(),
         };
         let limit = (!judged).then(|| "the recording has only a part of what happened in the cluster".to_owned());
-        let run = RunOutcome::of(&scenario.plan, Trial { violations, limit, ..Trial::default() }, &[]);
+        let run = RunOutcome::of(&scenario.plan, Trial { violations, limit, notes, ..Trial::default() }, &[]);
         let verdict = Verdict { judged, unjudged: scenario.unchecked(), ..Verdict::of(&run, &Expect::default(), true) };
         Ok((verdict, into.map(|(folder, origin)| self.write(&scenario.plan, &run, origin, &folder)).transpose()?))
     }

@@ -79,7 +79,8 @@ impl Talk {
     }
 
     fn broken(self) -> Vec<Property> {
-        self.transcript.validate(&Names::default(), None).iter().map(|violation| violation.property).collect()
+        let (found, clients) = (self.transcript.validate(&Names::default(), None), self.transcript.clients());
+        found.violations.iter().filter(|one| clients.blames_brokers(one)).map(|violation| violation.property).collect()
     }
 }
 
@@ -159,7 +160,7 @@ proptest! {
             talk = talk.fetch(at(turn).2 + sought, (&value[..value.len().min(kept + 1)], base + moved), &[]);
         }
         let names = Names::default();
-        prop_assert_eq!(talk.transcript.validate(&names, None), talk.transcript.validate_records(&names, None));
+        prop_assert_eq!(talk.transcript.validate(&names, None).violations, talk.transcript.validate_records(&names, None).violations);
     }
 }
 

@@ -83,7 +83,7 @@ pub(crate) fn examine(
         replicas.retain(|_| !excuses(kernel, Property::FilesAgree, Case::Disk(node)));
         // A sync round closes its files when it is complete, also those that were removed meanwhile.
         let syncs = broker.replicas().is_some_and(|all| all.iter().any(|replica| replica.log.is_syncing()));
-        if only.is_none() && !kernel.is_harmed(node) && !syncs {
+        if only.is_none() && !syncs && !excuses(kernel, Property::FilesAgree, Case::Disk(node)) {
             note(Property::FilesAgree, None, disk::leftovers(kernel.disk(node), &replicas));
         }
         let conn = ConnId { initiator: ADMIN, acceptor: node, lane: lanes::CLIENT, attempt: u32::MAX };

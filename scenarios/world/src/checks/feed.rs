@@ -38,7 +38,7 @@ pub(super) fn end_step(
 
 fn with_view<R>(step: &Step<'_, Node>, truth: &Truth, read: impl FnOnce(&NodeView<'_>) -> R) -> R {
     let unsynced_segment = |folder: &str| {
-        let disk = (!step.is_harmed).then_some(step.disk)?;
+        let disk = step.disk;
         let is_unsynced =
             |path: &&str| path.ends_with(".log") && disk.lengths(path).is_some_and(|(all, safe)| safe < all);
         disk.paths_in(folder).find(is_unsynced).map(str::to_owned)

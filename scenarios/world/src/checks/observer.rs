@@ -51,6 +51,8 @@ pub(crate) struct Observer {
     unsettled: Vec<TopicIdPartition>,
     /// The partitions of topics without a name that have got a leader in the present event.
     unnamed: Vec<TopicIdPartition>,
+    /// The partitions that the present event has left with a leader and eligible leader replicas.
+    below_min_insync: Vec<TopicIdPartition>,
     pub(crate) triggers: Triggers,
     pub(crate) known: KnownCluster,
     pub(crate) tallies: Tallies,
@@ -102,9 +104,6 @@ impl Observer {
     #[inline]
     fn consult(&mut self, step: Step<'_, Node>, ask: impl FnOnce(&mut Oracles, &View<'_>)) {
         let Some(oracles) = &mut self.checks.oracles else { return };
-        if step.is_harmed {
-            self.checks.invariants.note(step.at, RunEvent::HarmedDisk(step.node));
-        }
         with_view(step, self.checks.invariants.truth(), self.skew, |view| ask(oracles, view));
         while let Some(violation) = self.checks.oracles.as_mut().and_then(Oracles::take) {
             self.found(violation);
@@ -138,6 +137,7 @@ impl Observer {
             auditor: None,
             unsettled: Vec::new(),
             unnamed: Vec::new(),
+            below_min_insync: Vec::new(),
             triggers: Triggers::of(plan),
             known: KnownCluster::default(),
             tallies: Tallies::default(),
@@ -243,6 +243,22 @@ impl Observer {
         self.failures.ended |= self.is_ended_by(violation.property, topic);
         self.failures.violations.push(violation);
         self.failures.seen_at.push(self.tallies.observed);
+    }
+
+    /// Notes if a partition's ISR is too small by the metadata of `node`, and large enough by the older metadata of its leader.
+    #[cold]
+    fn note_stale_min_insync(&mut self, at: Time, node: NodeId, id: TopicIdPartition, machines: Machines<'_, Node>) {
+        let truth = self.checks.invariants.truth();
+        let Some((state, topic)) = truth.state(id).zip(truth.names().of_topic(id)) else { return };
+        let is_enough_for = |node| {
+            let Node::Broker(broker) = machines.get(node)? else { return None };
+            let least = broker.image()?.topic_config(&Str::from(topic), broker.config()).min_insync_replicas;
+            Some(state.isr.len() >= least as usize)
+        };
+        let leader = u32::try_from(state.leader).ok().map(NodeId);
+        if is_enough_for(node) == Some(false) && leader.and_then(is_enough_for) == Some(true) {
+            self.checks.invariants.note(at, RunEvent::StaleMinInsync(id));
+        }
     }
 
     /// Judges the last stable offset of a partition, if this broker leads it.

@@ -9,8 +9,10 @@ use tribunal_common::{ClientObs, Obs, ObsKind, PartitionState, TopicIdPartition}
 use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_language::internal::{Acks, Plan, Workload};
 use tribunal_model::{
-    Acknowledgements, Check, Groups, ModelConfig, Names, Promises, Property, RunEvent, Seen, Truth, Violation,
+    Acknowledgements, Check, Excused, Excuses, Groups, Invariants, ModelConfig, Names, Promises, Property, RunEvent,
+    Seen, Truth, Violation,
 };
+use tribunal_reports::ExcuseRecord;
 use tribunal_sim::Judge;
 
 use super::observer::Observer;
@@ -61,15 +63,21 @@ impl WireClients {
         promises.read_committed.extend(&self.read_committed);
     }
 
+    /// Notes what they have done to the partitions of these anomalies, and removes those that this excuses.
+    fn sift(&self, anomalies: &mut Vec<Violation>, invariants: &mut Invariants) {
+        for (at, id) in anomalies.iter().filter_map(|one| Some((one.at, one.partition?))) {
+            let weak = self.weak.contains(&id).then_some(RunEvent::ProgramWritesWeakly(id));
+            let compacted = self.compacted.contains(&id).then_some(RunEvent::ProgramMayCompact(id));
+            weak.into_iter().chain(compacted).for_each(|event| invariants.note(at, event));
+        }
+        Excuses::sift_history(anomalies, invariants.truth());
+    }
+
     /// Whether an anomaly of their history is one that no program can cause.
     pub fn blames_brokers(&self, violation: &Violation) -> bool {
-        let is_in = |set: &SortedSet<_>| violation.partition.is_some_and(|partition| set.contains(&partition));
-        match violation.property {
-            Property::DeletedKeyReturns => true,
-            Property::Duplicate | Property::InconsistentOffsets => !is_in(&self.weak),
-            Property::IntPollSkip | Property::PollSkip => !is_in(&self.weak) && !is_in(&self.compacted),
-            other => OF_ANY_PROGRAM.contains(&other),
-        }
+        let mut left = vec![violation.clone()];
+        self.sift(&mut left, &mut Invariants::default());
+        left.iter().any(|one| one.property == Property::DeletedKeyReturns || OF_ANY_PROGRAM.contains(&one.property))
     }
 }
 
@@ -299,13 +307,33 @@ impl RecordedChecks {
         &self.0.known.partitions
     }
 
+    /// Takes what the requests show about the clients, and the cases that the validations of their history have excused.
+    pub fn describe_history(&mut self, clients: WireClients, excused: Vec<Excused>) {
+        self.0.checks.found.excused.extend(excused);
+        if let Some(reported) = &mut self.0.outside.reported {
+            reported.clients = clients;
+        }
+    }
+
+    /// The cases that each excuse has covered.
+    pub fn excused(&self) -> Vec<ExcuseRecord> {
+        crate::findings::subjects::excuse_records(self.0.checks.excused())
+    }
+
     /// Returns the violations, with the anomalies of the clients' history, and the observation that showed each.
     pub fn finish(&mut self, mut of_history: Vec<Violation>) -> (Vec<Violation>, Vec<u64>) {
         let observer = &mut self.0;
         if !observer.checks.has_truth {
             return Default::default();
         }
-        of_history.retain(|one| !one.partition.is_some_and(|id| observer.is_of_deleted_name(id)));
+        for one in &of_history {
+            if let Some(id) = one.partition.filter(|id| observer.is_of_deleted_name(*id)) {
+                observer.checks.invariants.note(one.at, RunEvent::DeletedTopic(id.topic));
+            }
+        }
+        if let Some(reported) = &observer.outside.reported {
+            reported.clients.sift(&mut of_history, &mut observer.checks.invariants);
+        }
         let is_named = observer.outside.reported.as_ref().is_some_and(|reported| reported.serving.names_lost_write);
         let lost = observer.lost_acknowledgements().into_iter().filter(|_| is_named);
         observer

@@ -161,7 +161,7 @@ pub(crate) fn greatest_backoff(plan: &Plan) -> Span {
     given_backoff(plan).max(Span::from_secs(1))
 }
 
-fn producers(plan: &Plan) -> impl Iterator<Item = &Producer> {
+pub(crate) fn producers(plan: &Plan) -> impl Iterator<Item = &Producer> {
     plan.workloads.iter().filter_map(|workload| match workload {
         Workload::Producer(producer) => Some(producer),
         Workload::Consumer(_) | Workload::Group(_) | Workload::Registry(_) => None,
@@ -199,20 +199,12 @@ pub(crate) fn follow_settings(service: &mut Service, plan: &Plan, ids: &BTreeMap
     }
 }
 
-/// Whether the age of a topic's records follows from the times at which they were sent.
-pub(crate) fn has_ages(plan: &Plan, topic: &Topic) -> bool {
-    let from_file = producers(plan).any(|producer| producer.topic == topic.name && producer.file.is_some());
-    !from_file && !plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)))
-}
-
 /// Values of `retention.ms`, and of `retention.bytes`.
 type Retentions = (Vec<Option<u64>>, Vec<Option<u64>>);
 
-/// The records of a topic that retention must keep. Compaction never moves a log start. If the records' timestamps or
-/// the brokers' clocks say nothing about time, `retention.ms` may delete any record and need not delete one.
+/// The records of a topic that retention must keep. Compaction never moves a log start.
 /// `known` are the settings that brokers have now; without them, any of the plan may be in effect.
 fn kept(plan: &Plan, topic: &Topic, known: Option<Retentions>) -> Kept {
-    let tells_time = has_ages(plan, topic);
     if !topic.cleanup.deletes() {
         return Kept::default();
     }
@@ -242,13 +234,9 @@ fn kept(plan: &Plan, topic: &Topic, known: Option<Retentions>) -> Kept {
     // Where a setting is missing for a time, nothing has to go then.
     let all = |settings: &[Option<u64>]| settings.iter().copied().collect::<Option<Vec<u64>>>()?.into_iter().max();
     Kept {
-        age: ages
-            .iter()
-            .flatten()
-            .min()
-            .map(|age| if tells_time { Span::from_millis(*age) - skew - lag } else { Span::ZERO }),
+        age: ages.iter().flatten().min().map(|age| Span::from_millis(*age) - skew - lag),
         bytes: sizes.iter().flatten().min().copied(),
-        oldest: all(&known.0).filter(|_| tells_time).map(|age| Span::from_millis(age) + skew),
+        oldest: all(&known.0).map(|age| Span::from_millis(age) + skew),
         largest: all(&known.1),
     }
 }
@@ -288,8 +276,6 @@ pub(crate) fn promise(promises: &mut Promises, plan: &Plan, nodes: &ClientNodes,
                     // The end of what a reader of committed records may read is the last stable offset.
                     let begin = match (consumer.isolation, begin) {
                         (Isolation::ReadUncommitted, _) | (_, Begin::Earliest) => begin,
-                        // A late marker of the old protocol may end a transaction early (KAFKA-17754).
-                        _ if plan.cluster.transaction_version == 0 => continue,
                         (Isolation::ReadCommitted, _) => Begin::Stable,
                     };
                     promises.begins.insert(node, (asked, begin));

@@ -66,7 +66,9 @@ impl Faults {
                 }
             }
             Action::Clock(clock) => {
-                for node in scene(self, &clock.broker) {
+                let nodes = scene(self, &clock.broker);
+                kernel.observer_mut().checks.groups.on_clock_fault(crate::checks::promises::clock_shift(plan, clock));
+                for node in nodes {
                     let now = kernel.now();
                     kernel.observer_mut().checks.invariants.note(now, tribunal_model::RunEvent::MovedClock(node));
                     kernel.observer_mut().checks.outboxes.on_clock_fault(node);

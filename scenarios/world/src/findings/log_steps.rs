@@ -91,7 +91,8 @@ impl Facts<'_> {
         let (leader, leading) =
             all.iter().filter(|(_, replica)| replica.role.1).max_by_key(|(_, replica)| replica.role)?;
         let mut differing = all.iter().filter_map(|(node, replica)| {
-            replica.batches.iter().find_map(|own| {
+            // A batch without a checksum was inferred from the offsets of a real broker, and its epoch is only a guess.
+            replica.batches.iter().filter(|own| own.0.crc != 0).find_map(|own| {
                 Some((node, replica, own, leading.batch_at(own.0.base).filter(|other| other.0.epoch != own.0.epoch)?))
             })
         });

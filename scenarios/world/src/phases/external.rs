@@ -25,6 +25,9 @@ impl Run<'_> {
         if self.serving().is_some() {
             checks.borrow_mut().note(RunEvent::ProgramRuns);
         }
+        for node in self.lasting_faults().flat_map(|(fault, _)| &fault.nodes) {
+            checks.borrow_mut().note(RunEvent::LastingFault(*node));
+        }
         self.disturbed_processes().into_iter().for_each(|node| self.kernel.disturb(node));
         checks.borrow_mut().look(self.kernel.now(), &self.names, &|nodes| self.kernel.calm_since(nodes));
     }
@@ -37,25 +40,29 @@ impl Run<'_> {
             Action::Clock(clock) => {
                 self.kernel.now().since(fault.began) <= Span(clock.offset.0.min(0).unsigned_abs()) + LOOK
             }
-            action => disturbs_for_good(action),
+            _ => false,
         };
         let of_faults = self.faults.log.happened.iter().filter(lasts).flat_map(|fault| fault.nodes.clone());
         of_faults.chain(control.faulty_nodes()).collect()
     }
 
-    /// A note for each fault after which the time bounds of its brokers were not checked.
-    pub(super) fn notes_on_bounds(&self) -> Vec<String> {
+    /// The faults from which simulated brokers of another implementation need not recover.
+    fn lasting_faults(&self) -> impl Iterator<Item = (&Happened, &Action)> {
         let is_simulated = self.real().is_some() && self.kernel.observer().process_control().is_some();
-        let notes =
-            self.faults.log.happened.iter().filter(|one| is_simulated && !one.nodes.is_empty()).filter_map(|one| {
-                let action =
-                    Some(&self.whole_plan().faults[one.fault].action).filter(|action| disturbs_for_good(action))?;
-                let brokers = list(one.nodes.iter().map(|node| self.names.of_node(*node)));
-                Some(format!(
-                    "after `{}`, the time bounds of replication and elections were not checked for {brokers}",
-                    action.name()
-                ))
-            });
+        let all = self.faults.log.happened.iter().filter(move |one| is_simulated && !one.nodes.is_empty());
+        all.map(|one| (one, &self.whole_plan().faults[one.fault].action))
+            .filter(|(_, action)| disturbs_for_good(action))
+    }
+
+    /// A note for each fault after which the time bounds of its brokers could not fail the run.
+    pub(super) fn notes_on_bounds(&self) -> Vec<String> {
+        let notes = self.lasting_faults().map(|(fault, action)| {
+            let brokers = list(fault.nodes.iter().map(|node| self.names.of_node(*node)));
+            format!(
+                "after `{}`, the time bounds of replication and elections were not checked for {brokers}",
+                action.name()
+            )
+        });
         SortedSet::from_iter(notes).into_iter().collect()
     }
 
@@ -77,6 +84,8 @@ impl Run<'_> {
         let (results, observer) = (&mut checks.borrow_mut().results, self.kernel.observer_mut());
         real.facts().borrow_mut().checked.extend(results.checked.clone());
         observer.checks.invariants.truth().excused().take_from(results.events.truth().excused());
+        let losses = results.events.truth().noted().filter(|(_, event)| matches!(event, RunEvent::PossibleLoss(_)));
+        losses.for_each(|(at, event)| observer.checks.invariants.note(at, event));
         results.taken_again.drain(..).for_each(|(id, offset)| observer.checks.history.note_taken_again(id, offset));
         results.violations.drain(..).for_each(|violation| observer.found(violation));
     }

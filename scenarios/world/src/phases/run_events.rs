@@ -5,13 +5,17 @@ use tribunal_language::internal::Action;
 use tribunal_model::RunEvent;
 
 use super::Run;
+use crate::checks::service::producers;
 
 impl Run<'_> {
-    /// Notes what has disturbed nodes and links so far.
+    /// Notes what has disturbed nodes, links and timestamps so far.
     pub(super) fn note_disturbances(&mut self) {
         let harmed = self.faults.brokers.iter().filter(|node| self.kernel.is_harmed(**node));
         let mut all = Vec::from_iter(harmed.map(|node| (self.kernel.now(), RunEvent::HarmedDisk(*node))));
         all.extend(self.kernel.saturations().map(|one| (one.until, RunEvent::SaturatedLink(one.link[0], one.link[1]))));
+        let from_files = producers(self.plan).filter(|producer| producer.file.is_some());
+        let topics = from_files.filter_map(|producer| self.faults.ids.get(producer.topic.as_str()));
+        all.extend(topics.map(|topic| (self.kernel.now(), RunEvent::FileTimestamps(*topic))));
         self.note(all);
     }
 
@@ -23,12 +27,18 @@ impl Run<'_> {
         let mut all = Vec::from_iter(
             deleted.chain(recreated).chain(observer.program_events(self.plan)).map(|event| (now, event)),
         );
-        for fault in self.faults.log.happened.iter().filter(|_| !observer.checks.has_truth) {
-            if let Action::DeleteRecords(delete) = &self.plan.faults[fault.fault].action {
-                all.extend(
-                    self.faults.partition(&delete.partition).map(|id| (fault.began, RunEvent::AskedDeletion(id))),
-                );
-            }
+        all.extend((self.plan.cluster.transaction_version == 0).then_some((now, RunEvent::OldTransactionProtocol)));
+        for fault in &self.faults.log.happened {
+            let event = match &self.whole_plan().faults[fault.fault].action {
+                Action::AlterTopic(alter) if alter.partitions.is_some() => {
+                    self.faults.ids.get(alter.topic.as_str()).copied().map(RunEvent::AddedPartitions)
+                }
+                Action::DeleteRecords(delete) if !observer.checks.has_truth => {
+                    self.faults.partition(&delete.partition).map(RunEvent::AskedDeletion)
+                }
+                _ => None,
+            };
+            all.extend(event.map(|event| (fault.began, event)));
         }
         self.note(all);
     }

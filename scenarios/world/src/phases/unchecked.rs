@@ -7,8 +7,6 @@ use tribunal_reports::words::{count, list};
 use tribunal_reports::{KeyFigures, Outcome, PropertyRecord};
 
 use super::Run;
-use crate::checks::promises::why_listener_is_unchecked;
-use crate::checks::service::has_ages;
 use crate::internal::Violation;
 
 impl Run<'_> {
@@ -46,12 +44,6 @@ impl Run<'_> {
             by_reason.entry(why).or_default().push(property);
         }
         notes.extend(by_reason.into_iter().map(|(why, all)| format!("not checked: {} ({why})", quoted(&all))));
-        for topic in self.plan.topics.iter().filter(|topic| topic.retention_ms.is_some() && topic.cleanup.deletes()) {
-            if !has_ages(self.plan, topic) {
-                let why = "a clock fault or a file sets its timestamps";
-                notes.push(format!("not checked: when retention.ms deletes the records of {} ({why})", topic.name));
-            }
-        }
         notes.extend(self.uncounted_errors());
         notes
     }
@@ -154,7 +146,5 @@ fn left_out(plan: &Plan, group: &Group, named: &SortedSet<Property>) -> Vec<(&'s
         topic => topic.map(|topic| format!("{} is compacted; `poll-skip` checks what its members skip", topic.name)),
     };
     all.extend(why.map(|why| (&[GroupMissed][..], why)));
-    let why = group.listener.as_ref().and_then(|_| why_listener_is_unchecked(plan, group));
-    all.extend(why.map(|why| (&[AttemptsBounded, DeadLetterIntact, KeyOrder, RetryDelayed][..], why)));
     all
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_language::internal::{Action, Plan, Topic, Workload};
+use tribunal_language::internal::{Plan, Topic, Workload};
 use tribunal_model::{CycleStep, Excuses, Names, Pipeline, Promises, Property, PropertyKind};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_reports::{
@@ -87,6 +87,9 @@ impl Run<'_> {
         }
         let observer = self.kernel.observer_mut();
         promises.by_age.extend(observer.checks.service.iter().flat_map(|service| service.deleted_by_age()));
+        if self.limit.is_none() {
+            observer.checks.excuse_ages(&mut promises, &self.names);
+        }
         let mut violations = std::mem::take(&mut observer.failures.violations);
         let mut seen_at = std::mem::take(&mut observer.failures.seen_at);
         observer.finish_watches(now);
@@ -376,10 +379,9 @@ fn pipelines(plan: &Plan, ids: &BTreeMap<Str, Uuid>, is_stuck: bool) -> Vec<Pipe
 /// The compacted topics, with the time for which a tombstone stays at least. Brokers judge it by their own clocks.
 fn compacted(plan: &Plan, ids: &BTreeMap<Str, Uuid>) -> BTreeMap<Uuid, Span> {
     let skew = 2 * plan.cluster.clock_skew.as_nanos();
-    let jumps = plan.faults.iter().any(|fault| matches!(fault.action, Action::Clock(_)));
     let lives = |topic: &Topic| {
         let lives = topic.tombstones_live()?.as_nanos();
-        let sure = if jumps { 0 } else { lives.saturating_sub(skew) };
+        let sure = lives.saturating_sub(skew);
         Some((*ids.get(topic.name.as_str())?, Span::from_nanos(sure)))
     };
     plan.topics.iter().filter_map(lives).collect()

@@ -123,3 +123,13 @@ fn a_chain_has_the_refused_request_of_its_own_partition() {
     assert!(refused.iter().any(|one| one.contains("gets REQUEST_TIMED_OUT")), "{refused:?}");
     assert!(refused.iter().all(|one| one.contains("Produce of t/1")), "{refused:?}");
 }
+
+#[test]
+fn a_raised_min_insync_loses_records_unless_the_file_excuses_it() {
+    // Our leader forgets the controller once its metadata fetch has timed out, and then cannot shrink its ISR.
+    let text = include_str!("../../../kafka-bugs/raised-min-insync.toml")
+        .replace("[cluster]", "[cluster]\nfetch_timeout = '10s'\nrequest_timeout = '10s'");
+    let violations = |excuse| run(&format!("{text}[expect]\nexcuse = ['{excuse}']")).violations;
+    assert!(violations("unclean-election").iter().any(|one| one.property == Property::LostWrite));
+    assert_eq!(violations("raised-min-insync"), []);
+}

@@ -3,7 +3,7 @@
 //! An overloaded machine is a fault that no plan has. So a broker that is slow to respond to polls counts as disturbed, and
 //! its bounds begin anew. The properties that even a short stall would violate are checked only on a simulated clock.
 
-use tribunal_common::{ClientObs, Obs, TopicIdPartition};
+use tribunal_common::{ClientKind, ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_language::internal::Plan;
 use tribunal_model::Property::*;
@@ -102,10 +102,10 @@ impl ExternalChecks {
     pub fn rely_on_the_clock(&mut self) {
         self.bounds.blank = Some(self.invariants());
         // A user's program may elect leaders, or have the brokers do it.
-        let has_program = self.plan.live != Default::default();
-        self.bounds
-            .service
-            .set_preferred_elections(has_program || crate::checks::service::has_preferred_elections(&self.plan));
+        if self.plan.live != Default::default() {
+            self.note(RunEvent::ProgramAdministers);
+        }
+        self.bounds.service.set_preferred_elections(crate::checks::service::has_preferred_elections(&self.plan));
         [CHANGES, SENDS].iter().for_each(|input| self.results.count(input, 0));
     }
 
@@ -113,6 +113,9 @@ impl ExternalChecks {
     pub(crate) fn see_observation(&mut self, at: Time, node: NodeId, obs: &Obs) {
         let Bounds { service, blank: Some(blank), .. } = &mut self.bounds else { return };
         match obs {
+            Obs::Client(ClientObs::Opened(ClientKind::Admin | ClientKind::Connection)) => {
+                self.results.events.note(at, RunEvent::ProgramAdministers)
+            }
             Obs::Client(client) => self.results.count(&SENDS, matches!(client, ClientObs::Send { .. }).into()),
             Obs::PartitionCommitted { .. } => self.results.count(&CHANGES, 1),
             _ => return,
@@ -185,6 +188,7 @@ impl ExternalChecks {
             nodes.iter().filter(|node| node.0 <= self.plan.cluster.nodes()).try_fold(undisturbed(nodes)?, later)
         };
         let mut cluster = PolledCluster::new(names.clone(), voters, &able_since);
+        self.results.events.truth().noted().for_each(|(at, event)| cluster.note(at, event));
         if is_recent(controller.polled.1) {
             cluster.set_controller(controller.node, controller.epoch, controller.polled.0);
         }
@@ -212,6 +216,11 @@ impl ExternalChecks {
                 continue;
             }
             let needed = [&responsive[..], &[node]].concat();
+            // The run does not wait for a shutdown that it would excuse.
+            if self.results.events.truth().excuses(NoProgress, Case::BoundOf(&needed)) {
+                broker.state = ProcessState::Unready;
+                continue;
+            }
             let votes = needed.iter().filter(|node| voters.contains(&(node.0 as i32))).count();
             let since = undisturbed(&needed).filter(|_| votes > voters.len() / 2);
             broker.may_stop_since = since.map(|since| since.max(before.unwrap_or(now)));

@@ -4,6 +4,7 @@ mod files;
 mod running;
 
 use tribunal_language::internal::{Scenario, Source};
+use tribunal_model::Excuse;
 use tribunal_model::Property::*;
 use tribunal_protocol::Uuid;
 use tribunal_protocol::messages::metadata_response::*;
@@ -16,6 +17,11 @@ const LEADER: NodeId = BROKERS[0];
 
 /// The properties that three serving brokers violate by what `happens`.
 pub(crate) fn violated(happens: impl FnOnce(&mut ExternalChecks)) -> Vec<Property> {
+    outcome(happens).0
+}
+
+/// The same, and the excuses that were used.
+fn outcome(happens: impl FnOnce(&mut ExternalChecks)) -> (Vec<Property>, Vec<Excuse>) {
     let source =
         Source::new("s.toml", "name='s'\n[[topic]]\nname='t'\n[[workload]]\nkind='producer'\ntopic='t'\nrate='1/s'");
     let plan = Plan::generate(&Scenario::parse(source).unwrap_or_else(|wrong| panic!("{wrong}")), 0);
@@ -23,7 +29,8 @@ pub(crate) fn violated(happens: impl FnOnce(&mut ExternalChecks)) -> Vec<Propert
     checks.names.topic(ID.topic, "t");
     BROKERS.iter().for_each(|node| checks.see_process(*node, ProcessState::Serving));
     happens(&mut checks);
-    checks.results.violations.iter().map(|violation| violation.property).collect()
+    let used = checks.results.events.truth().excused().all().into_iter().map(|one| one.rule);
+    (checks.results.violations.iter().map(|violation| violation.property).collect(), used.collect())
 }
 
 fn metadata(leader_id: i32, leader_epoch: i32, isr: &[i32]) -> MetadataResponse {

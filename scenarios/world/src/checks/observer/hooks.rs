@@ -4,6 +4,7 @@ use super::{Ended, Observer};
 
 use tribunal_common::{ClientObs, Obs, SaferPath, TopicIdPartition};
 use tribunal_contract::{Caller, ConnId, Event, NodeId, Time};
+use tribunal_model::RunEvent;
 use tribunal_oracles::Oracles;
 use tribunal_protocol::{ApiKey, Message, Uuid};
 use tribunal_sim::{Judge, Lifecycle, Machines, Step};
@@ -76,6 +77,9 @@ impl Judge<Node> for Observer {
             Obs::Client(ClientObs::Failed { error, .. }) if self.counts_errors(node) => {
                 self.note_error(at, SeenError::of_send(*error))
             }
+            Obs::PartitionCommitted { state, .. } if before.is_some() && state.leader >= 0 && !state.elr.is_empty() => {
+                self.below_min_insync.push(state.partition)
+            }
             Obs::DeletionAcknowledged { .. } => self.tallies.safer.last_deletion = Some(at),
             _ => {}
         }
@@ -139,6 +143,9 @@ impl Judge<Node> for Observer {
                 self.checks.invariants.name_topic(id.topic, &replica.topic);
             }
         }
+        while let Some(id) = self.below_min_insync.pop() {
+            self.note_stale_min_insync(at, node, id, machines);
+        }
         while let Some(id) = self.unsettled.pop() {
             if let Some(violation) = self.check_stable_offset(at, node, id, machines) {
                 self.found(violation);
@@ -161,6 +168,9 @@ impl Judge<Node> for Observer {
 
     #[inline]
     fn before_step(&mut self, step: Step<'_, Node>, event: &Event<Packet, NodeInput>) {
+        if step.is_harmed {
+            self.checks.invariants.note(step.at, RunEvent::HarmedDisk(step.node));
+        }
         if let Some(rules) = &mut self.rules {
             crate::checks::feed::begin_step(rules, &step, event, self.checks.invariants.truth());
         }

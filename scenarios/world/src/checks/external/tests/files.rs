@@ -117,6 +117,19 @@ fn a_majority_has_the_committed_metadata() {
     assert_eq!(of_metadata(&[long(), diverged(), long()]), [QuorumConsistentCommittedData]);
 }
 
+fn created() -> MetadataRecord {
+    MetadataRecord::Partition(PartitionRecord {
+        topic_id: ID.topic,
+        partition_id: 0,
+        replicas: vec![1, 2, 3],
+        isr: vec![1],
+        leader: 1,
+        leader_epoch: 0,
+        partition_epoch: 0,
+        ..Default::default()
+    })
+}
+
 #[test]
 fn every_committed_change_of_a_partition_is_checked() {
     let after = |isr: &[i32], replicas: &[i32]| {
@@ -128,16 +141,7 @@ fn every_committed_change_of_a_partition_is_checked() {
                 ..Default::default()
             }),
             MetadataRecord::Topic(TopicRecord { name: "t".into(), topic_id }),
-            MetadataRecord::Partition(PartitionRecord {
-                topic_id,
-                partition_id: 0,
-                replicas: vec![1, 2, 3],
-                isr: vec![1],
-                leader: 1,
-                leader_epoch: 0,
-                partition_epoch: 0,
-                ..Default::default()
-            }),
+            created(),
             MetadataRecord::PartitionChange(PartitionChangeRecord {
                 topic_id,
                 partition_id: 0,
@@ -146,12 +150,7 @@ fn every_committed_change_of_a_partition_is_checked() {
                 ..Default::default()
             }),
         ];
-        let log = Vec::from_iter((0..).zip(records).map(|(base_offset, record)| {
-            let mut value = BytesMut::new();
-            record.encode(0, &mut value).unwrap();
-            batch(BatchOptions { base_offset, partition_leader_epoch: 1, ..Default::default() }, &value)
-        }));
-        of_metadata(&[log.clone(), log])
+        replayed(records).0
     };
     assert_eq!(after(&[1, 2], &[1, 2]), []);
     assert_eq!(after(&[1, 4], &[1, 2, 3]), [IsrWithinReplicas]);
@@ -184,4 +183,43 @@ fn a_member_gets_no_offset_that_only_an_aborted_transaction_has() {
         })
     };
     assert_eq!((with(&log), with(&log[..2])), (vec![], vec![TransactionalOffsets]));
+}
+
+/// The outcome of a metadata log with these committed records.
+fn replayed(records: [MetadataRecord; 4]) -> (Vec<Property>, Vec<Excuse>) {
+    let log = Vec::from_iter((0..).zip(records).map(|(base_offset, record)| {
+        let mut value = BytesMut::new();
+        record.encode(0, &mut value).unwrap();
+        batch(BatchOptions { base_offset, partition_leader_epoch: 1, ..Default::default() }, &value)
+    }));
+    outcome(|checks| {
+        checks.see_quorum(LEADER, Some((1, log.len() as i64)));
+        checks.see_metadata_logs(&on_brokers(&[log.clone(), log]));
+    })
+}
+
+#[test]
+fn a_reassignment_may_end_early_only_with_its_added_replicas_in_sync() {
+    let (topic_id, partition_id) = (ID.topic, 0);
+    let change = |replicas: &[i32], adding: &[i32], isr: &[i32]| {
+        let [replicas, adding_replicas, isr] = [replicas, adding, isr].map(|ids| Some(ids.to_vec()));
+        MetadataRecord::PartitionChange(PartitionChangeRecord {
+            topic_id,
+            partition_id,
+            replicas,
+            adding_replicas,
+            isr,
+            ..Default::default()
+        })
+    };
+    let ends_with = |isr| {
+        replayed([
+            MetadataRecord::Topic(TopicRecord { name: "t".into(), topic_id }),
+            created(),
+            change(&[1, 2, 4, 3], &[4], &[1]),
+            change(&[1, 2, 4], &[], isr),
+        ])
+    };
+    assert_eq!(ends_with(&[1, 4]), (vec![], vec![Excuse::EarlyReassignment]));
+    assert_eq!(ends_with(&[1, 2]), (vec![ReplacedReplicasHeld], vec![]));
 }

@@ -128,7 +128,12 @@ const HEALTHY: Steady = Steady {
 
 impl Steady {
     fn violates(self) -> Vec<Property> {
-        violated(|checks| {
+        self.after(|_| ()).0
+    }
+
+    fn after(self, first: impl FnOnce(&mut ExternalChecks)) -> (Vec<Property>, Vec<Excuse>) {
+        outcome(|checks| {
+            first(checks);
             checks.see_quorum(LEADER, Some((1, 1)));
             BROKERS[1..].iter().zip(self.fetched).for_each(|(node, offset)| checks.see_fetch(*node, ID, offset));
             while checks.now < Time::from_millis(self.seconds * 1_000) {
@@ -165,13 +170,34 @@ fn a_bound_runs_only_without_faults_and_overload() {
 #[test]
 fn only_an_unclean_leader_begins_below_its_predecessor() {
     let then = |high_watermark, is_unclean: bool| {
-        violated(|checks| {
+        outcome(|checks| {
             poll(checks, 1, &[1], [5, 0, 0]);
             poll(checks, 2, &[1], [high_watermark, 0, 0]);
             checks.note(RunEvent::PossibleLoss(Some(TopicIdPartition { partition: i32::from(!is_unclean), ..ID })));
             checks.compare_leaders();
         })
     };
-    assert_eq!([then(5, false), then(9, false), then(4, true)].concat(), []);
-    assert_eq!([then(4, false), then(0, false)], [[LeaderCompleteness]; 2]);
+    assert_eq!([then(5, false).0, then(9, false).0].concat(), []);
+    assert_eq!(then(4, true), (vec![], vec![Excuse::PossibleLoss]));
+    assert_eq!([then(4, false).0, then(0, false).0], [[LeaderCompleteness]; 2]);
+}
+
+#[test]
+fn only_the_shutdown_that_began_early_may_hang() {
+    let early = |node| {
+        Steady { third: ProcessState::Stopping, ..HEALTHY }
+            .after(|checks| checks.see_process(NodeId(node), ProcessState::Stopping))
+    };
+    assert_eq!(early(3), (vec![], vec![Excuse::EarlyShutdown]));
+    assert_eq!(early(2).0, [NoProgress]);
+}
+
+#[test]
+fn a_lasting_fault_excuses_only_the_bounds_that_need_its_broker() {
+    let after = |stuck: Steady, node| stuck.after(|checks| checks.note(RunEvent::LastingFault(NodeId(node))));
+    let out_of_sync = Steady { isr: &[1, 2], ..HEALTHY };
+    for stuck in [out_of_sync, Steady { third: ProcessState::Stopping, ..HEALTHY }] {
+        assert_eq!(after(stuck, 3), (vec![], vec![Excuse::LastingFault]));
+    }
+    assert_eq!(after(out_of_sync, 4).0, [FollowerRejoins]);
 }
