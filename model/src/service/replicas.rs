@@ -262,7 +262,13 @@ impl Followers {
         let key = (partition.id, follower);
         let broker = look.truth.node(follower);
         let active = !look.truth.metadata.registers() || broker.is_some_and(|broker| !broker.inactive);
-        let Some(calm) = look.calm_with_controller([leader, follower]).filter(|_| active) else {
+        let undisturbed = look.calm_with_controller([leader, follower]);
+        // The time goes on after a lasting fault, so that the strict look can count the excused case.
+        let strictly = || {
+            look.truth.lasting_faults().next()?;
+            Look::new(look.now, look.truth, look.scene, true).calm_with_controller([leader, follower])
+        };
+        let Some(calm) = undisturbed.or_else(strictly).filter(|_| active) else {
             self.outside.remove(&key);
             return None;
         };
@@ -286,6 +292,7 @@ impl Followers {
         if end != outside.end || end >= last {
             (outside.end, outside.stands_since) = (end, look.now);
         }
+        undisturbed?;
         let names = &look.truth.names;
         let (called, who) = (names.of_partition(partition.id), names.of_node(follower));
         let stands = look.now.since(outside.stands_since);

@@ -704,6 +704,10 @@ pub(crate) fn excused_acts(inside: bool) {
     appends_on_all(&mut stuck);
     expect(stuck, Some(RunEvent::LastingFault(node)), Excuse::LastingFault, Property::HighWatermarkAdvances);
 
+    let mut outside = Cluster::new();
+    outside.tells(1, committed(2, 1, 1, &[1, 2]));
+    expect(outside, Some(RunEvent::LastingFault(node)), Excuse::LastingFault, Property::FollowerRejoins);
+
     let mut elected = Cluster::new();
     elected.service.set_preferred_elections(false);
     elected.tells(PRODUCER, Obs::Client(ClientObs::Opened(tribunal_common::ClientKind::Admin)));
