@@ -129,7 +129,12 @@ fn a_raised_min_insync_loses_records_unless_the_file_excuses_it() {
     // Our leader forgets the controller once its metadata fetch has timed out, and then cannot shrink its ISR.
     let text = include_str!("../../../kafka-bugs/raised-min-insync.toml")
         .replace("[cluster]", "[cluster]\nfetch_timeout = '10s'\nrequest_timeout = '10s'");
-    let violations = |excuse| run(&format!("{text}[expect]\nexcuse = ['{excuse}']")).violations;
+    let violations = |excuse| {
+        use tribunal_language::internal::{Plan, Scenario};
+        let source = Source::new("s.toml", format!("{text}[expect]\nexcuse = ['{excuse}']"));
+        let plan = Plan::generate(&Scenario::parse(source).unwrap(), 0);
+        tribunal_world::internal::run_caught(&KernelWorld, &plan, &Default::default()).unwrap().violations
+    };
     assert!(violations("unclean-election").iter().any(|one| one.property == Property::LostWrite));
     assert_eq!(violations("raised-min-insync"), []);
 }
