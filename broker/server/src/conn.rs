@@ -267,7 +267,7 @@ impl Handler for Inbound<'_> {
         let verdict = match lane_of(conn) {
             None => {
                 let name = |id| self.core.look(|broker| Some(broker.image()?.topic(id)?.name.clone()));
-                let (entry, hit) = wire.judge(header.client_id.as_ref(), version, &body, &name);
+                let (entry, hit) = wire.decide(header.client_id.as_ref(), version, &body, &name);
                 self.link.log_response(entry);
                 hit
             }

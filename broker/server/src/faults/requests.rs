@@ -144,7 +144,7 @@ impl RequestFault {
     }
 
     /// What happens to a request. `name` gives the names of topics.
-    pub(crate) fn judge(
+    pub(crate) fn decide(
         &self,
         client_id: &str,
         version: i16,
@@ -187,7 +187,7 @@ mod tests {
     }
 
     fn strikes(fault: &RequestFault, body: &RequestBody) -> bool {
-        fault.judge("app", 9, body, &|_| None, &Names::default()).is_some()
+        fault.decide("app", 9, body, &|_| None, &Names::default()).is_some()
     }
 
     #[test]
@@ -234,6 +234,6 @@ mod tests {
             ..RequestFault::new(ApiKey::Produce, Effect::Delay(Duration::ZERO))
         };
         let name = |id| (id == Uuid(7)).then(|| Str::from("orders"));
-        assert!(fault.judge("", 13, &request.into(), &name, &Names::default()).is_some());
+        assert!(fault.decide("", 13, &request.into(), &name, &Names::default()).is_some());
     }
 }

@@ -208,7 +208,7 @@ impl Wire {
     }
 
     /// Logs a client's request, and finds the fault that applies to it. `name` gives the names of topics.
-    pub(crate) fn judge(
+    pub(crate) fn decide(
         &mut self,
         client_id: Option<&Str>,
         version: i16,
@@ -233,7 +233,7 @@ impl Wire {
         }
         let hit = faults.find_map(|fault| {
             let names = log.map(|log| lock(&log.names));
-            let verdict = fault.judge(client, version, body, name, names.as_deref().unwrap_or(&Names::default()))?;
+            let verdict = fault.decide(client, version, body, name, names.as_deref().unwrap_or(&Names::default()))?;
             Some(Hit { verdict, fault: fault.clone(), request: logged() })
         });
         entry.iter().filter(|_| hit.is_some()).for_each(Entry::injected);

@@ -401,7 +401,7 @@ async fn stop(
     tokio::select! {
         (killed, closed) = stopped => {
             let exit = match closed {
-                Some(Ok(conclusion)) if conclusion.verdict.judged => judge(&conclusion, exit, results),
+                Some(Ok(conclusion)) if conclusion.verdict.judged => report_verdict(&conclusion, exit, results),
                 Some(Err(why)) if exit != Exit::Failed => fail(Exit::Failed, why),
                 _ => exit,
             };
@@ -415,7 +415,7 @@ async fn stop(
 }
 
 /// Says what a scenario has shown. `exit` is the result of everything else.
-fn judge(conclusion: &Conclusion, exit: Exit, results: &mut Results) -> Exit {
+fn report_verdict(conclusion: &Conclusion, exit: Exit, results: &mut Results) -> Exit {
     let verdict = &conclusion.verdict;
     let unmet = verdict
         .missing

@@ -83,7 +83,7 @@ impl Hunter<'_> {
             (Some(turns), _) => self.split_sequence(hits, turns, &trial)?,
             (None, []) => return Err(super::flaky(&trial)),
             (None, [(one, _)]) => {
-                let judged = self.judge(from_ref(&one.injection), vec![one.injection.clone()], trial);
+                let judged = self.attempt_of(from_ref(&one.injection), vec![one.injection.clone()], trial);
                 let result = judged.inspect_err(|_| self.put_back(vec![one.clone()]))?;
                 lock(self.state).settle(&one.injection, result);
             }

@@ -101,7 +101,7 @@ impl Hunter<'_> {
         } else if trial.failure().is_none() || self.tolerance(&schedule[0], &trial).is_some() {
             return Ok(Some(false));
         }
-        let result = self.judge(&schedule, schedule.clone(), trial)?;
+        let result = self.attempt_of(&schedule, schedule.clone(), trial)?;
         let (has_failed, state) = (result.outcome == Outcome::Failed, &mut *lock(self.state));
         match find(&state.queue.singles.waiting, &found.faults[0]).filter(|_| schedule.len() == 1) {
             Some((place, single)) => {

@@ -409,7 +409,7 @@ impl Hunter<'_> {
             true if injected.is_empty() => return Err(flaky(&trial)),
             true => {
                 self.announce(&trial);
-                self.judge(schedule, injected, trial)?
+                self.attempt_of(schedule, injected, trial)?
             }
             false if injected != schedule => {
                 trial.timed(attempt(schedule, Outcome::NotInjected, "a request did not come in this run"))
@@ -421,7 +421,7 @@ impl Hunter<'_> {
     }
 
     /// The result of a schedule whose trial has failed.
-    fn judge(&self, schedule: &[Injection], injected: Schedule, trial: Trial) -> Result<Attempt, Problem> {
+    fn attempt_of(&self, schedule: &[Injection], injected: Schedule, trial: Trial) -> Result<Attempt, Problem> {
         let timed = trial.timed(attempt(schedule, Outcome::Failed, ""));
         let (outcome, note) = match self.excuse(&trial, &injected) {
             Some(excuse) => (Outcome::Waiting, excuse),
