@@ -24,7 +24,7 @@ const TIMEOUTS: [&str; 7] = [
 
 /// Keeps the producers and at most one reader, and limits the library's workload to what its driver supports.
 pub(super) fn assign(scenario: &mut Scenario, library: &HuntedLibrary, draws: &mut Draws) {
-    let reads_alone = library.supports("assign") && draws.percent(25);
+    let reads_alone = library.supports("assign") && draws.percent(20);
     let reader = scenario.workloads.iter().rev().find(|workload| match workload {
         Workload::Consumer(_) => reads_alone,
         Workload::Group(own) => library.supports(if own.to.is_some() { "pipeline" } else { "subscribe" }),
@@ -53,7 +53,8 @@ fn consumer(own: &mut Consumer, library: &HuntedLibrary) {
     let usual = Consumer::default();
     own.seek_every = own.seek_every.filter(|_| library.supports("seek"));
     (own.from, own.clients, own.request_timeout) = (From::Earliest, 1, usual.request_timeout);
-    (own.fetch_min_bytes, own.settings) = (usual.fetch_min_bytes, usual.settings);
+    (own.fetch_min_bytes, own.fetch_max_wait, own.settings) =
+        (usual.fetch_min_bytes, usual.fetch_max_wait, usual.settings);
 }
 
 fn group(own: &mut Group, library: &HuntedLibrary) {
@@ -63,6 +64,7 @@ fn group(own: &mut Group, library: &HuntedLibrary) {
     (own.session_timeout, own.max_poll_interval) = (usual.session_timeout, usual.max_poll_interval);
     (own.request_timeout, own.compression) = (usual.request_timeout, own.compression.map(|_| Compression::Gzip));
     own.transaction_timeout = own.to.as_ref().map(|_| own.max_poll_interval);
+    (own.heartbeat_interval, own.fetch_max_wait) = (usual.heartbeat_interval, usual.fetch_max_wait);
     own.fixed &= library.supports("static");
     if own.protocol != Protocol::Classic && !library.supports("consumer-protocol")
         || own.assignor == Assignor::CooperativeSticky && !library.supports("cooperative")

@@ -32,9 +32,11 @@ pub(crate) fn apply(scenario: &mut Scenario, scope: &HuntScope) {
     };
     outlast(scenario, &faults);
     let most = if can.has(Feature::Repeatable) { usize::MAX } else { MOST_IN_REAL_TIME };
+    let all = Scenario { faults: faults.iter().cloned().map(ScenarioFault::Once).collect(), ..scenario.clone() };
+    let are_all_admitted = is_admitted(&all, can);
     faults.retain(|fault| {
         scenario.faults.push(ScenarioFault::Once(fault.clone()));
-        let is_kept = scenario.faults.len() <= most && is_admitted(scenario, can);
+        let is_kept = scenario.faults.len() <= most && (are_all_admitted || is_admitted(scenario, can));
         scenario.faults.pop_if(|_| !is_kept);
         is_kept
     });

@@ -4,7 +4,7 @@
 
 use tribunal_contract::Span;
 use tribunal_language::internal::{
-    Action, After, AlterTopic, Commit, Crash, Fault, Partition, Pause, Power, Rate, RequestFault, Scenario,
+    Action, After, AlterTopic, Cluster, Commit, Crash, Fault, Partition, Pause, Power, Rate, RequestFault, Scenario,
     ScenarioFault, Shutdown, SpanRange, Target, Trigger, Workload,
 };
 use tribunal_protocol::{ApiKey, ErrorCode};
@@ -122,6 +122,16 @@ fn clean_rebalances(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draw
 
 fn long_stop(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draws) {
     let subject = subject(scenario);
+    // Idle requests and records would be most of the run's cost.
+    let (cluster, usual) = (&mut scenario.cluster, Cluster::default());
+    (cluster.session_timeout, cluster.heartbeat_interval) = (usual.session_timeout, usual.heartbeat_interval);
+    (cluster.replica_lag, cluster.replica_fetch_wait) = (usual.replica_lag, usual.replica_fetch_wait);
+    (cluster.request_timeout, cluster.offsets_min_insync) = (usual.request_timeout, usual.offsets_min_insync);
+    for workload in &mut scenario.workloads {
+        if let Workload::Producer(own) = workload {
+            own.rate = Some(Rate { count: 2, per: Span::from_secs(1) });
+        }
+    }
     let mut coordinated = match &subject {
         Workload::Group(own) => {
             [own.group.clone()].into_iter().chain(own.to.as_ref().map(|_| own.transactional_id(0))).collect()
@@ -130,7 +140,7 @@ fn long_stop(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draws) {
         _ => Vec::new(),
     };
     // Without replicas one partition has no leader, and the others must go on. A transaction would need them all.
-    if !requests::coordinated(scenario).1 && draws.percent(50) {
+    if !requests::coordinated(scenario).1 && draws.percent(65) {
         let topic = &mut scenario.topics[0];
         (topic.partitions, topic.replication, topic.min_insync) = (3, 1, 1);
         coordinated.clear();
@@ -139,7 +149,7 @@ fn long_stop(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draws) {
     let broker = draws.one_of(&coordinated).cloned().filter(|_| draws.percent(75)).map_or(leader, Target::Coordinator);
     // Waiting is cheap only while our brokers run on the kernel.
     let (is_silent, silence) =
-        (scope.capabilities.has(Feature::BrokerState) && draws.percent(20), Span::from_secs(LONG_SILENCE));
+        (scope.capabilities.has(Feature::BrokerState) && draws.percent(12), Span::from_secs(LONG_SILENCE));
     let action = match draws.percent(50) {
         is_clean if !is_silent => stop(broker, Span::from_secs(LONG_STOP), is_clean),
         true => Action::Pause { what: Pause { broker }, lasts: silence },
@@ -151,7 +161,7 @@ fn long_stop(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draws) {
     let at = 2_000 + draws.below(1_500);
     add(scenario, at, action);
     // A client that starts meanwhile finds the stopped broker among its bootstrap servers.
-    if draws.percent(if matches!(subject, Workload::Group(_)) { 60 } else { 25 }) {
+    if draws.percent(if matches!(subject, Workload::Group(_)) { 80 } else { 15 }) {
         add(scenario, at + 4_000, stop(libraries::target(&subject), Span::from_secs(1), true));
     }
 }

@@ -89,7 +89,7 @@ impl Driver {
         let (reader, client, partitions, more) = match &self.driven.work {
             Work::Producer(own) if own.transactions.is_some() && outage.serves_transactions => {
                 let waited = outage.lasts - *progress.waits_since.get_or_insert(outage.lasts);
-                let bound = bound(&own.client.net, outage) + own.client.linger + own.client.transaction_timeout;
+                let bound = bound(&own.client.net, outage, own.client.linger + own.client.transaction_timeout);
                 let what = "although its coordinator and all partitions have leaders";
                 return (waited > bound)
                     .then(|| (None, format!("{name} has ended no transaction for {bound:?}, {what}")));
@@ -123,8 +123,7 @@ impl Driver {
                 (group, &own.client.consumer, all.flatten().collect(), own.client.session_timeout + batch)
             }
         };
-        let bound =
-            bound(&client.net, outage) + client.max_wait + more + self.open_transactions(client, outage, plan)?;
+        let bound = bound(&client.net, outage, client.max_wait + more + self.open_transactions(client, outage, plan)?);
         let wire = self.wire.borrow();
         let id = partitions.into_iter().find(|id| progress.wait(*id, wire.position(*id), outage) > bound)?;
         let place = format!("{}/{}", self.cluster().topic_name(id.topic)?, id.partition);
@@ -149,10 +148,11 @@ impl Driver {
     }
 }
 
-/// The time for a request to the stopped broker, one for metadata, and one to its successor.
-fn bound(net: &tribunal_client::NetConfig, outage: &Outage) -> Span {
+/// The time for a request to the stopped broker, one for metadata, and one to its successor, in whole seconds.
+fn bound(net: &tribunal_client::NetConfig, outage: &Outage, more: Span) -> Span {
     let backoffs = BACKOFFS.max((net.retry_backoff.max(net.retry_backoff_max) + net.reconnect_backoff_max).times(3));
-    net.request_timeout.times(3) + backoffs + if outage.is_silent { CONNECTS } else { Span::ZERO }
+    let all = net.request_timeout.times(3) + backoffs + more + if outage.is_silent { CONNECTS } else { Span::ZERO };
+    Span::from_secs(all.as_millis().div_ceil(1_000))
 }
 
 #[cfg(test)]

@@ -60,7 +60,7 @@ impl Run<'_> {
             since,
             lasts: now.since(since),
             is_silent: stopped.iter().any(|node| kernel.mode(*node) != Mode::Down),
-            stopped: stopped.iter().map(|node| self.names.of_node(*node).to_string()).collect(),
+            stopped: stopped.iter().map(|node| cluster.target_of(node.0).to_string()).collect(),
             ends: partitions().filter(|state| is_led(state)).filter_map(|state| end(state.partition)).collect(),
             serves_groups: is_writable("__consumer_offsets", cluster.offsets_min_insync),
             serves_transactions: is_writable("__transaction_state", of_transactions)
