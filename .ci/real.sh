@@ -107,3 +107,8 @@ simulated_kafka() {
 all_drivers() {
     drivers workloads && drivers catalog && drivers bugs
 }
+
+# Default hunts find known bugs of client libraries, and not at the versions that fix them.
+library_hunts() {
+    drivers hunts
+}

@@ -11,6 +11,11 @@ class Faulty(sound.Driver):
     sends = 0
     held = None
 
+    def store_processed(self):
+        if MISTAKE == "lagging-auto-commit":
+            self.polled = self.polled[:-1]
+        super().store_processed()
+
     def send(self, request):
         self.sends += 1
         if self.sends != 5:

@@ -4,6 +4,7 @@ import os
 import shlex
 import subprocess
 import sys
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -41,11 +42,48 @@ MISTAKES = {
     "stuck-consumer": (100, "consumer 0 has read orders/0 only to offset 7 of 21"),
     "crash": (1, "of producer 0 has ended", "the driver's own bug"),
 }
+# The affected version, the fixed one, the number of seeds, and what a hunt says.
+KNOWN_BUGS = [
+    ("aiokafka:0.12.0", "aiokafka:0.13.0", 64, "has ended no transaction"),
+    ("java:3.2.1", "java:3.2.3", 32, "a clean rebalance repeats"),
+    ("sarama:1.45.0", "sarama:1.45.1", 64, "keeps rebalancing"),
+]
+REBALANCE = """name = "rebalance"
+duration = "4s"
+cluster = { brokers = 1 }
+topic = [{ name = "orders" }]
+workload = [
+    { kind = "producer", topic = "orders", rate = "10/s" },
+    { kind = "group", group = "billing", topics = ["orders"], members = 2, start_apart = "2s", commit = "auto", client = "librdkafka" },
+]
+"""
+REFUSED_COMMITS = """[[fault]]
+at = "0s"
+request = { api = "OffsetCommit", client_id = "member 0 of billing", error = "REBALANCE_IN_PROGRESS", times = 9 }
+"""
+
+
+def tribunal(name: str, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
+    command = [TRIBUNAL, *arguments, "--no-report", "--out", name.replace(":", "-")]
+    return subprocess.run(command, cwd=FOLDER, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+
+
+def hunt(client: str, seeds: int, text: str, is_affected: bool) -> bool:
+    done = tribunal(client, "hunt", "--client", client, "--deterministic", "--seeds", f"0..{seeds}", "--no-shrink")
+    is_right = f"{seeds} seeds" in done.stdout and done.returncode != 1 and (text in done.stdout) == is_affected
+    print(f"ok {client}" if is_right else f"WRONG {client}: `{text}` is expected: {is_affected}\n{done.stdout}", flush=True)
+    return is_right
+
+
+def hunts() -> Iterator[tuple[str, int, str, bool]]:
+    for affected, fixed, seeds, text in KNOWN_BUGS:
+        if affected.startswith(tuple(CLIENTS)):
+            yield affected, seeds, text, True
+            yield fixed, seeds, text, False
 
 
 def check(name, arguments, code, *texts):
-    command = [TRIBUNAL, "run", "--no-report", "--repeats", "0", "--out", name.replace(":", "-"), *arguments]
-    done = subprocess.run(command, cwd=FOLDER, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    done = tribunal(name, "run", *arguments, *(["--seed", "0"] if "--deterministic" in arguments else ["--repeats", "0"]))
     is_right = done.returncode == code and all(text in done.stdout for text in texts)
     print(f"ok {name}" if is_right else f"WRONG {name}: exit {done.returncode}, not {code} with {texts}\n{done.stdout}", flush=True)
     return is_right
@@ -70,11 +108,16 @@ def mistakes():
     yield "protocol-1-seeks", ["small.toml", "--client", released], 0, "acknowledged 20 · lost 0", "3 clients used"
     for mistake, expected in MISTAKES.items():
         yield mistake, ["small.toml", "--client", "driver:" + shlex.join(["python3", str(HERE / "faulty.py"), mistake])], *expected
+    (FOLDER / "rebalance.toml").write_text(REBALANCE)
+    (FOLDER / "refused.toml").write_text(REBALANCE + REFUSED_COMMITS)
+    lagging = "driver:" + shlex.join(["python3", str(HERE / "faulty.py"), "lagging-auto-commit"])
+    yield "lagging-auto-commit", ["rebalance.toml", "--client", lagging], 100, "a clean rebalance repeats"
+    yield "refused-auto-commit", ["refused.toml", "--client", released, "--deterministic"], 0, "1 fault"
     yield "unknown-version", ["small.toml", "--client", "librdkafka:0.0.99"], 1, "cannot be installed: check the version"
 
 
 def catalog():
-    """Every library passes the scenarios of catalog.txt, except that KafkaJS fails one by bug 5 of docs/found-bugs.md."""
+    """Every library passes the scenarios of catalog.txt, except that KafkaJS fails one by bug 4 of docs/found-bugs.md."""
     for name in (HERE / "catalog.txt").read_text().split():
         for client in CLIENTS:
             if (client, name) != ("kafkajs", "pipeline-reads-parts-of-transactions"):
@@ -90,7 +133,14 @@ def bugs():
 
 
 FOLDER.mkdir(parents=True, exist_ok=True)
-part, jobs = {"workloads": (workloads, 1), "mistakes": (mistakes, 4), "catalog": (catalog, 3), "bugs": (bugs, 1)}[sys.argv[3]]
+parts = {
+    "workloads": (workloads, 1),
+    "mistakes": (mistakes, 4),
+    "catalog": (catalog, 3),
+    "bugs": (bugs, 1),
+    "hunts": (hunts, 1),
+}
+part, jobs = parts[sys.argv[3]]
 with ThreadPoolExecutor(jobs) as pool:
-    results = list(pool.map(lambda case: check(*case), part()))
+    results = list(pool.map(lambda case: (hunt if part is hunts else check)(*case), part()))
 sys.exit(not results or not all(results))

@@ -16,7 +16,8 @@ pub(super) enum Generator {
     Lasting,
     /// A variation of an earlier run.
     Neighbour,
-    Theme(Theme),
+    /// The cluster and the workloads of a focus, with the faults of a theme.
+    Theme(Theme, Focus),
     /// The whole space, in which features meet and traffic may be heavy.
     Whole,
 }
@@ -45,7 +46,7 @@ const SHARES: [(Generator, u64, u64); 19] = [
 ];
 
 /// The shares of the runs where they start programs: in a hunt of a client library, and in one of brokers.
-const SHARES_OF_PROGRAMS: [(Generator, u64, u64); 18] = [
+const SHARES_OF_PROGRAMS: [(Generator, u64, u64); 30] = [
     (Generator::Branch, 10, 10),
     (Generator::Focus(Focus::Clients), 8, 3),
     (Generator::Focus(Focus::Compaction), 3, 6),
@@ -59,10 +60,22 @@ const SHARES_OF_PROGRAMS: [(Generator, u64, u64); 18] = [
     (Generator::Handovers, 2, 3),
     (Generator::Lasting, 0, 5),
     (Generator::Neighbour, 4, 4),
-    (Generator::Theme(Theme::CleanRebalances), 12, 1),
-    (Generator::Theme(Theme::LongStop), 20, 3),
-    (Generator::Theme(Theme::OneBroker), 8, 4),
-    (Generator::Theme(Theme::Requests), 28, 10),
+    (Generator::Theme(Theme::CleanRebalances, Focus::Groups), 12, 1),
+    (Generator::Theme(Theme::CleanRebalances, Focus::Pipeline), 2, 0),
+    (Generator::Theme(Theme::LongStop, Focus::Clients), 2, 1),
+    (Generator::Theme(Theme::LongStop, Focus::Groups), 4, 1),
+    (Generator::Theme(Theme::LongStop, Focus::Pipeline), 4, 0),
+    (Generator::Theme(Theme::LongStop, Focus::Transactions), 6, 1),
+    (Generator::Theme(Theme::OfflinePartition, Focus::Clients), 2, 0),
+    (Generator::Theme(Theme::OfflinePartition, Focus::Groups), 6, 0),
+    (Generator::Theme(Theme::OneBroker, Focus::Clients), 2, 1),
+    (Generator::Theme(Theme::OneBroker, Focus::Groups), 3, 1),
+    (Generator::Theme(Theme::OneBroker, Focus::Pipeline), 2, 1),
+    (Generator::Theme(Theme::OneBroker, Focus::Transactions), 2, 1),
+    (Generator::Theme(Theme::Requests, Focus::Clients), 10, 1),
+    (Generator::Theme(Theme::Requests, Focus::Groups), 6, 1),
+    (Generator::Theme(Theme::Requests, Focus::Pipeline), 5, 3),
+    (Generator::Theme(Theme::Requests, Focus::Transactions), 7, 5),
     (Generator::Whole, 0, 3),
 ];
 

@@ -246,7 +246,9 @@ impl<'h> Hunter<'h> {
             }
         }
         let plan = Arc::new(plan);
-        let trial = run_caught(self.world, &plan, &How { bugs, coverage: true, ..How::default() });
+        // Recording costs little beside programs, and saves a second run of a failure.
+        let explain = self.world.starts_programs();
+        let trial = run_caught(self.world, &plan, &How { bugs, explain, coverage: true, ..How::default() });
         if trial.is_err() && self.files.is_empty() {
             // The error names this file.
             let folder = RunFolder::create(&RunFolder::path_of(&self.options.out, &plan.scenario, plan.seed))?;
@@ -264,7 +266,8 @@ impl<'h> Hunter<'h> {
         let [violations, ..] = judge(&plan.expect, trial.violations.clone());
         let mut failure = None;
         if !violations.is_empty() {
-            let (violation, hash) = explained(&plan, bugs, EndsAt::None, self.world)?;
+            let (violation, hash) =
+                if explain { (None, trial.trace_hash) } else { explained(&plan, bugs, EndsAt::None, self.world)? };
             same &= hash == trial.trace_hash;
             let violation = violation.unwrap_or_else(|| violations[0].clone());
             failure = Some(Failure { scenario: draft.scenario.clone(), plan, violation, folder: None });

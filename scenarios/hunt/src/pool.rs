@@ -107,7 +107,7 @@ impl Pool {
             match draft.generator {
                 // Its parent is adapted already.
                 Some(Generator::Branch | Generator::Neighbour) => {}
-                Some(Generator::Theme(theme)) => themes::adapt(scenario, Some(theme), scope, draws),
+                Some(Generator::Theme(theme, _)) => themes::adapt(scenario, Some(theme), scope, draws),
                 _ => themes::adapt(scenario, None, scope, draws),
             }
             limits::apply(scenario, scope);
@@ -128,14 +128,13 @@ impl Pool {
         let mut scenario = match generator {
             Generator::Branch if !self.by_activity.is_empty() => return self.branch(seed, name, draws),
             Generator::Catalog => self.catalog.of(seed),
-            Generator::Focus(focus) => drawn(Some(focus), draws),
+            Generator::Focus(focus) | Generator::Theme(_, focus) => drawn(Some(focus), draws),
             Generator::Handovers => handovers::draw(seed, name).into(),
             Generator::Lasting => lasting::draw(seed, name).into(),
             // A user's own world reports no activities.
             Generator::Branch | Generator::Neighbour => {
                 mutate::neighbour(&self.parents.pick(draws).draft.scenario, seed, name).into()
             }
-            Generator::Theme(theme) => drawn(Some(theme.focus(draws)), draws),
             Generator::Whole => drawn(None, draws),
         };
         if !matches!(generator, Generator::Branch | Generator::Catalog | Generator::Neighbour) {

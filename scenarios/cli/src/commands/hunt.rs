@@ -30,7 +30,7 @@ use super::{Exit, complain, hunt_text, json, print, say_error};
 pub(super) const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
 /// The number of seeds of a hunt without seeds. No budget lasts for so many.
 const MANY: u64 = 1 << 32;
-/// The number of runs whose error is printed. The summary counts them all.
+/// The number of runs whose error is printed.
 const SHOWN_ERRORS: usize = 5;
 
 /// Hunts, shrinks the finds, and reports the result.
@@ -79,6 +79,9 @@ fn done(
     hunted.record.write_with(&hunted.excuses, file)?;
     for (seed, why) in hunted.errors.iter().take(SHOWN_ERRORS) {
         say_error(format!("seed {seed:#x} has no verdict: {why}"), output);
+    }
+    if hunted.errors.len() > SHOWN_ERRORS {
+        say_error(format!("in all, {} seeds have no verdict", hunted.errors.len()), output);
     }
     if !args.no_shrink && !hunted.failures.is_empty() {
         shrink_all(&mut hunted, &options, args, world)?;

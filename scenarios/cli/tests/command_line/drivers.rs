@@ -36,6 +36,17 @@ fn a_broken_driver_is_an_error_and_no_finding() {
 }
 
 #[test]
+fn a_hunt_keeps_its_record_when_the_driver_crashes() {
+    let folder = scratch("drivers-crash");
+    fs::write(folder.join("s.toml"), format!("{ONE}settings={{'send.buffer.bytes'=4096}}")).unwrap();
+    fs::write(folder.join("d.sh"), format!("{HELLO}; read request; echo $request > given")).unwrap();
+    let line = ["hunt", "s.toml", "--client", "driver:sh d.sh", "--seeds", "0..2", "--no-report", "--out", "o"];
+    expect(&tribunal(&folder, &line), 1, &["seed 0x1 has no verdict", "has ended"]);
+    assert!(folder.join("o/hunt.json").exists());
+    assert!(fs::read_to_string(folder.join("given")).unwrap().contains(r#""send.buffer.bytes":4096"#));
+}
+
+#[test]
 fn a_missing_toolchain_is_named() {
     let folder = scratch("drivers-toolchain");
     fs::write(folder.join("s.toml"), ONE).unwrap();

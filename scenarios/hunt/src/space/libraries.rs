@@ -24,7 +24,8 @@ const TIMEOUTS: [&str; 7] = [
 
 /// Keeps the producers and at most one reader, and limits the library's workload to what its driver supports.
 pub(super) fn assign(scenario: &mut Scenario, library: &HuntedLibrary, draws: &mut Draws) {
-    let reads_alone = library.supports("assign") && draws.percent(20);
+    let has_transactions = super::requests::coordinated(scenario).1;
+    let reads_alone = library.supports("assign") && draws.percent(if has_transactions { 15 } else { 30 });
     let reader = scenario.workloads.iter().rev().find(|workload| match workload {
         Workload::Consumer(_) => reads_alone,
         Workload::Group(own) => library.supports(if own.to.is_some() { "pipeline" } else { "subscribe" }),

@@ -12,7 +12,6 @@ use tribunal_world::capabilities::Feature;
 use tribunal_world::internal::HuntScope;
 
 use super::draws::Draws;
-use super::focus::Focus;
 use super::{episodes, libraries, limits, requests};
 
 /// The seconds of a long stop, which outlast the bound of progress: for a host that refuses connections, and for a silent one.
@@ -27,35 +26,25 @@ pub(crate) enum Theme {
     CleanRebalances,
     /// One of three brokers stays away for longer than any timeout.
     LongStop,
+    /// The same without replicas, so that one partition has no leader while the others must go on.
+    OfflinePartition,
     /// The only broker restarts, so that clients lose every connection.
     OneBroker,
     /// Requests of one client fail: its first ones, or a share of all.
     Requests,
 }
 
-impl Theme {
-    /// The part of the space that gives the cluster and the workloads.
-    pub(crate) fn focus(self, draws: &mut Draws) -> Focus {
-        use Focus::*;
-        draws.pick(match self {
-            Theme::CleanRebalances => &[Groups, Groups, Groups, Groups, Pipeline],
-            Theme::LongStop => &[Clients, Groups, Groups, Groups, Pipeline, Transactions, Transactions],
-            Theme::OneBroker => &[Clients, Groups, Pipeline, Transactions],
-            Theme::Requests => &[Clients, Clients, Clients, Groups, Pipeline, Transactions, Transactions],
-        })
-    }
-}
-
 /// Adapts a newly drawn scenario to a world that starts programs.
 pub(crate) fn adapt(scenario: &mut Scenario, theme: Option<Theme>, scope: &HuntScope, draws: &mut Draws) {
     scope.library.iter().for_each(|library| libraries::assign(scenario, library, draws));
+    let is_long = matches!(theme, Some(Theme::LongStop | Theme::OfflinePartition));
     if let Some(theme) = theme {
         scenario.faults.clear();
         super::make_right(scenario);
-        limits::resize(scenario, if theme == Theme::LongStop { 3 } else { 1 });
+        limits::resize(scenario, if is_long { 3 } else { 1 });
         match theme {
             Theme::CleanRebalances => clean_rebalances(scenario, scope, draws),
-            Theme::LongStop => long_stop(scenario, scope, draws),
+            Theme::LongStop | Theme::OfflinePartition => long_stop(scenario, theme == Theme::LongStop, scope, draws),
             Theme::OneBroker => restarts(scenario, draws),
             Theme::Requests => failing_requests(scenario, draws),
         }
@@ -63,7 +52,7 @@ pub(crate) fn adapt(scenario: &mut Scenario, theme: Option<Theme>, scope: &HuntS
     match scope.library {
         _ if !scope.capabilities.has(Feature::ProcessFaults) => {}
         None if !scope.capabilities.has(Feature::BrokerState) => episodes::extend(scenario, draws, scope),
-        Some(_) if !matches!(theme, Some(Theme::CleanRebalances | Theme::LongStop)) && draws.percent(35) => {
+        Some(_) if !is_long && theme != Some(Theme::CleanRebalances) && draws.percent(35) => {
             libraries::add_process_fault(scenario, draws)
         }
         _ => {}
@@ -120,7 +109,7 @@ fn clean_rebalances(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draw
     }
 }
 
-fn long_stop(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draws) {
+fn long_stop(scenario: &mut Scenario, has_replicas: bool, scope: &HuntScope, draws: &mut Draws) {
     let subject = subject(scenario);
     // Idle requests and records would be most of the run's cost.
     let (cluster, usual) = (&mut scenario.cluster, Cluster::default());
@@ -139,8 +128,9 @@ fn long_stop(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draws) {
         Workload::Producer(own) => own.transactional_ids(),
         _ => Vec::new(),
     };
-    // Without replicas one partition has no leader, and the others must go on. A transaction would need them all.
-    if !requests::coordinated(scenario).1 && draws.percent(65) {
+    if !has_replicas {
+        // A cluster that has just started may place all partitions on one broker.
+        scenario.cluster.timing = None;
         let topic = &mut scenario.topics[0];
         (topic.partitions, topic.replication, topic.min_insync) = (3, 1, 1);
         coordinated.clear();
@@ -161,7 +151,7 @@ fn long_stop(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draws) {
     let at = 2_000 + draws.below(1_500);
     add(scenario, at, action);
     // A client that starts meanwhile finds the stopped broker among its bootstrap servers.
-    if draws.percent(if matches!(subject, Workload::Group(_)) { 80 } else { 15 }) {
+    if draws.percent(if !has_replicas { 80 } else { 25 }) {
         add(scenario, at + 4_000, stop(libraries::target(&subject), Span::from_secs(1), true));
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use tribunal_client::{ConsumerConfig, Isolation};
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{Span, Time};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::internal::{Plan, Workload};
 use tribunal_model::Property;
 use tribunal_world::real::{Outage, Work};
@@ -18,7 +18,7 @@ const BACKOFFS: Span = Span::from_secs(15);
 /// The further time in which a client gives up connections to a host that does not answer.
 const CONNECTS: Span = Span::from_secs(90);
 /// A member gets at most two assignments for each member that joins, and this many for a new coordinator.
-const SPARE_ASSIGNMENTS: u32 = 6;
+const SPARE_ASSIGNMENTS: u32 = 4;
 
 /// What a client, or all members of a group, have waited for during one outage. Times count from its start.
 #[derive(Debug, Default)]
@@ -28,7 +28,7 @@ pub(super) struct Progress {
     unread: BTreeMap<TopicIdPartition, (i64, Span)>,
     /// When a producer was first seen to wait after its last success.
     waits_since: Option<Span>,
-    assignments: u32,
+    assignments: BTreeMap<NodeId, u32>,
     is_reported: bool,
 }
 
@@ -37,8 +37,8 @@ impl Progress {
         self.unread.remove(&partition);
     }
 
-    pub(super) fn assigned(&mut self) {
-        self.assignments += 1;
+    pub(super) fn assigned(&mut self, member: NodeId) {
+        *self.assignments.entry(member).or_default() += 1;
     }
 
     /// A send or the end of a transaction has succeeded, or the producer waits for its next record.
@@ -108,14 +108,12 @@ impl Driver {
                     return None;
                 }
                 let (group, members) = (format!("group {}", own.client.group), self.driven.workload.clients());
+                let count = progress.assignments.get(&self.driven.node).copied().unwrap_or(0);
                 // A pipeline opens a new consumer after each abort.
-                if own.output.is_none() && progress.assignments > members * (2 * members + SPARE_ASSIGNMENTS) {
-                    let (count, lasts) = (progress.assignments, outage.lasts.as_millis() / 1_000);
+                if own.output.is_none() && count > 2 * members + SPARE_ASSIGNMENTS {
+                    let lasts = outage.lasts.as_millis() / 1_000;
                     let what = "although no member and no leader has changed";
-                    return Some((
-                        None,
-                        format!("{group} keeps rebalancing: {count} assignments in {lasts} s, {what}"),
-                    ));
+                    return Some((None, format!("{group} keeps rebalancing: {count} times in {lasts} s, {what}")));
                 }
                 let topics = plan.topics.iter().filter(|topic| own.topics.iter().any(|name| **name == topic.name));
                 let all = topics

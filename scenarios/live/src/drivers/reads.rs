@@ -32,7 +32,7 @@ impl Reads {
         fx: &mut DynFx<'_>,
     ) -> Result<(), String> {
         if event == Change::Assigned {
-            driver.shared.progress.borrow_mut().assigned();
+            driver.shared.progress.borrow_mut().assigned(driver.driven.node);
         }
         for place in &partitions {
             if event == Change::Assigned {

@@ -62,7 +62,9 @@ impl Gate {
             Message::Request { version, body } => {
                 let topic_name = &|topic| names.of_topic(TopicIdPartition { topic, partition: 0 }).map(Str::from);
                 let caller = processes.and_then(|processes| processes.caller(conn));
-                let client_id = &caller.as_ref().map_or_else(|| names.of_node(conn.initiator), Str::to_string);
+                // Faults know the client of a workload by its name, whichever library it uses.
+                let of_program = caller.as_ref().filter(|id| **id != crate::real::client_id(conn.initiator));
+                let client_id = &of_program.map_or_else(|| names.of_node(conn.initiator), Str::to_string);
                 let request =
                     Request { client_id, api: body.api_key(), version: *version, body: Some(body), topic_name };
                 let hit = armed.judge((conn.initiator, conn.acceptor), &mut line.session, request);
