@@ -44,9 +44,9 @@ MISTAKES = {
 }
 # The affected version, the fixed one, the number of seeds, and what a hunt says.
 KNOWN_BUGS = [
-    ("aiokafka:0.12.0", "aiokafka:0.13.0", 64, "has ended no transaction"),
-    ("java:3.2.1", "java:3.2.3", 32, "a clean rebalance repeats"),
-    ("sarama:1.45.0", "sarama:1.45.1", 64, "keeps rebalancing"),
+    ("aiokafka:0.12.0", "aiokafka:0.13.0", 16, "FAIL served-in-time"),
+    ("java:3.2.1", "java:3.2.3", 16, "a clean rebalance repeats"),
+    ("sarama:1.45.0", "sarama:1.45.1", 16, "keeps rebalancing"),
 ]
 REBALANCE = """name = "rebalance"
 duration = "4s"

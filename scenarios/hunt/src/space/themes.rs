@@ -17,6 +17,8 @@ use super::{episodes, libraries, limits, requests};
 /// The seconds of a long stop, which outlast the bound of progress: for a host that refuses connections, and for a silent one.
 const LONG_STOP: u64 = 40;
 const LONG_SILENCE: u64 = 135;
+/// Those of an offline partition, in which a group also has the time to show several needless rebalances.
+const OFFLINE: u64 = 100;
 /// Records come due faster than these links carry them, so several requests are in flight.
 const SLOW_LINKS: SpanRange = SpanRange { min: Span::from_millis(8), max: Span::from_millis(16) };
 
@@ -141,7 +143,9 @@ fn long_stop(scenario: &mut Scenario, has_replicas: bool, scope: &HuntScope, dra
     let (is_silent, silence) =
         (scope.capabilities.has(Feature::BrokerState) && draws.percent(12), Span::from_secs(LONG_SILENCE));
     let action = match draws.percent(50) {
-        is_clean if !is_silent => stop(broker, Span::from_secs(LONG_STOP), is_clean),
+        is_clean if !is_silent => {
+            stop(broker, Span::from_secs(if has_replicas { LONG_STOP } else { OFFLINE }), is_clean)
+        }
         true => Action::Pause { what: Pause { broker }, lasts: silence },
         false => Action::Crash {
             what: Crash { broker, power: Power::Lost, ..Crash::default() },

@@ -17,8 +17,8 @@ use super::Driver;
 const BACKOFFS: Span = Span::from_secs(15);
 /// The further time in which a client gives up connections to a host that does not answer.
 const CONNECTS: Span = Span::from_secs(90);
-/// A member gets at most two assignments for each member that joins, and this many for a new coordinator.
-const SPARE_ASSIGNMENTS: u32 = 4;
+/// The assignments of a member that one stray rebalance explains, if it is cooperative.
+const SPARE_ASSIGNMENTS: u32 = 2;
 
 /// What a client, or all members of a group, have waited for during one outage. Times count from its start.
 #[derive(Debug, Default)]
@@ -28,6 +28,8 @@ pub(super) struct Progress {
     unread: BTreeMap<TopicIdPartition, (i64, Span)>,
     /// When a producer was first seen to wait after its last success.
     waits_since: Option<Span>,
+    /// When the members were first seen after the last one had opened, and their assignments since the group had to be stable.
+    complete_since: Option<Span>,
     assignments: BTreeMap<NodeId, u32>,
     is_reported: bool,
 }
@@ -35,6 +37,10 @@ pub(super) struct Progress {
 impl Progress {
     pub(super) fn polled(&mut self, partition: TopicIdPartition) {
         self.unread.remove(&partition);
+    }
+
+    pub(super) fn opened(&mut self) {
+        self.complete_since = None;
     }
 
     pub(super) fn assigned(&mut self, member: NodeId) {
@@ -107,13 +113,19 @@ impl Driver {
                 if !outage.serves_groups || batch >= own.client.max_poll_interval {
                     return None;
                 }
-                let (group, members) = (format!("group {}", own.client.group), self.driven.workload.clients());
-                let count = progress.assignments.get(&self.driven.node).copied().unwrap_or(0);
-                // A pipeline opens a new consumer after each abort.
-                if own.output.is_none() && count > 2 * members + SPARE_ASSIGNMENTS {
-                    let lasts = outage.lasts.as_millis() / 1_000;
-                    let what = "although no member and no leader has changed";
-                    return Some((None, format!("{group} keeps rebalancing: {count} times in {lasts} s, {what}")));
+                let group = format!("group {}", own.client.group);
+                let unchanged = outage.lasts - *progress.complete_since.get_or_insert(outage.lasts);
+                if unchanged <= bound(&own.client.consumer.net, outage, own.client.session_timeout + batch) {
+                    progress.assignments.clear();
+                }
+                if progress.assignments.values().any(|count| *count > SPARE_ASSIGNMENTS) {
+                    let seconds = unchanged.as_millis() / 1_000;
+                    return Some((
+                        None,
+                        format!(
+                            "{group} keeps rebalancing, although no member and no leader has changed for {seconds} s"
+                        ),
+                    ));
                 }
                 let topics = plan.topics.iter().filter(|topic| own.topics.iter().any(|name| **name == topic.name));
                 let all = topics

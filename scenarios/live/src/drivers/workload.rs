@@ -230,6 +230,7 @@ impl Workload {
 
     fn open(&mut self, work: &Work, fx: &mut DynFx<'_>) -> Result<(), String> {
         self.driver.called(ClientCall::Opened);
+        self.driver.shared.progress.borrow_mut().opened();
         self.sends.abandon(fx);
         self.reads.abandon(&self.driver, fx)?;
         let topic = match work {
