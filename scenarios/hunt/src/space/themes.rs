@@ -4,7 +4,7 @@
 
 use tribunal_contract::Span;
 use tribunal_language::internal::{
-    Action, After, AlterTopic, Commit, Crash, Fault, Partition, Pause, Power, Rate, RequestFault, Scenario,
+    Action, After, AlterTopic, Cluster, Commit, Crash, Fault, Partition, Pause, Power, Rate, RequestFault, Scenario,
     ScenarioFault, Shutdown, SpanRange, Target, Trigger, Workload,
 };
 use tribunal_protocol::{ApiKey, ErrorCode};
@@ -12,12 +12,13 @@ use tribunal_world::capabilities::Feature;
 use tribunal_world::internal::HuntScope;
 
 use super::draws::Draws;
-use super::focus::Focus;
 use super::{episodes, libraries, limits, requests};
 
 /// The seconds of a long stop, which outlast the bound of progress: for a host that refuses connections, and for a silent one.
 const LONG_STOP: u64 = 40;
 const LONG_SILENCE: u64 = 135;
+/// Those of an offline partition, in which a group also has the time to show several needless rebalances.
+const OFFLINE: u64 = 100;
 /// Records come due faster than these links carry them, so several requests are in flight.
 const SLOW_LINKS: SpanRange = SpanRange { min: Span::from_millis(8), max: Span::from_millis(16) };
 
@@ -27,35 +28,25 @@ pub(crate) enum Theme {
     CleanRebalances,
     /// One of three brokers stays away for longer than any timeout.
     LongStop,
+    /// The same without replicas, so that one partition has no leader while the others must go on.
+    OfflinePartition,
     /// The only broker restarts, so that clients lose every connection.
     OneBroker,
     /// Requests of one client fail: its first ones, or a share of all.
     Requests,
 }
 
-impl Theme {
-    /// The part of the space that gives the cluster and the workloads.
-    pub(crate) fn focus(self, draws: &mut Draws) -> Focus {
-        use Focus::*;
-        draws.pick(match self {
-            Theme::CleanRebalances => &[Groups, Groups, Groups, Groups, Pipeline],
-            Theme::LongStop => &[Clients, Groups, Groups, Groups, Pipeline, Transactions, Transactions],
-            Theme::OneBroker => &[Clients, Groups, Pipeline, Transactions],
-            Theme::Requests => &[Clients, Clients, Clients, Groups, Pipeline, Transactions, Transactions],
-        })
-    }
-}
-
 /// Adapts a newly drawn scenario to a world that starts programs.
 pub(crate) fn adapt(scenario: &mut Scenario, theme: Option<Theme>, scope: &HuntScope, draws: &mut Draws) {
     scope.library.iter().for_each(|library| libraries::assign(scenario, library, draws));
+    let is_long = matches!(theme, Some(Theme::LongStop | Theme::OfflinePartition));
     if let Some(theme) = theme {
         scenario.faults.clear();
         super::make_right(scenario);
-        limits::resize(scenario, if theme == Theme::LongStop { 3 } else { 1 });
+        limits::resize(scenario, if is_long { 3 } else { 1 });
         match theme {
             Theme::CleanRebalances => clean_rebalances(scenario, scope, draws),
-            Theme::LongStop => long_stop(scenario, scope, draws),
+            Theme::LongStop | Theme::OfflinePartition => long_stop(scenario, theme == Theme::LongStop, scope, draws),
             Theme::OneBroker => restarts(scenario, draws),
             Theme::Requests => failing_requests(scenario, draws),
         }
@@ -63,7 +54,7 @@ pub(crate) fn adapt(scenario: &mut Scenario, theme: Option<Theme>, scope: &HuntS
     match scope.library {
         _ if !scope.capabilities.has(Feature::ProcessFaults) => {}
         None if !scope.capabilities.has(Feature::BrokerState) => episodes::extend(scenario, draws, scope),
-        Some(_) if !matches!(theme, Some(Theme::CleanRebalances | Theme::LongStop)) && draws.percent(35) => {
+        Some(_) if !is_long && theme != Some(Theme::CleanRebalances) && draws.percent(35) => {
             libraries::add_process_fault(scenario, draws)
         }
         _ => {}
@@ -120,8 +111,18 @@ fn clean_rebalances(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draw
     }
 }
 
-fn long_stop(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draws) {
+fn long_stop(scenario: &mut Scenario, has_replicas: bool, scope: &HuntScope, draws: &mut Draws) {
     let subject = subject(scenario);
+    // Idle requests and records would be most of the run's cost.
+    let (cluster, usual) = (&mut scenario.cluster, Cluster::default());
+    (cluster.session_timeout, cluster.heartbeat_interval) = (usual.session_timeout, usual.heartbeat_interval);
+    (cluster.replica_lag, cluster.replica_fetch_wait) = (usual.replica_lag, usual.replica_fetch_wait);
+    (cluster.request_timeout, cluster.offsets_min_insync) = (usual.request_timeout, usual.offsets_min_insync);
+    for workload in &mut scenario.workloads {
+        if let Workload::Producer(own) = workload {
+            own.rate = Some(Rate { count: 2, per: Span::from_secs(1) });
+        }
+    }
     let mut coordinated = match &subject {
         Workload::Group(own) => {
             [own.group.clone()].into_iter().chain(own.to.as_ref().map(|_| own.transactional_id(0))).collect()
@@ -129,8 +130,9 @@ fn long_stop(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draws) {
         Workload::Producer(own) => own.transactional_ids(),
         _ => Vec::new(),
     };
-    // Without replicas one partition has no leader, and the others must go on. A transaction would need them all.
-    if !requests::coordinated(scenario).1 && draws.percent(50) {
+    if !has_replicas {
+        // A cluster that has just started may place all partitions on one broker.
+        scenario.cluster.timing = None;
         let topic = &mut scenario.topics[0];
         (topic.partitions, topic.replication, topic.min_insync) = (3, 1, 1);
         coordinated.clear();
@@ -139,9 +141,11 @@ fn long_stop(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draws) {
     let broker = draws.one_of(&coordinated).cloned().filter(|_| draws.percent(75)).map_or(leader, Target::Coordinator);
     // Waiting is cheap only while our brokers run on the kernel.
     let (is_silent, silence) =
-        (scope.capabilities.has(Feature::BrokerState) && draws.percent(20), Span::from_secs(LONG_SILENCE));
+        (scope.capabilities.has(Feature::BrokerState) && draws.percent(12), Span::from_secs(LONG_SILENCE));
     let action = match draws.percent(50) {
-        is_clean if !is_silent => stop(broker, Span::from_secs(LONG_STOP), is_clean),
+        is_clean if !is_silent => {
+            stop(broker, Span::from_secs(if has_replicas { LONG_STOP } else { OFFLINE }), is_clean)
+        }
         true => Action::Pause { what: Pause { broker }, lasts: silence },
         false => Action::Crash {
             what: Crash { broker, power: Power::Lost, ..Crash::default() },
@@ -151,7 +155,7 @@ fn long_stop(scenario: &mut Scenario, scope: &HuntScope, draws: &mut Draws) {
     let at = 2_000 + draws.below(1_500);
     add(scenario, at, action);
     // A client that starts meanwhile finds the stopped broker among its bootstrap servers.
-    if draws.percent(if matches!(subject, Workload::Group(_)) { 60 } else { 25 }) {
+    if draws.percent(if !has_replicas { 80 } else { 25 }) {
         add(scenario, at + 4_000, stop(libraries::target(&subject), Span::from_secs(1), true));
     }
 }

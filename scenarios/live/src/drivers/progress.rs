@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use tribunal_client::{ConsumerConfig, Isolation};
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{Span, Time};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_language::internal::{Plan, Workload};
 use tribunal_model::Property;
 use tribunal_world::real::{Outage, Work};
@@ -17,8 +17,8 @@ use super::Driver;
 const BACKOFFS: Span = Span::from_secs(15);
 /// The further time in which a client gives up connections to a host that does not answer.
 const CONNECTS: Span = Span::from_secs(90);
-/// A member gets at most two assignments for each member that joins, and this many for a new coordinator.
-const SPARE_ASSIGNMENTS: u32 = 6;
+/// The assignments of a member that one stray rebalance explains, if it is cooperative.
+const SPARE_ASSIGNMENTS: u32 = 2;
 
 /// What a client, or all members of a group, have waited for during one outage. Times count from its start.
 #[derive(Debug, Default)]
@@ -28,7 +28,9 @@ pub(super) struct Progress {
     unread: BTreeMap<TopicIdPartition, (i64, Span)>,
     /// When a producer was first seen to wait after its last success.
     waits_since: Option<Span>,
-    assignments: u32,
+    /// When the members were first seen after the last one had opened, and their assignments since the group had to be stable.
+    complete_since: Option<Span>,
+    assignments: BTreeMap<NodeId, u32>,
     is_reported: bool,
 }
 
@@ -37,8 +39,12 @@ impl Progress {
         self.unread.remove(&partition);
     }
 
-    pub(super) fn assigned(&mut self) {
-        self.assignments += 1;
+    pub(super) fn opened(&mut self) {
+        self.complete_since = None;
+    }
+
+    pub(super) fn assigned(&mut self, member: NodeId) {
+        *self.assignments.entry(member).or_default() += 1;
     }
 
     /// A send or the end of a transaction has succeeded, or the producer waits for its next record.
@@ -89,7 +95,7 @@ impl Driver {
         let (reader, client, partitions, more) = match &self.driven.work {
             Work::Producer(own) if own.transactions.is_some() && outage.serves_transactions => {
                 let waited = outage.lasts - *progress.waits_since.get_or_insert(outage.lasts);
-                let bound = bound(&own.client.net, outage) + own.client.linger + own.client.transaction_timeout;
+                let bound = bound(&own.client.net, outage, own.client.linger + own.client.transaction_timeout);
                 let what = "although its coordinator and all partitions have leaders";
                 return (waited > bound)
                     .then(|| (None, format!("{name} has ended no transaction for {bound:?}, {what}")));
@@ -107,14 +113,18 @@ impl Driver {
                 if !outage.serves_groups || batch >= own.client.max_poll_interval {
                     return None;
                 }
-                let (group, members) = (format!("group {}", own.client.group), self.driven.workload.clients());
-                // A pipeline opens a new consumer after each abort.
-                if own.output.is_none() && progress.assignments > members * (2 * members + SPARE_ASSIGNMENTS) {
-                    let (count, lasts) = (progress.assignments, outage.lasts.as_millis() / 1_000);
-                    let what = "although no member and no leader has changed";
+                let group = format!("group {}", own.client.group);
+                let unchanged = outage.lasts - *progress.complete_since.get_or_insert(outage.lasts);
+                if unchanged <= bound(&own.client.consumer.net, outage, own.client.session_timeout + batch) {
+                    progress.assignments.clear();
+                }
+                if progress.assignments.values().any(|count| *count > SPARE_ASSIGNMENTS) {
+                    let seconds = unchanged.as_millis() / 1_000;
                     return Some((
                         None,
-                        format!("{group} keeps rebalancing: {count} assignments in {lasts} s, {what}"),
+                        format!(
+                            "{group} keeps rebalancing, although no member and no leader has changed for {seconds} s"
+                        ),
                     ));
                 }
                 let topics = plan.topics.iter().filter(|topic| own.topics.iter().any(|name| **name == topic.name));
@@ -123,8 +133,7 @@ impl Driver {
                 (group, &own.client.consumer, all.flatten().collect(), own.client.session_timeout + batch)
             }
         };
-        let bound =
-            bound(&client.net, outage) + client.max_wait + more + self.open_transactions(client, outage, plan)?;
+        let bound = bound(&client.net, outage, client.max_wait + more + self.open_transactions(client, outage, plan)?);
         let wire = self.wire.borrow();
         let id = partitions.into_iter().find(|id| progress.wait(*id, wire.position(*id), outage) > bound)?;
         let place = format!("{}/{}", self.cluster().topic_name(id.topic)?, id.partition);
@@ -149,10 +158,11 @@ impl Driver {
     }
 }
 
-/// The time for a request to the stopped broker, one for metadata, and one to its successor.
-fn bound(net: &tribunal_client::NetConfig, outage: &Outage) -> Span {
+/// The time for a request to the stopped broker, one for metadata, and one to its successor, in whole seconds.
+fn bound(net: &tribunal_client::NetConfig, outage: &Outage, more: Span) -> Span {
     let backoffs = BACKOFFS.max((net.retry_backoff.max(net.retry_backoff_max) + net.reconnect_backoff_max).times(3));
-    net.request_timeout.times(3) + backoffs + if outage.is_silent { CONNECTS } else { Span::ZERO }
+    let all = net.request_timeout.times(3) + backoffs + more + if outage.is_silent { CONNECTS } else { Span::ZERO };
+    Span::from_secs(all.as_millis().div_ceil(1_000))
 }
 
 #[cfg(test)]
