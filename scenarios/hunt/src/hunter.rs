@@ -74,6 +74,7 @@ pub(crate) fn hunt_with(
     }
     let size = match () {
         () if world.runs_in_real_time() => options.jobs.get(),
+        () if world.starts_brokers() => ROUND_OF_PROGRAMS / 2,
         () if world.starts_programs() => ROUND_OF_PROGRAMS,
         () => ROUND,
     };

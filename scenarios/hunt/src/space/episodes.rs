@@ -80,13 +80,11 @@ enum Part {
 use Kind::*;
 use Part::*;
 
-const HINDRANCES: [Part; 17] = [
+const HINDRANCES: [Part; 16] = [
     DelayedThread,
     DelayedThread,
     LateWrites(ApiKey::AlterPartition),
-    LateWrites(ApiKey::EndTxn),
     LateWrites(ApiKey::Produce),
-    LateWrites(ApiKey::WriteTxnMarkers),
     LostPackets,
     Of(Cut),
     Of(Isolate),
@@ -97,6 +95,7 @@ const HINDRANCES: [Part; 17] = [
     Of(SlowLink),
     Of(StallDisk),
     Requests,
+    StalledFollowers,
     StalledFollowers,
 ];
 const CHANGES: [Part; 10] = [
@@ -127,8 +126,11 @@ const STOPS: [Part; 9] = [
 pub(crate) fn extend(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntScope) {
     prepare(scenario, draws, scope);
     // A run has only some kinds of faults, so that a frequent failure does not hide the others in every run.
-    let [hindrances, changes, stops] = [(&HINDRANCES[..], 4), (&CHANGES, 3), (&STOPS, 2)]
+    let [mut hindrances, changes, stops] = [(&HINDRANCES[..], 4), (&CHANGES, 3), (&STOPS, 2)]
         .map(|(all, count)| Vec::from_iter((0..count).map(|_| draws.pick(all))));
+    if requests::coordinated(scenario).1 && draws.percent(60) {
+        hindrances.extend([LateWrites(draws.pick(&[ApiKey::EndTxn, ApiKey::WriteTxnMarkers])); 2]);
+    }
     let (shape, mut at) = (Shape::of(scenario), scenario.duration.as_millis());
     if scope.is_upgrade {
         add(scenario, draws.below(LAST_EPISODE / 2), draws.sample(action(&shape, Restarts, false)));
@@ -166,10 +168,20 @@ fn prepare(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntScope) {
         let slow = Rate { count: MOST_PER_SECOND, per: Span::from_secs(1) };
         if let Workload::Producer(own) = workload {
             (own.at, own.rate) = (None, own.rate.filter(|rate| rate.interval() > slow.interval()).or(Some(slow)));
+            if own.transactional_id.is_some() {
+                // At this rate a longer transaction would time out.
+                (own.transaction_records, own.abort_percent) = (draws.pick(&[2, 4]), 40);
+                own.transaction_timeout = own.transaction_timeout.max(Span::from_secs(2));
+            }
         }
     }
+    let Scenario { cluster, topics, .. } = scenario;
+    // Otherwise the fault atlas spares brokers nearly every loss of data, and an ISR shrinks in few episodes.
+    if cluster.first_brokers() >= 3 && draws.percent(75) {
+        topics.iter_mut().for_each(|topic| (topic.replication, topic.min_insync) = (3, 2));
+        (cluster.offsets_min_insync, cluster.replica_lag) = (2, cluster.replica_lag.min(Span::from_millis(1_500)));
+    }
     // Idle fetches would be most of the run.
-    let cluster = &mut scenario.cluster;
     cluster.replica_fetch_wait = Span::from_millis(500).min(Span(cluster.replica_lag.0 / 2));
     cluster.request_timeout = cluster.request_timeout.max(Span::from_secs(1));
     if scope.capabilities.has(Feature::KafkaFiles) {
@@ -190,8 +202,6 @@ impl Part {
             LostPackets => Action::Process { what: ProcessFault { packet_loss: 20, ..process }, lasts },
             Requests => requests::any(scenario, draws),
             LateWrites(api) => {
-                let is_sent = api == ApiKey::AlterPartition || requests::coordinated(scenario).1;
-                let api = if is_sent { api } else { ApiKey::Produce };
                 let late = Some(Span::from_millis(200 + draws.below(1_500)));
                 Action::Request(RequestFault { api, late, percent: Some(50), times: 6, ..RequestFault::default() })
             }

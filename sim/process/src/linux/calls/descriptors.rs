@@ -258,6 +258,10 @@ impl Processes {
             Kind::Timer(timer) => std::mem::take(&mut timer.expirations),
             _ => return Err(Fails(EINVAL)),
         };
+        // Kafka's sender of transaction markers wakes its own event loop again and again while it may not reconnect.
+        if value > 0 && self.host().is_some() {
+            self.thread().idle_calls += 1;
+        }
         if value == 0 { self.wait_on(id, 0, Timeout::Nanos(None)) } else { self.scatter(buffers, &value.to_ne_bytes()) }
     }
 
