@@ -17,8 +17,10 @@
 //! | applications whose records fail: listeners, and outboxes | `listeners.rs`, `outboxes.rs` |
 //! | a user's program: its properties, and its output against its input | `program.rs`, `delivery.rs` |
 //! | service during faults, within bounds | `service` |
-//! | brokers that are seen only from outside | `invariants/sampled.rs`, `service/polled.rs` |
-//! | the cluster serves again after it was healed | `progress.rs` |
+//! | brokers that are seen only from outside | `invariants/sampled.rs`, `service/polled.rs`, `processes.rs`, `final_logs.rs` |
+//! | real client libraries | `libraries` |
+//! | the bounds of `at_most` | `at_most.rs` |
+//! | the cluster serves again after it was healed, and its clients catch up | `progress.rs`, `recovery` |
 //! | the member ids of static members across coordinators | `static_members.rs` |
 //! | counts of observations, for `sometimes` | `reached.rs` |
 //! | conformance to the abstract model of KIP-320 | `refinement.rs` |
@@ -26,6 +28,8 @@
 //! This crate knows the reports of brokers and clients, and nothing of the world: the same properties judge the
 //! simulator, the checker and the server.
 
+#[doc(hidden)]
+pub mod at_most;
 mod check;
 mod compat;
 mod cycle;
@@ -33,18 +37,26 @@ mod cycle;
 pub mod delivery;
 mod digest;
 mod excuses;
+#[doc(hidden)]
+pub mod final_logs;
 mod groups;
 mod history;
 mod identities;
 mod invariants;
+#[doc(hidden)]
+pub mod libraries;
 mod listeners;
 mod names;
 mod objectives;
 mod outboxes;
+#[doc(hidden)]
+pub mod processes;
 mod program;
 mod progress;
 mod property;
 mod reached;
+#[doc(hidden)]
+pub mod recovery;
 mod refinement;
 mod service;
 mod static_members;

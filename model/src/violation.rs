@@ -11,6 +11,11 @@ use crate::{Names, Property};
 /// The end of a sentence that stands for several violations, without numbers.
 const MORE: &str = " (# such)";
 
+/// `1 record` or `2 records`.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 /// One step of what led to a violation, as `6.103 b1 loses power`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CauseStep {
@@ -42,6 +47,12 @@ pub struct Violation {
 }
 
 impl Violation {
+    /// A violation without a node, a cause or subjects.
+    #[doc(hidden)]
+    pub fn new(property: Property, partition: Option<TopicIdPartition>, at: Time, detail: String) -> Violation {
+        Violation { property, partition, at, node: None, detail, cause: Vec::new(), subjects: Vec::new() }
+    }
+
     /// Keeps the first of the violations that are the same failure of a partition, and lets it say how many there were.
     /// `seen_at` belongs to the first violations, one by one, and loses the same ones.
     pub fn count(violations: &mut Vec<Violation>, seen_at: &mut Vec<u64>) {

@@ -3,8 +3,9 @@
 //!
 //! Checksums of snapshots show neither a field that all of them lack, nor a broker whose snapshots end elsewhere.
 
-use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_core::MetadataImage;
+use tribunal_model::recovery::Behind;
 use tribunal_model::{CauseStep, Names, Property, Violation};
 
 /// A comparison costs as much as the metadata is large, so clusters with more partitions are left to the checksums.
@@ -21,6 +22,28 @@ pub struct Images {
 }
 
 impl Images {
+    /// After the healing, a broker must have the newest metadata and be in all its ISRs. A cluster serves without one of its
+    /// brokers, and the bounds of the ISR cover only the scenario's topics.
+    pub fn behind(
+        node: NodeId,
+        image: &MetadataImage,
+        newest: &MetadataImage,
+        within: Span,
+        names: &Names,
+    ) -> Option<Behind> {
+        let (id, applied) = (node.0 as i32, image.offset());
+        let (partition, state) = if applied < newest.offset() {
+            (None, format!("has applied the metadata only to offset {applied}"))
+        } else if !newest.broker(id)?.is_active() {
+            (None, "is fenced or shutting down".to_owned())
+        } else {
+            let mut own = newest.partitions().filter(|(_, known)| known.has_leader() && known.replicas.contains(&id));
+            let (partition, _) = own.find(|(_, known)| !known.isr.contains(&id))?;
+            (Some(partition), format!("is not in the ISR of {}", names.of_partition(partition)))
+        };
+        Some(Behind::new(node, partition, state, within))
+    }
+
     /// Compares the images that have changed since the last look. Only the first difference of a run is reported.
     pub fn look<'i>(
         &mut self,

@@ -178,6 +178,18 @@ excuses! {
         "A partition of a user's program has records that were written without acks=all.",
         "The offsets of that partition, which a failover may give to other records.", "the producer setting acks",
         [Duplicate, InconsistentOffsets, IntPollSkip, PollSkip];
+    RefusedCommit = "refused-commit", true, Kafka,
+        "A coordinator refuses a commit or a heartbeat of a client library that gives up a partition.",
+        "The records that the partition's next owner repeats.", "enable.auto.commit promises at-least-once processing",
+        [GroupRepeated];
+    CooperativeRebalance = "cooperative-rebalance", true, Kafka,
+        "A client library gives up a partition in a cooperative rebalance.",
+        "The records that the partition's next owner repeats.", "KIP-429: a member reads on after its automatic commit",
+        [GroupRepeated];
+    SilentHost = "silent-host", true, Kafka,
+        "The host of a stopped broker does not even refuse connections.",
+        "90 s more for a client library to go on with the other brokers.", "socket.connection.setup.timeout.max.ms",
+        [ServedInTime];
     RenumberedBatches = "renumbered-batches", true, Difference,
         "A leader refuses a sequence number of a waiting producer.",
         "Four more retry backoffs of that producer, each of at least 1 s.",
@@ -237,6 +249,10 @@ excuses! {
     AskedDeletion = "asked-deletion", true, Limit,
         "Real brokers are sent DeleteRecords.",
         "Later deletions in that partition.", "polls do not show why a log start has moved",
+        [RetainedAsSet];
+    UnknownSegments = "unknown-segments", true, Limit,
+        "On real brokers, a log may have reached retention.bytes, or still has a record that is older than retention.ms.",
+        "Late deletions in that partition, and in the first case early ones.", "polls show neither the size of a log nor its segments",
         [RetainedAsSet];
     ProgramSettings = "program-settings", true, Limit,
         "A user's program runs beside real brokers.",

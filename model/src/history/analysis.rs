@@ -65,7 +65,7 @@ pub(super) struct Uncommitted {
 pub(super) struct Analysis<'a> {
     pub(super) history: &'a History,
     pub(super) names: &'a Names,
-    truth: Option<&'a Truth>,
+    pub(super) truth: Option<&'a Truth>,
     /// The sends of each value, indexed by value; the null value comes last. None if nobody sent it.
     sends: Vec<Option<Sends>>,
     /// Sorted by partition, offset, value.

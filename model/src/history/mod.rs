@@ -359,7 +359,7 @@ impl History {
         nonmonotonic_send::check(&analysis, promises, violations, &mut judgement.excused);
         offset_lookup::check(&analysis, promises, violations, &mut judgement.excused);
         deleted_early::check(&analysis, promises, violations);
-        polled_deletions::check(&analysis, promises, violations);
+        polled_deletions::check(&analysis, promises, violations, &mut judgement.excused);
         aborted_read::check(&analysis, promises, violations);
         lost_write::check(&analysis, promises, violations);
         if promises.final_polls {

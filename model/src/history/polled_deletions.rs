@@ -6,18 +6,21 @@ use tribunal_contract::Span;
 
 use super::analysis::{Analysis, Cases};
 use super::{OpKind, Promises};
-use crate::{Kept, Property, Violation};
+use crate::{Excuse, Excused, Kept, Property, Violation};
 
 /// How far the run's clock, which dates a poll, may be behind the clock of a busy machine.
 const CLOCK_RESOLUTION: Span = Span::from_secs(1);
 /// More than the headers, the batch and the marker of a record take, in bytes.
 const RECORD_OVERHEAD: u64 = 1_024;
 
-pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut Vec<Violation>) {
+pub(super) fn check(
+    analysis: &Analysis,
+    promises: &Promises,
+    violations: &mut Vec<Violation>,
+    excused: &mut Vec<Excused>,
+) {
     let history = analysis.history;
-    if history.polled_starts.is_empty() {
-        return;
-    }
+    let Some(last) = history.ops().last().filter(|_| analysis.truth.is_none()) else { return };
     let length = |value| history.values().get(value).map_or(0, |bytes| bytes.len() as u64);
     let sizes = history.ops().iter().filter_map(|op| match op.kind {
         OpKind::Send { key, value, .. } => Some(length(key) + length(value) + RECORD_OVERHEAD),
@@ -26,18 +29,27 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
     let (largest, mut cases) = (sizes.max().unwrap_or(0), Cases::new());
     for acks in analysis.acks.chunk_by(|a, b| a.partition == b.partition) {
         let (partition, id) = (acks[0].partition, history.partition(acks[0].partition));
-        let Some((starts, &Kept { age, bytes, .. })) = history.polled_starts.get(&id).zip(promises.kept.get(&id.topic))
-        else {
-            continue;
+        let Some(&Kept { age, bytes, oldest, .. }) = promises.kept.get(&id.topic) else { continue };
+        let starts = history.polled_starts.get(&id).map_or(&[][..], |starts| starts);
+        let mut excuse = |event: &str| {
+            let event = format!("{} {event}", analysis.called(partition));
+            excused.push(Excuse::UnknownSegments.applies(Property::RetainedAsSet, event));
         };
         // Polls do not show the size of a log, but it has no more than the largest record at each offset.
         let end = acks[acks.len() - 1].offset.max(analysis.bound(partition)) + 1;
         let rule = match (age, bytes) {
-            (_, Some(bytes)) if largest.saturating_mul(end as u64) >= bytes => continue,
+            (_, Some(bytes)) if largest.saturating_mul(end as u64) >= bytes => {
+                excuse("may have reached retention.bytes");
+                continue;
+            }
             (Some(age), _) => format!("retention.ms keeps it for {age:?}"),
             (None, Some(bytes)) => format!("the log is smaller than retention.bytes, {bytes}"),
             (None, None) => continue,
         };
+        let first_kept = acks.iter().find(|ack| starts.last().is_none_or(|(.., start)| *start <= ack.offset));
+        if first_kept.zip(oldest).is_some_and(|(ack, oldest)| last.at.since(ack.at) > oldest) {
+            excuse("still has a record that is older than retention.ms");
+        }
         for ack in acks {
             let Some(&(at, node, _)) = starts.get(starts.partition_point(|(.., start)| *start <= ack.offset)) else {
                 break;

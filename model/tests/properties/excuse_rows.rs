@@ -42,6 +42,9 @@ fn every_row_has_a_case_that_needs_it_and_one_that_still_fails() {
             lost_pipeline_records,
             history,
             polled_deletions,
+            unknown_segments,
+            crate::libraries::excused_handovers,
+            crate::libraries::silent_host,
             fuzzed_topic,
             of_other_crates,
             raised_min_insync,
@@ -187,6 +190,28 @@ fn polled_deletions(inside: bool) {
         let (mut run, promises) = deleted(rule, 60, None);
         run.0.invariants.note(Time::from_millis(at), event);
         finish(run, inside, &promises, Property::RetainedAsSet);
+    }
+}
+
+/// A log that is certainly below `retention.bytes` must keep its young records.
+fn unknown_segments(inside: bool) {
+    let (mut run, promises) = deleted(Excuse::UnknownSegments, 60, Some(if inside { 100 } else { 1 << 20 }));
+    run.0.finish(run.1, false, Some(&promises), &names());
+    let is_used = run.0.excused().iter().any(|one| one.rule == Excuse::UnknownSegments);
+    assert_eq!((is_used, run.0.found.violations.len()), (inside, usize::from(!inside)));
+    saw(Excuse::UnknownSegments, inside);
+}
+
+#[test]
+fn a_record_that_polled_brokers_keep_beyond_its_retention_is_counted() {
+    for (seconds, uses) in [(6, 0), (8, 1)] {
+        let (mut run, mut promises) = deleted(Excuse::UnknownSegments, 2, None);
+        promises.kept.values_mut().for_each(|kept| kept.oldest = kept.age);
+        run.tell(PRODUCER, [sent(1, "b"), acknowledged(1, ORDERS, 1)]);
+        run.1 = Time::from_millis(seconds * 1_000);
+        run.tell(20, [polled(1, "b")]);
+        run.0.finish(run.1, false, Some(&promises), &names());
+        assert_eq!((run.0.excused().len(), run.0.found.violations.len()), (uses, 0));
     }
 }
 

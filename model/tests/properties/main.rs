@@ -6,6 +6,7 @@ mod excuse_rows;
 mod excuses;
 mod groups;
 mod history;
+mod libraries;
 mod listeners;
 mod outboxes;
 mod promises;

@@ -268,15 +268,6 @@ impl<'p> Run<'p> {
     }
 
     fn no_progress(&mut self, detail: String) {
-        let at = self.kernel.now();
-        self.extra.push(tribunal_model::Violation {
-            property: Property::NoProgress,
-            partition: None,
-            at,
-            node: None,
-            detail,
-            cause: Vec::new(),
-            subjects: Vec::new(),
-        });
+        self.extra.push(tribunal_model::Violation::new(Property::NoProgress, None, self.kernel.now(), detail));
     }
 }

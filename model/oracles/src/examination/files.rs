@@ -7,6 +7,25 @@ use tribunal_records::ControlType;
 use super::Finding;
 use super::stored::{Folder, Segment, Stored};
 
+/// A quorum member keeps two snapshots, and removes the oldest once a third one is durable.
+const SNAPSHOTS: usize = 3;
+
+/// Looks for what takes space for ever: removed files that are still open, truncated segments among the `closed` files of logs,
+/// and old snapshots among `all` files.
+pub fn leftovers<'p>(
+    removed_and_open: usize,
+    mut closed: impl Iterator<Item = &'p str>,
+    all: impl Iterator<Item = &'p str>,
+) -> Finding {
+    require!(removed_and_open == 0, "keeps removed files open: {removed_and_open}");
+    if let Some(path) = closed.find(|path| path.rsplit_once('.').is_some_and(|(_, suffix)| suffix.starts_with("cut"))) {
+        return Err(format!("has left {path} behind"));
+    }
+    let snapshots = all.filter(|path| path.ends_with(".checkpoint")).count();
+    require!(snapshots <= SNAPSHOTS, "keeps {snapshots} snapshots of the metadata");
+    Ok(())
+}
+
 /// Compares the indexes of a log with its batches. `interval` is `index.interval.bytes`.
 pub fn indexes(folder: &Folder, stored: &Stored, interval: u32) -> Finding {
     for suffix in [".index", ".timeindex", ".txnindex"] {

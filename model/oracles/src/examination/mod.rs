@@ -2,8 +2,10 @@
 #![allow(missing_docs, reason = "only the world uses these items")]
 
 pub mod answers;
+pub mod descriptions;
 pub mod files;
 pub mod memory;
+pub mod running;
 pub mod stored;
 
 use tribunal_protocol::{RequestBody, ResponseBody};

@@ -34,6 +34,7 @@ use tribunal_common::{Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, Time, TimerId};
 use tribunal_language::internal::{Action, Client, Fault, Plan};
 use tribunal_model::Property;
+use tribunal_model::libraries::{Handovers, OutageProgress};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_reports::words::count;
 use tribunal_world::Duty;
@@ -143,8 +144,8 @@ pub(crate) struct Driver {
 /// The checks that the members of a group have in common. Any other client has its own.
 #[derive(Debug, Default)]
 struct Shared {
-    handovers: RefCell<handovers::Handovers>,
-    progress: RefCell<progress::Progress>,
+    handovers: RefCell<Handovers>,
+    progress: RefCell<OutageProgress>,
 }
 
 impl Drivers {

@@ -156,7 +156,7 @@ impl Driver {
             (RequestBody::OffsetCommit(request), ResponseBody::OffsetCommit(response)) => {
                 wire.is_refused = partitions!(response.topics).any(|(_, one)| one.error_code != 0);
                 if wire.is_refused {
-                    self.shared.handovers.borrow_mut().excuse();
+                    self.shared.handovers.borrow_mut().commit_refused();
                 }
                 let stored = partitions!(response.topics).filter(|(_, one)| one.error_code == 0);
                 let stored =
@@ -270,11 +270,8 @@ impl Wire {
     /// What has happened, unless a coordinator has stored this offset.
     pub(super) fn stored_instead(&mut self, id: TopicIdPartition, offset: i64) -> Option<String> {
         let stored = self.commits.remove(&id).unwrap_or_default();
-        match stored.last() {
-            _ if stored.contains(&offset) || self.unreadable.contains(&ApiKey::OffsetCommit) => None,
-            Some(other) => Some(format!("it has sent offset {other}")),
-            None => Some("no coordinator has acknowledged it".to_owned()),
-        }
+        tribunal_model::libraries::check_commit(offset, &stored)
+            .filter(|_| !self.unreadable.contains(&ApiKey::OffsetCommit))
     }
 
     pub(super) fn explain(&self, name: &str, evidence: &mut LibraryEvidence) {

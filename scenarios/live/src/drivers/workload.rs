@@ -8,6 +8,7 @@ use tribunal_client::{ClientIo, ProducerConfig, ProducerRecord};
 use tribunal_common::{ClientObs, DynFx, Obs, TopicIdPartition, TransactionOutcome, timers};
 use tribunal_contract::{Disk, Effects, Event, Machine, Span, Time, TimerId};
 use tribunal_model::Property;
+use tribunal_model::libraries::FinalWait;
 use tribunal_reports::words::count;
 use tribunal_world::Duty;
 use tribunal_world::apps::{CommitMode, MemberAppConfig, ProducerAppConfig};
@@ -82,7 +83,7 @@ pub(crate) struct Workload {
     transactions: u64,
     /// When a producer was told to stop, and since when it has waited for an outcome after the last fault.
     stopped: Option<Time>,
-    awaits_since: Option<Time>,
+    final_wait: FinalWait,
     sends: Sends,
     reads: Reads,
     seeks: Option<Seeks>,
@@ -144,7 +145,7 @@ impl Workload {
         duty: Option<Rc<Duty>>,
         has_restarted: bool,
     ) -> Workload {
-        let (is_waiting, last_id, open_id, next, origin, transactions, stopped, awaits_since, sends, reads) =
+        let (is_waiting, last_id, open_id, next, origin, transactions, stopped, final_wait, sends, reads) =
             Default::default();
         let stage = Stage::Closed;
         Workload {
@@ -163,7 +164,7 @@ impl Workload {
             origin,
             transactions,
             stopped,
-            awaits_since,
+            final_wait,
             sends,
             reads,
         }
@@ -362,16 +363,12 @@ impl Workload {
         let of_transaction = own.transactional_id.as_ref().map_or(Span::ZERO, |_| own.transaction_timeout.times(2));
         let bound = own.delivery_timeout.max(own.max_block).max(of_transaction)
             + cluster.plan().expect.eventually.produce_within;
-        let what = match self.stage {
-            _ if now < *self.awaits_since.get_or_insert(now) + bound => return,
-            Stage::Calling(call, _) => format!("`{}`", call.name()),
-            Stage::Idle => count(self.sends.pending.len() as u64, "send"),
-            _ => return,
+        let awaited = match self.stage {
+            Stage::Calling(call, _) => Some(format!("`{}`", call.name())),
+            Stage::Idle => Some(count(self.sends.pending.len() as u64, "send")),
+            _ => None,
         };
-        let detail = format!(
-            "the library of {} has not completed {what} within {bound:?} after the last fault",
-            self.driver.driven.name
-        );
+        let Some(detail) = self.final_wait.check(now, bound, &self.driver.driven.name, awaited) else { return };
         self.driver.wire.borrow_mut().is_stalled = true;
         cluster.facts().borrow_mut().findings.push((Property::NoProgress, None, detail));
         self.finish();
@@ -386,7 +383,7 @@ impl Workload {
                 if response.outcome == Outcome::Ok {
                     driver.shared.progress.borrow_mut().served();
                 }
-                self.awaits_since = None;
+                self.final_wait.served();
                 return Ok(());
             }
             _ if response.id < self.open_id => return Ok(()),

@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use tokio::io::AsyncWriteExt;
 use tribunal_common::{Obs, PartitionState, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span, Time};
 use tribunal_host::Versions;
 use tribunal_language::internal::Action;
 use tribunal_model::Property;
+use tribunal_model::processes::ReplacedLeader;
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
@@ -328,9 +329,7 @@ impl Cluster {
     /// Follows the active controller, and checks that a replaced one resigns.
     async fn poll_quorum(&self, node: &Node) -> Option<()> {
         let mut caller = Caller::connect(node.own(Listener::Controller)).await?;
-        // Kafka gives a leader without a majority 1.5 fetch timeouts, and its successor needs one to be elected.
-        let bound = crate::duration(self.plan.cluster.fetch_timeout) * 2;
-        let mut stale: Option<(Instant, u32)> = None;
+        let mut stale: Option<ReplacedLeader> = None;
         let mut earlier = [0; 2];
         loop {
             sleep(POLL * 2).await;
@@ -363,14 +362,10 @@ impl Cluster {
             let newest = self.facts.borrow().controller;
             match (claim.map(|claim| claim.leader_epoch), newest) {
                 (Some(epoch), Some((newer, other))) if epoch < newer => {
-                    // Polls are counted, so that a pause does not use up the bound.
-                    let (since, polls) = stale.get_or_insert((clock::now(), 0));
-                    *polls += 1;
-                    if *polls == bound.div_duration_f64(POLL * 2) as u32 + 2 {
-                        let (id, other, seconds) = (node.id.0, other.0, clock::since(*since).as_secs_f64());
-                        let detail = format!(
-                            "b{id} still leads the quorum in epoch {epoch}, {seconds:.1} s after b{other} leads it in epoch {newer}"
-                        );
+                    let (now, interval) = (Time(self.now().as_nanos() as u64), Span((POLL * 2).as_nanos() as u64));
+                    let stale =
+                        stale.get_or_insert(ReplacedLeader::new(now, self.plan.cluster.fetch_timeout, interval));
+                    if let Some(detail) = stale.check(now, (epoch, node.id), (newer, other)) {
                         self.facts.borrow_mut().findings.push((Property::IsolatedLeaderEnds, None, detail));
                     }
                 }

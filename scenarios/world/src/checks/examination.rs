@@ -11,13 +11,13 @@
 //! | `answers-agree` | DescribeProducers and DescribeLogDirs with the batches | `answers.rs` |
 //! | `answers-agree` | DescribeConfigs with the plan, DescribeTopicPartitions and DescribeQuorum with ground truth | `descriptions.rs` |
 //!
-//! `answers.rs`, `files.rs` and `memory.rs` are in `model/oracles/src/examination`.
+//! These files are in `model/oracles/src/examination`.
 //! With `protocol_rules`, a replica is also examined soon after it was recovered, truncated or cleaned.
 //! `running.rs` makes these comparisons for brokers in other processes.
 
-mod descriptions;
 mod disk;
 pub(crate) mod running;
+mod settings;
 #[cfg(test)]
 mod tests;
 
@@ -26,7 +26,7 @@ use tribunal_contract::{ConnId, Event, NodeId, SortedMap, SortedSet};
 use tribunal_core::Broker;
 use tribunal_language::internal::{Action, Plan};
 use tribunal_model::{Case, Names, Property, Violation};
-use tribunal_oracles::examination::{Ask, Finding, answers, files, memory, stored};
+use tribunal_oracles::examination::{Finding, answers, descriptions, files, memory, stored};
 use tribunal_protocol::{Message, RequestBody, ResponseBody};
 
 use self::answers::Replica;
@@ -60,15 +60,9 @@ pub(crate) fn examine(
             let Err(wrong) = finding else { return };
             let place = partition.map_or_else(String::new, |id| format!("{}: ", names.of_partition(id)));
             let detail = format!("{place}{} {wrong}", names.of_node(node));
-            found.entry(property).or_insert(Violation {
-                property,
-                partition,
-                at,
-                node: Some(node),
-                detail,
-                cause: Vec::new(),
-                subjects: Vec::new(),
-            });
+            found
+                .entry(property)
+                .or_insert(Violation { node: Some(node), ..Violation::new(property, partition, at, detail) });
         };
         let interval = broker.config().log.index_interval_bytes;
         let is_controller = only.is_none() && controller == Some(node) && broker.is_active_controller();
@@ -118,8 +112,9 @@ pub(crate) fn examine(
         if let Some(states) = states {
             let ask = &mut |version, body| ask(kernel, conn, version, body);
             note(Property::AnswersAgree, None, descriptions::partitions(&states, ask));
-            note(Property::AnswersAgree, None, descriptions::settings(plan, altered.as_ref(), node, ask));
-            note(Property::AnswersAgree, None, descriptions::quorum(plan, node, ask));
+            let given = settings::of_topics(plan, altered.as_ref());
+            note(Property::AnswersAgree, None, descriptions::settings(given, altered.is_some(), node, ask));
+            note(Property::AnswersAgree, None, descriptions::quorum(plan.cluster.controller_ids(), node, ask));
         }
     }
     found.into_values().collect()

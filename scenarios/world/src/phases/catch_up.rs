@@ -1,52 +1,24 @@
-//! After the healing, the workloads' own clients must work again. The prober and the auditor are new, so they cannot show that.
+//! Keeps a healed cluster running until the workloads' own clients have caught up, and tells the check where each one is.
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::{NodeId, Time};
 use tribunal_language::internal::{Consumer, From, Group, Isolation, Partitions, Workload};
-use tribunal_model::{Property, Violation};
-use tribunal_reports::words::count;
+use tribunal_model::recovery::{Behind, Standstill};
+use tribunal_oracles::Images;
 
 use super::{Run, STEP};
 use crate::build;
 use crate::node::Node;
 
-/// A client, or with `protocol_rules` a broker, that has not caught up.
-#[derive(PartialEq)]
-struct Behind {
-    node: NodeId,
-    partition: Option<TopicIdPartition>,
-    /// The predicate of a sentence. It changes while the client makes progress.
-    state: String,
-    /// How long the client may wait for a request from before the healing.
-    timeout: Span,
-}
-
 impl Run<'_> {
     /// Waits until every client has caught up with these ends, which the auditor has read, and reports one that stands still.
     pub(super) async fn await_clients(&mut self, ends: &[(TopicIdPartition, i64)], limit: Time) {
-        let (mut last, mut since) = (None, self.kernel.now());
+        let mut standstill = Standstill::new(self.plan.expect.eventually.consume_within, limit);
         while let Some(behind) = self.first_behind(ends) {
+            if let Some(violation) = standstill.check(behind, self.recovery()) {
+                return self.extra.push(violation);
+            }
             let now = self.kernel.now();
-            if last.as_ref() != Some(&behind) {
-                since = now;
-            }
-            let within = self.plan.expect.eventually.consume_within + behind.timeout;
-            if now >= since.min(limit) + within {
-                let (name, waited) = (self.names.of_node(behind.node), now.since(self.ending.healed.unwrap_or(since)));
-                let detail =
-                    format!("{name} {}, {:.1} s after the cluster was healed", behind.state, waited.as_secs_f64());
-                let (property, partition, node) = (Property::NoProgress, behind.partition, Some(behind.node));
-                return self.extra.push(Violation {
-                    property,
-                    partition,
-                    at: now,
-                    node,
-                    detail,
-                    cause: Vec::new(),
-                    subjects: Vec::new(),
-                });
-            }
-            last = Some(behind);
             self.run_to(self.until.map_or(now + STEP, |until| (now + STEP).min(self.zero + until))).await;
             if self.kernel.stop().is_some() || self.is_cut_short() {
                 return;
@@ -81,20 +53,9 @@ impl Run<'_> {
         })
     }
 
-    /// A cluster serves without one of its brokers, and the bounds of the ISR cover only the scenario's topics.
     fn broker_behind(&self, node: NodeId) -> Option<Behind> {
         let (Node::Broker(broker), newest) = (self.kernel.machine(node)?, self.newest_image()?) else { return None };
-        let (id, applied) = (node.0 as i32, broker.image()?.offset());
-        let (partition, state) = if applied < newest.offset() {
-            (None, format!("has applied the metadata only to offset {applied}"))
-        } else if !newest.broker(id)?.is_active() {
-            (None, "is fenced or shutting down".to_owned())
-        } else {
-            let mut own = newest.partitions().filter(|(_, known)| known.has_leader() && known.replicas.contains(&id));
-            let (partition, _) = own.find(|(_, known)| !known.isr.contains(&id))?;
-            (Some(partition), format!("is not in the ISR of {}", self.names.of_partition(partition)))
-        };
-        Some(Behind { node, partition, state, timeout: self.plan.expect.eventually.in_sync_within? })
+        Images::behind(node, broker.image()?, newest, self.plan.expect.eventually.in_sync_within?, &self.names)
     }
 
     fn consumer_behind(&self, node: NodeId, own: &Consumer, ends: &[(TopicIdPartition, i64)]) -> Option<Behind> {
@@ -121,18 +82,11 @@ impl Run<'_> {
                 || topic.cleanup.compacts()
                 || observer.cluster.committed(&self.kernel, id).0 > 0;
             let position = if let Node::Consumer(app) = machine { app.position(index) } else { reading.position };
-            (reading.next.max(position.filter(|_| may_skip)) < Some(end)).then(|| {
-                let place = self.names.of_partition(id);
-                let state = match reading.next {
-                    Some(next) => format!("has read {place} only to offset {next} of {end}"),
-                    None => format!("has read nothing of {place}"),
-                };
-                Behind { node, partition: Some(id), state, timeout: own.request_timeout.times(2) }
-            })
+            let (skipped_to, timeout) = (position.filter(|_| may_skip), own.request_timeout.times(2));
+            self.recovery().consumer_behind(node, (id, end), reading.next, skipped_to, timeout)
         })
     }
 
-    /// The other members take over the partitions of one that never rejoins, so its group catches up without it.
     fn member_behind(&self, node: NodeId, group: &Group) -> Option<Behind> {
         let is_checked = match self.kernel.machine(node)? {
             Node::Listener(listener) => listener.failed().is_none(),
@@ -141,23 +95,16 @@ impl Run<'_> {
             _ => self.attachment().is_some(),
         };
         let last = self.kernel.observer().calls.client(node).and_then(|client| client.last_heartbeat);
-        (is_checked && last.is_none_or(|last| last + group.session_timeout < self.kernel.now())).then(|| Behind {
-            node,
-            partition: None,
-            state: "has no session with its coordinator".to_owned(),
-            timeout: group.request_timeout.times(2) + self.plan.expect.eventually.group_within,
-        })
+        let timeout = group.request_timeout.times(2) + self.plan.expect.eventually.group_within;
+        self.recovery()
+            .member_behind(node, last.map(|last| last + group.session_timeout), timeout)
+            .filter(|_| is_checked)
     }
 
     /// A driven producer reports that itself.
     fn producer_behind(&self, node: NodeId) -> Option<Behind> {
         let Node::Producer(_) = self.kernel.machine(node)? else { return None };
         let pending = self.kernel.observer().calls.client(node)?.pending.len() as u64;
-        (pending > 0).then(|| Behind {
-            node,
-            partition: None,
-            state: format!("has no outcome for {}", count(pending, "send")),
-            timeout: Span::ZERO,
-        })
+        self.recovery().producer_behind(node, pending)
     }
 }

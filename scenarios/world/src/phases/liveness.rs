@@ -1,10 +1,11 @@
 //! The last phases: the cluster is healed and must serve again; then everything is read.
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{SortedSet, Span, Time};
+use tribunal_contract::{NodeId, SortedSet, Span, Time};
 use tribunal_core::MetadataImage;
 use tribunal_language::internal::{Group, SCHEMAS, Workload};
-use tribunal_model::{Case, Entity, Progress, Property, Subject, Violation};
+use tribunal_model::recovery::{self, GroupReader, Lag, Recovery};
+use tribunal_model::{Case, Progress, Property, Violation};
 use tribunal_patterns::ListenerNode;
 use tribunal_protocol::{ErrorCode, Str};
 use tribunal_sim::Fault;
@@ -12,7 +13,6 @@ use tribunal_sim::Fault;
 use super::{Run, STEP};
 use crate::apps::{ConsumerInput, MemberApp, ProducerInput, RegistryInput, Rule};
 use crate::build::ADMIN;
-use crate::checks::bounds;
 use crate::faults::triggers::Triggers;
 use crate::node::{Node, NodeInput};
 use crate::{Duty, build};
@@ -32,7 +32,7 @@ enum Reader<'r> {
     StandIn(&'r Duty),
 }
 
-impl Reader<'_> {
+impl GroupReader for Reader<'_> {
     fn failed(&self) -> Option<ErrorCode> {
         match self {
             Reader::Listener(listener) => listener.failed(),
@@ -58,8 +58,8 @@ impl Reader<'_> {
     }
 }
 
-/// Who has not caught up: the property, the reason, the group, and the records that it has not read.
-type Lagging<'p> = (Property, String, Option<&'p Group>, Option<(TopicIdPartition, i64, i64)>);
+/// Who has not caught up, with the workload if it is a group.
+type Lagging<'p> = (Lag, Option<&'p Group>);
 
 impl<'p> Run<'p> {
     /// Heals the cluster, requires that every partition serves again, and reads everything.
@@ -104,7 +104,7 @@ impl<'p> Run<'p> {
         for &node in &self.nodes.registries {
             self.kernel.input(node, NodeInput::Registry(RegistryInput::Stop));
         }
-        self.drain_outboxes(healed);
+        self.drain_outboxes();
         match self.serving().is_none_or(|serving| serving.probes) {
             true => _ = self.kernel.start(self.nodes.prober),
             false => self.kernel.observer_mut().checks.progress.clear(),
@@ -132,7 +132,7 @@ impl<'p> Run<'p> {
             }
             if turn.is_multiple_of(OPERATOR) {
                 self.faults.revive_all(&mut self.kernel);
-                self.drain_outboxes(healed);
+                self.drain_outboxes();
                 self.probe_again();
             }
             // What an outbox sends late, groups can read only then.
@@ -142,7 +142,7 @@ impl<'p> Run<'p> {
             if let Some((deadline, waiting)) = &mut out_of_sync
                 && now <= *deadline
             {
-                waiting.retain(|id| !bounds::is_in_sync(self.kernel.observer(), *id, &self.faults.buried));
+                waiting.retain(|id| !self.is_in_sync(*id, &self.faults.buried));
             }
             let in_sync = out_of_sync.as_ref().is_none_or(|(deadline, left)| left.is_empty() || now >= *deadline);
             let progress = &self.kernel.observer().checks.progress;
@@ -181,28 +181,14 @@ impl<'p> Run<'p> {
                 self.kernel.input(self.nodes.auditor, NodeInput::Consumer(ConsumerInput::ReadToEnd { targets }));
             }
             if asked.is_some() && self.has_audited() {
-                if let Some((property, why, group, records)) = lagging {
-                    let subjects =
-                        Vec::from_iter(group.map(|group| Subject {
-                            records,
-                            entity: Some(Entity::Group(group.group.as_str().into())),
-                        }));
+                if let Some((lag, group)) = lagging {
                     self.ending.is_stuck = true;
-                    let within = expected.group_within;
-                    let detail =
-                        format!("{why}, {within:?} after the cluster was healed at {} s", self.names.seconds(healed));
-                    let cause =
-                        group.map_or(Vec::new(), |group| self.kernel.observer().checks.deliveries.recent(&group.group));
-                    let detail = detail + &group.and_then(slow_polls).unwrap_or_default();
-                    self.extra.push(Violation {
-                        property,
-                        partition: None,
-                        at: now,
-                        node: None,
-                        detail,
-                        cause,
-                        subjects,
-                    });
+                    let mut violation = self.recovery().stuck(lag, expected.group_within);
+                    if let Some(group) = group {
+                        violation.cause = self.kernel.observer().checks.deliveries.recent(&group.group);
+                        violation.detail.extend(slow_polls(group));
+                    }
+                    self.extra.push(violation);
                 } else {
                     let ends = Vec::from_iter(audited.iter().copied().zip(asked.into_iter().flatten()));
                     self.await_clients(&ends, limit).await;
@@ -234,7 +220,21 @@ impl<'p> Run<'p> {
             .collect();
         self.extra.extend(unserved);
         let left = out_of_sync.into_iter().flat_map(|(_, left)| left);
-        self.extra.extend(left.map(|id| bounds::not_in_sync(self.kernel.observer(), id, now, &expected, &self.names)));
+        self.extra.extend(Vec::from_iter(left.map(|id| self.not_in_sync(id))));
+    }
+
+    pub(super) fn recovery(&self) -> Recovery<'_> {
+        let now = self.kernel.now();
+        Recovery::new(self.ending.healed.unwrap_or(now), now, &self.names)
+    }
+
+    pub(super) fn is_in_sync(&self, id: TopicIdPartition, down: &[NodeId]) -> bool {
+        recovery::is_in_sync(self.kernel.observer().known.partitions.get(&id), down)
+    }
+
+    pub(super) fn not_in_sync(&self, id: TopicIdPartition) -> Violation {
+        let within = self.plan.expect.eventually.in_sync_within.unwrap_or_default();
+        self.recovery().not_in_sync(id, self.kernel.observer().known.partitions.get(&id), within)
     }
 
     /// The high watermarks that are below their log ends.
@@ -383,44 +383,16 @@ impl<'p> Run<'p> {
                     _ => None,
                 })
                 .collect();
-            let name = &group.group;
             // A member that was still shutting down when the cluster was healed is down only for the moment.
             if members.is_empty() && nodes.iter().all(|node| self.faults.buried.contains(node)) {
                 continue;
             }
-            // Where two members have one instance id, the earlier one has been replaced.
-            let twins = group.instances.map_or(0, |instances| group.members.saturating_sub(instances)) as usize;
-            let fenced = members.iter().filter(|member| member.failed() == Some(ErrorCode::FencedInstanceId)).count();
-            let replaced = |error: &ErrorCode| fenced <= twins && *error == ErrorCode::FencedInstanceId;
-            let failed = members.iter().filter_map(|member| member.failed()).find(|error| !replaced(error));
-            if let Some(error) = failed {
-                let is_fenced = error == ErrorCode::FencedInstanceId;
-                let property = if is_fenced { Property::StaticMemberFenced } else { Property::GroupStuck };
-                return Some((
-                    property,
-                    format!("a member of {name} cannot go on: {}", error.name()),
-                    Some(group),
-                    None,
-                ));
-            }
-            for (id, target) in partitions.iter().zip(targets) {
-                let Some(topic) =
-                    self.names.of_topic(*id).filter(|topic| group.topics.iter().any(|name| name == topic))
-                else {
-                    continue;
-                };
-                let partition = (Str::from(topic), id.partition);
-                if !members.iter().any(|member| member.has_reached(&partition, *target)) {
-                    let position = members.iter().filter_map(|member| member.position(&partition)).max();
-                    let at = match position {
-                        Some(position) if position >= *target => {
-                            format!("has fetched all of {topic}/{} but has not finished processing it", id.partition)
-                        }
-                        Some(position) => format!("has read {topic}/{} to {position} of {target}", id.partition),
-                        None => format!("does not read {topic}/{}", id.partition),
-                    };
-                    return Some((Property::GroupStuck, format!("{name} {at}"), Some(group), Some((*id, 0, *target))));
-                }
+            let replaceable = group.instances.map_or(0, |instances| group.members.saturating_sub(instances)) as usize;
+            let is_read =
+                |id| self.names.of_topic(id).is_some_and(|topic| group.topics.iter().any(|name| name == topic));
+            let ends = partitions.iter().copied().zip(targets.iter().copied()).filter(|(id, _)| is_read(*id));
+            if let Some(lag) = self.recovery().group_lag(&group.group, &members, replaceable, ends) {
+                return Some((lag, Some(group)));
             }
         }
         None
@@ -432,14 +404,9 @@ impl<'p> Run<'p> {
         let (_, &end) = partitions.iter().zip(targets).find(|(id, _)| id.topic == topic)?;
         self.nodes.registries.iter().find_map(|&node| {
             let Some(Node::Registry(app, _)) = self.kernel.machine(node) else { return None };
-            let (registry, name) = (app.registry(), self.names.of_node(node));
-            let why = match registry.position() {
-                position if position < end => format!("{name} has read {SCHEMAS} to {position} of {end}"),
-                _ if registry.state().needs_repairs() => format!("{name} has not repaired {SCHEMAS} after a race"),
-                _ if !app.is_idle() => format!("{name} has not answered every request"),
-                _ => return None,
-            };
-            Some((Property::RegistryStuck, why, None, None))
+            let (read, needs_repairs) =
+                ((SCHEMAS, app.registry().position(), end), app.registry().state().needs_repairs());
+            Some((self.recovery().registry_lag(node, read, needs_repairs, app.is_idle())?, None))
         })
     }
 

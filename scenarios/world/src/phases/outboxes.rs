@@ -1,7 +1,6 @@
 //! The end of applications with an outbox: once the cluster is healed, they must send or report what they have.
 
-use tribunal_contract::{NodeId, Span, Time};
-use tribunal_model::{Property, Violation};
+use tribunal_contract::{NodeId, Span};
 use tribunal_sim::Fault;
 
 use super::Run;
@@ -14,29 +13,17 @@ impl Run<'_> {
     }
 
     /// Ends their requests, and starts those that are down. One that is not done in time is a violation, and is ended.
-    pub(super) fn drain_outboxes(&mut self, healed: Time) {
-        let (now, within) = (self.kernel.now(), self.outboxes_within());
+    pub(super) fn drain_outboxes(&mut self) {
+        let within = self.outboxes_within();
         self.outboxes.iter().for_each(|(_, app)| app.is_closed.set(true));
         for node in self.undrained().collect::<Vec<_>>() {
-            if now < healed + within {
+            let Some(violation) = self.recovery().check_outbox(node, within) else {
                 self.kernel.apply(Fault::Restart { node });
                 continue;
-            }
+            };
             self.kernel.apply(Fault::Crash { node });
             self.outboxes.retain(|(other, _)| *other != node);
-            let (name, healed) = (self.names.of_node(node), self.names.seconds(healed));
-            let detail =
-                format!("{name} has messages to send or report, {within:?} after the cluster was healed at {healed} s");
-            let property = Property::OutboxStuck;
-            self.extra.push(Violation {
-                property,
-                partition: None,
-                at: now,
-                node: Some(node),
-                detail,
-                cause: Vec::new(),
-                subjects: Vec::new(),
-            });
+            self.extra.push(violation);
         }
     }
 

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::Span;
 use tribunal_language::internal::{Acks, Commit, Workload};
-use tribunal_model::{Property, Violation};
+use tribunal_model::Violation;
 use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Mode, Ran};
 
@@ -17,8 +17,6 @@ use crate::real::{self, Order, RealCluster};
 
 /// The time for a healed cluster's processes to start. The bounds of progress count from then.
 const STARTS_WITHIN: Span = Span::from_secs(90);
-/// The time that a coordinator gets to abort a transaction after its timeout.
-const ABORTS_WITHIN: Span = Span::from_secs(5);
 
 impl Run<'_> {
     pub(super) fn real(&self) -> Option<Rc<dyn RealCluster>> {
@@ -108,31 +106,12 @@ impl Run<'_> {
                     _ => None,
                 },
             );
-        let (at, facts) = (self.kernel.now(), real.facts().borrow());
-        let Some(timeout) = timeouts.max().filter(|timeout| {
-            at > since + *timeout + ABORTS_WITHIN + crate::build::broker_settings(self.plan).transactions.abort_interval
-        }) else {
-            return false;
-        };
-        let Some((id, offsets)) = facts.offsets.iter().find(|(_, offsets)| offsets.stable < offsets.high_watermark)
-        else {
-            return false;
-        };
-        let (called, real::Offsets { stable, high_watermark, .. }) = (self.names.of_partition(*id), offsets);
-        let detail = format!(
-            "{called}: the last stable offset stays at {stable} of {high_watermark} for longer than the transaction timeout of {timeout:?}"
-        );
-        let (property, partition) = (Property::HangingTransaction, Some(*id));
-        self.extra.push(Violation {
-            property,
-            partition,
-            at,
-            node: None,
-            detail,
-            cause: Vec::new(),
-            subjects: Vec::new(),
+        let Some(timeout) = timeouts.max() else { return false };
+        let abort_interval = crate::build::broker_settings(self.plan).transactions.abort_interval;
+        let found = real.facts().borrow().offsets.iter().find_map(|(id, one)| {
+            self.recovery().check_stable_offset((*id, one.stable, one.high_watermark), since, timeout, abort_interval)
         });
-        true
+        found.map(|violation| self.extra.push(violation)).is_some()
     }
 
     /// Takes the violations that the cluster has found.
@@ -141,16 +120,9 @@ impl Run<'_> {
         let Some(attached) = self.attachment() else { return };
         for (property, partition, detail) in std::mem::take(&mut attached.facts().borrow_mut().findings) {
             let at = self.kernel.now();
-            self.kernel.observer_mut().found(Violation {
-                property,
-                partition,
-                at,
-                node: None,
-                detail,
-                cause: Vec::new(),
-                subjects: Vec::new(),
-            });
+            self.kernel.observer_mut().found(Violation::new(property, partition, at, detail));
         }
+        self.kernel.observer().checks.invariants.truth().excused().take_from(&attached.facts().borrow().excused);
     }
 
     /// Ends the brokers and compares their files.

@@ -13,7 +13,6 @@ pub use self::control::Control;
 use self::results::ProgramResults;
 use super::{Run, STEP};
 use crate::capabilities::Feature;
-use crate::checks::bounds::{is_in_sync, not_in_sync};
 use crate::checks::observer::Observer;
 use crate::real::{FOREIGN, Serving};
 
@@ -179,7 +178,7 @@ impl Run<'_> {
         self.kernel.observer_mut().triggers = Default::default();
         self.await_brokers().await;
         let healed = *self.ending.healed.insert(self.kernel.now());
-        let lags = |run: &Self, id: TopicIdPartition| !is_in_sync(run.kernel.observer(), id, &run.faults.buried);
+        let lags = |run: &Self, id: TopicIdPartition| !run.is_in_sync(id, &run.faults.buried);
         let is_settled = |run: &Self| {
             let observer = run.kernel.observer();
             observer
@@ -191,11 +190,9 @@ impl Run<'_> {
         while !is_settled(self) && self.kernel.now() < healed + within && self.kernel.stop().is_none() {
             self.run_to(self.kernel.now() + STEP).await;
         }
-        let (observer, now) = (self.kernel.observer(), self.kernel.now());
+        let observer = self.kernel.observer();
         let late = observer.known.partitions.keys().filter(|id| serving.in_sync_within.is_some() && lags(self, **id));
-        self.extra.extend(Vec::from_iter(
-            late.map(|id| not_in_sync(observer, *id, now, &plan.expect.eventually, &self.names)),
-        ));
+        self.extra.extend(Vec::from_iter(late.map(|id| self.not_in_sync(*id))));
     }
 }
 

@@ -1,9 +1,7 @@
 //! The clients of a plan that run through real client libraries. `tribunal-live` has their drivers.
 
-use std::collections::BTreeMap;
-
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, Span, Time};
+use tribunal_contract::NodeId;
 use tribunal_language::internal::{Action, Client, From, Plan, Workload};
 
 use crate::apps::{ClientOptions, ConsumerAppConfig, MemberAppConfig, ProducerAppConfig};
@@ -49,26 +47,6 @@ pub struct LibraryEvidence {
     pub violated: Vec<tribunal_model::Property>,
     /// A sentence for each kind of difference.
     pub details: Vec<String>,
-}
-
-/// A time in which some brokers are stopped, no leader changes, and all other nodes are undisturbed.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct Outage {
-    /// Its start.
-    pub since: Time,
-    /// Its length so far.
-    pub lasts: Span,
-    /// The names of the stopped brokers.
-    pub stopped: Vec<String>,
-    /// Whether the host of one does not even refuse connections.
-    pub is_silent: bool,
-    /// The high watermarks of the partitions that have a leader.
-    pub ends: BTreeMap<TopicIdPartition, i64>,
-    /// Whether every group has a coordinator that can write.
-    pub serves_groups: bool,
-    /// Whether every transaction has one, and every partition accepts writes.
-    pub serves_transactions: bool,
 }
 
 /// The clients that have a driver.

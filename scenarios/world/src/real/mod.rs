@@ -19,13 +19,14 @@ use std::time::Duration;
 use tribunal_common::{Obs, SaferPath, TopicIdPartition};
 use tribunal_contract::{Disk, Effects, Event, Machine, NodeId, Time, TimerId};
 use tribunal_language::internal::Plan;
-use tribunal_model::{Names, Property};
+use tribunal_model::libraries::Outage;
+use tribunal_model::{ExcuseUses, Names, Property};
 use tribunal_protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use tribunal_protocol::{Message, RequestBody, Str, Uuid};
 use tribunal_reports::{Answer, ReportError};
 use tribunal_sim::Fault;
 
-pub use self::drivers::{DrivenClient, LibraryEvidence, Outage, Work, driven_clients, driver_refusal};
+pub use self::drivers::{DrivenClient, LibraryEvidence, Work, driven_clients, driver_refusal};
 pub use self::processes::{Nodes, ProcessControl, Processes, simulate};
 pub use self::program::{Program, Serving, Signal, aimed_at_app};
 pub(crate) use self::support::{is_checked, is_observed, notes};
@@ -142,6 +143,8 @@ pub struct Facts {
     pub news: Vec<(NodeId, News)>,
     /// The violations that the cluster has found itself.
     pub findings: Vec<(Property, Option<TopicIdPartition>, String)>,
+    /// The cases that its checks have excused since the run last asked.
+    pub excused: ExcuseUses,
     /// The properties that only the cluster checks, each with its number of cases and what those are.
     pub checked: BTreeMap<Property, (u64, &'static str)>,
     /// The settings that faults have written into each broker's `server.properties`.

@@ -220,7 +220,9 @@ fn settings_and_voters_are_those_of_the_plan() {
         });
         let results = vec![configs::DescribeConfigsResult { configs: configs.into(), ..Default::default() }];
         let answer = configs::DescribeConfigsResponse { results, ..Default::default() };
-        descriptions::settings(&plan, altered, NodeId(1), &mut |_, _| Some(answer.clone().into()))
+        descriptions::settings(settings::of_topics(&plan, altered), altered.is_some(), NodeId(1), &mut |_, _| {
+            Some(answer.clone().into())
+        })
     };
     let altered = std::collections::BTreeMap::from([(("orders".into(), "retention.ms".into()), "7000".into())]);
     assert_eq!(after(Some(&altered), "7000", 2, ""), Ok(()));
@@ -231,7 +233,9 @@ fn settings_and_voters_are_those_of_the_plan() {
     says(judged("6000", 2), "retention.ms of orders as 6000, and it was set to 5000");
     says(judged("5000", 5), "as false, which is not of its type 5");
     says(
-        descriptions::quorum(&plan, NodeId(1), &mut |_, _| Some(DescribeQuorumResponse::default().into())),
+        descriptions::quorum(plan.cluster.controller_ids(), NodeId(1), &mut |_, _| {
+            Some(DescribeQuorumResponse::default().into())
+        }),
         "and voters []",
     );
 }

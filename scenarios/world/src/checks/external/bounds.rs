@@ -7,6 +7,7 @@ use tribunal_common::{ClientKind, ClientObs, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_language::internal::Plan;
 use tribunal_model::Property::*;
+use tribunal_model::processes::{STOPS_WITHIN, Shutdown};
 use tribunal_model::{Case, Invariants, Names, PolledCluster, RunEvent, Service};
 
 use super::{ExternalChecks, Input};
@@ -21,8 +22,6 @@ const SENDS: Input = Input("sent record", &[ServedInTime]);
 const RESPONDS_WITHIN: Span = Span::from_secs(2);
 /// What a real process gets beyond the bounds of a simulated one.
 const ALLOWANCE: Span = Span::from_secs(15);
-/// The time for an undisturbed shutdown: twice Kafka's `request.timeout.ms`.
-const STOPS_WITHIN: Span = Span::from_secs(60);
 
 /// The time since which no fault has affected these nodes and their links. `None` if one does now.
 type Undisturbed<'a> = &'a dyn Fn(&[NodeId]) -> Option<Time>;
@@ -50,8 +49,7 @@ pub(super) struct Broker {
     pub(super) responded: Time,
     pub(super) described_quorum: Time,
     responsive_since: Option<Time>,
-    /// The time since which nothing has held up its shutdown.
-    may_stop_since: Option<Time>,
+    shutdown: Shutdown,
 }
 
 pub(super) struct Bounds {
@@ -147,10 +145,9 @@ impl ExternalChecks {
         self.bounds.fetches += 1;
     }
 
-    /// Whether the bound of a broker's shutdown is running. Killing the process would hide a violation.
+    /// Whether the bound of a broker's shutdown is running.
     pub fn awaits_shutdown(&self, node: NodeId) -> bool {
-        let since = self.bounds.brokers.get(&node).and_then(|broker| broker.may_stop_since);
-        since.is_some_and(|since| self.now.since(since) <= STOPS_WITHIN)
+        self.bounds.brokers.get(&node).is_some_and(|broker| broker.shutdown.is_awaited(self.now))
     }
 
     /// The longest time that a healed cluster needs to show whether it keeps its bounds. Zero if none is running.
@@ -204,31 +201,25 @@ impl ExternalChecks {
         self.results.count(&VOTERS, 1);
     }
 
-    /// A controlled shutdown needs a majority of the voters, and waits for the other brokers to learn of it.
     fn look_at_shutdowns(&mut self, undisturbed: Undisturbed<'_>) {
         let (now, voters) = (self.now, self.voters());
         let responsive = self.bounds.brokers.iter().filter(|(_, broker)| broker.responsive_since.is_some());
         let responsive: Vec<NodeId> = responsive.map(|(node, _)| *node).collect();
         let mut hanging = Vec::new();
         for (&node, broker) in &mut self.bounds.brokers {
-            let before = broker.may_stop_since.take();
             if broker.state != ProcessState::Stopping {
+                broker.shutdown = Shutdown::default();
                 continue;
             }
-            let needed = [&responsive[..], &[node]].concat();
-            // The run does not wait for a shutdown that it would excuse.
-            if self.results.events.truth().excuses(NoProgress, Case::BoundOf(&needed)) {
-                broker.state = ProcessState::Unready;
-                continue;
-            }
-            let votes = needed.iter().filter(|node| voters.contains(&(node.0 as i32))).count();
-            let since = undisturbed(&needed).filter(|_| votes > voters.len() / 2);
-            broker.may_stop_since = since.map(|since| since.max(before.unwrap_or(now)));
-            hanging.extend(broker.may_stop_since.filter(|since| now.since(*since) > STOPS_WITHIN).map(|_| node));
+            let (needed, truth) = ([&responsive[..], &[node]].concat(), self.results.events.truth());
+            hanging.extend(
+                broker
+                    .shutdown
+                    .check(now, &needed, undisturbed(&needed), &voters, truth)
+                    .err()
+                    .map(|what| (node, what)),
+            );
         }
-        for node in hanging {
-            let what = format!("does not finish its shutdown, and no fault has held it up for {STOPS_WITHIN:?}");
-            self.report(NoProgress, None, node, &what);
-        }
+        hanging.into_iter().for_each(|(node, what)| self.report(NoProgress, None, node, &what));
     }
 }

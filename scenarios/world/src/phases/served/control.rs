@@ -13,7 +13,6 @@ use tribunal_sim::Mode;
 
 use super::{ProgramResults, Stage};
 use crate::apps::ProducerInput;
-use crate::checks::bounds::is_in_sync;
 use crate::faults::Task;
 use crate::faults::fault_log::outlasts_healing;
 use crate::node::{Node, NodeInput};
@@ -295,7 +294,7 @@ impl Control<'_, '_> {
             self.0.faults.brokers.iter().partition(|node| matches!(kernel.mode(**node), Mode::Down | Mode::Off));
         self.0.temporary().iter().all(is_mild)
             && up.iter().all(|node| observer.cluster.is_registered(kernel, *node))
-            && observer.known.partitions.keys().all(|id| is_in_sync(observer, *id, &down))
+            && observer.known.partitions.keys().all(|id| self.0.is_in_sync(*id, &down))
     }
 }
 

@@ -5,16 +5,12 @@ use std::collections::BTreeMap;
 use tribunal_common::{PartitionState, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_core::MetadataImage;
-use tribunal_language::internal::{Action, Plan, Topic};
 use tribunal_protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use tribunal_protocol::messages::describe_quorum_request::{DescribeQuorumRequest, PartitionData, TopicData};
 use tribunal_protocol::messages::describe_topic_partitions_request::{Cursor, DescribeTopicPartitionsRequest};
 use tribunal_protocol::{ResponseBody, Str};
 
-use super::{Ask, Finding, SAMPLE};
-use crate::apps::AdminInput;
-use crate::build;
-use crate::faults::topic_actions;
+use super::{Ask, Finding};
 
 /// The kinds of resources in DescribeConfigs.
 const TOPIC: i8 = 2;
@@ -22,19 +18,19 @@ const BROKER: i8 = 4;
 /// The source of a setting that a topic has itself (KIP-226).
 const OF_THE_TOPIC: i8 = 1;
 
-/// The last value of each altered setting, by topic and name, if that is certain.
-type Altered<'a> = Option<&'a BTreeMap<(Str, Str), Str>>;
+/// The values that each setting may have.
+pub type Given = BTreeMap<Str, Vec<Str>>;
 
 /// The partitions that a broker knows, each with its committed state if the broker has that one.
-pub(super) type States = SortedMap<TopicIdPartition, Option<PartitionState>>;
+pub type States = SortedMap<TopicIdPartition, Option<PartitionState>>;
 
-pub(super) fn states(image: &MetadataImage, committed: &BTreeMap<TopicIdPartition, PartitionState>) -> States {
+pub fn states(image: &MetadataImage, committed: &BTreeMap<TopicIdPartition, PartitionState>) -> States {
     let state = |id, epoch| committed.get(&id).filter(|state| state.partition_epoch == epoch).cloned();
     image.partitions().map(|(id, known)| (id, state(id, known.partition_epoch))).collect()
 }
 
 /// The pages of DescribeTopicPartitions have every partition once, as it was committed (KIP-966).
-pub(super) fn partitions(states: &States, ask: Ask<'_>) -> Finding {
+pub fn partitions(states: &States, ask: Ask<'_>) -> Finding {
     let mut left: SortedMap<_, _> = states.iter().collect();
     let (mut cursor, response_partition_limit) = (None, states.len() as i32 / 3 + 1);
     for _ in 0..=states.len() {
@@ -64,10 +60,10 @@ pub(super) fn partitions(states: &States, ask: Ask<'_>) -> Finding {
     }
 }
 
-/// A topic has the settings that it was created with or was given later, and each value is of its type (KIP-569). If it is certain
-/// what was `altered`, the topic has the last of those values, and no other setting of its own.
-pub(super) fn settings(plan: &Plan, altered: Altered<'_>, node: NodeId, ask: Ask<'_>) -> Finding {
-    let topics = plan.topics.iter().take(SAMPLE).map(|topic| (TOPIC, topic.name.clone(), given(plan, topic, altered)));
+/// A topic has the settings that it was created with or was given later, and each value is of its type (KIP-569). If the given
+/// ones `are_complete`, the topic has no other setting of its own.
+pub fn settings(topics: Vec<(String, Given)>, are_complete: bool, node: NodeId, ask: Ask<'_>) -> Finding {
+    let topics = topics.into_iter().map(|(name, given)| (TOPIC, name, given));
     let id = BTreeMap::from([(Str::from_static("node.id"), vec![Str::from(node.0.to_string())])]);
     for (resource_type, name, given) in topics.chain([(BROKER, node.0.to_string(), id)]) {
         let resource =
@@ -80,7 +76,7 @@ pub(super) fn settings(plan: &Plan, altered: Altered<'_>, node: NodeId, ask: Ask
         };
         let name = if resource_type == TOPIC { name } else { "itself".to_owned() };
         let foreign = said.iter().find(|said| said.config_source == OF_THE_TOPIC && !given.contains_key(&said.name));
-        if let Some(foreign) = foreign.filter(|_| altered.is_some()) {
+        if let Some(foreign) = foreign.filter(|_| are_complete) {
             return Err(format!(
                 "describes {} as a setting of {name}, and nobody has set it since its creation",
                 foreign.name
@@ -116,30 +112,6 @@ pub(super) fn settings(plan: &Plan, altered: Altered<'_>, node: NodeId, ask: Ask
     Ok(())
 }
 
-/// For each setting that a topic was created with: that value, and those that faults may have given it.
-fn given(plan: &Plan, topic: &Topic, altered: Altered<'_>) -> BTreeMap<Str, Vec<Str>> {
-    // Kafka describes no internal setting.
-    let created =
-        build::creatable_topic(topic).configs.into_iter().filter(|config| !config.name.starts_with("internal."));
-    let mut given: BTreeMap<_, _> = created.map(|config| (config.name, Vec::from_iter(config.value))).collect();
-    if let Some(altered) = altered {
-        let own = altered.iter().filter(|((name, _), _)| name.as_str() == topic.name);
-        given.extend(own.map(|((_, key), value)| (key.clone(), vec![value.clone()])));
-        return given;
-    }
-    let commands = plan.faults.iter().filter_map(|fault| match &fault.action {
-        Action::AlterTopic(alter) if alter.topic == topic.name => Some(topic_actions::alter_topic(alter)),
-        _ => None,
-    });
-    for command in commands.flatten() {
-        let AdminInput::AlterTopic { configs, .. } = command else { continue };
-        for (key, value) in configs {
-            given.entry(key).and_modify(|values| values.push(value));
-        }
-    }
-    given
-}
-
 fn is_of_type(value: &str, config_type: i8) -> bool {
     match config_type {
         1 => value.parse::<bool>().is_ok(),
@@ -150,7 +122,7 @@ fn is_of_type(value: &str, config_type: i8) -> bool {
 }
 
 /// The quorum's leader names itself and all voters (KIP-595).
-pub(super) fn quorum(plan: &Plan, node: NodeId, ask: Ask<'_>) -> Finding {
+pub fn quorum(planned: impl Iterator<Item = u32>, node: NodeId, ask: Ask<'_>) -> Finding {
     let topic =
         TopicData { topic_name: Str::from_static("__cluster_metadata"), partitions: vec![PartitionData::default()] };
     // A member holds its answers back while it writes its state.
@@ -160,7 +132,7 @@ pub(super) fn quorum(plan: &Plan, node: NodeId, ask: Ask<'_>) -> Finding {
     };
     let said = answer.topics.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
     let voters: Vec<u32> = said.current_voters.iter().map(|voter| voter.replica_id as u32).collect();
-    match said.leader_id == node.0 as i32 && voters.iter().copied().eq(plan.cluster.controller_ids()) {
+    match said.leader_id == node.0 as i32 && voters.iter().copied().eq(planned) {
         true => Ok(()),
         false => {
             Err(format!("leads the quorum, and describes it with leader {} and voters {voters:?}", said.leader_id))
