@@ -5,8 +5,8 @@
 
 use tribunal_contract::Span;
 use tribunal_language::internal::{
-    Action, After, AlterBroker, Fault, KafkaAction, ProcessFault, Rate, RequestFault, Scenario, ScenarioFault, Target,
-    Workload,
+    Action, After, AlterBroker, ClientKind, Clock, Fault, KafkaAction, Offset, Partition, ProcessFault, Rate,
+    RequestFault, Scenario, ScenarioFault, SpanRange, Target, Topic, Workload,
 };
 use tribunal_protocol::ApiKey;
 use tribunal_world::capabilities::Feature;
@@ -98,7 +98,7 @@ const HINDRANCES: [Part; 16] = [
     StalledFollowers,
     StalledFollowers,
 ];
-const CHANGES: [Part; 10] = [
+const CHANGES: [Part; 11] = [
     Of(AlterTopic),
     Of(DeleteRecords),
     Of(Elect),
@@ -108,6 +108,7 @@ const CHANGES: [Part; 10] = [
     Of(Recreate),
     Of(Reset),
     Requests,
+    Settings,
     Settings,
 ];
 const STOPS: [Part; 9] = [
@@ -136,20 +137,24 @@ pub(crate) fn extend(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntSco
         add(scenario, draws.below(LAST_EPISODE / 2), draws.sample(action(&shape, Restarts, false)));
     }
     while at < LAST_EPISODE {
-        let (broker, lasts) =
-            (draws.sample(faults::broker(&shape, false)), draws.pick(&[600, 1_500, 3_000, 3_000, 8_000]));
+        // Faults interact only if they meet in one partition, and mostly on one broker.
+        let partition = draws.sample(faults::partition(&shape));
+        let (leader, follower) = (Target::Leader(partition.clone()), Target::Follower(partition.clone()));
+        let any = draws.sample(faults::broker(&shape, false));
+        let broker = draws.pick(&[&leader, &leader, &follower, &Target::Controller, &any]);
+        let lasts = draws.pick(&[600, 1_500, 3_000, 5_000, 8_000]);
         let changed = at + lasts / 2 + draws.below(lasts / 2);
         let stopped = changed + draws.pick(&[0, 20, 100, 600]);
-        let parts = [(&hindrances, at, 100), (&hindrances, at, 50), (&changes, changed, 90), (&stops, stopped, 50)];
+        let parts = [(&hindrances, at, 100), (&hindrances, at, 50), (&changes, changed, 90), (&stops, stopped, 60)];
         for (parts, time, percent) in parts {
             let span = Span::from_millis((at + lasts).saturating_sub(time) + 600);
-            let drawn = draws.pick(parts).draw(scenario, &shape, span, draws);
+            let drawn = draws.pick(parts).draw(scenario, &shape, &partition, span, draws);
             let Some(mut action) = drawn.filter(|_| draws.percent(percent)) else { continue };
             if !matches!(action, Action::Request(_))
                 && let [target] = &mut action.targets_mut()[..]
-                && draws.percent(70)
+                && draws.percent(80)
             {
-                target.clone_from(&broker);
+                target.clone_from(broker);
             }
             add(scenario, time, action);
         }
@@ -175,6 +180,7 @@ fn prepare(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntScope) {
             }
         }
     }
+    vary_timestamps(scenario, draws);
     let Scenario { cluster, topics, .. } = scenario;
     // Otherwise the fault atlas spares brokers nearly every loss of data, and an ISR shrinks in few episodes.
     if cluster.first_brokers() >= 3 && draws.percent(75) {
@@ -189,8 +195,41 @@ fn prepare(scenario: &mut Scenario, draws: &mut Draws, scope: &HuntScope) {
     }
 }
 
+/// At this low rate, every batch would have one record of the present time.
+fn vary_timestamps(scenario: &mut Scenario, draws: &mut Draws) {
+    const DAY: Span = Span::from_secs(86_400);
+    let keeps_all = |topic: &Topic| topic.retention_ms.is_none() && !topic.cleanup.compacts();
+    let may_be_old = scenario.topics.iter().all(keeps_all) && !requests::coordinated(scenario).1;
+    let Workload::Producer(own) = &mut scenario.workloads[0] else { return };
+    if own.transactional_id.is_none() && draws.percent(50) {
+        own.linger = Span::from_millis(600);
+        own.delivery_timeout = own.delivery_timeout + own.linger;
+    }
+    match draws.below(5) {
+        // Old records are sent again, beyond the default retention. A producer expires by the timestamps of its records.
+        0 if may_be_old => {
+            own.timestamp_lag = Some(SpanRange { min: DAY.times(8), max: DAY.times(9) });
+            scenario.cluster.settings.set("producer.id.expiration.ms", DAY.times(10).as_millis());
+        }
+        // The producer's clock is ahead, so the greatest timestamp is not that of the last record.
+        1 => {
+            own.timestamp_lag = Some(SpanRange { min: Span::ZERO, max: Span::from_secs(3) });
+            let (broker, offset) = (Target::Client(ClientKind::Producer, 0), Offset(Span::from_secs(60).0 as i64));
+            add(scenario, 0, Action::Clock(Clock { broker, offset, drift_ppm: 0 }));
+        }
+        _ => {}
+    }
+}
+
 impl Part {
-    fn draw(self, scenario: &Scenario, shape: &Shape, lasts: Span, draws: &mut Draws) -> Option<Action> {
+    fn draw(
+        self,
+        scenario: &Scenario,
+        shape: &Shape,
+        partition: &Partition,
+        lasts: Span,
+        draws: &mut Draws,
+    ) -> Option<Action> {
         let process = ProcessFault { of: Target::Any, ..ProcessFault::default() };
         Some(match self {
             Of(Cut | Reassign | Reset | SlowLink) | StalledFollowers if shape.brokers == 1 => return None,
@@ -206,8 +245,7 @@ impl Part {
                 Action::Request(RequestFault { api, late, percent: Some(50), times: 6, ..RequestFault::default() })
             }
             StalledFollowers => {
-                let partition = draws.sample(faults::partition(shape));
-                let (topic, from) = (Some(partition.topic.clone()), Some(Target::Followers(partition)));
+                let (topic, from) = (Some(partition.topic.clone()), Some(Target::Followers(partition.clone())));
                 let fetches = RequestFault { api: ApiKey::Fetch, topic, from, ..RequestFault::default() };
                 Action::Request(RequestFault { delay: Some(lasts), times: shape.brokers * 2, ..fetches })
             }
