@@ -109,10 +109,11 @@ impl Search<'_> {
     /// Whether a violation has the same cause. With bugs planted, [`Search::holds_without_bugs`] has already shown that
     /// they are the cause, so the same property is enough, whatever the signature.
     fn is_same(&self, violation: &Violation) -> bool {
+        // With programs, most signatures depend on the faults, which shrinking removes.
+        let names_cause = violation.property == Property::OwnProperty
+            || violation.property == Property::NoNeedlessStop && !self.world.runs_in_real_time();
         match self.bugs {
-            [] if !self.world.starts_programs() || violation.property == Property::OwnProperty => {
-                violation.signature == self.signature
-            }
+            [] if !self.world.starts_programs() || names_cause => violation.signature == self.signature,
             _ => violation.property == self.signature.property,
         }
     }

@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::os::unix::process::ExitStatusExt;
-use std::process::Stdio;
+use std::process::{ExitStatus, Stdio};
 use std::rc::{Rc, Weak};
 use std::task::Context;
 use std::time::Duration;
@@ -232,6 +232,7 @@ impl Cluster {
             for node in &self.nodes {
                 let (id, mut slot) = (node.id.0, node.running.borrow_mut());
                 let Some(running) = slot.as_mut() else { continue };
+                let mut unexplained = None;
                 match running.process.status() {
                     Some(status) if !is_open => {
                         return format!("broker {id} ended before it was ready ({status}){}", node.last_words());
@@ -249,10 +250,7 @@ impl Cluster {
                         .borrow_mut()
                         .notes
                         .push(format!("broker {id} stopped, because all its log directories had failed")),
-                    Some(status) if !running.process.is_stopping() => {
-                        let detail = format!("b{id} has ended by itself ({status}){}", node.last_words());
-                        self.facts.borrow_mut().findings.push((Property::NoNeedlessStop, None, detail));
-                    }
+                    Some(status) if !running.process.is_stopping() => unexplained = Some(status),
                     Some(_) => {}
                     None if self.checks.borrow().awaits_shutdown(node.id) => continue,
                     None if running.process.is_overdue() => {
@@ -270,12 +268,24 @@ impl Cluster {
                     None => continue,
                 }
                 drop(slot);
+                unexplained.into_iter().for_each(|status| self.report_exit(node, status));
                 self.kill(node);
                 self.tell(node.id, News::Exited);
             }
             if let Some(why) = self.failure.take() {
                 return why;
             }
+        }
+    }
+
+    fn report_exit(&self, node: &Node, status: ExitStatus) {
+        let (id, cause) = (node.id.0, self.cause_of_exit(node).unwrap_or_else(|| node.last_words()));
+        let (facts, view) = (&mut *self.facts.borrow_mut(), &mut *self.view.borrow_mut());
+        facts.findings.push((Property::NoNeedlessStop, None, format!("b{id} has ended by itself ({status}){cause}")));
+        // The run would otherwise start it hundreds of times while it waits for the cluster to recover.
+        let served = facts.epochs.get(&node.id).copied();
+        if view.exited.insert(node.id, served) == Some(served) {
+            facts.cannot_start = Some(node.id);
         }
     }
 

@@ -35,22 +35,23 @@ fn statement(line: &str) -> Option<u64> {
 }
 
 #[derive(Debug, PartialEq)]
-struct Uncaught<'t> {
+struct Exception<'t> {
     /// The class and the message of its innermost cause.
     exception: &'t str,
     /// Kafka's innermost method on that cause's stack, with its file and line.
     place: &'t str,
     is_of_disk: bool,
+    is_uncaught: bool,
 }
 
-impl Uncaught<'_> {
+impl Exception<'_> {
     /// The exception that the first line of this text announces, if it does.
-    fn at(text: &str) -> Option<Uncaught<'_>> {
+    fn at(text: &str) -> Option<Exception<'_>> {
         let (first, rest) = text.split_once('\n')?;
-        UNCAUGHT.iter().find(|start| first.contains(**start))?;
+        let is_uncaught = UNCAUGHT.iter().any(|start| first.contains(start));
         let mut lines = rest.lines();
         let mut exception = match parts_of_log_line(first) {
-            Some(("ERROR", ..)) => lines.next()?,
+            Some(("ERROR", ..)) => lines.next().filter(|next| is_uncaught || !next.starts_with(char::is_numeric))?,
             _ => first.strip_prefix(UNCAUGHT[0])?.split_once("\" ")?.1,
         };
         let names_disk = |line: &str| OF_DISKS.iter().any(|name| line.contains(name)) || line.contains(".nio.file.");
@@ -61,7 +62,9 @@ impl Uncaught<'_> {
             }
             place = place.or(line.strip_prefix("\tat ").filter(|method| method.contains("kafka.")));
         }
-        Some(Uncaught { exception, place: place.unwrap_or("an unknown method"), is_of_disk })
+        // Most errors are logged without a stack trace.
+        let place = place.or(is_uncaught.then_some("an unknown method"))?;
+        Some(Exception { exception, place, is_of_disk, is_uncaught })
     }
 
     /// Such as `NullPointerException` and `Partition.makeLeader`.
@@ -82,6 +85,10 @@ pub(super) struct LogLines {
     statements: SortedSet<u64>,
     /// The description of each uncaught exception, by its signature and by whether a fault of the disk explains it.
     uncaught: SortedMap<(Vec<String>, bool), String>,
+    /// The signature and the description of the last exception that each running broker has logged as an error.
+    last: SortedMap<NodeId, (Vec<String>, String)>,
+    /// Those after which a broker has ended by itself.
+    fatal: Vec<(Vec<String>, String)>,
 }
 
 impl Cluster {
@@ -97,24 +104,40 @@ impl Cluster {
         let mut text = str::from_utf8(&bytes).ok()?;
         while let Some((line, rest)) = text.split_once('\n').filter(|_| *read < until) {
             seen.statements.extend(statement(line));
-            if let Some(one) = Uncaught::at(text) {
-                let has_cause = one.is_of_disk && node.has_faulty_disk();
-                seen.uncaught.entry((one.signature(), has_cause)).or_insert_with(|| self.report(node, &one, has_cause));
+            if let Some(one) = Exception::at(text) {
+                seen.last.insert(
+                    node.id,
+                    (one.signature(), format!("; its last exception is in {}: {:.300}", one.place, one.exception)),
+                );
+                if one.is_uncaught {
+                    let has_cause = one.is_of_disk && node.has_faulty_disk();
+                    seen.uncaught
+                        .entry((one.signature(), has_cause))
+                        .or_insert_with(|| self.report(node, &one, has_cause));
+                }
             }
             (text, *read) = (rest, *read + line.len() as u64 + 1);
         }
         Some(())
     }
 
-    /// Reads the rest of the log of a process that is about to be forgotten.
-    pub(super) fn read_last_log_lines(&self, node: &Node) {
+    /// Reads the rest of the log of a process that is about to be forgotten. Returns its last exception.
+    pub(super) fn read_last_log_lines(&self, node: &Node) -> Option<(Vec<String>, String)> {
         self.read_log_lines(node);
         self.read_log_lines(node);
+        self.view.borrow_mut().log_lines.last.remove(&node.id)
+    }
+
+    /// The end of a sentence about a broker that has ended by itself, if it has logged an exception.
+    pub(super) fn cause_of_exit(&self, node: &Node) -> Option<String> {
+        let last = self.read_last_log_lines(node)?;
+        self.view.borrow_mut().log_lines.fatal.push(last.clone());
+        Some(last.1)
     }
 
     /// In real time it is only a note, because the run could not be repeated to find its cause.
-    fn report(&self, node: &Node, uncaught: &Uncaught<'_>, has_cause: bool) -> String {
-        let (Uncaught { exception, place, .. }, facts) = (uncaught, &mut *self.facts.borrow_mut());
+    fn report(&self, node: &Node, uncaught: &Exception<'_>, has_cause: bool) -> String {
+        let (Exception { exception, place, .. }, facts) = (uncaught, &mut *self.facts.borrow_mut());
         let detail = format!("b{} has an uncaught exception in {place}: {exception:.300}", node.id.0);
         match node.is_simulated() {
             _ if has_cause => facts.notes.push(format!("after a fault of its disk, {detail}")),
@@ -131,11 +154,16 @@ impl Cluster {
         trial.marks.extend(hashes.map(|hash| Mark { class: MarkClass::Observation, hash }));
     }
 
-    /// Lets a hunt tell uncaught exceptions apart by their class and place, whichever faults have led to them.
+    /// Lets a hunt tell exceptions apart by their class and place, whichever faults have led to them.
     pub(crate) fn name_exceptions(&self, trial: &mut Trial) {
-        for ((signature, _), detail) in &self.view.borrow().log_lines.uncaught {
-            let own = trial.violations.iter_mut().filter(|violation| violation.detail.contains(detail));
-            own.for_each(|violation| violation.signature.tuple.clone_from(signature));
+        let LogLines { uncaught, fatal, .. } = &self.view.borrow().log_lines;
+        for violation in trial.violations.iter_mut().filter(|one| one.property == Property::NoNeedlessStop) {
+            let mut all = uncaught
+                .iter()
+                .map(|((signature, _), text)| (signature, text))
+                .chain(fatal.iter().map(|one| (&one.0, &one.1)));
+            let own = all.find(|(_, text)| violation.detail.contains(*text));
+            violation.signature.tuple = own.map_or(Vec::new(), |(signature, _)| signature.clone());
         }
     }
 }
@@ -160,9 +188,12 @@ mod tests {
         for head in ["8 [cleaner] ERROR kafka.log.LogCleaner - [cleaner]: Error due to\n", "Exception in thread \"a\" "]
         {
             let text = format!("{head}{stack}");
-            let found = Uncaught::at(&text).unwrap();
+            let found = Exception::at(&text).unwrap();
+            assert!(found.is_uncaught);
             assert_eq!((found.signature().join(" "), found.is_of_disk), ("IOException Log.roll".to_owned(), true));
         }
-        assert_eq!(Uncaught::at(&format!("8 [handler] ERROR kafka.Replicas - Error processing append\n{stack}")), None);
+        let handled = "8 [handler] ERROR kafka.Replicas - Error processing append\n";
+        assert!(!Exception::at(&format!("{handled}{stack}")).unwrap().is_uncaught);
+        assert_eq!(Exception::at(&format!("{handled}{handled}{stack}")), None);
     }
 }

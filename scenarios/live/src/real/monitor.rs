@@ -52,6 +52,8 @@ pub(super) struct View {
     pub(super) unfenced: SortedSet<i32>,
     /// The number of Produce requests to which each broker has responded.
     pub(super) produced: SortedMap<NodeId, u64>,
+    /// For each broker that has ended by itself, its entry in `Facts::epochs` then.
+    pub(super) exited: SortedMap<NodeId, Option<i64>>,
     /// The errors in responses.
     pub(super) errors: SortedSet<(ApiKey, i16)>,
     pub(super) log_lines: super::log_lines::LogLines,

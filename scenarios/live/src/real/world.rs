@@ -5,8 +5,7 @@
 
 use std::sync::{Mutex, OnceLock};
 
-use tempfile::TempDir;
-use tribunal_contract::{SortedMap, SortedSet};
+use tribunal_contract::SortedSet;
 use tribunal_host::lock;
 use tribunal_language::internal::{Action, Client, Plan, Workload};
 use tribunal_model::{Property, PropertyKind};
@@ -17,10 +16,9 @@ use tribunal_world::hosted::WORLD_FILE;
 use tribunal_world::internal::{EndsAt, How, HuntScope, Signature, Trial, World, counts};
 
 use super::cluster::{Cluster, block_on};
-use super::logs::copy_tree;
-use super::{Brokers, at};
+use super::{Brokers, KeptRuns};
 use crate::drivers;
-use crate::process::{Watchdog, scratch};
+use crate::process::scratch;
 
 /// More kinds of faults than these do not name a failure, because hardly two runs would have the same ones.
 const MOST_KINDS: usize = 4;
@@ -32,15 +30,9 @@ pub struct RealWorld {
     /// The library for which a hunt draws its scenarios.
     client: Option<Client>,
     installed: OnceLock<Result<(), String>>,
-    /// By the text of their plans.
-    failures: Mutex<SortedMap<String, Failure>>,
+    failures: KeptRuns,
     /// The failures that a hunt has repeated.
     repeated: Mutex<SortedSet<Signature>>,
-}
-
-struct Failure {
-    trial: Trial,
-    folder: (TempDir, Watchdog),
 }
 
 impl RealWorld {
@@ -51,7 +43,7 @@ impl RealWorld {
             repeats,
             client: None,
             installed: OnceLock::new(),
-            failures: Mutex::default(),
+            failures: KeptRuns::default(),
             repeated: Mutex::default(),
         }
     }
@@ -79,26 +71,19 @@ impl RealWorld {
     }
 
     fn recorded(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, String> {
-        let key = format!("{:?}{}", how.bugs, plan.to_toml());
-        let hand_out = |trial: &Trial, from: &TempDir| {
-            how.folder
-                .map_or(Ok(()), |to| copy_tree(from.path(), to.path()).map_err(at(to.path())))
-                .map(|()| trial.clone())
-        };
-        if let Some(Failure { trial, folder }) = lock(&self.failures).get(&key) {
-            return hand_out(trial, &folder.0);
-        }
-        let folder = scratch()?;
-        let own = RunFolder::create(folder.0.path())
-            .and_then(|own| own.write_text(WORLD_FILE, self.brokers.name()).map(|()| own))
-            .map_err(|error| error.to_string())?;
-        let mut trial = self.once(plan, &How { folder: Some(&own), ends_at: EndsAt::None, ..*how })?;
+        let run = |own: &RunFolder| self.with_repeats(plan, how, own);
+        self.failures.get(plan, how).unwrap_or_else(|| self.failures.record((plan, how), run, |_| true))
+    }
+
+    fn with_repeats(&self, plan: &Plan, how: &How<'_>, own: &RunFolder) -> Result<Trial, String> {
+        own.write_text(WORLD_FILE, self.brokers.name()).map_err(|error| error.to_string())?;
+        let mut trial = self.once(plan, &How { folder: Some(own), ends_at: EndsAt::None, ..*how })?;
         set_signatures(plan, &mut trial);
         let fails = |property: Property, topic: &Option<String>| counts(&plan.expect, property, topic.as_deref());
         let failed: Vec<Property> =
             trial.violations.iter().filter(|one| fails(one.property, &one.topic)).map(|one| one.property).collect();
         let Some(first) = trial.violations.iter_mut().find(|one| fails(one.property, &one.topic)) else {
-            return hand_out(&trial, &folder.0);
+            return Ok(trial);
         };
         // A shrinking asks for a property, and only a hunt asks for coverage.
         if self.repeats > 0
@@ -121,9 +106,7 @@ impl RealWorld {
             answer.findings.iter_mut().take(1).for_each(|finding| finding.harm += &how_often);
             own.write_answer(&answer).map_err(|error| error.to_string())?;
         }
-        let result = hand_out(&trial, &folder.0);
-        lock(&self.failures).insert(key, Failure { trial, folder });
-        result
+        Ok(trial)
     }
 }
 

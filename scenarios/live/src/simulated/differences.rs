@@ -50,6 +50,10 @@ pub(super) fn is_original(folder: &Path) -> bool {
     origin(folder).is_some_and(|own| std::fs::read_to_string(folder.join(ORIGIN)).is_ok_and(|stored| stored == own))
 }
 
+pub(super) fn mark_as_original(folder: &RunFolder) -> Result<(), ReportError> {
+    folder.write_text(ORIGIN, &origin(folder.path()).unwrap_or_default())
+}
+
 impl Record {
     /// `files` are those that the programs have read, if the record is for a folder.
     pub(super) fn new(calls: CallLog, files: Option<Vec<PathBuf>>) -> Record {
@@ -70,7 +74,7 @@ impl Record {
             file.finish()
         });
         written.map_err(|source| ReportError::Io { path, source })?;
-        folder.write_text(ORIGIN, &origin(folder.path()).unwrap_or_default())?;
+        mark_as_original(folder)?;
         folder.write_text(INPUTS, &serde_json::to_string(&self.inputs).unwrap_or_default())
     }
 

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 
 use tribunal_common::Bug;
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, SortedSet};
 use tribunal_host::lock;
 use tribunal_language::internal::{Action, Client, Plan, parse_seed};
 use tribunal_model::ProgramProperty;
@@ -16,7 +16,7 @@ use tribunal_reports::{Answer, ReportError, RunFolder};
 use tribunal_sim::{Seed, stable_hash};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::WORLD_FILE;
-use tribunal_world::internal::{EndsAt, How, HuntScope, RunOutcome, Trial, World};
+use tribunal_world::internal::{EndsAt, How, HuntScope, RunOutcome, Signature, Trial, World};
 use tribunal_world::real::{self, simulate};
 
 use super::conductor::Conductor;
@@ -28,7 +28,7 @@ use crate::clock::{SimulatedClock, Tasks};
 use crate::drivers::{self, Drivers};
 use crate::hunt::Observed;
 use crate::process::scratch;
-use crate::real::{Access, Brokers, Cluster, SPIN_LIMIT, add_addresses, block_on, set_signatures};
+use crate::real::{Access, Brokers, Cluster, KeptRuns, SPIN_LIMIT, add_addresses, block_on, set_signatures};
 use crate::serve::context::ServedCluster;
 use crate::service::sequence::Steps;
 use crate::{Fixture, LiveScenario, Verdict};
@@ -63,6 +63,9 @@ pub struct DeterministicWorld {
     has_only_program_failed: AtomicBool,
     /// Runs with a `setup` share what that sets up, so they take turns.
     set_up: Mutex<()>,
+    /// The first failure of each signature that a hunt has found on brokers that are processes.
+    found: KeptRuns,
+    signatures: Mutex<SortedSet<Signature>>,
 }
 
 #[derive(Default)]
@@ -298,7 +301,7 @@ impl DeterministicWorld {
     fn answered(&self, plan: &Plan, how: &How<'_>, wants_answer: bool) -> Result<(Trial, Answer), ReportError> {
         let echo = if self.echoes.swap(false, Ordering::Relaxed) { Echo::Streams } else { Echo::Nowhere };
         let ran = self.once(plan, how, wants_answer, echo, None);
-        let ran = ran.map_err(|why| ReportError::Corrupt { path: plan.path.clone().into(), why })?;
+        let ran = ran.map_err(error_of(plan))?;
         let is_own =
             matches!(&ran.trial.violations[..], [one] if one.program_property() == Some(ProgramProperty::Program));
         self.has_only_program_failed.store(is_own, Ordering::Relaxed);
@@ -353,17 +356,40 @@ fn is_our_output(entry: &Path) -> bool {
     }
 }
 
+fn error_of(plan: &Plan) -> impl Fn(String) -> ReportError {
+    |why| ReportError::Corrupt { path: plan.path.clone().into(), why }
+}
+
 fn has_program(plan: &Plan) -> bool {
     plan.live.serve.command.is_some() || !plan.live.apps.is_empty()
 }
 
 impl World for DeterministicWorld {
     fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
-        self.answered(plan, how, false).map(|(trial, _)| trial)
+        // Only a hunt asks for coverage. It would run a failure twice more: for its folder, and to begin shrinking.
+        if how.coverage && self.starts_brokers() {
+            let run = |own: &RunFolder| {
+                Ok(self.once(plan, &How { folder: Some(own), ..*how }, true, Echo::Nowhere, None)?.trial)
+            };
+            let recorded =
+                self.found.record((plan, how), run, |first| lock(&self.signatures).insert(first.signature.clone()));
+            return recorded.map_err(error_of(plan));
+        }
+        match how.explain.then(|| self.found.get(plan, how)).flatten() {
+            Some(kept) => kept.map_err(error_of(plan)),
+            None => self.answered(plan, how, false).map(|(trial, _)| trial),
+        }
     }
 
     fn answer(&self, plan: &Plan, how: &How<'_>) -> Result<(Trial, Answer), ReportError> {
-        self.answered(plan, how, true)
+        match how.folder.and_then(|folder| Some((self.found.get(plan, how)?, folder))) {
+            Some((kept, folder)) => {
+                let trial = kept.map_err(error_of(plan))?;
+                super::differences::mark_as_original(folder)?;
+                Ok((trial, folder.read_answer()?))
+            }
+            None => self.answered(plan, how, true),
+        }
     }
 
     fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {

@@ -6,13 +6,14 @@ use std::rc::Rc;
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::Span;
 use tribunal_language::internal::{Acks, Commit, Workload};
-use tribunal_model::Violation;
+use tribunal_model::{Property, Violation};
 use tribunal_protocol::{Str, Uuid};
 use tribunal_sim::{Mode, Ran};
 
 use super::{Run, STEP};
 use crate::capabilities::Feature;
 use crate::checks::reported::ACKS_ALL;
+use crate::internal::counts;
 use crate::real::{self, Order, RealCluster};
 
 /// The time for a healed cluster's processes to start. The bounds of progress count from then.
@@ -122,7 +123,16 @@ impl Run<'_> {
             let at = self.kernel.now();
             self.kernel.observer_mut().found(Violation::new(property, partition, at, detail));
         }
-        self.kernel.observer().checks.invariants.truth().excused().take_from(&attached.facts().borrow().excused);
+        let (facts, observer) = (&mut *attached.facts().borrow_mut(), self.kernel.observer_mut());
+        observer.checks.invariants.truth().excused().take_from(&facts.excused);
+        if let Some(node) =
+            facts.cannot_start.take().filter(|_| counts(&self.plan.expect, Property::NoNeedlessStop, None))
+        {
+            facts
+                .notes
+                .push(format!("the run ended early, because {} does not start any more", self.names.of_node(node)));
+            observer.failures.ended = true;
+        }
     }
 
     /// Ends the brokers and compares their files.

@@ -143,6 +143,8 @@ pub struct Facts {
     pub news: Vec<(NodeId, News)>,
     /// The violations that the cluster has found itself.
     pub findings: Vec<(Property, Option<TopicIdPartition>, String)>,
+    /// A broker that has ended by itself twice, and has not served in between.
+    pub cannot_start: Option<NodeId>,
     /// The cases that its checks have excused since the run last asked.
     pub excused: ExcuseUses,
     /// The properties that only the cluster checks, each with its number of cases and what those are.
