@@ -37,6 +37,9 @@ impl Run<'_> {
         let (Some(real), limit) = (self.real(), self.kernel.now() + STARTS_WITHIN) else { return };
         while self.run_until(self.kernel.now() + STEP).await != Ran::Stopped {
             self.consult_program();
+            if real.facts().borrow().cannot_start.is_some() {
+                self.take_findings();
+            }
             // After a fault of the start, a broker that does not come up is a violation.
             let is_open = self.kernel.observer().open || !self.faults.log.happened.is_empty();
             if is_open {
