@@ -24,9 +24,9 @@ pub(crate) fn expect(output: &Output, code: i32, texts: &[&str]) {
 #[test]
 fn a_failover_and_a_late_request_hold_and_are_reported() {
     let folder = scratch("real-failover");
-    let text = "name='s'\nduration='7s'\n[[topic]]\nname='t'\nreplication=3\nmin_insync=2\n[[workload]]\nkind='producer'\ntopic='t'\n\
+    let text = "name='s'\nduration='11s'\n[[topic]]\nname='t'\nreplication=3\nmin_insync=2\n[[workload]]\nkind='producer'\ntopic='t'\n\
                 rate='20/s'\n[[fault]]\nat='0s'\nrequest={api='Produce',late='100ms'}\n\
-                [[fault]]\nat='1s'\ncrash={broker='leader:t/0'}\nrestart_after='3s'\n";
+                [[fault]]\nat='1s'\ncrash={broker='leader:t/0'}\nrestart_after='6s'\n";
     fs::write(folder.join("s.toml"), text).unwrap();
     expect(&tribunal(&folder, &["run", "s.toml", "--world", "processes"]), 0, &["2 faults", "not checked"]);
     let read = |file: &str| fs::read_to_string(folder.join("target/tribunal/latest").join(file)).unwrap();

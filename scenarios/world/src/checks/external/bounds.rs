@@ -58,8 +58,7 @@ pub(super) struct Bounds {
     brokers: SortedMap<NodeId, Broker>,
     /// The last fetch offset of each follower.
     fetched: SortedMap<(TopicIdPartition, NodeId), i64>,
-    /// The numbers of ISR additions and of fetches since the last look.
-    pub(super) rejoined: u64,
+    /// The number of fetches since the last look.
     fetches: u64,
     /// The truth that `service` gets with observations, which has nothing. `None` in real time, where it gets none.
     blank: Option<Invariants>,
@@ -75,15 +74,7 @@ impl Bounds {
         let (mut service, (brokers, fetched)) = (Service::new(limits), Default::default());
         service.set_allowance(more);
         service.set_retry_backoff(crate::checks::service::greatest_backoff(plan));
-        Bounds {
-            service,
-            rejoins_within: limits.in_sync + more,
-            brokers,
-            fetched,
-            rejoined: 0,
-            fetches: 0,
-            blank: None,
-        }
+        Bounds { service, rejoins_within: limits.in_sync + more, brokers, fetched, fetches: 0, blank: None }
     }
 
     pub(super) fn broker(&mut self, node: NodeId) -> &mut Broker {
@@ -145,6 +136,13 @@ impl ExternalChecks {
         self.bounds.fetches += 1;
     }
 
+    /// These count at once, because a run ends as soon as its last follower has rejoined, perhaps before the next look.
+    pub(super) fn count_rejoins(&mut self, followers: usize) {
+        if self.polls.controller.is_some() {
+            self.results.count(&REJOINS, followers as u64);
+        }
+    }
+
     /// Whether the bound of a broker's shutdown is running.
     pub fn awaits_shutdown(&self, node: NodeId) -> bool {
         self.bounds.brokers.get(&node).is_some_and(|broker| broker.shutdown.is_awaited(self.now))
@@ -179,7 +177,7 @@ impl ExternalChecks {
             broker.responsive_since = is_responsive.then(|| broker.responsive_since.unwrap_or(now));
         }
         self.look_at_shutdowns(undisturbed);
-        let Bounds { service, brokers, fetched, rejoined, fetches, .. } = &mut self.bounds;
+        let Bounds { service, brokers, fetched, fetches, .. } = &mut self.bounds;
         let able_since = |nodes: &[NodeId]| {
             let later = |since: Time, node| Some(since.max(brokers.get(node)?.responsive_since?));
             nodes.iter().filter(|node| node.0 <= self.plan.cluster.nodes()).try_fold(undisturbed(nodes)?, later)
@@ -196,7 +194,7 @@ impl ExternalChecks {
         }
         service.look_polled(now, &cluster).into_iter().for_each(|violation| self.results.report(violation));
         self.results.events.truth().excused().take_from(cluster.excused());
-        self.results.count(&REJOINS, std::mem::take(rejoined));
+        self.results.count(&REJOINS, 0);
         self.results.count(&FETCHES, std::mem::take(fetches));
         self.results.count(&VOTERS, 1);
     }

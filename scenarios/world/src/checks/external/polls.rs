@@ -87,7 +87,7 @@ impl ExternalChecks {
                 }
                 let last = before.remove(&id);
                 let joined = |last: &Led| said.isr_nodes.iter().filter(|id| !last.state.isr.contains(id)).count();
-                self.bounds.rejoined += last.as_ref().map_or(0, joined) as u64;
+                self.count_rejoins(last.as_ref().or(self.polls.led.get(&id)).map_or(0, joined));
                 let last = last.filter(|last| last.state.leader_epoch == epoch);
                 let offsets = last.as_ref().and_then(|last| last.unconfirmed);
                 if let Some(Sample { high_watermark, start, .. }) = offsets.filter(|_| !is_recreated) {
@@ -140,7 +140,7 @@ impl ExternalChecks {
         for state in partitions.filter(|state| truth.leads(state.partition, NodeId(state.leader as u32))) {
             let (id, last) = (state.partition, before.remove(&state.partition));
             let joined = |last: &Led| state.isr.iter().filter(|id| !last.state.isr.contains(id)).count();
-            self.bounds.rejoined += last.as_ref().map_or(0, joined) as u64;
+            self.count_rejoins(last.as_ref().map_or(0, joined));
             for follower in state.replicas.iter().filter(|id| **id != state.leader).map(|id| NodeId(*id as u32)) {
                 self.see_fetch(follower, id, truth.log_end(id, follower));
             }
