@@ -1,6 +1,7 @@
 """librdkafka's driver with one mistake, which the argument names. Its folder in the cache must be in PYTHONPATH."""
 
 import sys
+import time
 
 import librdkafka_driver as sound
 
@@ -10,6 +11,7 @@ MISTAKE = sys.argv[1]
 class Faulty(sound.Driver):
     sends = 0
     held = None
+    polls = 0
 
     def store_processed(self):
         if MISTAKE == "lagging-auto-commit":
@@ -41,6 +43,10 @@ class Faulty(sound.Driver):
         return super().send(request)
 
     def poll(self, request):
+        self.polls += 1
+        if MISTAKE == "empty-polls" and self.polls % 6:
+            time.sleep(0.1)
+            return {"records": []}
         response = super().poll(request)
         if MISTAKE == "skipped-record":
             response["records"] = [one for one in response.get("records", []) if one["offset"] != 7]
@@ -58,6 +64,8 @@ class Faulty(sound.Driver):
         return {} if MISTAKE == "dropped-seek" else super().seek(request)
 
     def commit(self, request):
+        if MISTAKE == "hanging-commit":
+            time.sleep(3600)
         if MISTAKE == "wrong-commit":
             request["offsets"][0]["offset"] += 1
         return {} if MISTAKE == "dropped-commit" else super().commit(request)

@@ -61,6 +61,25 @@ REFUSED_COMMITS = """[[fault]]
 at = "0s"
 request = { api = "OffsetCommit", client_id = "member 0 of billing", error = "REBALANCE_IN_PROGRESS", times = 9 }
 """
+PIPELINE = """name = "pipeline"
+duration = "2s"
+cluster = { brokers = 1 }
+topic = [{ name = "orders", partitions = 1 }, { name = "bills", partitions = 1 }]
+workload = [
+    { kind = "producer", topic = "orders", rate = "10/s" },
+    { kind = "group", group = "billing", topics = ["orders"], members = 1, commit = "transaction", to = "bills", max_poll_records = 2 },
+]
+"""
+HANGING_CONNECTS = """name = "connects"
+duration = "40s"
+cluster = { brokers = 1 }
+topic = [{ name = "orders", partitions = 1 }]
+workload = [{ kind = "producer", topic = "orders", rate = "1/s", request_timeout = "1s", delivery_timeout = "2s" }]
+fault = [
+    { at = "1s", process = { of = "client producer 0", connect_hangs = true }, for = "35s" },
+    { at = "1s", reset = { between = ["client producer 0", "all"] } },
+]
+"""
 
 
 def tribunal(name: str, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
@@ -97,6 +116,10 @@ def workloads():
         yield f"{client}-seeks", ["small.toml", "--client", client], *expected
 
 
+def faulty(mistake):
+    return "driver:" + shlex.join(["python3", str(HERE / "faulty.py"), mistake])
+
+
 def mistakes():
     os.environ["TRIBUNAL_CACHE"] = str(FOLDER / "cache")
     (FOLDER / "small.toml").write_text(SMALL)
@@ -107,12 +130,16 @@ def mistakes():
     yield "protocol-1", [HERE / "every-workload.toml", "--client", released], 0, "2 faults", "6 clients used"
     yield "protocol-1-seeks", ["small.toml", "--client", released], 0, "acknowledged 20 · lost 0", "3 clients used"
     for mistake, expected in MISTAKES.items():
-        yield mistake, ["small.toml", "--client", "driver:" + shlex.join(["python3", str(HERE / "faulty.py"), mistake])], *expected
+        yield mistake, ["small.toml", "--client", faulty(mistake)], *expected
     (FOLDER / "rebalance.toml").write_text(REBALANCE)
     (FOLDER / "refused.toml").write_text(REBALANCE + REFUSED_COMMITS)
-    lagging = "driver:" + shlex.join(["python3", str(HERE / "faulty.py"), "lagging-auto-commit"])
-    yield "lagging-auto-commit", ["rebalance.toml", "--client", lagging], 100, "a clean rebalance repeats"
+    yield "lagging-auto-commit", ["rebalance.toml", "--client", faulty("lagging-auto-commit")], 100, "a clean rebalance repeats"
     yield "refused-auto-commit", ["refused.toml", "--client", released, "--deterministic"], 0, "1 fault"
+    (FOLDER / "pipeline.toml").write_text(PIPELINE)
+    (FOLDER / "connects.toml").write_text(HANGING_CONNECTS)
+    yield "empty-polls", ["pipeline.toml", "--client", faulty("empty-polls"), "--deterministic"], 0, "acknowledged 4"
+    yield "hanging-connects", ["connects.toml", "--client", "librdkafka", "--deterministic"], 0, "2 faults"
+    yield "hanging-commit", ["small.toml", "--client", faulty("hanging-commit"), "--deterministic"], 100, "not returned from `commit`"
     yield "unknown-version", ["small.toml", "--client", "librdkafka:0.0.99"], 1, "cannot be installed: check the version"
 
 

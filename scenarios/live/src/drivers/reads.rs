@@ -1,6 +1,7 @@
 //! The polls, partitions and commits of a driven client.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tribunal_common::{ClientObs, DynFx, Obs, TopicIdPartition};
@@ -12,6 +13,11 @@ use tribunal_world::real::{ClientCall, Content};
 
 use super::protocol::{Change, Latin1, Place, Rebalance, Record};
 use super::{Driver, group_of};
+use crate::clock;
+
+/// A poll can be empty although the library has fetched records, as during a rebalance. It has none left once its polls have
+/// been empty for this long.
+const DELIVERS_WITHIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Default)]
 pub(super) struct Reads {
@@ -22,6 +28,8 @@ pub(super) struct Reads {
     next: BTreeMap<TopicIdPartition, i64>,
     /// The offsets from which the library fetched when the last poll began.
     fetched: BTreeMap<TopicIdPartition, i64>,
+    /// The fetch offset of each partition, and the first empty poll at that offset since its last record and the last rebalance.
+    empty_since: BTreeMap<TopicIdPartition, (i64, Instant)>,
 }
 
 impl Reads {
@@ -31,6 +39,7 @@ impl Reads {
         driver: &Driver,
         fx: &mut DynFx<'_>,
     ) -> Result<(), String> {
+        self.empty_since.clear();
         if event == Change::Assigned {
             driver.shared.progress.borrow_mut().assigned(driver.driven.node);
         }
@@ -66,6 +75,7 @@ impl Reads {
     /// The library has gone back to the committed offsets.
     pub(super) fn rewound(&mut self) {
         self.next.clear();
+        self.empty_since.clear();
     }
 
     /// The library has accepted a seek.
@@ -83,10 +93,14 @@ impl Reads {
     pub(super) fn polled(&mut self, records: Vec<Record>, driver: &Driver, fx: &mut DynFx<'_>) -> Result<(), String> {
         for (&partition, &offset) in self.fetched.iter().filter(|_| records.is_empty()) {
             driver.called(ClientCall::Position { partition, offset });
+            if self.empty_since.get(&partition).is_none_or(|(earlier, _)| *earlier != offset) {
+                self.empty_since.insert(partition, (offset, clock::now()));
+            }
         }
         for record in records {
             let (partition, offset) = (driver.partition(&record.topic, record.partition)?, i64::from(record.offset));
             driver.shared.progress.borrow_mut().polled(partition);
+            self.empty_since.remove(&partition);
             match self.next.insert(partition, offset + 1) {
                 None => {
                     driver.take_over(partition, &record.topic, offset);
@@ -113,7 +127,11 @@ impl Reads {
     pub(super) fn positions(&self, driver: &Driver) -> Vec<((Str, i32), i64)> {
         let position = |place: &Place| {
             let id = driver.partition(&place.topic, place.partition).ok()?;
-            Some(((place.topic.as_str().into(), place.partition), *self.next.get(&id).max(self.fetched.get(&id))?))
+            let passed = self.empty_since.get(&id).filter(|(_, since)| clock::since(*since) >= DELIVERS_WITHIN);
+            Some((
+                (place.topic.as_str().into(), place.partition),
+                *self.next.get(&id).max(passed.map(|(offset, _)| offset))?,
+            ))
         };
         self.owned.iter().filter_map(position).collect()
     }

@@ -61,7 +61,6 @@ impl<M: Machine<Msg = Message, Input = (), Obs = Obs>> Machine for Host<M> {
             }
             _ => {
                 if let Some(application) = &mut self.application {
-                    crate::clock::set_time(now);
                     application.step(now, event, disk, fx);
                 }
             }

@@ -28,16 +28,15 @@ impl Run<'_> {
         for node in self.lasting_faults().flat_map(|(fault, _)| &fault.nodes) {
             checks.borrow_mut().note(RunEvent::LastingFault(*node));
         }
-        self.disturbed_processes().into_iter().for_each(|node| self.kernel.disturb(node));
         checks.borrow_mut().look(self.kernel.now(), &self.names, &|nodes| self.kernel.calm_since(nodes));
     }
 
     /// The simulated processes that faults still disturb, although the kernel does not know of it.
-    fn disturbed_processes(&self) -> Vec<NodeId> {
+    pub(super) fn disturbed_processes(&self) -> Vec<NodeId> {
         let Some(control) = self.kernel.observer().process_control() else { return Vec::new() };
         let lasts = |fault: &&Happened| match &self.whole_plan().faults[fault.fault].action {
             // Kafka measures the lag of followers and the quorum's timeouts by the wall clock. After a jump back they stand still.
-            Action::Clock(clock) => {
+            Action::Clock(clock) if self.real().is_some() => {
                 self.kernel.now().since(fault.began) <= Span(clock.offset.0.min(0).unsigned_abs()) + LOOK
             }
             _ => false,
