@@ -63,6 +63,15 @@ pub enum Case<'a> {
     TopicSettings,
     /// The duration of a broker's shutdown.
     Shutdown(NodeId),
+    /// A real leader's response to ListOffsets.
+    Lookup {
+        /// The partition.
+        partition: TopicIdPartition,
+        /// The time that was asked for.
+        timestamp: i64,
+        /// The greatest timestamp of the stored batches that clients cannot read.
+        unreadable: Option<i64>,
+    },
     /// A reassignment that is complete.
     Reassignment {
         /// The replicas that it has added.
@@ -78,6 +87,7 @@ enum Cause {
     Loss(TopicIdPartition, Lost),
     Fuzzed(TopicIdPartition),
     RefusedSequence(NodeId),
+    UnreadableBatch(TopicIdPartition),
     Zombie(NodeId),
 }
 
@@ -167,6 +177,9 @@ impl Truth {
                 }
                 _ => false,
             }),
+            (Excuse::HiddenTimestamp, Case::Lookup { partition, timestamp, unreadable }) => {
+                (timestamp <= unreadable?).then_some(Cause::UnreadableBatch(partition))
+            }
             (Excuse::EarlyShutdown, Case::Shutdown(node)) => noted(RunEvent::EarlyShutdown(node)),
             (Excuse::EarlyReassignment, Case::Reassignment { added, isr }) => {
                 noted(RunEvent::PolledBrokers).filter(|_| added.iter().all(|id| isr.contains(id)))
@@ -197,6 +210,7 @@ impl Truth {
                 names.seconds(since)
             ),
             Cause::Zombie(node) => format!("the old process of {} runs on", names.of_node(node)),
+            Cause::UnreadableBatch(id) => format!("{} stores a batch that clients cannot read", names.of_partition(id)),
             Cause::Fuzzed(id) => format!("{} belongs to the API fuzzer", names.of_partition(id)),
             Cause::RefusedSequence(node) => {
                 format!("a leader has refused a sequence number of {}", names.of_node(node))

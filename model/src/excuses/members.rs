@@ -2,7 +2,7 @@
 
 use tribunal_common::Obs;
 use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet, Time};
-use tribunal_protocol::{Message, RequestBody, ResponseBody, Str};
+use tribunal_protocol::{ErrorCode, Message, RequestBody, ResponseBody, Str};
 
 use crate::{Entity, Names, Seen, Subject};
 
@@ -13,6 +13,9 @@ pub(super) struct Members {
     groups: SortedMap<Str, Group>,
     /// The leader epoch in which each broker has last loaded a partition of `__consumer_offsets`.
     loads: SortedMap<(NodeId, i32), i32>,
+    /// On polled brokers: the static members with an id that no SyncGroup has stored yet. The value is the coordinator that gave
+    /// it, or `None` once that broker has begun a leader epoch, for which it may have loaded the group again.
+    unstored: SortedMap<NodeId, Option<NodeId>>,
 }
 
 #[derive(Debug, Default)]
@@ -77,6 +80,26 @@ impl Members {
         }
     }
 
+    /// Polls do not show what a coordinator has loaded. So the event is that one fences an id which its predecessor gave out.
+    pub(super) fn sent_with_polls(&mut self, at: Time, conn: ConnId, message: &Message) {
+        let Message::Response { body, .. } = message else { return self.sent(at, conn, message) };
+        let Some((_, group, instance)) = self.joins.get(&conn.initiator) else { return };
+        let (group, mut is_fenced) = (self.groups.entry(group.clone()).or_default(), false);
+        body.for_each_error(&mut |code| is_fenced |= code == ErrorCode::FencedInstanceId.code());
+        match body {
+            ResponseBody::JoinGroup(joined) if joined.error_code == 0 => {
+                if group.given.insert(instance.clone(), joined.member_id.clone()).as_ref() != Some(&joined.member_id) {
+                    self.unstored.insert(conn.initiator, Some(conn.acceptor));
+                }
+            }
+            ResponseBody::SyncGroup(synced) if synced.error_code == 0 => _ = self.unstored.remove(&conn.initiator),
+            _ if is_fenced && self.unstored.get(&conn.initiator).is_some_and(|giver| *giver != Some(conn.acceptor)) => {
+                group.superseded = Some((at, instance.clone()));
+            }
+            _ => {}
+        }
+    }
+
     pub(super) fn arrived(&mut self, at: Time, conn: ConnId, message: &Message) {
         if let Message::Request { body: RequestBody::JoinGroup(request), .. } = message
             && request.member_id.is_empty()
@@ -95,6 +118,12 @@ impl Members {
                     group.loaded = Some((seen.node, members.iter().map(|(_, id)| id.clone()).collect()));
                     group.compare(seen.at);
                 }
+            }
+            Obs::LeaderStarted { partition, .. }
+                if !self.unstored.is_empty()
+                    && seen.truth.names().of_topic(*partition) == Some("__consumer_offsets") =>
+            {
+                self.unstored.values_mut().for_each(|giver| _ = giver.take_if(|giver| *giver == seen.node));
             }
             Obs::GenerationStarted { group, generation, members, .. } => {
                 if let Some(group) = self.groups.get_mut(group) {

@@ -39,6 +39,13 @@ impl Excuses {
         }
     }
 
+    /// The same in a run whose brokers are polled, and report no internals.
+    pub fn sent_with_polls(&mut self, at: Time, conn: ConnId, message: &Message) {
+        if self.accepted.contains(&Excuse::SupersededMemberId) {
+            self.members.sent_with_polls(at, conn, message);
+        }
+    }
+
     /// A request reaches a broker.
     #[inline]
     pub fn arrived(&mut self, at: Time, conn: ConnId, message: &Message) {

@@ -179,7 +179,7 @@ excuses! {
         "The offsets of that partition, which a failover may give to other records.", "the producer setting acks",
         [Duplicate, InconsistentOffsets, IntPollSkip, PollSkip];
     RefusedCommit = "refused-commit", true, Kafka,
-        "A coordinator refuses a commit or a heartbeat of a client library that gives up a partition.",
+        "A coordinator refuses a commit or a heartbeat of a client library that gives up a partition, or the commit's version is too new to read.",
         "The records that the partition's next owner repeats.", "enable.auto.commit promises at-least-once processing",
         [GroupRepeated];
     CooperativeRebalance = "cooperative-rebalance", true, Kafka,
@@ -190,6 +190,11 @@ excuses! {
         "The host of a stopped broker does not even refuse connections.",
         "90 s more for a client library to go on with the other brokers.", "socket.connection.setup.timeout.max.ms",
         [ServedInTime];
+    HiddenTimestamp = "hidden-timestamp", true, Kafka,
+        "The files of a real leader have a batch that is deleted, uncommitted, or emptied by compaction.",
+        "Its responses to ListOffsets for times up to the greatest timestamp of that batch.",
+        "Kafka searches only the first segment whose greatest timestamp is high enough",
+        [OffsetLookup];
     RenumberedBatches = "renumbered-batches", true, Difference,
         "A leader refuses a sequence number of a waiting producer.",
         "Four more retry backoffs of that producer, each of at least 1 s.",

@@ -33,9 +33,9 @@ impl Handovers {
         self.0.insert(id, Handover { owner: owner.to_owned(), next, is_cooperative, was_refused });
     }
 
-    /// The coordinator has refused a commit, which a library may send after it has told its application of the revocation.
-    pub fn commit_refused(&mut self) {
-        self.0.values_mut().for_each(|handover| handover.was_refused = true);
+    /// The coordinator has refused a member's commit, which a library may send after it has told its application of the revocation.
+    pub fn commit_refused(&mut self, member: &str) {
+        self.0.values_mut().for_each(|handover| handover.was_refused |= handover.owner == member);
     }
 
     /// Checks the first record that the member of this name polls from a newly assigned partition. Returns what is wrong.

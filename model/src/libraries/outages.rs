@@ -62,6 +62,8 @@ pub struct OutageProgress {
     /// When the members were first seen after the last one had opened, and their assignments since the group had to be stable.
     complete_since: Option<Span>,
     assignments: BTreeMap<NodeId, u32>,
+    /// The part of those that came after the further time for a silent host.
+    late_assignments: BTreeMap<NodeId, u32>,
     is_excused: bool,
     is_reported: bool,
 }
@@ -80,6 +82,7 @@ impl OutageProgress {
     /// A member has got an assignment.
     pub fn assigned(&mut self, member: NodeId) {
         *self.assignments.entry(member).or_default() += 1;
+        *self.late_assignments.entry(member).or_default() += 1;
     }
 
     /// A send or the end of a transaction has succeeded, or the producer waits for its next record.
@@ -108,17 +111,19 @@ impl OutageProgress {
     /// A group must become stable.
     pub fn check_rebalances(&mut self, name: &str, timeouts: Timeouts, uses: &ExcuseUses) -> Option<String> {
         let unchanged = self.outage.lasts - *self.complete_since.get_or_insert(self.outage.lasts);
-        let is_unstable = self.assignments.values().any(|count| *count > SPARE_ASSIGNMENTS);
-        if is_unstable && self.exceeded(unchanged, timeouts, uses).is_some() {
-            let seconds = unchanged.as_millis() / 1_000;
-            return self.report(&format!(
-                "{name} keeps rebalancing, although no member and no leader has changed for {seconds} s"
-            ));
-        }
-        if is_unstable || unchanged <= timeouts.0 {
+        if unchanged <= timeouts.0 {
             self.assignments.clear();
         }
-        None
+        let counted = if unchanged <= self.bound(timeouts) {
+            self.late_assignments.clear();
+            &self.assignments
+        } else {
+            &self.late_assignments
+        };
+        counted.values().find(|count| **count > SPARE_ASSIGNMENTS)?;
+        self.exceeded(unchanged, timeouts, uses)?;
+        let seconds = unchanged.as_millis() / 1_000;
+        self.report(&format!("{name} keeps rebalancing, although no member and no leader has changed for {seconds} s"))
     }
 
     /// A reader must poll some of the records that a partition has beyond its `position`.
@@ -141,10 +146,14 @@ impl OutageProgress {
         ))
     }
 
+    fn bound(&self, Timeouts(usual): Timeouts) -> Span {
+        if self.outage.is_silent { usual + CONNECTS } else { usual }
+    }
+
     /// The bound that a wait has exceeded without an excuse.
-    fn exceeded(&mut self, waited: Span, Timeouts(usual): Timeouts, uses: &ExcuseUses) -> Option<Span> {
-        let bound = if self.outage.is_silent { usual + CONNECTS } else { usual };
-        if usual < waited && waited <= bound && !std::mem::replace(&mut self.is_excused, true) {
+    fn exceeded(&mut self, waited: Span, timeouts: Timeouts, uses: &ExcuseUses) -> Option<Span> {
+        let bound = self.bound(timeouts);
+        if timeouts.0 < waited && waited <= bound && !std::mem::replace(&mut self.is_excused, true) {
             let event = || "the host of a stopped broker did not even refuse connections".to_owned();
             uses.count(Excuse::SilentHost, Property::ServedInTime, event);
         }

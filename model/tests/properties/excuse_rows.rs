@@ -46,6 +46,7 @@ fn every_row_has_a_case_that_needs_it_and_one_that_still_fails() {
             crate::libraries::excused_handovers,
             crate::libraries::silent_host,
             fuzzed_topic,
+            hidden_timestamp,
             of_other_crates,
             raised_min_insync,
             ages_of_records,
@@ -221,6 +222,14 @@ fn polled_brokers_may_delete_by_age_or_by_size() {
         let (mut run, promises) = deleted(Excuse::AskedDeletion, age, bytes);
         run.0.finish(run.1, false, Some(&promises), &names());
         assert_eq!(run.0.found.violations.len(), violations, "{age} {bytes:?}");
+    }
+}
+
+fn hidden_timestamp(inside: bool) {
+    for unreadable in if inside { [Some(30), Some(31)] } else { [Some(29), None] } {
+        let (run, case) = (run(Excuse::HiddenTimestamp), Case::Lookup { partition: ORDERS, timestamp: 30, unreadable });
+        assert_eq!(run.0.invariants.truth().excuses(Property::OffsetLookup, case), inside);
+        saw(Excuse::HiddenTimestamp, run.0.excused().iter().any(|one| one.rule == Excuse::HiddenTimestamp));
     }
 }
 

@@ -427,3 +427,22 @@ fn a_dead_letter_may_lack_only_a_value_that_was_too_large() {
     assert!(run.excuses(Property::DeadLetterIntact, vec![Subject::between(ORDERS, 1, 1)]));
     assert!(!run.excuses(Property::DeadLetterIntact, vec![Subject::default()]));
 }
+
+#[test]
+fn a_polled_coordinator_may_fence_only_an_unstored_id_of_its_predecessor() {
+    use tribunal_protocol::messages::{HeartbeatResponse, SyncGroupResponse};
+    for (fencer, is_stored, excused) in [(2, false, true), (1, false, false), (2, true, false)] {
+        let mut run = Run::new(Excuse::SupersededMemberId);
+        let mut send =
+            |node, message| run.0.excuses.sent_with_polls(run.1, ConnId { acceptor: NodeId(node), ..CONN }, &message);
+        let join = JoinGroupRequest { group_id: "g".into(), group_instance_id: Some("i".into()), ..Default::default() };
+        send(1, Message::request(9, join));
+        send(1, Message::response(9, JoinGroupResponse { member_id: "i-2".into(), ..Default::default() }));
+        if is_stored {
+            send(1, Message::response(5, SyncGroupResponse::default()));
+        }
+        let error_code = tribunal_protocol::ErrorCode::FencedInstanceId.code();
+        send(fencer, Message::response(4, HeartbeatResponse { error_code, ..Default::default() }));
+        assert_eq!(run.excuses(Property::StaticMemberFenced, vec![Subject::of(Entity::Group("g".into()))]), excused);
+    }
+}

@@ -19,9 +19,10 @@ pub(crate) fn excused_handovers(inside: bool) {
         let (mut handovers, uses) = (Handovers::default(), ExcuseUses::default());
         handovers.revoked((ORDERS, 5), "a", rule == Excuse::CooperativeRebalance, false);
         if rule == Excuse::RefusedCommit {
-            handovers.commit_refused();
+            handovers.commit_refused("a");
         }
         handovers.revoked((BILLS, 5), "a", false, false);
+        handovers.commit_refused("b");
         expect(rule, inside, &uses, handovers.check(("t", if inside { ORDERS } else { BILLS }, 4), "b", &uses));
     }
 }
@@ -63,11 +64,13 @@ fn a_reader_waits_only_for_records_that_it_lacks_during_one_outage() {
 
 #[test]
 fn a_group_may_have_two_assignments_after_its_bound() {
-    let mut progress = OutageProgress::default();
-    let first = (0..30).find(|second| {
-        progress.follow(&outage(1, *second, false));
-        progress.assigned(NodeId(4));
-        progress.check_rebalances("g", timeouts(), &ExcuseUses::default()).is_some()
-    });
-    assert_eq!(first, Some(21));
+    for (is_silent, third) in [(false, 21), (true, 111)] {
+        let mut progress = OutageProgress::default();
+        let first = (0..120).filter(|second| *second != 50).find(|second| {
+            progress.follow(&outage(1, *second, is_silent));
+            progress.assigned(NodeId(4));
+            progress.check_rebalances("g", timeouts(), &ExcuseUses::default()).is_some()
+        });
+        assert_eq!(first, Some(third));
+    }
 }

@@ -49,6 +49,16 @@ pub fn readable(replica: &Replica, ask: Ask<'_>) -> Option<Range<i64>> {
 
 /// A leader finds the first readable record from a time on, and the newest one (KIP-79, KIP-734).
 pub fn lookups(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Finding {
+    lookups_unless(replica, stored, ask, &|_| false)
+}
+
+/// The same, but a wrong offset is accepted for a time that `is_excused`.
+pub(super) fn lookups_unless(
+    replica: &Replica,
+    stored: &Stored,
+    ask: Ask<'_>,
+    is_excused: &dyn Fn(i64) -> bool,
+) -> Finding {
     if !replica.leads {
         return Ok(());
     }
@@ -69,15 +79,16 @@ pub fn lookups(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Finding {
     let newest = newest.filter(|offset| *offset >= replica.readable.start).map(|offset| (MAX_TIMESTAMP, Some(offset)));
     for (timestamp, right) in by_time.map(|time| (time, first(time, replica.readable.start))).chain(newest) {
         let right = right.filter(|offset| replica.readable.contains(offset)).unwrap_or(-1);
+        let time = times.iter().copied().max().filter(|_| timestamp == MAX_TIMESTAMP).unwrap_or(timestamp);
         let said = match list_offset(replica, timestamp, ask) {
             Some(answer) if answer.error_code != 0 => ErrorCode::from_code(answer.error_code).name().to_owned(),
-            Some(answer) if answer.offset == right => continue,
+            Some(answer) if answer.offset == right || is_excused(time) => continue,
             Some(answer) => format!("offset {}", answer.offset),
             None => "nothing".to_owned(),
         };
-        return Err(format!(
-            "answers ListOffsets for timestamp {timestamp} with {said}, and its log says offset {right}"
-        ));
+        let asked =
+            if timestamp == MAX_TIMESTAMP { "MAX_TIMESTAMP".to_owned() } else { format!("timestamp {timestamp}") };
+        return Err(format!("answers ListOffsets for {asked} with {said}, and its log says offset {right}"));
     }
     Ok(())
 }

@@ -39,11 +39,13 @@ pub fn examine(
     running: &mut dyn RunningReplica,
     truth: &Truth,
 ) -> Vec<(Property, Finding)> {
-    let Some(Examined { folder, readable, mut findings }) = examine_once(partition, running) else { return Vec::new() };
+    let Some(Examined { folder, readable, mut findings }) = examine_once(partition, running, truth) else {
+        return Vec::new();
+    };
     if findings.iter().any(|(_, finding)| finding.is_err()) {
         running.wait();
-        let again =
-            examine_once(partition, running).filter(|again| again.folder.0 == folder.0 && again.readable == readable);
+        let again = examine_once(partition, running, truth)
+            .filter(|again| again.folder.0 == folder.0 && again.readable == readable);
         findings.retain(|one| one.1.is_ok() || again.as_ref().is_some_and(|again| again.findings.contains(one)));
     }
     if let Ok(Some(stored)) = Stored::of(&folder)
@@ -55,7 +57,11 @@ pub fn examine(
     findings
 }
 
-fn examine_once((topic, id): (&Str, TopicIdPartition), running: &mut dyn RunningReplica) -> Option<Examined> {
+fn examine_once(
+    (topic, id): (&Str, TopicIdPartition),
+    running: &mut dyn RunningReplica,
+    truth: &Truth,
+) -> Option<Examined> {
     let folder = Folder(running.files()?);
     let stored = match Stored::of(&folder) {
         Ok(stored) => stored?,
@@ -78,11 +84,11 @@ fn examine_once((topic, id): (&Str, TopicIdPartition), running: &mut dyn Running
     compare(AnswersAgree, &|ask| answers::size(&replica, &stored, ask));
     if readable.is_some() {
         compare(AnswersAgree, &|ask| answers::producers(&replica, &stored, None, ask));
-        // Kafka chooses the segment by a greatest timestamp that may be that of a deleted or uncommitted record.
-        let is_readable = |offset| replica.readable.contains(&offset);
-        if stored.batches().all(|(.., header)| is_readable(header.base_offset) && header.records_count > 0) {
-            compare(OffsetLookup, &|ask| answers::lookups(&replica, &stored, ask));
-        }
+        let headers = stored.batches().map(|(.., header)| header);
+        let unreadable = headers.filter(|one| !replica.readable.contains(&one.base_offset) || one.records_count == 0);
+        let unreadable = unreadable.map(|header| header.max_timestamp).max();
+        let is_excused = |timestamp| truth.excuses(OffsetLookup, Case::Lookup { partition: id, timestamp, unreadable });
+        compare(OffsetLookup, &|ask| answers::lookups_unless(&replica, &stored, ask, &is_excused));
     }
     Some(Examined { folder, readable, findings })
 }

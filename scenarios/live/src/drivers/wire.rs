@@ -156,7 +156,7 @@ impl Driver {
             (RequestBody::OffsetCommit(request), ResponseBody::OffsetCommit(response)) => {
                 wire.is_refused = partitions!(response.topics).any(|(_, one)| one.error_code != 0);
                 if wire.is_refused {
-                    self.shared.handovers.borrow_mut().commit_refused();
+                    self.shared.handovers.borrow_mut().commit_refused(&self.driven.name);
                 }
                 let stored = partitions!(response.topics).filter(|(_, one)| one.error_code == 0);
                 let stored =

@@ -283,3 +283,38 @@ fn a_running_broker_is_blamed_only_while_its_files_stay_the_same() {
     assert_eq!(violated(&[], true, false), [Property::AnswersAgree, Property::OffsetLookup]);
     assert_eq!(violated(&[(0, "txnindex", Vec::new())], false, false), [Property::FilesAgree]);
 }
+
+/// A leader that has deleted its first record, of time 30, and finds no record for times up to the given one.
+struct AfterDeletion(i64);
+
+impl running::RunningReplica for AfterDeletion {
+    fn files(&mut self) -> Option<SortedMap<String, Bytes>> {
+        Some(folder(&[]).0)
+    }
+
+    fn ask(&mut self, _: i16, body: RequestBody) -> Option<ResponseBody> {
+        let RequestBody::ListOffsets(request) = body else { return None };
+        let offset = match request.topics[0].partitions[0].timestamp {
+            -2 => 1,
+            -1 => 4,
+            -3 | 41..=50 => 3,
+            time if time <= self.0 || time > 50 => -1,
+            _ => 2,
+        };
+        let partitions = vec![offsets::ListOffsetsPartitionResponse { offset, ..Default::default() }];
+        let topics = vec![offsets::ListOffsetsTopicResponse { partitions, ..Default::default() }];
+        Some(offsets::ListOffsetsResponse { topics, ..Default::default() }.into())
+    }
+
+    fn wait(&mut self) {}
+}
+
+#[test]
+fn a_deleted_record_excuses_only_the_lookups_up_to_its_time() {
+    let violated = |time| {
+        crate::checks::external::tests::violated(|checks| {
+            checks.examine(NodeId(1), (&"t".into(), ID), &mut AfterDeletion(time))
+        })
+    };
+    assert_eq!([violated(30), violated(40)], [vec![], vec![Property::OffsetLookup]]);
+}

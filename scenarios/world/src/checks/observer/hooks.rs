@@ -222,7 +222,12 @@ impl Judge<Node> for Observer {
         {
             processes.responded(conn, body);
         }
-        let Some(oracles) = &mut self.checks.oracles else { return };
+        let Some(oracles) = &mut self.checks.oracles else {
+            if let Some(Packet(message)) = packet.filter(|_| !self.checks.has_truth) {
+                self.checks.excuses.sent_with_polls(at, conn, message);
+            }
+            return;
+        };
         let Some(Packet(message)) = packet else { return oracles.closed(conn) };
         oracles.sent(conn, message);
         self.rules.iter_mut().for_each(|rules| rules.sent(conn, message));
