@@ -74,10 +74,8 @@ impl Cluster {
     /// Notes that a replica's log ends at `end` if that `is_exact`, and otherwise not before it.
     pub(super) fn see_end(&self, node: NodeId, log: TopicIdPartition, end: i64, is_exact: bool) {
         let view = &mut *self.view.borrow_mut();
-        let (epoch, known) = (
-            view.partitions.get(&log).map_or(-1, |state| state.leader_epoch),
-            view.ends.entry((log, node)).or_default(),
-        );
+        let (epoch, known) =
+            (view.epochs.get(&(log, node)).copied().unwrap_or(-1), view.ends.entry((log, node)).or_default());
         if end > *known {
             let batch = BatchMark { base: std::mem::replace(known, end), last: end - 1, epoch, crc: 0 };
             self.observe(node, Obs::Appended { log, batch, sequence: None });

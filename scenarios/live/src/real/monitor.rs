@@ -42,6 +42,8 @@ pub(super) struct View {
     pub(super) partitions: SortedMap<TopicIdPartition, PartitionState>,
     /// The log end of each replica.
     pub(super) ends: SortedMap<(TopicIdPartition, NodeId), i64>,
+    /// The last leader epoch that each broker has listed. A replaced leader goes on writing in its own.
+    pub(super) epochs: SortedMap<(TopicIdPartition, NodeId), i32>,
     /// The batches that were acknowledged to a user's program.
     pub(super) acknowledged: Vec<(TopicIdPartition, BatchHeader)>,
     /// Why the last attempt to create the plan's topics has failed.
@@ -166,7 +168,13 @@ impl Cluster {
                 else {
                     continue;
                 };
-                self.facts.borrow_mut().topics.insert(name.clone(), topic.topic_id);
+                let earlier = self.facts.borrow_mut().topics.insert(name.clone(), topic.topic_id);
+                // The topic may have been deleted and created again before the first poll of this process.
+                if let Some(topic) = earlier.filter(|earlier| *earlier != topic.topic_id)
+                    && self.view.borrow().epochs.contains_key(&(TopicIdPartition { topic, partition: 0 }, node.id))
+                {
+                    self.remove_topic(node.id, topic);
+                }
                 for one in &topic.partitions {
                     let id = TopicIdPartition { topic: topic.topic_id, partition: one.partition_index };
                     self.see_partition(node.id, id, one, roles.insert(id, one.leader_epoch) != Some(one.leader_epoch));
@@ -271,9 +279,12 @@ impl Cluster {
             view.partitions.insert(partition, state.clone());
             self.observe(node, Obs::PartitionCommitted { offset: -1, state });
         }
+        view.epochs.insert((partition, node), epoch);
         if is_new_to_it && leader == me {
-            // It may have lost records since its log end was last seen.
-            let end = view.ends.remove(&(partition, node)).unwrap_or(0);
+            // It may have lost records since its log end was last seen, and may have accepted new ones before this poll. So only
+            // those that were committed count as the log with which it began.
+            let committed = self.facts.borrow().offsets.get(&partition).map_or(0, |offsets| offsets.high_watermark);
+            let end = view.ends.remove(&(partition, node)).unwrap_or(0).min(committed);
             self.observe(node, Obs::LeaderStarted { partition, epoch, end });
         } else if is_new_to_it && said.replica_nodes.contains(&me) {
             self.observe(node, Obs::FollowerStarted { partition, epoch, leader });

@@ -137,9 +137,12 @@ impl ExternalChecks {
             self.results.note(&BATCHES, verdict);
         }
         self.results.taken_again.extend(invariants.truth().taken_again(id).iter().map(|offset| (id, *offset)));
-        // A restarted broker stays in the ISR until the controller learns of it. Without batches, a log's end is unknown.
+        // A restarted broker stays in the ISR until the controller learns of it. Without batches, a log's end is unknown
+        // where records may be deleted, since each replica applies retention itself.
+        let keeps_all = is_complete && offsets.start.is_none();
         let counts = |node: NodeId| {
-            self.bounds.is_serving(node) && logs.get(&node).is_some_and(|log| is_complete || !log.is_empty())
+            self.bounds.is_serving(node)
+                && logs.get(&node).is_some_and(|log| keeps_all || !log.is_empty() || is_complete && node == leader)
         };
         state.isr.retain(|id| counts(NodeId(*id as u32)));
         if !counts(leader) {

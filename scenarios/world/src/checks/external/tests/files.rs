@@ -37,7 +37,7 @@ fn in_sync_replicas_hold_what_is_committed() {
             checks.see_logs(ID, &on_brokers(&[plain(&[0, 1], "a"), follower]), Time(0));
         })
     };
-    assert_eq!([with(1, plain(&[0], "a")), with(2, plain(&[1], "a"))].concat(), []);
+    assert_eq!([with(1, plain(&[0], "a")), with(2, plain(&[1], "a")), with(2, Vec::new())].concat(), []);
     assert_eq!(with(2, plain(&[0, 1, 1], "a")), [LogContiguous]);
     assert_eq!(with(3, plain(&[0, 1], "a")), [HighWatermarkWithinLog]);
     assert_eq!(with(2, plain(&[0], "a")), [ValidHighWatermark]);
