@@ -11,7 +11,7 @@ use tribunal_reports::HuntExcuses;
 use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
 use tribunal_sim::stable_hash;
-use tribunal_world::internal::{EndsAt, How, RunError, Trial, World, judge, run_caught};
+use tribunal_world::internal::{EndsAt, How, HuntScope, RunError, Trial, World, judge, run_caught};
 
 use super::budget::Generator;
 use super::failure::{Failure, explained};
@@ -305,8 +305,10 @@ impl<'h> Hunter<'h> {
         }
         let Some(mut failure) = failure else { return Ok(()) };
         self.shard.violated += 1;
-        let new = !self.record.failures.contains_key(&failure.signature().to_string());
-        if new {
+        let earlier = self.record.failures.get(&failure.signature().to_string()).map_or(0, |known| known.seeds.len());
+        let new = earlier == 0;
+        let keeps_several = self.files.is_empty() && self.world.starts_programs() && !self.world.runs_in_real_time();
+        if new || keeps_several && earlier < HuntScope::KEPT_FAILURES {
             failure.write(&self.options.bugs, &self.options.out, reporter.wants_reports(), self.world)?;
         }
         let record = failure.record(seed, &self.options.bugs);

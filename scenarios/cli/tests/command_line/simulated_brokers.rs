@@ -59,3 +59,11 @@ fn a_delay_that_finds_no_thread_is_noted() {
     assert!(said(&folder, RUN, 0).contains("no thread of broker 1 with \"absent\""));
     assert!(said(&folder, "run s.toml --deterministic", 96).contains("add --world kafka"));
 }
+
+#[test]
+fn the_folder_that_a_hunt_keeps_of_a_failed_run_replays() {
+    let folder =
+        with_faults("hunt", "", "{ at = '1s', crash = { broker = 'broker 1', power = 'lost' }, restart_after = '1s' }");
+    said(&folder, "hunt s.toml --world processes --deterministic --seeds 0..1 --no-shrink --no-report", 100);
+    assert!(said(&folder, "replay target/tribunal/s/0x0 --no-report", 100).contains("identical"));
+}

@@ -94,3 +94,46 @@ fn input(search: &mut Search<'_>) -> Result<(), RunError> {
     while search.best.duration > Span::from_secs(4) && search.change(halve)? {}
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use tribunal_language::Source;
+    use tribunal_language::internal::Scenario;
+    use tribunal_reports::ReportError;
+    use tribunal_world::KernelWorld;
+    use tribunal_world::internal::{How, Trial, World};
+
+    use super::*;
+
+    struct Costly;
+
+    impl World for Costly {
+        fn run(&self, plan: &Plan, how: &How<'_>) -> Result<Trial, ReportError> {
+            KernelWorld.run(plan, how)
+        }
+
+        fn starts_brokers(&self) -> bool {
+            true
+        }
+
+        fn starts_programs(&self) -> bool {
+            true
+        }
+    }
+
+    #[test]
+    fn one_late_fault_among_many_moves_to_the_start_of_a_short_run() {
+        let pauses = (1..40).map(|at| format!("{{ at = '{at}s', pause = {{ broker = 'broker 1' }}, for = '10ms' }},"));
+        let text = format!(
+            "name = 's'\nduration = '50s'\ncluster = {{ brokers = 1, fault_atlas = false }}\n\
+             topic = [{{ name = 't', partitions = 1, replication = 1, min_insync = 1 }}]\n\
+             workload = [{{ kind = 'producer', topic = 't', rate = '4/s' }}]\n\
+             fault = [{} {{ at = '35500ms', crash = {{ broker = 'broker 1', power = 'lost' }}, restart_after = '1s' }}]",
+            String::from_iter(pauses)
+        );
+        let plan = Plan::generate(&Scenario::parse(Source::new("s.toml", &text)).unwrap(), 0);
+        let small = crate::shrink::shrunk::shrink(&plan, &[], 1_000, &Costly).unwrap().unwrap();
+        assert!(small.runs <= MAX_RUNS && small.plan.duration <= SHORT_PERIOD + AFTERWARDS, "{}", small.plan.to_toml());
+        assert_eq!(Vec::from_iter(small.plan.faults.iter().map(|fault| fault.action.name())), ["crash"]);
+    }
+}

@@ -118,10 +118,21 @@ pub(crate) fn set_signatures(plan: &Plan, trial: &mut Trial) {
         let roles = driven_roles(plan).filter(|_| violation.property.kind() == PropertyKind::Validation);
         violation.signature.tuple = roles.unwrap_or_else(|| match injected.len() {
             ..=MOST_KINDS => injected.clone(),
+            _ if [Property::NoProgress, Property::OffsetLookup].contains(&violation.property) => {
+                vec![first_words(&violation.detail)]
+            }
             _ if violation.property.kind() == PropertyKind::Validation => late_transaction_ends(plan),
             _ => Vec::new(),
         });
     }
+}
+
+/// The start of a sentence without its numbered names. It tells apart the checks of a property that has many.
+fn first_words(detail: &str) -> String {
+    let words = detail
+        .split([' ', ','])
+        .filter(|word| !word.is_empty() && word.chars().all(|one| one.is_alphabetic() || one == '_'));
+    Vec::from_iter(words.take(4)).join(" ")
 }
 
 /// The kinds of faults in a run. Without a causal chain, they tell one failure from another.

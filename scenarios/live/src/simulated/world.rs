@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 
 use tribunal_common::Bug;
-use tribunal_contract::{NodeId, SortedSet};
+use tribunal_contract::{NodeId, SortedMap};
 use tribunal_host::lock;
 use tribunal_language::internal::{Action, Client, Plan, parse_seed};
 use tribunal_model::ProgramProperty;
@@ -63,9 +63,9 @@ pub struct DeterministicWorld {
     has_only_program_failed: AtomicBool,
     /// Runs with a `setup` share what that sets up, so they take turns.
     set_up: Mutex<()>,
-    /// The first failure of each signature that a hunt has found on brokers that are processes.
+    /// The first failures of each signature that a hunt has found on brokers that are processes.
     found: KeptRuns,
-    signatures: Mutex<SortedSet<Signature>>,
+    signatures: Mutex<SortedMap<Signature, usize>>,
 }
 
 #[derive(Default)]
@@ -371,8 +371,10 @@ impl World for DeterministicWorld {
             let run = |own: &RunFolder| {
                 Ok(self.once(plan, &How { folder: Some(own), ..*how }, true, Echo::Nowhere, None)?.trial)
             };
-            let recorded =
-                self.found.record((plan, how), run, |first| lock(&self.signatures).insert(first.signature.clone()));
+            let recorded = self.found.record((plan, how), run, |first| {
+                *lock(&self.signatures).entry(first.signature.clone()).and_modify(|runs| *runs += 1).or_default()
+                    < HuntScope::KEPT_FAILURES
+            });
             return recorded.map_err(error_of(plan));
         }
         match how.explain.then(|| self.found.get(plan, how)).flatten() {

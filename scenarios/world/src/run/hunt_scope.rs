@@ -15,6 +15,11 @@ pub struct HuntScope {
     pub is_upgrade: bool,
 }
 
+impl HuntScope {
+    /// The failed runs of one signature that get a folder. Without a causal chain, one signature can have several causes.
+    pub const KEPT_FAILURES: usize = 8;
+}
+
 /// The library that a hunt tests.
 #[derive(Clone, Debug)]
 pub struct HuntedLibrary {
