@@ -303,6 +303,11 @@ impl Cluster {
             let Some(topic) = self.facts.borrow().topics.get(&key.0).copied() else { continue };
             let id = TopicIdPartition { topic, partition: key.1 };
             if self.view.borrow().partitions.get(&id).is_none_or(|state| state.leader != node.0 as i32) {
+                // A replaced leader still deletes records, and tells readers to begin after them.
+                let known = self.facts.borrow().offsets.get(&id).map(|offsets| offsets.start);
+                if let Some((&start, _)) = starts.get(&key).zip(known).filter(|(start, known)| *start > known) {
+                    self.observe(node, Obs::LogStart { log: id, start, emptied: false });
+                }
                 continue;
             }
             let [last_stable, log_start] = [&stable, &starts].map(|offsets| offsets.get(&key).copied());
