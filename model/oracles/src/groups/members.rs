@@ -6,6 +6,7 @@ use tribunal_model::Property;
 use tribunal_protocol::{ErrorCode as E, RequestBody as R, Str};
 
 use super::{State, Step};
+use crate::exchange::Exchange;
 use crate::{Finding, View};
 
 #[derive(Default)]
@@ -50,6 +51,15 @@ fn sender(request: &R) -> Option<(&Str, Option<&Str>)> {
         R::ConsumerGroupHeartbeat(request) => (&request.member_id, request.instance_id.as_ref()),
         _ => return None,
     })
+}
+
+/// Kafka accepts the member and renews its session before it looks at the metadata of a commit.
+fn has_large_metadata(exchange: &Exchange) -> bool {
+    let mut is_refused = false;
+    if let Some(response) = exchange.response.as_ref().filter(|_| exchange.is_new) {
+        response.for_each_error(&mut |code| is_refused |= code == E::OffsetMetadataTooLarge.code());
+    }
+    is_refused && exchange.predicted.error == Some(E::None)
 }
 
 fn is_leaving(request: &R, id: &Str, instance: Option<&Str>) -> bool {
@@ -167,7 +177,9 @@ impl Clocks {
                 R::Heartbeat(_) => {
                     exchange.is_new && matches!(exchange.error(), Some(E::None | E::RebalanceInProgress))
                 }
-                R::OffsetCommit(_) => exchange.takes_effect() && step.new.consumer.is_none(),
+                R::OffsetCommit(_) => {
+                    (exchange.takes_effect() || has_large_metadata(exchange)) && step.new.consumer.is_none()
+                }
                 R::ConsumerGroupHeartbeat(request) => exchange.takes_effect() && request.member_epoch >= 0,
                 _ => false,
             };
