@@ -208,7 +208,9 @@ public final class Driver implements ConsumerRebalanceListener {
         boolean fatal = cause instanceof ProducerFencedException || cause instanceof FencedInstanceIdException;
         boolean abortable = request.op.equals("commit_transaction") && !fatal && !(error instanceof TimeoutException);
         String outcome = abortable || error instanceof RecordTooLargeException ? "fail" : "unknown";
-        respond(request, cause instanceof ConfigException ? "unsupported" : outcome,
+        // The library also reports a failed lookup of the brokers' names as a wrong setting.
+        boolean refused = cause instanceof ConfigException && !cause.toString().contains("No resolvable bootstrap urls");
+        respond(request, refused ? "unsupported" : outcome,
                 Map.of("error", cause.toString(), "code", Errors.forException(cause).code(), "fatal", fatal));
     }
 
