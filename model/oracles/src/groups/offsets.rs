@@ -68,9 +68,11 @@ impl State {
 
 pub(super) fn predict(view: &View<'_>, state: &State, exchange: &mut Exchange) {
     let (R::OffsetFetch(request), true) = (&exchange.request, exchange.is_exact) else { return };
-    // An offset belongs to one topic id, not to a later topic of the same name.
+    // An offset belongs to one topic id, not to a later topic of the same name. As for commits, a coordinator knows a topic
+    // once its broker has applied the partitions, which can be later than the metadata.
     let current = |place: &Place| {
-        let topic = view.id(&place.0, Uuid::ZERO, 0).topic;
+        let applied = view.broker.replicas().filter(|_| view.partitions(&place.0) > 0);
+        let topic = applied.and_then(|all| all.topic_id(&place.0)).unwrap_or(Uuid::ZERO);
         state.offset(place).filter(|one| topic == Uuid::ZERO || [Uuid::ZERO, topic].contains(&one.topic_id))
     };
     let places: Vec<Place> = match &request.groups[0].topics {
