@@ -1,7 +1,7 @@
 //! Shrinking where a run starts programs. It takes seconds, so only large parts are tried, each once.
 
-use tribunal_contract::Span;
-use tribunal_language::internal::{Plan, Producer, Trigger, Workload};
+use tribunal_contract::{SortedMap, Span};
+use tribunal_language::internal::{Action, Plan, Producer, Trigger, Workload};
 use tribunal_world::run::RunError;
 
 use super::Search;
@@ -11,14 +11,16 @@ use super::chunks::{Start, remove_chunks};
 const MAX_RUNS: u64 = 30;
 /// The same where only the clients are processes.
 const MAX_SIMULATED_RUNS: u64 = 150;
-/// A period with faults is not narrowed below this, and the run goes on for so long after it.
-const SHORT_PERIOD: Span = Span::from_secs(8);
+/// The length of a period whose faults are tried alone, and the time for which the run goes on after it.
+const SHORT_PERIOD: Span = Span::from_secs(10);
 const AFTERWARDS: Span = Span::from_secs(4);
+const MOST_PERIODS: usize = 10;
 
 pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
     search.max_runs = search.max_runs.min(if search.world.starts_brokers() { MAX_RUNS } else { MAX_SIMULATED_RUNS });
     if search.world.starts_brokers() && search.best.live == Default::default() {
         narrow_period(search)?;
+        remove_kinds(search)?;
     }
     let mut chunk = search.best.faults.len().div_ceil(2);
     while chunk > 0 {
@@ -36,21 +38,33 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
 
 /// Keeps only the faults of a part of the run. This comes first, because it makes all later runs cheaper.
 fn narrow_period(search: &mut Search<'_>) -> Result<(), RunError> {
-    let mut length = search.best.duration.min(Span(search.violation.at.max(0) as u64));
+    let length = search.best.duration.min(Span(search.violation.at.max(0) as u64));
+    // Short runs are cheap, and each is another chance for a failure that depends on timing. The periods overlap, so that faults
+    // which need each other are together in one of them.
+    let last = length.as_millis().saturating_sub(SHORT_PERIOD.as_millis());
+    let starts = (1..=last).rev().step_by(SHORT_PERIOD.as_millis() as usize / 2).take(MOST_PERIODS - 1).chain([0]);
+    for start in starts.filter(|_| last > 0) {
+        if search.best.faults.len() > super::FEW_FAULTS
+            && search.change(|plan| keep_period(plan, Span::from_millis(start), SHORT_PERIOD))?
+        {
+            return Ok(());
+        }
+    }
     if length + AFTERWARDS < search.best.duration {
         search.change(|plan| keep_period(plan, Span::ZERO, length))?;
     }
-    while length > SHORT_PERIOD && search.best.faults.len() > super::FEW_FAULTS {
-        // The two parts overlap, so that faults which need each other are together in one of them.
-        let part = Span::from_millis(length.as_millis() * 3 / 5);
-        if !search.change(|plan| keep_period(plan, Span::ZERO, part))?
-            && !search.change(|plan| keep_period(plan, Span::from_millis((length - part).as_millis()), part))?
-        {
-            break;
-        }
-        length = part;
-    }
     Ok(())
+}
+
+/// Removes all faults of one kind at a time, beginning with the most frequent. A drawn plan repeats a few kinds.
+fn remove_kinds(search: &mut Search<'_>) -> Result<(), RunError> {
+    let mut counts = SortedMap::<_, usize>::new();
+    search.best.faults.iter().for_each(|fault| *counts.entry(fault.action.name()).or_default() += 1);
+    let mut kinds = Vec::from_iter(counts.into_iter().filter(|(_, count)| *count > 1));
+    kinds.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+    kinds.into_iter().try_for_each(|(kind, _)| {
+        search.change(|plan| plan.faults.retain(|fault| fault.action.name() != kind)).map(drop)
+    })
 }
 
 /// Drops the timed faults outside a period, and moves that period to the start of the run.
@@ -58,6 +72,11 @@ fn keep_period(plan: &mut Plan, start: Span, length: Span) {
     plan.faults.retain_mut(|fault| match &mut fault.trigger {
         Trigger::At(at) if (start..=start + length).contains(at) => {
             *at = *at - start;
+            true
+        }
+        // These change the cluster for the rest of the run.
+        Trigger::At(at) if *at < start && matches!(fault.action, Action::AlterTopic(_) | Action::Clock(_)) => {
+            *at = Span::ZERO;
             true
         }
         trigger => !matches!(trigger, Trigger::At(_)),
