@@ -13,7 +13,7 @@ pub(super) struct Members {
     groups: SortedMap<Str, Group>,
     /// The leader epoch in which each broker has last loaded a partition of `__consumer_offsets`.
     loads: SortedMap<(NodeId, i32), i32>,
-    /// On polled brokers: the static members with an id that no SyncGroup has stored yet. The value is the coordinator that gave
+    /// The static members with an id that no SyncGroup has stored yet. The value is the coordinator that gave
     /// it, or `None` once that broker has begun a leader epoch, for which it may have loaded the group again.
     unstored: SortedMap<NodeId, Option<NodeId>>,
 }
@@ -47,6 +47,7 @@ impl Group {
 
 impl Members {
     pub(super) fn sent(&mut self, at: Time, conn: ConnId, message: &Message) {
+        self.follow_unstored(at, conn, message);
         match message {
             Message::Request { body: RequestBody::JoinGroup(request), .. } => self.joins.extend(
                 request
@@ -80,17 +81,18 @@ impl Members {
         }
     }
 
-    /// Polls do not show what a coordinator has loaded. So the event is that one fences an id which its predecessor gave out.
-    pub(super) fn sent_with_polls(&mut self, at: Time, conn: ConnId, message: &Message) {
-        let Message::Response { body, .. } = message else { return self.sent(at, conn, message) };
+    /// Loaded ids are reported neither by polled brokers, nor for groups of the consumer protocol. There the event is that a
+    /// coordinator fences an id which its predecessor gave out and did not store.
+    fn follow_unstored(&mut self, at: Time, conn: ConnId, message: &Message) {
+        let Message::Response { body, .. } = message else { return };
         let Some((_, group, instance)) = self.joins.get(&conn.initiator) else { return };
         let (group, mut is_fenced) = (self.groups.entry(group.clone()).or_default(), false);
         body.for_each_error(&mut |code| is_fenced |= code == ErrorCode::FencedInstanceId.code());
         match body {
-            ResponseBody::JoinGroup(joined) if joined.error_code == 0 => {
-                if group.given.insert(instance.clone(), joined.member_id.clone()).as_ref() != Some(&joined.member_id) {
-                    self.unstored.insert(conn.initiator, Some(conn.acceptor));
-                }
+            ResponseBody::JoinGroup(joined)
+                if joined.error_code == 0 && group.given.get(instance) != Some(&joined.member_id) =>
+            {
+                self.unstored.insert(conn.initiator, Some(conn.acceptor));
             }
             ResponseBody::SyncGroup(synced) if synced.error_code == 0 => _ = self.unstored.remove(&conn.initiator),
             _ if is_fenced && self.unstored.get(&conn.initiator).is_some_and(|giver| *giver != Some(conn.acceptor)) => {

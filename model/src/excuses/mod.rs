@@ -42,7 +42,7 @@ impl Excuses {
     /// The same in a run whose brokers are polled, and report no internals.
     pub fn sent_with_polls(&mut self, at: Time, conn: ConnId, message: &Message) {
         if self.accepted.contains(&Excuse::SupersededMemberId) {
-            self.members.sent_with_polls(at, conn, message);
+            self.members.sent(at, conn, message);
         }
     }
 

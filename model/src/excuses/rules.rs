@@ -83,7 +83,7 @@ excuses! {
         [DeletedKeyReturns];
     SupersededMemberId = "superseded-member-id", false, Kafka,
         "A coordinator has an older id of a static member than its predecessor gave out, or serves a JoinGroup that the member had given up.",
-        "The fencing of a member of that classic group.", "KIP-345",
+        "The fencing of a member of that group.", "KIP-345",
         [StaticMemberFenced];
     SkippedAssignment = "skipped-assignment", false, Kafka,
         "A static leader returns without a rebalance.",
