@@ -65,5 +65,5 @@ fn the_folder_that_a_hunt_keeps_of_a_failed_run_replays() {
     let folder =
         with_faults("hunt", "", "{ at = '1s', crash = { broker = 'broker 1', power = 'lost' }, restart_after = '1s' }");
     said(&folder, "hunt s.toml --world processes --deterministic --seeds 0..1 --no-shrink --no-report", 100);
-    assert!(said(&folder, "replay target/tribunal/s/0x0 --no-report", 100).contains("identical"));
+    assert!(said(&folder, "replay target/tribunal/hunt/latest --no-report", 100).contains("identical"));
 }

@@ -2,6 +2,7 @@
 
 use tribunal_contract::{SortedMap, Span};
 use tribunal_language::internal::{Action, Plan, Producer, Trigger, Workload};
+use tribunal_model::PropertyKind;
 use tribunal_world::run::RunError;
 
 use super::Search;
@@ -42,8 +43,12 @@ fn narrow_period(search: &mut Search<'_>) -> Result<(), RunError> {
     // Short runs are cheap, and each is another chance for a failure that depends on timing. The periods overlap, so that faults
     // which need each other are together in one of them.
     let last = length.as_millis().saturating_sub(SHORT_PERIOD.as_millis());
-    let starts = (1..=last).rev().step_by(SHORT_PERIOD.as_millis() as usize / 2).take(MOST_PERIODS - 1).chain([0]);
-    for start in starts.filter(|_| last > 0) {
+    let (step, duration) = (SHORT_PERIOD.as_millis() / 2, search.best.duration);
+    let earlier = (1..=last).rev().step_by(step as usize).take(MOST_PERIODS - 1).chain([0]);
+    // The time of a lost record is that of its acknowledgement, so its cause may come later.
+    let end = if search.violation.property.kind() == PropertyKind::Validation { duration.as_millis() } else { 0 };
+    let starts = earlier.chain((last + step..end).step_by(step as usize)).take(MOST_PERIODS);
+    for start in starts.filter(|_| duration > SHORT_PERIOD + AFTERWARDS) {
         if search.best.faults.len() > super::FEW_FAULTS
             && search.change(|plan| keep_period(plan, Span::from_millis(start), SHORT_PERIOD))?
         {
