@@ -5,6 +5,7 @@ import argparse
 import itertools
 import json
 import os
+import re
 import resource
 import shutil
 import subprocess
@@ -124,6 +125,19 @@ def bugs(args: argparse.Namespace) -> Iterator[str]:
             yield f"{name} does not pass on a fixed release with its faults"
 
 
+def hunted(args: argparse.Namespace) -> Iterator[str]:
+    """Each file in the tables beside the scenarios violates its property on its release."""
+    folder = ROOT / "scenarios/kafka-bugs"
+    rows = re.findall(r"\]\(([^)]+\.toml)\) \| ([\d.]+) \| `([a-z-]+)`", (folder / "README.md").read_text())
+    if not rows:
+        yield "the tables name no file"
+    for file, release, violated in rows:
+        if not args.names or Path(file).stem in args.names:
+            ran = tribunal(args, Path(file).stem, "run", folder / file, *world(release), "--no-report")
+            if ran.code != VIOLATED or violated not in ran.text:
+                yield f"{file} does not violate {violated} on {release}"
+
+
 def power(args: argparse.Namespace) -> Iterator[str]:
     """A broker recovers from power losses at 20 events. Without syncs it recovers too, and lacks acknowledged records."""
     unsynced = args.work / "unsynced.toml"
@@ -158,12 +172,12 @@ def benchmark(args: argparse.Namespace) -> Iterator[str]:
 
 
 def main() -> int:
-    parts = {part.__name__: part for part in [repeats, bugs, power, benchmark]}
+    parts = {part.__name__: part for part in [repeats, bugs, hunted, power, benchmark]}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("tribunal", type=lambda path: Path(path).resolve())
     parser.add_argument("work", type=lambda path: Path(path).resolve())
     parser.add_argument("part", choices=parts)
-    parser.add_argument("names", nargs="*", help="the faults of `repeats` or the scenarios of `bugs`; by default all")
+    parser.add_argument("names", nargs="*", help="the faults of `repeats` or the scenarios of `bugs` and `hunted`; by default all")
     parser.add_argument("--releases", nargs="+", default=["4.1.1"])
     parser.add_argument("--load", type=int, default=2 * len(os.sched_getaffinity(0)), help="busy processes beside a third run")
     parser.add_argument("--verdicts-only", action="store_true", help="`bugs` neither replays nor shrinks")
