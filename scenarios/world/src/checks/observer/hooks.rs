@@ -184,7 +184,13 @@ impl Judge<Node> for Observer {
         {
             SeenError::of_response(body).for_each(|error| self.note_error(step.at, error));
         }
-        if let (Node::Listener(_) | Node::Member(_), Event::Msg { msg: Packet(response), .. }) = (step.machine, event) {
+        if let (Node::Listener(_) | Node::Member(_), Event::Msg { conn, msg: Packet(response), .. }) =
+            (step.machine, event)
+        {
+            // The responses of real brokers are not sent through the kernel.
+            if self.checks.oracles.is_none() && !self.checks.has_truth {
+                self.checks.excuses.sent_with_polls(step.at, *conn, response);
+            }
             return self.calls.message(step.at, step.node, response, self.checks.invariants.truth().names());
         }
         if self.outside.processes.is_some() && matches!(step.machine, Node::Broker(_)) {
