@@ -156,7 +156,9 @@ def bugs():
     for file in sorted((REPO / "scenarios/client-bugs").glob("*.toml")):
         violated = file.read_text().splitlines()[0].split("`")[1]
         if file.name.startswith(tuple(CLIENTS)):
-            yield file.stem, [file, "--world", "kafka:4.1.1", "--seeds", "0..3"], 100, violated
+            # The Java consumer's bug needs a certain order of its threads.
+            how = ["sim", "--deterministic"] if file.name.startswith("java") else ["kafka:4.1.1", "--seeds", "0..3"]
+            yield file.stem, [file, "--world", *how], 100, violated
 
 
 FOLDER.mkdir(parents=True, exist_ok=True)
