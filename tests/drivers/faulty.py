@@ -48,6 +48,8 @@ class Faulty(sound.Driver):
             time.sleep(0.1)
             return {"records": []}
         response = super().poll(request)
+        if MISTAKE == "early-auto-commit":
+            self.store_processed()
         if MISTAKE == "skipped-record":
             response["records"] = [one for one in response.get("records", []) if one["offset"] != 7]
         if MISTAKE == "changed-key":

@@ -57,6 +57,7 @@ workload = [
     { kind = "group", group = "billing", topics = ["orders"], members = 2, start_apart = "2s", commit = "auto", client = "librdkafka" },
 ]
 """
+SLOW_PROCESSING = 'commit = "auto", processing = "90ms", settings = { "auto.commit.interval.ms" = 100 }'
 REFUSED_COMMITS = """[[fault]]
 at = "0s"
 request = { api = "OffsetCommit", client_id = "member 0 of billing", error = "REBALANCE_IN_PROGRESS", times = 9 }
@@ -134,6 +135,9 @@ def mistakes():
     (FOLDER / "rebalance.toml").write_text(REBALANCE)
     (FOLDER / "refused.toml").write_text(REBALANCE + REFUSED_COMMITS)
     yield "lagging-auto-commit", ["rebalance.toml", "--client", faulty("lagging-auto-commit")], 100, "a clean rebalance repeats"
+    (FOLDER / "slow.toml").write_text(REBALANCE.replace('commit = "auto"', SLOW_PROCESSING))
+    yield "early-auto-commit", ["slow.toml", "--client", faulty("early-auto-commit")], 100, "before its application has processed"
+    yield "slow-processing", ["slow.toml", "--client", released], 0, "lost 0"
     yield "refused-auto-commit", ["refused.toml", "--client", released, "--deterministic"], 0, "1 fault"
     (FOLDER / "pipeline.toml").write_text(PIPELINE)
     (FOLDER / "connects.toml").write_text(HANGING_CONNECTS)

@@ -1,10 +1,12 @@
 //! The checks that only real client libraries need. Their drivers say what a library reports, and what its requests show.
 
+mod auto_commits;
 mod handovers;
 mod outages;
 
 use tribunal_contract::{Span, Time};
 
+pub use self::auto_commits::AutoCommits;
 pub use self::handovers::Handovers;
 pub use self::outages::{Outage, OutageProgress, Timeouts};
 

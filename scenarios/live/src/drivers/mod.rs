@@ -9,10 +9,10 @@
 //! | messages and processes | `protocol.rs`, `settings.rs`, `pipe.rs` |
 //! | what a client calls, and when | `workload.rs` |
 //! | from reports to observations | `sends.rs`, `reads.rs` |
-//! | progress while a broker is stopped, and repeats at clean rebalances | `progress.rs`, `handovers.rs` |
+//! | progress while a broker is stopped, and automatic commits | `progress.rs`, `auto_commits.rs` |
 //! | what the library's requests show | `wire.rs` |
 
-mod handovers;
+mod auto_commits;
 mod install;
 mod pipe;
 mod progress;

@@ -100,6 +100,7 @@ impl Reads {
         for record in records {
             let (partition, offset) = (driver.partition(&record.topic, record.partition)?, i64::from(record.offset));
             driver.shared.progress.borrow_mut().polled(partition);
+            driver.check_auto_commit(partition, |check| check.polled(&record.topic, record.partition, offset));
             self.empty_since.remove(&partition);
             match self.next.insert(partition, offset + 1) {
                 None => {

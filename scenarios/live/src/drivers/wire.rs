@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use tribunal_common::{ClientObs, Obs, TopicIdPartition};
 use tribunal_faults::Request;
+use tribunal_model::libraries::AutoCommits;
 use tribunal_protocol::{ApiKey, Bytes, ErrorCode, RequestBody, ResponseBody, Str, Uuid};
 use tribunal_records::{Batch, BatchHeader};
 use tribunal_reports::words::count;
@@ -36,6 +37,7 @@ pub(super) struct Wire {
     /// What the checks of its driver have reported.
     pub(super) violated: Vec<tribunal_model::Property>,
     pub(super) uses_coordinator: bool,
+    pub(super) auto_commits: AutoCommits,
     /// Whether a coordinator has refused its last commit, or has evicted it since.
     is_refused: bool,
     has_connected: bool,
@@ -87,6 +89,14 @@ impl Driver {
                     .zip(one.records.clone())
                     .into_iter()
                     .for_each(|(partition, bytes)| self.see_sent(partition, bytes));
+            }
+        }
+        if let Some(RequestBody::OffsetCommit(request)) = body {
+            for (topic, one) in partitions!(request.topics) {
+                let name = self.cluster().topic_name(topic.topic_id).unwrap_or(topic.name.clone());
+                if let Some(id) = self.cluster().partition(&topic.name, topic.topic_id, one.partition_index) {
+                    self.check_auto_commit(id, |check| check.requested(&name, id.partition, one.committed_offset));
+                }
             }
         }
         self.wire.borrow_mut().uses_coordinator |= api == ApiKey::FindCoordinator;
@@ -188,6 +198,7 @@ impl Driver {
                     wire.fetched.extend(cluster.partition(name, id, partition).zip(Some(offset.max(0))));
                     let (group, generation, topic) =
                         (group.clone(), wire.member.1, cluster.topic_name(id).unwrap_or(name.clone()));
+                    wire.auto_commits.fetched(&topic, partition, offset);
                     cluster.observe(
                         self.driven.node,
                         Obs::Client(ClientObs::OffsetFetched { group, generation, topic, partition, offset }),

@@ -218,6 +218,7 @@ impl Workload {
     }
 
     fn call_with(&mut self, call: Call, fields: Value) {
+        self.driver.wire.borrow_mut().auto_commits.called();
         self.request(call.name(), fields);
         self.driver.wire.borrow_mut().calling = Some((call.name(), clock::now()));
         self.stage = Stage::Calling(call, self.last_id);

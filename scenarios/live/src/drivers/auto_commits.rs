@@ -1,4 +1,4 @@
-//! Feeds the check that a group with automatic commits repeats no record at a clean rebalance.
+//! Feeds the checks of a group with automatic commits: it commits no record early, and repeats none at a clean rebalance.
 //!
 //! Such a group promises only at-least-once processing, so a rebalance is clean only in a run without other faults.
 
@@ -6,11 +6,29 @@ use tribunal_client::group::Assignor;
 use tribunal_common::TopicIdPartition;
 use tribunal_language::internal::{Action, RollingRestart, Stop};
 use tribunal_model::Property;
+use tribunal_model::libraries::AutoCommits;
 use tribunal_world::real::Work;
 
 use super::Driver;
 
 impl Driver {
+    /// Shows a poll or a commit to the check of automatic commits, and reports the member's first early commit.
+    pub(super) fn check_auto_commit(
+        &self,
+        id: TopicIdPartition,
+        show: impl FnOnce(&mut AutoCommits) -> Option<String>,
+    ) {
+        if !matches!(&self.driven.work, Work::Member(own) if own.client.auto_commit.is_some()) {
+            return;
+        }
+        let wrong = show(&mut self.wire.borrow_mut().auto_commits);
+        let is_first = !self.wire.borrow().violated.contains(&Property::CommittedOffsetsKept);
+        if let Some(wrong) = wrong.filter(|_| is_first) {
+            let detail = format!("the library of {} {wrong}", self.driven.name);
+            self.report(Property::CommittedOffsetsKept, Some(id), detail);
+        }
+    }
+
     /// The library has revoked a partition, from which the application has had all records before `next`.
     pub(super) fn hand_over(&self, id: TopicIdPartition, next: i64) {
         let Work::Member(own) = &self.driven.work else { return };
