@@ -191,8 +191,8 @@ excuses! {
         "90 s more for a client library to go on with the other brokers.", "socket.connection.setup.timeout.max.ms",
         [ServedInTime];
     HiddenTimestamp = "hidden-timestamp", true, Kafka,
-        "The files of a real leader have a batch that is deleted, uncommitted, or emptied by compaction.",
-        "Its responses to ListOffsets for times up to the greatest timestamp of that batch.",
+        "The files of a leader have a batch that is deleted, uncommitted, or emptied by compaction.",
+        "Its responses to ListOffsets for times up to the greatest timestamp of that batch. In the simulator, only that for MAX_TIMESTAMP.",
         "Kafka searches only the first segment whose greatest timestamp is high enough",
         [OffsetLookup];
     RenumberedBatches = "renumbered-batches", true, Difference,

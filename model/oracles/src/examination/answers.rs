@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::SortedMap;
+use tribunal_model::Case;
 use tribunal_protocol::messages::describe_log_dirs_request::{DescribableLogDirTopic, DescribeLogDirsRequest};
 use tribunal_protocol::messages::describe_producers_request::{DescribeProducersRequest, TopicRequest};
 use tribunal_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
@@ -16,7 +17,7 @@ use super::{Ask, Finding};
 /// The number of batches of a log whose times are looked up.
 const LOOKUPS: usize = 4;
 /// The timestamp of ListOffsets that asks for the newest record (KIP-734).
-const MAX_TIMESTAMP: i64 = -3;
+pub const MAX_TIMESTAMP: i64 = -3;
 /// The timestamps that ask for the ends of a log.
 const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
@@ -52,13 +53,8 @@ pub fn lookups(replica: &Replica, stored: &Stored, ask: Ask<'_>) -> Finding {
     lookups_unless(replica, stored, ask, &|_| false)
 }
 
-/// The same, but a wrong offset is accepted for a time that `is_excused`.
-pub(super) fn lookups_unless(
-    replica: &Replica,
-    stored: &Stored,
-    ask: Ask<'_>,
-    is_excused: &dyn Fn(i64) -> bool,
-) -> Finding {
+/// The same, but a wrong offset is accepted for a timestamp that `is_excused`.
+pub fn lookups_unless(replica: &Replica, stored: &Stored, ask: Ask<'_>, is_excused: &dyn Fn(i64) -> bool) -> Finding {
     if !replica.leads {
         return Ok(());
     }
@@ -71,18 +67,20 @@ pub(super) fn lookups_unless(
     let times: Vec<i64> = stored.batches().map(|(.., header)| header.max_timestamp.max(0)).collect();
     let some = times.iter().rev().step_by(times.len().div_ceil(LOOKUPS).max(1));
     let by_time = some.flat_map(|&time| [time, time.saturating_add(1)]).chain([0]);
-    // As in Kafka, a deleted record or an emptied batch may hide the newest record that is left.
-    let is_plain = |newest: &&i64| {
-        stored.batches().all(|(.., header)| header.max_timestamp < **newest || header.records_count > 0)
-    };
-    let newest = times.iter().max().filter(is_plain).and_then(|&time| first(time, 0));
-    let newest = newest.filter(|offset| *offset >= replica.readable.start).map(|offset| (MAX_TIMESTAMP, Some(offset)));
-    for (timestamp, right) in by_time.map(|time| (time, first(time, replica.readable.start))).chain(newest) {
+    let start = replica.readable.start;
+    let left = stored.batches().filter(|(.., header)| header.records_count > 0 && header.last_offset() >= start);
+    let greatest = left.filter_map(|(segment, position, header)| match header.base_offset >= start {
+        true => Some(header.max_timestamp),
+        false => segment.records(position, header).filter(|one| one.offset >= start).map(|one| one.timestamp).max(),
+    });
+    let newest = greatest.max().and_then(|time| first(time.max(0), start));
+    // KIP-734 defines no response for a log without timestamps.
+    let newest = (stored.greatest_timestamp(|_| true) >= Some(0)).then_some((MAX_TIMESTAMP, newest));
+    for (timestamp, right) in by_time.map(|time| (time, first(time, start))).chain(newest) {
         let right = right.filter(|offset| replica.readable.contains(offset)).unwrap_or(-1);
-        let time = times.iter().copied().max().filter(|_| timestamp == MAX_TIMESTAMP).unwrap_or(timestamp);
         let said = match list_offset(replica, timestamp, ask) {
             Some(answer) if answer.error_code != 0 => ErrorCode::from_code(answer.error_code).name().to_owned(),
-            Some(answer) if answer.offset == right || is_excused(time) => continue,
+            Some(answer) if answer.offset == right || is_excused(timestamp) => continue,
             Some(answer) => format!("offset {}", answer.offset),
             None => "nothing".to_owned(),
         };
@@ -91,6 +89,13 @@ pub(super) fn lookups_unless(
         return Err(format!("answers ListOffsets for {asked} with {said}, and its log says offset {right}"));
     }
     Ok(())
+}
+
+/// A lookup as a case for the excuse `hidden-timestamp`. The batches outside `readable` may hide records.
+pub fn lookup_case(replica: &Replica, stored: &Stored, readable: &Range<i64>, asked: i64) -> Case<'static> {
+    let timestamp = stored.greatest_timestamp(|_| asked == MAX_TIMESTAMP).unwrap_or(asked);
+    let unreadable = stored.greatest_timestamp(|one| !readable.contains(&one.base_offset) || one.records_count == 0);
+    Case::Lookup { partition: replica.id, timestamp, unreadable }
 }
 
 /// A replica knows the last batch of each producer (KIP-664). Only those that have written since `recent` cannot have expired.

@@ -84,10 +84,8 @@ fn examine_once(
     compare(AnswersAgree, &|ask| answers::size(&replica, &stored, ask));
     if readable.is_some() {
         compare(AnswersAgree, &|ask| answers::producers(&replica, &stored, None, ask));
-        let headers = stored.batches().map(|(.., header)| header);
-        let unreadable = headers.filter(|one| !replica.readable.contains(&one.base_offset) || one.records_count == 0);
-        let unreadable = unreadable.map(|header| header.max_timestamp).max();
-        let is_excused = |timestamp| truth.excuses(OffsetLookup, Case::Lookup { partition: id, timestamp, unreadable });
+        let is_excused =
+            |asked| truth.excuses(OffsetLookup, answers::lookup_case(&replica, &stored, &replica.readable, asked));
         compare(OffsetLookup, &|ask| answers::lookups_unless(&replica, &stored, ask, &is_excused));
     }
     Some(Examined { folder, readable, findings })

@@ -63,4 +63,9 @@ impl Stored {
     pub fn batches(&self) -> impl Iterator<Item = (&Segment, usize, &BatchHeader)> {
         self.0.iter().flat_map(|segment| segment.batches.iter().map(move |(at, header)| (segment, *at, header)))
     }
+
+    /// The greatest timestamp of the batches that `count`.
+    pub(super) fn greatest_timestamp(&self, count: impl Fn(&BatchHeader) -> bool) -> Option<i64> {
+        self.batches().filter(|(.., header)| count(header)).map(|(.., header)| header.max_timestamp).max()
+    }
 }

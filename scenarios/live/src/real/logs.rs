@@ -36,6 +36,11 @@ fn segments(partition: &Path) -> impl DoubleEndedIterator<Item = PathBuf> + use<
     entries(partition).into_iter().filter(|path| path.extension().is_some_and(|end| end == "log"))
 }
 
+/// The offset in the name of a log's last segment, or 0 without one.
+fn last_base_offset(partition: &Path) -> i64 {
+    segments(partition).next_back().and_then(|path| path.file_stem()?.to_str()?.parse().ok()).unwrap_or(0)
+}
+
 pub(crate) fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     if from.is_file() {
         return fs::copy(from, to).map(drop);
@@ -155,6 +160,9 @@ impl Cluster {
             // A kill may interrupt the cleaner between two renames.
             let mut files = in_sync.clone().flat_map(|node| entries(&log_dirs::find(&node.data(), &folder)));
             if !files.any(|path| path.extension().is_some_and(|end| end == "swap")) {
+                for node in in_sync.clone().filter(|node| logs[&node.id].is_empty()) {
+                    checks.see_emptied_log(id, node.id, last_base_offset(&log_dirs::find(&node.data(), &folder)));
+                }
                 checks.see_logs(id, &logs, Time(self.now().as_nanos() as u64));
             }
             let log_of = |node: &Node| -> Log {

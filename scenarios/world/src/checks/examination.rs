@@ -96,7 +96,11 @@ pub(crate) fn examine(
                     let ask = &mut |version, body| ask(kernel, conn, version, body);
                     note(Property::FilesAgree, id, files::indexes(&folder, &stored, interval));
                     note(Property::FilesAgree, id, files::sizes(&stored, max_message_bytes(plan, &replica.topic)));
-                    note(Property::OffsetLookup, id, answers::lookups(&replica, &stored, ask));
+                    // Our broker searches all segments for a time, so only its newest record can be hidden.
+                    let wrong_lookup = answers::lookups(&replica, &stored, ask).err().map(|wrong| {
+                        let is_newest = &|asked| asked == answers::MAX_TIMESTAMP;
+                        (wrong, answers::lookups_unless(&replica, &stored, ask, is_newest).is_ok())
+                    });
                     note(Property::AnswersAgree, id, answers::size(&replica, &stored, ask));
                     if let Err(wrong) = answers::producers(&replica, &stored, Some(recent), ask) {
                         // Without a time, only the producers that the broker still knows are compared.
@@ -104,6 +108,13 @@ pub(crate) fn examine(
                         let mut cases = [Case::ProducersIn(replica.id), Case::Timestamps].into_iter();
                         if !is_forgotten || !cases.any(|case| excuses(kernel, Property::AnswersAgree, case)) {
                             note(Property::AnswersAgree, id, Err(wrong));
+                        }
+                    }
+                    if let Some((wrong, is_only_newest)) = wrong_lookup {
+                        let undeleted = replica.readable.start..i64::MAX;
+                        let case = answers::lookup_case(&replica, &stored, &undeleted, answers::MAX_TIMESTAMP);
+                        if !is_only_newest || !excuses(kernel, Property::OffsetLookup, case) {
+                            note(Property::OffsetLookup, id, Err(wrong));
                         }
                     }
                 }

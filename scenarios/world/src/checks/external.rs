@@ -45,6 +45,8 @@ pub(crate) struct Results {
     pub(crate) taken_again: Vec<(TopicIdPartition, i64)>,
     /// The events that excuses need, and the excused cases that the run has not taken yet.
     pub(crate) events: Invariants,
+    /// Notes for the verdict that the run has not taken yet.
+    pub(crate) notes: Vec<String>,
     reported: SortedSet<(Property, Option<TopicIdPartition>)>,
 }
 
@@ -86,6 +88,8 @@ pub struct ExternalChecks {
     traffic: traffic::Traffic,
     bounds: bounds::Bounds,
     clients: logs::ClientReports,
+    /// The log end offsets of replicas whose final files have no batch.
+    emptied_logs: SortedMap<TopicIdPartition, Vec<(NodeId, i64)>>,
     producer_expiration: Span,
 }
 
@@ -112,6 +116,7 @@ impl ExternalChecks {
             traffic: Default::default(),
             bounds: bounds::Bounds::new(plan, &times),
             clients: Default::default(),
+            emptied_logs: SortedMap::new(),
             producer_expiration: times.get(PRODUCER_EXPIRATION).copied().unwrap_or(planned),
         }
     }

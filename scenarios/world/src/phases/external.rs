@@ -82,6 +82,7 @@ impl Run<'_> {
         let Some((checks, real)) = self.kernel.observer().outside.external.clone().zip(self.real()) else { return };
         let (results, observer) = (&mut checks.borrow_mut().results, self.kernel.observer_mut());
         real.facts().borrow_mut().checked.extend(results.checked.clone());
+        real.facts().borrow_mut().notes.append(&mut results.notes);
         observer.checks.invariants.truth().excused().take_from(results.events.truth().excused());
         let losses = results.events.truth().noted().filter(|(_, event)| matches!(event, RunEvent::PossibleLoss(_)));
         losses.for_each(|(at, event)| observer.checks.invariants.note(at, event));

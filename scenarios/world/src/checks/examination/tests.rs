@@ -129,6 +129,22 @@ fn a_lookup_finds_neither_deleted_nor_uncommitted_records() {
 }
 
 #[test]
+fn a_deleted_record_that_is_given_as_the_newest_needs_an_excuse() {
+    let emptied = Replica { readable: 4..4, ..replica() };
+    let finding = answers::lookups(&emptied, &stored(), &mut |_, request| {
+        let RequestBody::ListOffsets(request) = request else { return None };
+        let offset = if request.topics[0].partitions[0].timestamp == answers::MAX_TIMESTAMP { 3 } else { -1 };
+        let partitions = vec![offsets::ListOffsetsPartitionResponse { offset, ..Default::default() }];
+        let topics = vec![offsets::ListOffsetsTopicResponse { partitions, ..Default::default() }];
+        Some(offsets::ListOffsetsResponse { topics, ..Default::default() }.into())
+    });
+    says(finding, "for MAX_TIMESTAMP with offset 3, and its log says offset -1");
+    let case = |start| answers::lookup_case(&emptied, &stored(), &(start..4), answers::MAX_TIMESTAMP);
+    assert!(matches!(case(4), Case::Lookup { timestamp: 50, unreadable: Some(50), .. }));
+    assert!(matches!(case(3), Case::Lookup { timestamp: 50, unreadable: Some(40), .. }));
+}
+
+#[test]
 fn a_producer_is_known_by_its_last_batch_unless_it_may_have_expired() {
     let judged = |producer_id, last_sequence, current_txn_start_offset, recent| {
         let state = producers::ProducerState {

@@ -20,6 +20,8 @@ const READS: Input = Input("record-polled", &[ConsistentRead]);
 const COMMITTED_READS: Input = Input("record-polled", &[TransactionIsolation]);
 const FETCHED: Input = Input("commit-fetched", &[TransactionalOffsets]);
 const OUTCOMES: Input = Input("outcome that a producer was told", &[TransactionAtomicity]);
+const OUTCOMES_UNCHECKED: &str = "`transaction-atomicity` was not checked against the logs: the scenario accepts \
+    `late-request`, and these brokers do not show which transactions that covers";
 
 /// What clients have reported. Only the final logs show whether a loss explains an anomaly in it.
 pub(super) struct ClientReports {
@@ -115,14 +117,21 @@ impl ExternalChecks {
         }
     }
 
+    /// A replica's files have no batch, and its last segment begins at `end`. [`ExternalChecks::see_logs`] assumes 0 otherwise.
+    pub fn see_emptied_log(&mut self, id: TopicIdPartition, node: NodeId, end: i64) {
+        self.emptied_logs.entry(id).or_default().push((node, end));
+    }
+
     /// Checks the logs of a partition's in-sync replicas, after [`ExternalChecks::see_metadata_logs`]. Only control batches
     /// and those of `__consumer_offsets` need their bytes. `clock` is the time since the Unix epoch.
     pub fn see_logs(&mut self, id: TopicIdPartition, logs: &SortedMap<NodeId, Vec<Batch>>, clock: Time) {
         let Some((led, offsets)) = self.polls.led.get(&id).and_then(|led| Some((led, led.offsets?))) else { return };
         let (mut state, leader, is_steady) = (led.state.clone(), NodeId(led.state.leader as u32), led.is_steady);
         [SEQUENCES, CONTENTS, TRANSACTIONS, STABLE].iter().for_each(|input| self.results.count(input, 0));
+        let emptied = self.emptied_logs.remove(&id).unwrap_or_default();
         // A leader forgets the producers of deleted records, and coordinators do not number their batches.
         let is_complete = offsets.start.unwrap_or(0) == 0
+            && emptied.iter().all(|(_, end)| *end == 0)
             && logs.values().all(|log| is_whole(log))
             && self.names.of_topic(id).is_some_and(|name| !name.starts_with("__"));
         let mut invariants = self.invariants();
@@ -137,13 +146,11 @@ impl ExternalChecks {
             self.results.note(&BATCHES, verdict);
         }
         self.results.taken_again.extend(invariants.truth().taken_again(id).iter().map(|offset| (id, *offset)));
-        // A restarted broker stays in the ISR until the controller learns of it. Without batches, a log's end is unknown
-        // where records may be deleted, since each replica applies retention itself.
-        let keeps_all = is_complete && offsets.start.is_none();
-        let counts = |node: NodeId| {
-            self.bounds.is_serving(node)
-                && logs.get(&node).is_some_and(|log| keeps_all || !log.is_empty() || is_complete && node == leader)
-        };
+        for (node, end) in emptied {
+            _ = invariants.observe(self.now, node, &Obs::LogOpened { log: id, start: end, kept: end });
+        }
+        // A restarted broker stays in the ISR until the controller learns of it.
+        let counts = |node: NodeId| self.bounds.is_serving(node) && logs.contains_key(&node);
         state.isr.retain(|id| counts(NodeId(*id as u32)));
         if !counts(leader) {
             return;
@@ -205,6 +212,10 @@ impl ExternalChecks {
         }
         // That excuse needs the coordinator's own reports to tell which transactions it covers.
         let checks_outcomes = self.plan.expect.excuses.iter().flatten().all(|one| *one != Excuse::LateRequest);
+        if !checks_outcomes && of_transactions.iter().any(|(.., one)| matches!(one, ClientObs::TransactionEnded { .. }))
+        {
+            self.results.notes.push(OUTCOMES_UNCHECKED.to_owned());
+        }
         for (at, node, client) in of_transactions {
             let input = match client {
                 ClientObs::Polled { partition, .. } if transactions.knows(partition) => Some(COMMITTED_READS),

@@ -37,11 +37,40 @@ fn in_sync_replicas_hold_what_is_committed() {
             checks.see_logs(ID, &on_brokers(&[plain(&[0, 1], "a"), follower]), Time(0));
         })
     };
-    assert_eq!([with(1, plain(&[0], "a")), with(2, plain(&[1], "a")), with(2, Vec::new())].concat(), []);
+    assert_eq!([with(1, plain(&[0], "a")), with(2, plain(&[1], "a"))].concat(), []);
+    assert_eq!(with(2, Vec::new()), [ValidHighWatermark]);
     assert_eq!(with(2, plain(&[0, 1, 1], "a")), [LogContiguous]);
     assert_eq!(with(3, plain(&[0, 1], "a")), [HighWatermarkWithinLog]);
     assert_eq!(with(2, plain(&[0], "a")), [ValidHighWatermark]);
     assert_eq!(with(2, plain(&[0, 1], "b")), [StrongIsr]);
+}
+
+#[test]
+fn a_log_that_retention_has_emptied_still_reaches_the_high_watermark() {
+    let with = |emptied: usize, end| {
+        violated(|checks| {
+            let mut logs = [plain(&[0, 1], "a"), plain(&[0, 1], "a")];
+            logs[emptied].clear();
+            poll(checks, 1, &[1, 2], [2, 0, 0]);
+            checks.see_emptied_log(ID, BROKERS[emptied], end);
+            checks.see_logs(ID, &on_brokers(&logs), Time(0));
+        })
+    };
+    assert_eq!([with(0, 2), with(1, 2)].concat(), []);
+    assert_eq!([with(0, 1), with(1, 1)], [[HighWatermarkWithinLog], [ValidHighWatermark]]);
+}
+
+#[test]
+fn a_note_says_that_late_requests_leave_outcomes_unchecked() {
+    for excuses in [vec![], vec![Excuse::LateRequest]] {
+        violated(|checks| {
+            checks.plan.expect.excuses = Some(excuses.clone());
+            let ended = ClientObs::TransactionEnded { number: 0, outcome: TransactionOutcome::Aborted };
+            checks.see_client(Time(0), NodeId(9), &Obs::Client(ended), &Transactions::default());
+            checks.compare_client_reports();
+            assert_eq!(checks.results.notes.len(), excuses.len());
+        });
+    }
 }
 
 #[test]
