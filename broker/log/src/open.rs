@@ -137,6 +137,8 @@ impl Log {
         if checkpoints.clean && whole.contains(&false) {
             log.rebuild_aborted(disk)?;
         }
+        // Kafka's recovery ends with a snapshot, from which it then loads the producers.
+        log.producers.note_read_from_snapshot();
         log.epochs.truncate_from_end(log.end_offset);
         log.epochs.truncate_from_start(log.start_offset);
         log.delete_records_before(checkpoints.log_start_offset);

@@ -120,6 +120,11 @@ impl Producers {
         while self.ended.pop_front_if(|(_, marker)| *marker < high_watermark).is_some() {}
     }
 
+    /// Notes that Kafka would have read all entries from a snapshot at this point.
+    pub(crate) fn note_read_from_snapshot(&mut self) {
+        self.entries.values_mut().for_each(|entry| *entry.last_offset_in_snapshot = entry.last_offset().unwrap_or(-1));
+    }
+
     /// Forgets the transactions, and keeps the producers.
     pub(crate) fn forget_transactions(&mut self) {
         self.entries.values_mut().for_each(|entry| entry.first_offset_of_transaction = None);

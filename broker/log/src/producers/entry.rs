@@ -93,7 +93,7 @@ impl ProducerEntry {
         self.batches.back().map(|batch| batch.last_offset)
     }
 
-    /// The last offset in the snapshot that this entry was read from, or -1. Kafka would know no batch before that one.
+    /// The last offset when this entry was recovered or read from a snapshot, or -1. Kafka would know no batch before that one.
     pub fn last_offset_in_snapshot(&self) -> i64 {
         *self.last_offset_in_snapshot
     }

@@ -40,6 +40,16 @@ fn with_faults(faults: &str) -> String {
     )
 }
 
+/// Kafka 4.4.0 duplicates these batches, as `scenarios/kafka-bugs/restart-forgets-batches.toml` shows.
+#[test]
+fn a_retry_of_batches_that_were_recovered_after_a_crash_has_a_note() {
+    let scenario = "name = 's'\ncluster = { brokers = 1, flush = 'every-write' }\ntopic = [{ name = 't', partitions = 1 }]\n\
+         workload = [{ kind = 'producer', topic = 't', rate = '20/s', for = '2s' }]\nfault = [\
+         { at = '1s', partition = { isolate = 'broker 1', direction = 'out', clients = true }, heal_after = '1s' }, \
+         { at = '1300ms', crash = { broker = 'broker 1', power = 'lost' }, restart_after = '1s' }]";
+    assert_eq!(noted("recovered", scenario, "run s.toml --seed 0 --no-report"), [SaferPath::RetryAfterRestart]);
+}
+
 #[test]
 fn a_run_names_the_paths_that_it_took() {
     let deletion = "{ at = '1s', delete_records = { partition = 't/0' } }";
