@@ -8,8 +8,9 @@ use tribunal_protocol::{Message, RequestBody, ResponseBody};
 use crate::Fx;
 
 /// The maximum number of requests that may wait behind a parked one on a connection. With more, the connection is
-/// closed. Clients keep at most `max.in.flight.requests.per.connection` (5) open, and a peer keeps one.
-const MAX_QUEUED: usize = 64;
+/// closed. Kafka leaves them in the socket, as our server does, but a simulated network delivers them all. This is
+/// librdkafka's default for `max.in.flight.requests.per.connection`.
+const MAX_QUEUED: usize = 1_000_000;
 
 /// The result of passing a request to a part.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -113,7 +113,9 @@ fn a_connections_requests_are_served_one_by_one() {
 fn too_many_waiting_requests_close_their_connection() {
     let (mut net, mut world) = (Net::new(ME), World::default());
     net.up(&mut world, incoming(0), PEER, true);
-    for _ in 0..1_000 {
+    // One is served, a million wait, and the last is too many.
+    for _ in 0..1_000_002 {
+        assert!(net.is_open(incoming(0)));
         net.received(&mut world, incoming(0), PEER, Message::Request { version: 2, body: request() });
     }
     assert_eq!(world.closed, [incoming(0)]);
