@@ -71,6 +71,12 @@ workload = [
     { kind = "group", group = "billing", topics = ["orders"], members = 1, commit = "transaction", to = "bills", max_poll_records = 2 },
 ]
 """
+MANY_IN_FLIGHT = """name = "in-flight"
+duration = "2s"
+topic = [{ name = "orders", partitions = 1, replication = 3 }]
+workload = [{ kind = "producer", topic = "orders", rate = "100/s", acks = "all", idempotent = false }]
+fault = [{ at = "500ms", pause = { broker = "follower:orders/0" }, for = "1s" }]
+"""
 HANGING_CONNECTS = """name = "connects"
 duration = "40s"
 cluster = { brokers = 1 }
@@ -121,10 +127,18 @@ def faulty(mistake):
     return "driver:" + shlex.join(["python3", str(HERE / "faulty.py"), mistake])
 
 
+def system_calls(name: str, variable: str) -> bytes:
+    """Those of a built-in driver, when the user's shell has this value in a variable."""
+    os.environ["UNRELATED"] = variable
+    assert check(name, [REPO / "scenarios/client-bugs/librdkafka-loses-first-batch.toml", "--deterministic"], 100)
+    return (FOLDER / name / "latest/system-calls.txt.zst").read_bytes()
+
+
 def mistakes():
     os.environ["TRIBUNAL_CACHE"] = str(FOLDER / "cache")
     (FOLDER / "small.toml").write_text(SMALL)
     assert check("sound", ["small.toml", "--client", "librdkafka"], 0, "acknowledged 20 · lost 0")
+    assert system_calls("one-shell", "x" * 100_000) == system_calls("another-shell", "")
     os.environ["PYTHONPATH"] = str(max(FOLDER.glob("cache/client-librdkafka-*"), key=os.path.getmtime))
     # The driver of a release stands for one that a user has written for its protocol.
     released = "driver:" + shlex.join(["python3", "-B", str(RELEASED_DRIVER)])
@@ -143,6 +157,8 @@ def mistakes():
     (FOLDER / "connects.toml").write_text(HANGING_CONNECTS)
     yield "empty-polls", ["pipeline.toml", "--client", faulty("empty-polls"), "--deterministic"], 0, "acknowledged 4"
     yield "hanging-connects", ["connects.toml", "--client", "librdkafka", "--deterministic"], 0, "2 faults"
+    (FOLDER / "in-flight.toml").write_text(MANY_IN_FLIGHT)
+    yield "many-in-flight", ["in-flight.toml", "--client", "librdkafka", "--deterministic"], 0, "acknowledged 200 · lost 0 · duplicated 0"
     yield "hanging-commit", ["small.toml", "--client", faulty("hanging-commit"), "--deterministic"], 100, "not returned from `commit`"
     yield "unknown-version", ["small.toml", "--client", "librdkafka:0.0.99"], 1, "cannot be installed: check the version"
 
@@ -160,8 +176,9 @@ def bugs():
     for file in sorted((REPO / "scenarios/client-bugs").glob("*.toml")):
         violated = file.read_text().splitlines()[0].split("`")[1]
         if file.name.startswith(tuple(CLIENTS)):
-            # The Java consumer's bug needs a certain order of its threads.
-            how = ["sim", "--deterministic"] if file.name.startswith("java") else ["kafka:4.1.1", "--seeds", "0..3"]
+            # The Java consumer's bug needs a certain order of its threads, and a group counts as stuck only after minutes.
+            is_simulated = file.name.startswith(("java", "librdkafka-discards", "librdkafka-never"))
+            how = ["kafka:4.4.0", "--deterministic"] if is_simulated else ["kafka:4.1.1", "--seeds", "0..3"]
             yield file.stem, [file, "--world", *how], 100, violated
 
 

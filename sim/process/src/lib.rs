@@ -46,6 +46,29 @@ pub const TEMPORARY: &str = "/tribunal-tmp";
 /// By how much the monotonic clock of a run for a snapshot is behind that of other runs. It must not last longer.
 pub const BEFORE_RUNS: Span = Span::from_secs(100);
 
+/// Variables that differ between two shells of one user. They would move every address in a program.
+const OF_THE_SESSION: [&str; 14] = [
+    "_",
+    "COLUMNS",
+    "GPG_TTY",
+    "LINES",
+    "OLDPWD",
+    "SHLVL",
+    "SSH_CLIENT",
+    "SSH_CONNECTION",
+    "SSH_TTY",
+    "TERM_SESSION_ID",
+    "TMUX",
+    "TMUX_PANE",
+    "WINDOWID",
+    "XDG_SESSION_ID",
+];
+
+/// The environment variables of this process that a simulated program inherits.
+pub fn inherited_variables() -> impl Iterator<Item = (std::ffi::OsString, std::ffi::OsString)> {
+    std::env::vars_os().filter(|(name, _)| !OF_THE_SESSION.iter().any(|volatile| name == volatile))
+}
+
 /// The surroundings of a run's programs.
 #[derive(Clone, Debug)]
 #[non_exhaustive]

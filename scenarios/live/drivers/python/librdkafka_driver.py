@@ -73,7 +73,10 @@ def failure(error: KafkaError) -> Message:
     if error.code() == KafkaError._INVALID_ARG:
         outcome = "unsupported"
     fatal = error.fatal() or error.code() == KafkaError._FATAL
-    return {"outcome": outcome, "error": str(error), "code": max(error.code(), -1), "fatal": fatal}
+    # Errors of the library itself have no code in Kafka's protocol. Its timeouts get the one that Java's get.
+    is_timeout = error.code() in (KafkaError._MSG_TIMED_OUT, KafkaError._TIMED_OUT, KafkaError._TIMED_OUT_QUEUE)
+    code = KafkaError.REQUEST_TIMED_OUT if is_timeout else max(error.code(), -1)
+    return {"outcome": outcome, "error": str(error), "code": code, "fatal": fatal}
 
 
 class Driver:

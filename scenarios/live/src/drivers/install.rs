@@ -23,6 +23,30 @@ use crate::real::at;
 pub(crate) struct Installed {
     pub(super) command: Vec<String>,
     pub(crate) hello: Hello,
+    is_built_in: bool,
+}
+
+/// The beginnings of the names of variables that configure the runtime of a built-in driver.
+const RUNTIME_VARIABLES: [&str; 7] =
+    ["GODEBUG", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "LD_", "NODE_OPTIONS", "PYTHON", "TMPDIR"];
+
+impl Installed {
+    /// The command in a simulated run. Each variable moves addresses, from which libraries seed their random numbers. So a
+    /// built-in driver gets only those of its runtime, and its runs repeat in another shell.
+    pub(super) fn simulated_command(&self) -> Command {
+        let mut command = Command::new(&self.command[0]);
+        command.args(&self.command[1..]);
+        if self.is_built_in {
+            for (name, _) in std::env::vars_os() {
+                if !RUNTIME_VARIABLES.iter().any(|start| name.as_encoded_bytes().starts_with(start.as_bytes())) {
+                    command.env_remove(name);
+                }
+            }
+            // The path of the cache need not be ASCII.
+            command.env("LC_ALL", "C.UTF-8");
+        }
+        command
+    }
 }
 
 /// Installs a driver if the cache lacks it, and asks it once what it supports.
@@ -36,7 +60,8 @@ pub(crate) fn installed(client: &Client) -> Result<Installed, String> {
         };
         let scratch = crate::process::scratch()?;
         let hello = Pipe::spawn(&command, &scratch.0.path().join("driver.log")).and_then(|mut pipe| pipe.hello());
-        Ok(Installed { hello: hello.map_err(|why| format!("the driver `{client}` {why}"))?, command })
+        let hello = hello.map_err(|why| format!("the driver `{client}` {why}"))?;
+        Ok(Installed { hello, command, is_built_in: matches!(client, Client::Library(..)) })
     };
     lock(&KNOWN).entry(client.clone()).or_insert_with(first_use).clone()
 }
@@ -108,8 +133,8 @@ impl Toolchain {
             Library::FranzGo | Library::Sarama => {
                 return Ok(Toolchain { library, program: "go".to_owned(), version: String::new() });
             }
-            Library::Java => (jdk("java"), &["--version"][..]),
-            Library::Kafkajs => ("node".to_owned(), &["--version"][..]),
+            Library::Java => (jdk("java"), &["-XshowSettings:properties", "--version"][..]),
+            Library::Kafkajs => ("node".to_owned(), &["--print", "`${process.version}\\n${process.execPath}`"][..]),
         };
         let output = Command::new(&program).args(probe).output().map_err(|error| missing(library, &program, &error))?;
         let said = String::from_utf8_lossy(&output.stdout);
@@ -117,8 +142,12 @@ impl Toolchain {
             let said = quoted(&(said + String::from_utf8_lossy(&output.stderr)));
             return Err(format!("needs {}, but {program} is too old or fails: install it{said}", needs(library)));
         }
-        let (version, program) = match said.trim_end().rsplit_once('\n') {
-            Some((version, interpreter)) if program == "python3" => (version, interpreter.to_owned()),
+        // A version manager's script in place of the interpreter would need the user's environment.
+        let settings = String::from_utf8_lossy(&output.stderr);
+        let java_home = settings.lines().find_map(|line| line.trim_start().strip_prefix("java.home = "));
+        let (version, program) = match (said.trim_end().rsplit_once('\n'), java_home) {
+            (_, Some(home)) => (&*said, format!("{home}/bin/java")),
+            (Some((version, interpreter)), _) if library != Library::Java => (version, interpreter.to_owned()),
             _ => (&*said, program),
         };
         Ok(Toolchain { library, program, version: version.to_owned() })

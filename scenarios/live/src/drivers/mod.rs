@@ -286,7 +286,7 @@ impl Driver {
     }
 
     fn spawn(&self) -> Result<Pipe, String> {
-        Pipe::start(Role::Driver(self.driven.node, self.driven.name.clone()), &self.installed.command, &self.log)
+        Pipe::start(Role::Driver(self.driven.node, self.driven.name.clone()), &self.installed, &self.log)
             .map_err(|why| self.error(&why))
     }
 

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use tribunal_process::Output;
 
+use super::install::Installed;
 use super::protocol::{Hello, Message, VERSION};
 use crate::excerpt::{excerpt_of, excerpt_of_text};
 use crate::hunt::quoted;
@@ -62,11 +63,11 @@ fn cannot_run(error: io::Error) -> String {
 
 impl Pipe {
     /// Like [`Pipe::spawn`], but a simulated run gets the process and its standard error.
-    pub(super) fn start(role: Role, words: &[String], log: &Path) -> Result<Pipe, String> {
+    pub(super) fn start(role: Role, driver: &Installed, log: &Path) -> Result<Pipe, String> {
         if !crate::clock::is_simulated() {
-            return Pipe::spawn(words, log);
+            return Pipe::spawn(&driver.command, log);
         }
-        let process = Process::start(role, Command::new(&words[0]).args(&words[1..])).map_err(cannot_run)?;
+        let process = Process::start(role, &mut driver.simulated_command()).map_err(cannot_run)?;
         let lines = Lines::Simulated { unread: VecDeque::new(), count: Some(0) };
         Ok(Pipe { lines, process, received: None, log: log.to_owned() })
     }

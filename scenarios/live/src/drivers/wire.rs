@@ -102,7 +102,7 @@ impl Driver {
         self.wire.borrow_mut().uses_coordinator |= api == ApiKey::FindCoordinator;
         if body.is_none() && self.wire.borrow_mut().unreadable.insert(api) && api != ApiKey::ApiVersions {
             self.note(format!(
-                "{} version {version} is newer than Tribunal reads, so it gets no injected errors",
+                "{} version {version} is newer than Tribunal reads, so it is not checked and gets no injected errors",
                 api.name()
             ));
         }

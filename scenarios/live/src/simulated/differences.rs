@@ -59,7 +59,7 @@ impl Record {
     pub(super) fn new(calls: CallLog, files: Option<Vec<PathBuf>>) -> Record {
         let inputs = files.map(|files| Inputs {
             files: files.iter().filter_map(|path| Some((path.display().to_string(), fingerprint(path)?))).collect(),
-            variables: std::env::vars_os()
+            variables: tribunal_process::inherited_variables()
                 .map(|(name, value)| (name.display().to_string(), stable_hash(&value.as_encoded_bytes()) as u8))
                 .collect(),
         });

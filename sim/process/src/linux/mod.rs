@@ -39,24 +39,6 @@ use self::tracee::Tracee;
 use self::watchdog::Watchdog;
 use crate::{CallLog, Event, Host, Output, Settings, Tree, Unsupported};
 
-/// Variables that differ between two shells of one user. They would move every address in a program.
-const OF_THE_SESSION: [&str; 14] = [
-    "_",
-    "COLUMNS",
-    "GPG_TTY",
-    "LINES",
-    "OLDPWD",
-    "SHLVL",
-    "SSH_CLIENT",
-    "SSH_CONNECTION",
-    "SSH_TTY",
-    "TERM_SESSION_ID",
-    "TMUX",
-    "TMUX_PANE",
-    "WINDOWID",
-    "XDG_SESSION_ID",
-];
-
 /// The id of a thread or a process, as programs see it.
 type Id = i32;
 
@@ -238,8 +220,7 @@ impl Processes {
     /// # Errors
     /// If it cannot be started.
     pub fn spawn(&mut self, name: &str, command: &Command) -> io::Result<Tree> {
-        let mut variables = BTreeMap::<OsString, OsString>::from_iter(std::env::vars_os());
-        variables.retain(|name, _| !OF_THE_SESSION.iter().any(|volatile| name == volatile));
+        let mut variables = BTreeMap::<OsString, OsString>::from_iter(crate::inherited_variables());
         // Otherwise a second run finds the files that the first has compiled or cached.
         variables.insert("PYTHONDONTWRITEBYTECODE".into(), "1".into());
         variables.insert("TMPDIR".into(), crate::TEMPORARY.into());
