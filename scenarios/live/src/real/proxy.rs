@@ -15,7 +15,8 @@ use tribunal_faults::{Instead, Request, Session};
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::messages::{ApiVersionsRequest, RequestHeader};
 use tribunal_protocol::{
-    ApiKey, Bytes, Frames, RequestBody, ResponseBody, decode_request, decode_response, encode_request, encode_response,
+    ApiKey, Bytes, Frames, RequestBody, ResponseBody, decode_request_with, decode_response, encode_request,
+    encode_response,
 };
 use tribunal_security::{Io, LOGIN_TIMEOUT, Stream, warn_refused};
 use tribunal_server::faults::{Entry, INTERNAL_CLIENT, Logged};
@@ -301,7 +302,9 @@ impl Relay<'_> {
     async fn next_call(&self, requests: &mut mpsc::Receiver<Travelling>, session: &mut Session) -> Option<Call> {
         let frame = self.arrive(requests.recv().await?, true).await;
         let &[k0, k1, v0, v1] = frame.first_chunk()?;
-        let (cluster, client_id, decoded) = (self.cluster, &*self.client_id, decode_request(frame.clone()).ok());
+        // Later releases serve the versions that are unstable in Kafka 4.1.
+        let decoded = decode_request_with(frame.clone(), true).ok();
+        let (cluster, client_id) = (self.cluster, &*self.client_id);
         let (body, topic_name) = (decoded.as_ref().map(|(_, body)| body), &|id| cluster.topic_name(id));
         let hit = ApiKey::try_from(i16::from_be_bytes([k0, k1])).ok().and_then(|api| {
             let request = Request { client_id, api, version: i16::from_be_bytes([v0, v1]), body, topic_name };

@@ -1,7 +1,7 @@
 //! The votes of the quorum and the generations of classic groups, as their requests and responses show them.
 
 use tribunal_client::group::decode_assignment;
-use tribunal_common::{GroupMember, Obs};
+use tribunal_common::{GroupMember, Obs, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedSet};
 use tribunal_model::Groups;
 use tribunal_model::Property::*;
@@ -107,9 +107,10 @@ impl ExternalChecks {
         }
         let first = commit.topics.iter().find_map(|topic| Some((topic, topic.partitions.first()?)));
         let Some((topic, one)) = first else { return };
+        let by_id = self.names.of_topic(TopicIdPartition { topic: topic.topic_id, partition: one.partition_index });
         let obs = Obs::OffsetCommitted {
             group: commit.group_id.clone(),
-            topic: topic.name.clone(),
+            topic: by_id.map_or_else(|| topic.name.clone(), Str::from),
             partition: one.partition_index,
             offset: one.committed_offset,
             generation: commit.generation_id_or_member_epoch,
