@@ -11,6 +11,7 @@ use super::remedy::Setting;
 use super::steps::{Candidate, Weight};
 use super::{Facts, Scoped};
 use crate::faults::fault_log::Happened;
+use crate::faults::weakening::Weakening;
 
 impl Facts<'_> {
     /// Adds the beginning of a fault, and its end if that is by `until`.
@@ -53,6 +54,9 @@ impl Facts<'_> {
             Action::Clock(clock) if clock.offset.0 == 0 => format!("the clock of {who} begins to drift"),
             Action::Clock(clock) => format!("the clock of {who} jumps by {:+} ms", clock.offset.0 / 1_000_000),
             Action::Corrupt(_) => format!("bytes on the disk of {who} become corrupt"),
+            Action::Crash { .. } if has_only_paused(fault) => {
+                does("pauses in place of a crash", "pause in place of a crash")
+            }
             Action::Crash { what, .. } => {
                 let stop = if what.power == Power::Lost {
                     does("loses power", "lose power")
@@ -284,4 +288,9 @@ fn request_text(request: &RequestFault) -> String {
         1 => format!("one {api} request is {effect}{applied}"),
         times => format!("the next {times} {api} requests are {effect}{applied}"),
     }
+}
+
+/// Whether the protection of data has turned a fault into a pause, for all of its nodes.
+fn has_only_paused(fault: &Happened) -> bool {
+    !fault.nodes.is_empty() && fault.nodes.iter().all(|node| fault.weakened.contains(&(*node, Weakening::Paused)))
 }
