@@ -138,6 +138,13 @@ def hunted(args: argparse.Namespace) -> Iterator[str]:
                 yield f"{file} does not violate {violated} on {release}"
 
 
+def regressions(args: argparse.Namespace) -> Iterator[str]:
+    """These plans raised false alarms on Kafka 4.4.0."""
+    for file in sorted((HERE / "regressions").glob("*.toml")):
+        if tribunal(args, file.stem, "run", file, *world("4.4.0"), "--no-report").code:
+            yield f"{file.name} does not pass"
+
+
 def power(args: argparse.Namespace) -> Iterator[str]:
     """A broker recovers from power losses at 20 events. Without syncs it recovers too, and lacks acknowledged records."""
     unsynced = args.work / "unsynced.toml"
@@ -172,7 +179,7 @@ def benchmark(args: argparse.Namespace) -> Iterator[str]:
 
 
 def main() -> int:
-    parts = {part.__name__: part for part in [repeats, bugs, hunted, power, benchmark]}
+    parts = {part.__name__: part for part in [repeats, bugs, hunted, regressions, power, benchmark]}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("tribunal", type=lambda path: Path(path).resolve())
     parser.add_argument("work", type=lambda path: Path(path).resolve())

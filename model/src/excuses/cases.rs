@@ -63,7 +63,16 @@ pub enum Case<'a> {
     TopicSettings,
     /// The duration of a broker's shutdown.
     Shutdown(NodeId),
-    /// A real leader's response to ListOffsets.
+    /// An abort marker that a real broker's transaction index lacks.
+    UnindexedAbort {
+        /// The partition.
+        partition: TopicIdPartition,
+        /// The offset of the marker.
+        offset: i64,
+        /// The log start offset, if the partition is compacted.
+        compacted_start: Option<i64>,
+    },
+    /// A leader's response to ListOffsets.
     Lookup {
         /// The partition.
         partition: TopicIdPartition,
@@ -179,6 +188,9 @@ impl Truth {
             }),
             (Excuse::HiddenTimestamp, Case::Lookup { partition, timestamp, unreadable }) => {
                 (timestamp <= unreadable?).then_some(Cause::UnreadableBatch(partition))
+            }
+            (Excuse::DeletedAbort, Case::UnindexedAbort { partition, offset, compacted_start }) => {
+                (offset < compacted_start?).then_some(Cause::UnreadableBatch(partition))
             }
             (Excuse::EarlyShutdown, Case::Shutdown(node)) => noted(RunEvent::EarlyShutdown(node)),
             (Excuse::EarlyReassignment, Case::Reassignment { added, isr }) => {

@@ -195,6 +195,10 @@ excuses! {
         "Its responses to ListOffsets for times up to the greatest timestamp of that batch. In the simulator, only that for MAX_TIMESTAMP.",
         "Kafka searches only the first segment whose greatest timestamp is high enough",
         [OffsetLookup];
+    DeletedAbort = "deleted-abort", true, Kafka,
+        "On real brokers, the log start offset of a compacted partition passes an abort marker.",
+        "The entry of that marker in transaction indexes.", "Kafka's cleaner copies only the entries from the log start offset on",
+        [FilesAgree];
     RenumberedBatches = "renumbered-batches", true, Difference,
         "A leader refuses a sequence number of a waiting producer.",
         "Four more retry backoffs of that producer, each of at least 1 s.",

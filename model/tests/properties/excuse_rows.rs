@@ -47,6 +47,7 @@ fn every_row_has_a_case_that_needs_it_and_one_that_still_fails() {
             crate::libraries::silent_host,
             fuzzed_topic,
             hidden_timestamp,
+            deleted_abort,
             of_other_crates,
             raised_min_insync,
             ages_of_records,
@@ -230,6 +231,15 @@ fn hidden_timestamp(inside: bool) {
         let (run, case) = (run(Excuse::HiddenTimestamp), Case::Lookup { partition: ORDERS, timestamp: 30, unreadable });
         assert_eq!(run.0.invariants.truth().excuses(Property::OffsetLookup, case), inside);
         saw(Excuse::HiddenTimestamp, run.0.excused().iter().any(|one| one.rule == Excuse::HiddenTimestamp));
+    }
+}
+
+fn deleted_abort(inside: bool) {
+    for compacted_start in if inside { [Some(31), Some(32)] } else { [Some(30), None] } {
+        let (run, case) =
+            (run(Excuse::DeletedAbort), Case::UnindexedAbort { partition: ORDERS, offset: 30, compacted_start });
+        assert_eq!(run.0.invariants.truth().excuses(Property::FilesAgree, case), inside);
+        saw(Excuse::DeletedAbort, run.0.excused().iter().any(|one| one.rule == Excuse::DeletedAbort));
     }
 }
 

@@ -47,15 +47,15 @@ pub fn indexes(folder: &Folder, stored: &Stored, interval: u32) -> Finding {
         indexed.extend(segment.batches.last().filter(|_| n + 1 < stored.0.len()).map(|(position, _)| *position));
         compare("timeindex", &mut |bytes| times(segment, bytes, &indexed))?;
     }
-    transaction_indexes(folder, stored)
+    transaction_indexes(folder, stored, &|_| false)
 }
 
-/// Compares the indexes of aborted transactions with the batches.
-pub fn transaction_indexes(folder: &Folder, stored: &Stored) -> Finding {
+/// Compares the indexes of aborted transactions with the batches. A marker whose offset `is_excused` needs no entry.
+pub fn transaction_indexes(folder: &Folder, stored: &Stored, is_excused: &dyn Fn(i64) -> bool) -> Finding {
     let mut open = SortedSet::new();
     stored.0.iter().try_for_each(|segment| {
         let name = format!("{:020}.txnindex", segment.base);
-        aborted(segment, folder.0.get(&name).map_or(&[][..], |bytes| bytes), &mut open)
+        aborted(segment, folder.0.get(&name).map_or(&[][..], |bytes| bytes), &mut open, is_excused)
             .map_err(|wrong| format!("has a file {name} that {wrong}"))
     })
 }
@@ -102,7 +102,7 @@ fn times(segment: &Segment, bytes: &[u8], indexed: &[usize]) -> Finding {
 
 /// Each entry is an abort marker of the segment, and each marker after records of its producer has an entry (KIP-98). `open`
 /// has the producers with records that no marker has followed yet.
-fn aborted(segment: &Segment, bytes: &[u8], open: &mut SortedSet<i64>) -> Finding {
+fn aborted(segment: &Segment, bytes: &[u8], open: &mut SortedSet<i64>, is_excused: &dyn Fn(i64) -> bool) -> Finding {
     let entry = |bytes: &[u8]| ((&bytes[2..]).get_i64(), (&bytes[18..]).get_i64());
     let mut entries = entries(bytes, 34)?.map(entry).peekable();
     for (position, header) in segment.batches.iter().filter(|(_, header)| header.attributes.is_transactional()) {
@@ -114,7 +114,11 @@ fn aborted(segment: &Segment, bytes: &[u8], open: &mut SortedSet<i64>) -> Findin
         let had_records = open.remove(&producer);
         // Compaction may have left only the header of a marker.
         let kind = segment.records(*position, header).find_map(|record| ControlType::from_key(&record.key?));
-        if kind != Some(ControlType::Commit) && entries.next_if_eq(&(producer, offset)).is_none() && had_records {
+        if kind != Some(ControlType::Commit)
+            && entries.next_if_eq(&(producer, offset)).is_none()
+            && had_records
+            && !is_excused(offset)
+        {
             return Err(format!("lacks the transaction of producer {producer} that is aborted at offset {offset}"));
         }
     }

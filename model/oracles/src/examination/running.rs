@@ -33,18 +33,21 @@ struct Examined {
 }
 
 /// Compares a replica's files with each other, and with its broker's responses. Returns the comparisons that could be decided.
+/// `compacted_start` is the log start offset of its leader, if the partition is compacted.
 pub fn examine(
     partition: (&Str, TopicIdPartition),
     max_message_bytes: Option<u64>,
+    compacted_start: Option<i64>,
     running: &mut dyn RunningReplica,
     truth: &Truth,
 ) -> Vec<(Property, Finding)> {
-    let Some(Examined { folder, readable, mut findings }) = examine_once(partition, running, truth) else {
+    let Some(Examined { folder, readable, mut findings }) = examine_once(partition, compacted_start, running, truth)
+    else {
         return Vec::new();
     };
     if findings.iter().any(|(_, finding)| finding.is_err()) {
         running.wait();
-        let again = examine_once(partition, running, truth)
+        let again = examine_once(partition, compacted_start, running, truth)
             .filter(|again| again.folder.0 == folder.0 && again.readable == readable);
         findings.retain(|one| one.1.is_ok() || again.as_ref().is_some_and(|again| again.findings.contains(one)));
     }
@@ -59,6 +62,7 @@ pub fn examine(
 
 fn examine_once(
     (topic, id): (&Str, TopicIdPartition),
+    compacted_start: Option<i64>,
     running: &mut dyn RunningReplica,
     truth: &Truth,
 ) -> Option<Examined> {
@@ -67,8 +71,10 @@ fn examine_once(
         Ok(stored) => stored?,
         Err(wrong) => return Some(Examined { folder, readable: None, findings: vec![(FilesAgree, Err(wrong))] }),
     };
+    let is_excused =
+        |offset| truth.excuses(FilesAgree, Case::UnindexedAbort { partition: id, offset, compacted_start });
     // Kafka's releases differ in which batches get entries in the indexes of offsets and times.
-    let mut findings = vec![(FilesAgree, files::transaction_indexes(&folder, &stored))];
+    let mut findings = vec![(FilesAgree, files::transaction_indexes(&folder, &stored, &is_excused))];
     let mut replica = Replica { id, topic: topic.clone(), dir: String::new(), readable: 0..0, leads: true };
     let readable = answers::readable(&replica, &mut |version, body| running.ask(version, body));
     replica.readable = readable.clone().unwrap_or_default();

@@ -373,7 +373,11 @@ impl Cluster {
     fn obey(&self, order: Order) -> Result<(), String> {
         match order {
             Order::Start(id) if let Some(node) = self.node(id) => self.start(node)?,
-            Order::ShutDown(id) if let Some(node) = self.node(id) => self.signal(node, Signal::TERM),
+            Order::ShutDown(id) if let Some(node) = self.node(id) => {
+                self.signal(node, Signal::TERM);
+                // Its partitions may have new leaders before the next poll of its process.
+                self.see_process(node);
+            }
             Order::Send(id, version, body) if let Some(node) = self.node(id) => {
                 clock::spawn(crate::serve::handle::request(node.proxy(Listener::Client), version, *body));
             }

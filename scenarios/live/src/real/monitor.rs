@@ -128,14 +128,18 @@ impl Cluster {
         *earlier = [earlier[1], activity()];
     }
 
+    pub(super) fn see_process(&self, node: &Node) {
+        let state = match &*node.running.borrow() {
+            Some(running) if running.process.is_stopping() => ProcessState::Stopping,
+            Some(_) if self.facts.borrow().serving.contains(&node.id) => ProcessState::Serving,
+            _ => ProcessState::Unready,
+        };
+        self.checks.borrow_mut().see_process(node.id, state);
+    }
+
     async fn poll_process(self: Rc<Self>, id: NodeId) {
         while let Some(node) = self.node(id) {
-            let state = match &*node.running.borrow() {
-                Some(running) if running.process.is_stopping() => ProcessState::Stopping,
-                Some(_) if self.facts.borrow().serving.contains(&id) => ProcessState::Serving,
-                _ => ProcessState::Unready,
-            };
-            self.checks.borrow_mut().see_process(id, state);
+            self.see_process(node);
             self.read_log_lines(node);
             sleep(POLL).await;
         }

@@ -17,7 +17,9 @@ impl ExternalChecks {
     /// Compares a replica's files with each other, and with its broker's responses.
     pub fn examine(&mut self, node: NodeId, (topic, id): (&Str, TopicIdPartition), running: &mut dyn RunningReplica) {
         let limit = super::max_message_bytes(&self.plan, topic);
-        let findings = examine((topic, id), limit, running, self.results.events.truth());
+        let planned = self.plan.topics.iter().find(|one| one.name == **topic);
+        let compacted_start = self.log_start(id).filter(|_| planned.is_none_or(|one| one.cleanup.compacts()));
+        let findings = examine((topic, id), limit, compacted_start, running, self.results.events.truth());
         for input in [FILES, LOOKUPS, DESCRIPTIONS] {
             self.results
                 .count(&input, findings.iter().filter(|(property, _)| input.1.contains(property)).count() as u64);

@@ -20,8 +20,8 @@ const READS: Input = Input("record-polled", &[ConsistentRead]);
 const COMMITTED_READS: Input = Input("record-polled", &[TransactionIsolation]);
 const FETCHED: Input = Input("commit-fetched", &[TransactionalOffsets]);
 const OUTCOMES: Input = Input("outcome that a producer was told", &[TransactionAtomicity]);
-const OUTCOMES_UNCHECKED: &str = "`transaction-atomicity` was not checked against the logs: the scenario accepts \
-    `late-request`, and these brokers do not show which transactions that covers";
+const OUTCOMES_UNCHECKED: &str = "these brokers do not show which transactions `late-request` covers, so it excuses \
+    nothing, and `transaction-atomicity` was not checked against the logs";
 
 /// What clients have reported. Only the final logs show whether a loss explains an anomaly in it.
 pub(super) struct ClientReports {

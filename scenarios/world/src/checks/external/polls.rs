@@ -157,6 +157,11 @@ impl ExternalChecks {
         }
     }
 
+    /// The log start offset that a partition's leader has last given.
+    pub(crate) fn log_start(&self, id: TopicIdPartition) -> Option<i64> {
+        self.polls.led.get(&id)?.offsets?.start
+    }
+
     /// A leader has given its high watermark, and then the last stable offset and the log start if it was asked.
     pub fn see_offsets(
         &mut self,
