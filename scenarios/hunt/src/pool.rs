@@ -258,6 +258,10 @@ mod tests {
                     features != Some("")
                         || matches!(driven[0], tribunal_language::internal::Workload::Producer(own) if !own.is_idempotent())
                 );
+                if let [tribunal_language::internal::Workload::Group(own)] = driven[..] {
+                    let mut outputs = plan.topics.iter().filter(|topic| own.to.as_ref() == Some(&topic.name));
+                    assert!(outputs.all(|topic| topic.segment_bytes > Some(1_000_000)), "{seed}");
+                }
                 with_faults += u32::from(!plan.faults.is_empty());
                 let mut trial =
                     Trial { marks: [Mark { class: MarkClass::Fault, hash: seed }].into(), ..Trial::default() };

@@ -22,6 +22,9 @@ const TIMEOUTS: [&str; 7] = [
     "transaction_timeout",
 ];
 
+/// The `segment.bytes` of a pipeline's output. librdkafka's batches have up to 1,000,000 bytes.
+const OUTPUT_SEGMENT: u64 = 1 << 20;
+
 /// Keeps the producers and at most one reader, and limits the library's workload to what its driver supports.
 pub(super) fn assign(scenario: &mut Scenario, library: &HuntedLibrary, draws: &mut Draws) {
     let has_transactions = super::requests::coordinated(scenario).1;
@@ -42,7 +45,13 @@ pub(super) fn assign(scenario: &mut Scenario, library: &HuntedLibrary, draws: &m
     scenario.workloads.extend(reader);
     match &mut scenario.workloads[index] {
         Workload::Consumer(own) => consumer(own, library),
-        Workload::Group(own) => group(own, library),
+        Workload::Group(own) => {
+            group(own, library);
+            // The library chooses the size of its batches, and a broker refuses one that is larger than a segment.
+            for output in scenario.topics.iter_mut().filter(|topic| own.to.as_ref() == Some(&topic.name)) {
+                output.segment_bytes = Some(OUTPUT_SEGMENT);
+            }
+        }
         Workload::Producer(own) => producer(own, library),
         Workload::Registry(_) => {}
     }
