@@ -139,6 +139,7 @@ ROWS: dict[str, list[Cause] | str] = {
     "program-compaction": NEEDS_A_PROGRAM,
     "program-records": NEEDS_A_PROGRAM,
     "deleted-dead-letter": [WEAK_WRITES, DELETION],
+    "disturbed-client": [PAUSE],
 }
 # This plan has an unclean election in the bug's own partition, after which Kafka's replicas may differ too.
 NOT_HARMLESS = {"KAFKA-7164": accepted("unclean-election")}

@@ -193,8 +193,9 @@ impl Producers {
 
     /// Whether a fault may have made the leader forget a producer.
     fn is_excused(&self, view: &View<'_>, producer: i64) -> bool {
+        let expiration = view.broker.config().producer_id_expiration.as_millis() as i64;
         view.excuses_disk(Property::ProducerSpec)
-            || view.excuses_age(Property::ProducerSpec, self.expires_in(view, producer).unwrap_or(0))
+            || view.excuses_age(Property::ProducerSpec, self.expires_in(view, producer).unwrap_or(expiration))
     }
 
     /// What becomes of a batch when the log ends at `end`. None if the leader may have forgotten the producer.

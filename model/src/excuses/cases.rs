@@ -100,6 +100,21 @@ pub enum Case<'a> {
     DeletedRecord(TopicIdPartition, i64, Time),
     /// The dead letter at this offset, which a listener had to read when it got its partitions.
     DeadLetter(TopicIdPartition, i64),
+    /// The number of outputs for one input of a pipeline.
+    PipelineInput {
+        /// The pipeline.
+        pipeline: &'a Pipeline,
+        /// The input's partition and the time of its first send, if its value tells.
+        sent: Option<(TopicIdPartition, Time)>,
+        /// Whether there are too many outputs.
+        is_surplus: bool,
+    },
+    /// A record of this topic that retention keeps too long, by this much.
+    LateDeletion(Uuid, Span),
+    /// The settings that the scenario gives this topic.
+    SettingsOf(Uuid),
+    /// A record that consumers have read from polled brokers, by its offset.
+    PolledRecord(TopicIdPartition, i64),
 }
 
 /// The observed event that makes a row apply.
@@ -191,10 +206,16 @@ impl Truth {
             (Excuse::LostRecords, Case::Records(own, last)) => loss(&|id, lost| id == own && lost.from <= last),
             (Excuse::LostTransactionRecords, Case::TransactionsIn(own)) => loss(&|id, _| id == own),
             (Excuse::LostDecision, Case::DecisionOf(name)) => loss(&|id, _| self.may_store_transaction(id, name)),
-            (Excuse::LostPipelineRecords, Case::Pipeline(pipeline)) => loss(&|id, _| {
-                pipeline.from.contains(&id.topic)
-                    || pipeline.to == id.topic
-                    || self.may_store(id, &Entity::Group(pipeline.name.as_str().into()))
+            (Excuse::LostPipelineRecords, Case::Pipeline(pipeline)) => {
+                self.cause(rule, property, Case::PipelineInput { pipeline, sent: None, is_surplus: true }, time)
+            }
+            (Excuse::LostPipelineRecords, Case::PipelineInput { pipeline, sent, is_surplus }) => loss(&|id, lost| {
+                let has_results =
+                    pipeline.to == id.topic || self.may_store(id, &Entity::Group(pipeline.name.as_str().into()));
+                // A lost marker holds back all later results, but only earlier inputs can be processed again.
+                let is_touched = !is_surplus || sent.is_none_or(|(_, at)| at <= lost.until);
+                pipeline.from.contains(&id.topic) && sent.is_none_or(|(own, _)| own == id)
+                    || has_results && is_touched
                     || self.may_store_transaction(id, None)
             }),
             (Excuse::LostListenerRecords, Case::Listener(own)) => {
@@ -212,8 +233,17 @@ impl Truth {
                 (offset < self.partition(id)?.start_by(until)).then_some(Cause::DeletedLetter(id, offset))
             }
             (Excuse::OldTransactionProtocol, Case::StableOffset) => noted(RunEvent::OldTransactionProtocol),
-            (Excuse::FileTimestamps, Case::AgesIn(topic) | Case::AgeError(Some(topic), _)) => {
-                noted(RunEvent::FileTimestamps(topic))
+            (Excuse::FileTimestamps, Case::AgesIn(topic)) => noted(RunEvent::FileTimestamps(topic)),
+            (Excuse::FileTimestamps, Case::AgeError(Some(topic), error) | Case::LateDeletion(topic, error)) => {
+                any(&|event| match event {
+                    RunEvent::FileTimestamps(own) => own == topic,
+                    RunEvent::FileTimestampRange(own, oldest, newest) if own == topic => {
+                        let is_late = matches!(case, Case::LateDeletion(..));
+                        let distance = if is_late { newest } else { since.as_millis().saturating_sub(oldest) };
+                        (error - self.age_error(Some(topic), until)).as_millis() as i64 <= distance
+                    }
+                    _ => false,
+                })
             }
             (Excuse::ProgramAdministration, Case::Administration) => noted(RunEvent::ProgramAdministers),
             (Excuse::ZombieReplica, Case::Zombie(node)) => Some(Cause::Zombie(node)),
@@ -224,6 +254,7 @@ impl Truth {
                 .filter(|_| LOST_WITH_A_DISK.contains(&property) || !self.is_disk_repaired(node)),
             (Excuse::MovedClock, Case::TimerError(node, error)) => clocks(error, self.timer_error(node, since, until)),
             (Excuse::MovedClock, Case::AgeError(topic, error)) => clocks(error, self.age_error(topic, until)),
+            (Excuse::MovedClock, Case::LateDeletion(topic, error)) => clocks(error, self.age_error(Some(topic), until)),
             (Excuse::MovedClock, Case::Timer(node)) => clocks(Span::ZERO, self.timer_error(node, since, until)),
             (Excuse::MovedClock, Case::AgesIn(topic)) => clocks(Span::ZERO, self.age_error(Some(topic), until)),
             (Excuse::MovedClock, Case::Timestamps) => clocks(Span::ZERO, self.age_error(None, until)),
@@ -251,7 +282,18 @@ impl Truth {
             (Excuse::ProgramRecords, Case::History(id, _)) => noted(RunEvent::ProgramWrites(id)),
             (Excuse::ProgramWeakAcks, Case::History(id, _)) => noted(RunEvent::ProgramWritesWeakly(id)),
             (Excuse::ProgramCompaction, Case::History(id, _)) => noted(RunEvent::ProgramMayCompact(id)),
-            (Excuse::ProgramSettings, Case::History(..) | Case::TopicSettings) => noted(RunEvent::ProgramRuns),
+            (Excuse::ProgramSettings, Case::History(id, at)) => {
+                self.cause(rule, property, Case::SettingsOf(id.topic), &(at..=at))
+            }
+            (
+                Excuse::ProgramSettings,
+                Case::DeletedRecord(TopicIdPartition { topic, .. }, ..) | Case::SettingsOf(topic),
+            ) => noted(RunEvent::ProgramChanges(topic)).or_else(|| noted(RunEvent::ProgramRuns)),
+            (Excuse::ProgramSettings, Case::AgeError(Some(topic), error)) => any(&|event| {
+                let left = error - self.age_error(Some(topic), until);
+                matches!(event, RunEvent::ProgramBackdates(own, age) if own == topic && left <= age)
+            }),
+            (Excuse::ProgramSettings, Case::TopicSettings) => noted(RunEvent::ProgramRuns),
             (Excuse::AskedDeletion, Case::DeletedRecord(id, offset, sent)) => any(&|event| match event {
                 RunEvent::AskedDeletionBefore(own, end) => own == id && offset < end,
                 RunEvent::AskedDeletion(own) => own == id && self.deletion_answered(id).is_none_or(|at| sent <= at),
@@ -261,6 +303,11 @@ impl Truth {
                 let asked = RunEvent::AskedDeletion(id);
                 (self.events.get(&asked)?.first <= at && self.deletion_answered(id).is_none())
                     .then_some(Cause::Noted(asked))
+            }
+            (Excuse::PossibleLoss, Case::PolledRecord(id, offset)) => {
+                let is_kept = |event| matches!(event, RunEvent::KeptBefore(own, end) if own == id && offset < end);
+                let is_safe = noted(RunEvent::PossibleLoss(None)).is_none() && any(&is_kept).is_some();
+                self.cause(rule, property, Case::Polled(Some(id)), time).filter(|_| !is_safe)
             }
             (Excuse::PossibleLoss, Case::Polled(own)) => any(&|event| match (event, own) {
                 (RunEvent::PossibleLoss(None), _) => noted(RunEvent::NoElection(own)).is_none(),
@@ -306,7 +353,7 @@ impl Truth {
         let names = &self.names;
         match cause {
             Cause::Noted(event) => event.text(names),
-            Cause::Loss(id, Lost { since, from }) => format!(
+            Cause::Loss(id, Lost { since, from, .. }) => format!(
                 "{} has lost committed records from offset {from}, first at {} s",
                 names.of_partition(id),
                 names.seconds(since)

@@ -1,10 +1,11 @@
 //! The rows whose events the clients' history shows.
 
+use tribunal_common::TopicIdPartition;
 use tribunal_contract::{Span, Time};
 
 use super::{Excuse, Excused};
 use crate::Property::{self, *};
-use crate::{Kept, Names, Violation};
+use crate::{History, Kept, Names, OpKind, Violation};
 
 /// The properties that a part of a history decides without final reads. `deleted-topic` does not cover their anomalies from
 /// before the deletion.
@@ -71,6 +72,20 @@ pub(crate) fn excuse_old_record(partition: &str, age: Span, kept: Kept) -> Optio
         let event = format!("{partition} still has a record that is older than retention.ms");
         Excuse::UnknownSegments.applies(RetainedAsSet, event)
     })
+}
+
+/// The lowest offset that the truncation behind a `lost-write` can have removed. It follows the last record that was acknowledged
+/// earlier and is not lost.
+pub(crate) fn truncated_from(history: &History, lost: &Violation) -> Option<(TopicIdPartition, i64)> {
+    let id = lost.partition?;
+    let first = lost.subjects.iter().filter_map(|subject| Some(subject.records?.1)).min().unwrap_or(0);
+    let kept = history.ops().iter().filter(|op| op.at < lost.at).filter_map(|op| match op.kind {
+        OpKind::Acknowledged { partition, offset, .. } if offset < first && history.partition(partition) == id => {
+            Some(offset)
+        }
+        _ => None,
+    });
+    Some((id, kept.max().map_or(0, |last| last + 1)))
 }
 
 /// The anomalies among `all` that are not `left` once the offsets of partitions with a lost write may be used again.

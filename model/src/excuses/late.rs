@@ -16,6 +16,7 @@ pub(super) struct Late {
     producers: SortedMap<i64, Producer>,
     flights: SortedMap<ConnId, VecDeque<Flight>>,
     committed: SortedMap<(Str, Str, i32), i64>,
+    pub(super) first_sent: Option<Time>,
 }
 
 /// A request without a response.
@@ -25,6 +26,7 @@ struct Flight {
     /// The producer id and the number of each transaction that it belongs to.
     stamps: Vec<(i64, u32)>,
     has_arrived: bool,
+    sent: Time,
 }
 
 #[derive(Debug, Default)]
@@ -71,8 +73,12 @@ impl Late {
             known.is_old = true;
             (id, known.number)
         };
-        let flight =
-            Flight { request: body.clone(), stamps: producers.into_iter().map(stamp).collect(), has_arrived: false };
+        let flight = Flight {
+            request: body.clone(),
+            stamps: producers.into_iter().map(stamp).collect(),
+            has_arrived: false,
+            sent: at,
+        };
         self.flights.entry(conn).or_default().push_back(flight);
     }
 
@@ -92,16 +98,15 @@ impl Late {
 
     /// A broker takes a request of this connection, or finishes one.
     fn served(&mut self, at: Time, conn: ConnId) {
-        for Flight { request, stamps, .. } in
+        for Flight { request, stamps, sent, .. } in
             self.flights.get(&conn).into_iter().flatten().filter(|one| one.has_arrived)
         {
             for (id, number) in stamps {
                 // A transaction that is ended early goes on as the next one.
-                self.producers
-                    .get_mut(id)
-                    .filter(|known| known.number > *number)
-                    .into_iter()
-                    .for_each(|known| known.events.push((at, request.api_key(), *number..=known.number + 1)));
+                if let Some(known) = self.producers.get_mut(id).filter(|known| known.number > *number) {
+                    known.events.push((at, request.api_key(), *number..=known.number + 1));
+                    self.first_sent = Some(self.first_sent.unwrap_or(*sent).min(*sent));
+                }
             }
         }
     }

@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `rules.rs` | nothing: it is the table of all rows |
 //! | `cases.rs` | the rows whose events the ground truth has; `clocks.rs` and `settings.rs` measure two of the causes |
-//! | `clients.rs`, `history.rs`, `offsets.rs` | the rows whose events only one check sees |
+//! | `clients.rs`, `history.rs`, `incidents.rs`, `offsets.rs` | the rows whose events only one check sees |
 //! | `late.rs`, `losses.rs`, `members.rs` | the rows that a scenario names |
 //! | `programs.rs` | the rows of program hunts |
 
@@ -14,6 +14,7 @@ mod cases;
 pub(crate) mod clients;
 mod clocks;
 pub(crate) mod history;
+pub(crate) mod incidents;
 mod late;
 mod losses;
 mod members;
@@ -38,6 +39,7 @@ use crate::{Check, Findings, Seen, Subject, Truth, Violation};
 #[derive(Debug, Default)]
 pub struct Excuses {
     accepted: Vec<Excuse>,
+    follows_requests: bool,
     losses: losses::Losses,
     late: late::Late,
     members: members::Members,
@@ -46,13 +48,31 @@ pub struct Excuses {
 impl Excuses {
     /// `weak` are the producers that do not wait for `acks=all`.
     pub fn new(accepted: Vec<Excuse>, weak: Vec<NodeId>) -> Excuses {
-        Excuses { accepted, losses: losses::Losses::new(weak), ..Excuses::default() }
+        Excuses {
+            follows_requests: !accepted.is_empty(),
+            accepted,
+            losses: losses::Losses::new(weak),
+            ..Excuses::default()
+        }
+    }
+
+    /// Also looks for late requests if no excuse is accepted, as `old-transaction-protocol` needs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_old_protocol(self, is_old: bool) -> Excuses {
+        Excuses { follows_requests: self.follows_requests || is_old, ..self }
+    }
+
+    /// When the first request was sent that a broker then served in a later transaction than its own.
+    #[doc(hidden)]
+    pub fn first_late_request(&self) -> Option<Time> {
+        self.late.first_sent
     }
 
     /// A message is sent.
     #[inline]
     pub fn sent(&mut self, at: Time, conn: ConnId, message: &Message) {
-        if !self.accepted.is_empty() {
+        if self.follows_requests {
             self.late.sent(at, conn, message);
             self.members.sent(at, conn, message);
         }
@@ -68,7 +88,7 @@ impl Excuses {
     /// A request reaches a broker.
     #[inline]
     pub fn arrived(&mut self, at: Time, conn: ConnId, message: &Message) {
-        if !self.accepted.is_empty() {
+        if self.follows_requests {
             self.late.arrived(at, conn, message);
             self.members.arrived(at, conn, message);
         }
@@ -137,7 +157,7 @@ impl Excuses {
 impl Check for Excuses {
     #[inline]
     fn observe(&mut self, seen: &Seen<'_>, _: &mut Findings) {
-        if !self.accepted.is_empty() {
+        if self.follows_requests {
             self.losses.observe(seen);
             self.late.observe(seen);
             self.members.observe(seen);

@@ -120,7 +120,7 @@ excuses! {
         [Duplicate, NonmonotonicSend, OffsetLookup];
     TruncatedLog = "truncated-log", true, Kafka,
         "With brokers in child processes, whose logs are not observed, lost-write is violated.",
-        "The offsets that the partition's producers are told, and the timestamps of its records.", "KIP-320",
+        "The offsets that the partition's producers are told, and the timestamps of its records, after the last record that was acknowledged before the loss and is kept.", "KIP-320",
         [InconsistentOffsets, IntNonmonotonicSend, NonmonotonicSend, RetainedAsSet];
     LostRecords = "lost-records", true, Kafka,
         "A partition loses committed records, and gives their offsets to others.",
@@ -137,7 +137,7 @@ excuses! {
         [HangingTransaction, TransactionAtomicity, TransactionEpochs];
     LostPipelineRecords = "lost-pipeline-records", true, Kafka,
         "A pipeline's input, its output, its group's offsets or __transaction_state loses committed records.",
-        "The output of that pipeline.", "KIP-98",
+        "For an input partition, the outputs of its records. For the output or the offsets, repeated outputs of earlier inputs, and missing ones, which a lost marker can hold back. For __transaction_state, the whole output.", "KIP-98",
         [ExactlyOnce];
     LostListenerRecords = "lost-listener-records", true, Limit,
         "A partition that a listener reads or writes loses committed records, or with brokers in child processes may have lost some.",
@@ -148,8 +148,8 @@ excuses! {
         "The order of that listener's keys, from then on.", "CreatePartitions moves keys",
         [KeyOrder];
     OldTransactionProtocol = "old-transaction-protocol", true, Kafka,
-        "The cluster has transaction.version 0, with which a late marker can end a transaction early.",
-        "A first position of a read_committed consumer behind a record of an open transaction.", "KAFKA-17754",
+        "With transaction.version 0, a request or marker is served in a later transaction, which it can end early. In real time that is not observed, and the version is enough.",
+        "A first position of a read_committed consumer behind a record of an open transaction, from then on.", "KAFKA-17754",
         [OffsetLookup];
     DeletedTopic = "deleted-topic", true, Kafka,
         "A topic is deleted.",
@@ -222,7 +222,7 @@ excuses! {
             RetainedAsSet, RetryDelayed, TransactionSpec, Unseen];
     FileTimestamps = "file-timestamps", true, Limit,
         "A producer sends the records of a file, which can give their timestamps.",
-        "When retention.ms deletes the records of that topic.", "the check takes a record's age from the time of its send",
+        "When retention.ms deletes the records of that topic: earlier by as much as the oldest timestamp lies before a record's send, and later by as much as the newest lies after the start.", "the check takes a record's age from the time of its send",
         [RetainedAsSet];
     PausedPoller = "paused-poller", true, Limit,
         "The process of an outbox is paused.",
@@ -252,7 +252,7 @@ excuses! {
         [FollowerRejoins, HighWatermarkAdvances, MajorityElects, NoNeedlessShrink, StalledFollowerLeaves];
     PossibleLoss = "possible-loss", true, Limit,
         "Brokers in child processes have an unclean election, lose a disk without the fault atlas, or leave a metadata log that cannot be read.",
-        "The elected partition; in the other cases every partition that has had an election.", "polls do not show which records were lost",
+        "The elected partition; in the other cases every partition that has had an election. A changed read is not covered before the loss of a disk, nor among the records that a partition's only unclean election has kept.", "polls do not show which records were lost",
         [ConsistentRead, LastStableOffset, LateCommitsRefused, LeaderCompleteness, TransactionAtomicity, TransactionEpochs,
             TransactionIsolation, TransactionalOffsets];
     AskedDeletion = "asked-deletion", true, Limit,
@@ -264,12 +264,12 @@ excuses! {
         "Late deletions in that partition, and in the first case early ones.", "polls show neither the size of a log nor its segments",
         [RetainedAsSet];
     ProgramSettings = "program-settings", true, Limit,
-        "A user's program runs beside brokers in child processes.",
-        "Early deletions and large batches.", "the program can change topic settings and choose timestamps",
+        "A user's program asks brokers in child processes to change settings or to delete records, or writes old timestamps.",
+        "Early deletions and large batches in that topic, from then on; in all topics after a change of a broker's settings. Old timestamps cover only their age, rounded up to a power of two.", "the program can change topic settings and choose timestamps",
         [FilesAgree, RetainedAsSet];
     ProgramAdministration = "program-administration", true, Limit,
-        "An application opens an admin client or a raw connection, or a user's program runs beside brokers in child processes.",
-        "Elections of preferred leaders, and the racks of new partitions.", "the program can ask for both",
+        "An application opens an admin client or a raw connection, or a user's program asks brokers in child processes for an election or for certain replicas.",
+        "Elections of preferred leaders, and the racks of new partitions, from then on.", "the program can ask for both",
         [NoNeedlessElection, ReplicasSpread];
     ProgramCompaction = "program-compaction", true, Limit,
         "A partition of a user's program is compacted, or is not in the scenario.",
@@ -285,6 +285,11 @@ excuses! {
         "The last dead letter of a key is deleted, and the key's partition was assigned anew after that letter.",
         "The order of that key, from then on.", "a listener learns the failed keys from its dead-letter topic",
         [KeyOrder];
+    DisturbedClient = "disturbed-client", true, Kafka,
+        "A client library meets a fault, or an error of a broker.",
+        "The part of a blocked call from the fault until the cluster has recovered and lost requests have timed out. A failure of the client before its next success; a fatal one only after an error that cannot be retried. The key figures still count both.",
+        "request.timeout.ms, retries",
+        [NoNeedlessStop, ServedInTime];
 }
 
 /// A case that an excuse has covered.

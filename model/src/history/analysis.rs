@@ -349,16 +349,16 @@ impl<'a> Analysis<'a> {
 
     /// Whether this offset may have had two records. Without ground truth, only a `lost-write` shows that.
     pub(super) fn was_taken_back(&self, partition: PartitionRef, offset: i64) -> bool {
-        self.lost(partition).is_some_and(|lost| lost.from <= offset) || self.has_lost_write(partition)
+        self.lost(partition).is_some_and(|lost| lost.from <= offset) || self.has_lost_write(partition, offset)
     }
 
     pub(super) fn lost(&self, partition: PartitionRef) -> Option<Lost> {
         self.truth_of(partition)?.lost()
     }
 
-    /// Whether a history without ground truth has shown a loss in this partition.
-    pub(super) fn has_lost_write(&self, partition: PartitionRef) -> bool {
-        self.history.lossy.contains(&self.history.partition(partition))
+    /// Whether a history without ground truth has shown a loss in this partition that may reach back to this offset.
+    pub(super) fn has_lost_write(&self, partition: PartitionRef, offset: i64) -> bool {
+        self.history.lossy.get(&self.history.partition(partition)).is_some_and(|from| *from <= offset)
     }
 
     /// The excuse for an anomaly at this time.

@@ -31,8 +31,10 @@ pub(super) fn check(
             continue;
         }
         // After a loss, the record may have got an offset that an earlier leader had deleted.
-        let causes = [(Case::Records(id, start), at.max(ack.at)), (Case::AgeError(Some(id.topic), age - lived), at)];
-        if let Some(one) = causes.into_iter().find_map(|(case, at)| analysis.excuse(Property::RetainedAsSet, case, at))
+        let too_young = Case::AgeError(Some(id.topic), age - lived);
+        let by_age = || analysis.truth?.excuse_for(Property::RetainedAsSet, too_young, ack.sent..=at);
+        if let Some(one) =
+            analysis.excuse(Property::RetainedAsSet, Case::Records(id, start), at.max(ack.at)).or_else(by_age)
         {
             excused.push(one);
             continue;

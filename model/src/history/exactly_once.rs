@@ -5,6 +5,7 @@
 //! An input that retention or compaction may have deleted is left out. Where outputs may have been deleted, only a surplus counts.
 
 use bytes::Bytes;
+use tribunal_common::TopicIdPartition;
 use tribunal_contract::{SortedMap, SortedSet, Time};
 use tribunal_protocol::Uuid;
 
@@ -58,7 +59,6 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         .collect();
     for pipeline in &promises.pipelines {
         let has_all_outputs = pipeline.reads_all && is_whole(analysis, promises, pipeline.to);
-        let is_excused = || analysis.excuses(Property::ExactlyOnce, Case::Pipeline(pipeline));
         let mut subjects = Vec::new();
         let mut first = None;
         for ((topic, value), (inputs, partition, offset)) in &read {
@@ -66,6 +66,13 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
                 continue;
             }
             let outputs = read.get(&(pipeline.to, processed(&pipeline.name, value))).map_or(0, |(count, ..)| *count);
+            let is_excused = || {
+                let sent = only_send(analysis, *partition, *offset).filter(|_| *inputs == 1);
+                analysis.excuses(
+                    Property::ExactlyOnce,
+                    Case::PipelineInput { pipeline, sent, is_surplus: outputs > *inputs },
+                )
+            };
             if (outputs > *inputs || outputs < *inputs && has_all_outputs) && !is_excused() {
                 subjects.push(crate::Subject::read_by(
                     &pipeline.name.as_str().into(),
@@ -76,6 +83,7 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
             }
         }
         let Some((partition, offset, inputs, outputs)) = first else {
+            let is_excused = || analysis.excuses(Property::ExactlyOnce, Case::Pipeline(pipeline));
             violations.extend(invented(analysis, pipeline, &read, &gone, at).filter(|_| !is_excused()));
             continue;
         };
@@ -92,6 +100,14 @@ pub(super) fn check(analysis: &Analysis, promises: &Promises, violations: &mut V
         }
         violations.push(Violation { subjects, ..analysis.violation(Property::ExactlyOnce, partition, at, detail) });
     }
+}
+
+/// The partition of a record and the time of its send, if no other send has its offset or its value.
+fn only_send(analysis: &Analysis, partition: PartitionRef, offset: i64) -> Option<(TopicIdPartition, Time)> {
+    let first = analysis.acks.partition_point(|ack| (ack.partition, ack.offset) < (partition, offset));
+    let mut acks = analysis.acks[first..].iter().take_while(|ack| (ack.partition, ack.offset) == (partition, offset));
+    let ack = acks.next().filter(|ack| acks.next().is_none() && analysis.identifies(ack.value))?;
+    Some((analysis.history.partition(partition), ack.sent))
 }
 
 /// Whether a topic still has every record that was written to it.

@@ -155,8 +155,8 @@ pub struct History {
     log_starts: SortedMap<TopicIdPartition, i64>,
     /// Each rise of those: its time, its broker and the new log start.
     polled_starts: SortedMap<TopicIdPartition, Vec<(Time, NodeId, i64)>>,
-    /// The partitions that are known to have lost records, in such a run.
-    lossy: SortedSet<TopicIdPartition>,
+    /// The partitions that are known to have lost records in such a run, each with the lowest offset that may be among them.
+    lossy: SortedMap<TopicIdPartition, i64>,
     /// The records that a leader has appended again after their producer expired, in such a run.
     taken_again: SortedSet<(TopicIdPartition, i64)>,
     /// The producers that wait for the brokers, so that a success without an offset is a promise too.
@@ -321,7 +321,7 @@ impl History {
     pub(crate) fn judge_polled(&mut self, promises: &Promises, names: &Names, events: Option<&Truth>) -> Judgement {
         let (first, _) = self.judge_and_count(promises, names, None, events, None);
         let lost = first.violations.iter().filter(|violation| violation.property == Property::LostWrite);
-        self.lossy = lost.filter_map(|violation| violation.partition).collect();
+        self.lossy = lost.filter_map(|violation| crate::excuses::history::truncated_from(self, violation)).collect();
         if self.lossy.is_empty() {
             return first;
         }

@@ -35,7 +35,8 @@ pub(super) fn check(
     };
     let goes_back =
         |before: &Ack, ack: &Ack| before.offset >= ack.offset && source(before) == source(ack) && before.id != ack.id;
-    let is_ordered = |ack: &&Ack| promises.ordered.contains(&ack.producer) && !analysis.has_lost_write(ack.partition);
+    let is_ordered =
+        |ack: &&Ack| promises.ordered.contains(&ack.producer) && !analysis.has_lost_write(ack.partition, ack.offset);
     let mut acks: Vec<&Ack> = analysis.acks.iter().filter(is_ordered).collect();
     acks.stable_sort_by_key(|ack| (ack.partition, ack.producer, ack.incarnation, ack.id));
     let mut anomalies = acks.windows(2).filter(|pair| goes_back(pair[0], pair[1])).peekable();

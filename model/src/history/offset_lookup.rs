@@ -118,7 +118,11 @@ pub(super) fn check(
             excused.push(one);
             continue;
         }
-        if begin == Begin::Stable && analysis.excuses(Property::OffsetLookup, Case::StableOffset) {
+        if begin == Begin::Stable
+            && analysis
+                .truth
+                .is_some_and(|truth| truth.excuses_during(Property::OffsetLookup, Case::StableOffset, at..=at))
+        {
             continue;
         }
         cases.add_of(analysis, Property::OffsetLookup, partition, [offset; 2], || {

@@ -60,7 +60,9 @@ pub(super) fn check(
             {
                 let too_young = age.map(|age| Case::AgeError(Some(id.topic), age - lived - CLOCK_RESOLUTION));
                 let mut causes = too_young.into_iter().chain([Case::DeletedRecord(id, ack.offset, ack.sent)]);
-                if let Some(one) = causes.find_map(|case| events?.excuse_for(Property::RetainedAsSet, case, at..=at)) {
+                if let Some(one) =
+                    causes.find_map(|case| events?.excuse_for(Property::RetainedAsSet, case, ack.sent..=at))
+                {
                     excused.push(one);
                     continue;
                 }

@@ -3,7 +3,8 @@
 use tribunal_contract::{Span, Time};
 use tribunal_protocol::ErrorCode;
 
-use crate::{AppCall, Property};
+use crate::excuses::incidents::{Disturbance, DisturbedClient};
+use crate::{AppCall, ExcuseUses, Property};
 
 /// How runtimes name a defect of a program, and how aiokafka wraps one. No fault is a reason for such an error.
 const DEFECTS: [&str; 11] = [
@@ -19,19 +20,6 @@ const DEFECTS: [&str; 11] = [
     "Unexpected error during",
     "runtime error:",
 ];
-
-/// A fault, as far as it can affect a client.
-#[derive(Clone, Copy, Debug)]
-pub struct Disturbance {
-    /// When it began.
-    pub began: Time,
-    /// When the cluster has recovered from it.
-    pub ended: Time,
-    /// Whether a request may get no response, so that the client waits for its timeouts.
-    pub loses_requests: bool,
-    /// Whether it gives a client an error that cannot be retried.
-    pub refuses: bool,
-}
 
 /// The error after which an application has replaced its client.
 #[derive(Clone, Debug)]
@@ -82,19 +70,17 @@ impl Incident {
         name: &str,
         request_timeout: Span,
         faults: &[Disturbance],
+        uses: &ExcuseUses,
     ) -> Option<(Property, String)> {
         let before = |span: Span| Time(at.0.saturating_sub(span.0));
-        let faults = faults.iter().filter(|fault| fault.began <= at);
-        // The lost request times out, and so may one for metadata and one to the next broker.
-        let felt_until = |fault: &Disturbance| fault.ended + request_timeout.times(3 * u64::from(fault.loses_requests));
+        let client = DisturbedClient { name, request_timeout, faults, uses };
         match self {
             Incident::Blocked { call, took, quiet, own_waits } => {
-                let unexplained = at.since(faults.map(felt_until).fold(before(*quiet), Time::max).min(at));
                 // An exponential back-off can last about as long as all earlier attempts.
-                let bound = Incident::BACKOFFS.max((*took - unexplained.min(*took)).times(2)) + *own_waits;
-                (unexplained > bound).then(|| {
+                let bound = |start: Time| Incident::BACKOFFS.max(start.since(before(*took)).times(2)) + *own_waits;
+                client.unexplained(before(*quiet)..at, bound).map(|unexplained| {
                     let (call, took, unexplained) = (call.name(), took.as_secs_f64(), unexplained.as_secs_f64());
-                    let why = format!("no fault and no error of a broker explains the last {unexplained:.1} s");
+                    let why = format!("no fault and no error of a broker explains {unexplained:.1} s of that");
                     (
                         Property::ServedInTime,
                         format!("the library of {name} blocked in `{call}` for {took:.1} s, and {why}"),
@@ -102,13 +88,12 @@ impl Incident {
                 })
             }
             Incident::Replaced { error, since_success, got_error, was_refused } => {
-                let mut recent = faults.filter(|fault| felt_until(fault) >= before(*since_success));
-                let although = if *was_refused || recent.clone().any(|fault| fault.refuses) {
+                let recent = before(*since_success)..at;
+                let although = if client.met_refusal(&recent, *was_refused) {
                     return None;
                 } else if error.is_fatal || DEFECTS.iter().any(|defect| error.text.contains(defect)) {
                     "Kafka lets it retry every error that it got"
-                } else if *got_error || recent.next().is_some() || error.code.is_some_and(ErrorCode::is_retriable) {
-                    // A library may run out of time or of retries.
+                } else if client.met_trouble(&recent, *got_error || error.code.is_some_and(ErrorCode::is_retriable)) {
                     return None;
                 } else {
                     "it met no fault and no error of a broker"

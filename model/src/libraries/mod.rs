@@ -9,8 +9,9 @@ use tribunal_contract::{Span, Time};
 
 pub use self::auto_commits::AutoCommits;
 pub use self::handovers::Handovers;
-pub use self::incidents::{Disturbance, Incident, LibraryError};
+pub use self::incidents::{Incident, LibraryError};
 pub use self::outages::{Outage, OutageProgress, Timeouts};
+pub use crate::excuses::incidents::Disturbance;
 
 /// committed-offsets-kept: an offset that a library reports as committed is among those that a coordinator has `stored` for it.
 /// Returns what happened instead.

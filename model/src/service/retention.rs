@@ -138,7 +138,7 @@ impl Retention {
         }
         let since = overdue.2.max(look.calm_since(&[leader])?);
         let lasts = rounded(look.now.since(since));
-        let case = Case::AgeError(Some(id.topic), lasts - limits.retention);
+        let case = Case::LateDeletion(id.topic, lasts - limits.retention);
         if lasts > limits.retention && by_age && look.excuses_wait(Property::RetainedAsSet, case, lasts, !overdue.3) {
             overdue.3 = true;
             return None;

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use tribunal_common::TopicIdPartition;
-use tribunal_contract::{NodeId, Time};
+use tribunal_contract::{NodeId, Span, Time};
 use tribunal_protocol::Uuid;
 
 use super::Truth;
@@ -39,11 +39,11 @@ pub enum RunEvent {
     AddedPartitions(Uuid),
     /// A topic gets the records of a file.
     FileTimestamps(Uuid),
-    /// The cluster has `transaction.version` 0.
+    /// A request of `transaction.version` 0 was served in a later transaction, or the run cannot see whether one was.
     OldTransactionProtocol,
     /// A program can send the requests of an administrator.
     ProgramAdministers,
-    /// A user's program runs beside polled brokers.
+    /// A user's program may have changed the settings of any topic on polled brokers.
     ProgramRuns,
     /// A user's program has written to a partition.
     ProgramWrites(TopicIdPartition),
@@ -69,6 +69,14 @@ pub enum RunEvent {
     NoElection(Option<TopicIdPartition>),
     /// The host of a broker does not even refuse connections, until the last time at which this is noted.
     SilentHost(NodeId),
+    /// A topic gets the records of a file, with this oldest and newest timestamp. Both are in milliseconds of the run's time.
+    FileTimestampRange(Uuid, i64, i64),
+    /// A program has asked polled brokers to change the settings of a topic, or to delete its records.
+    ProgramChanges(Uuid),
+    /// A program has sent them a batch for a topic whose timestamps were up to this old.
+    ProgramBackdates(Uuid, Span),
+    /// The only unclean election of a polled partition has kept the records before this offset.
+    KeptBefore(TopicIdPartition, i64),
 }
 
 impl RunEvent {
@@ -84,7 +92,9 @@ impl RunEvent {
             RunEvent::DeletedTopic(id) | RunEvent::DeletingTopic(id) => format!("{} was deleted", topic(id)),
             RunEvent::RecreatedTopic(id) => format!("{} was deleted and created again", topic(id)),
             RunEvent::PolledBrokers => "the brokers were seen only through polls".to_owned(),
-            RunEvent::PossibleLoss(Some(id)) => format!("{} had an unclean election", partition(id)),
+            RunEvent::KeptBefore(id, _) | RunEvent::PossibleLoss(Some(id)) => {
+                format!("{} had an unclean election", partition(id))
+            }
             RunEvent::PossibleLoss(None) => "a disk has lost data, or the metadata log could not be read".to_owned(),
             RunEvent::AskedDeletion(id) | RunEvent::AskedDeletionBefore(id, _) | RunEvent::AnsweredDeletion(id) => {
                 format!("DeleteRecords was sent for {}", partition(id))
@@ -97,10 +107,18 @@ impl RunEvent {
                 format!("the leader of {} lacked a raised min.insync.replicas", partition(id))
             }
             RunEvent::AddedPartitions(id) => format!("{} has got more partitions", topic(id)),
-            RunEvent::FileTimestamps(id) => format!("the records of {} come from a file", topic(id)),
-            RunEvent::OldTransactionProtocol => "the cluster has transaction.version 0".to_owned(),
+            RunEvent::FileTimestamps(id) | RunEvent::FileTimestampRange(id, ..) => {
+                format!("the records of {} come from a file", topic(id))
+            }
+            RunEvent::OldTransactionProtocol => {
+                "a late request of transaction.version 0 may have ended a transaction".to_owned()
+            }
             RunEvent::ProgramAdministers => "a program could send the requests of an administrator".to_owned(),
-            RunEvent::ProgramRuns => "a program ran, which can change the settings of topics".to_owned(),
+            RunEvent::ProgramRuns => "a program may have changed the settings of any topic".to_owned(),
+            RunEvent::ProgramChanges(id) => format!("the program has changed {} as an administrator", topic(id)),
+            RunEvent::ProgramBackdates(id, age) => {
+                format!("the program has written timestamps to {} that were up to {age:?} old", topic(id))
+            }
             RunEvent::ProgramWrites(id) => format!("the program has written to {}", partition(id)),
             RunEvent::ProgramWritesWeakly(id) => format!("{} has records without acks=all", partition(id)),
             RunEvent::ProgramMayCompact(id) => format!("{} may be compacted", partition(id)),

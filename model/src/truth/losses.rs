@@ -20,8 +20,9 @@ pub(crate) enum Fate {
 /// The committed records that a partition has lost so far.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Lost {
-    /// The time of the first loss.
+    /// The time of the first loss, and of the last.
     pub(crate) since: Time,
+    pub(crate) until: Time,
     /// The lowest offset of any loss.
     pub(crate) from: i64,
 }
@@ -103,8 +104,8 @@ impl Partition {
     }
 
     fn lose(&mut self, at: Time, from: i64) {
-        let lost = self.lost.get_or_insert(Lost { since: at, from });
-        lost.from = lost.from.min(from);
+        let lost = self.lost.get_or_insert(Lost { since: at, until: at, from });
+        (lost.until, lost.from) = (at, lost.from.min(from));
     }
 }
 

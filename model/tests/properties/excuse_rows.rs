@@ -62,6 +62,8 @@ fn every_row_has_a_case_that_needs_it_and_one_that_still_fails() {
             outboxes,
             crate::promises::old_transaction_protocol,
             crate::service::excused_acts,
+            crate::incidents::disturbed_client,
+            kept_by_an_election,
         ];
         tests.iter().for_each(|test| test(inside));
         crate::service::excused_bounds(inside);
@@ -159,6 +161,45 @@ fn lost_pipeline_records(inside: bool) {
     }
 }
 
+#[test]
+fn a_loss_repeats_only_the_inputs_that_it_has_touched() {
+    let second = TopicIdPartition { partition: 1, ..OTHER };
+    let pipeline = &Pipeline { name: "g".into(), from: vec![OTHER.topic], to: BILLS.topic, reads_all: true };
+    for (log, input, is_earlier, is_covered) in [
+        (OTHER, OTHER, false, true),
+        (OTHER, second, true, false),
+        (BILLS, OTHER, true, true),
+        (BILLS, OTHER, false, false),
+    ] {
+        let mut run = run(Excuse::LostPipelineRecords);
+        elect(&mut run, log, 2);
+        let sent = Some((input, if is_earlier { Time(0) } else { run.1 + Span::from_secs(1) }));
+        let case = Case::PipelineInput { pipeline, sent, is_surplus: true };
+        assert_eq!(run.0.invariants.truth().excuses(Property::ExactlyOnce, case), is_covered, "{log:?} {sent:?}");
+    }
+}
+
+#[test]
+fn a_lost_write_does_not_excuse_the_order_of_earlier_records() {
+    let mut run = run(Excuse::TruncatedLog);
+    run.0.has_truth = false;
+    for (id, value, offset) in [(0, "a", 1), (1, "b", 0), (2, "lost", 2)] {
+        run.tell(PRODUCER, [sent(id, value), acknowledged(id, ORDERS, offset)]);
+    }
+    run.tell(20, [polled(0, "b"), polled(1, "a"), polled(2, "c")]);
+    let promises = Promises { ordered: [NodeId(PRODUCER)].into(), ..Promises::default() };
+    finish(run, false, &promises, Property::NonmonotonicSend);
+}
+
+fn kept_by_an_election(inside: bool) {
+    let mut run = run(Excuse::PossibleLoss);
+    for event in [RunEvent::PossibleLoss(Some(ORDERS)), RunEvent::KeptBefore(ORDERS, 5)] {
+        run.0.invariants.note(Time(0), event);
+    }
+    let case = Case::PolledRecord(ORDERS, if inside { 5 } else { 4 });
+    assert_eq!(run.0.invariants.truth().excuses(Property::ConsistentRead, case), inside);
+}
+
 /// These rows cover only the partition of their event.
 fn history(inside: bool) {
     let id = if inside { ORDERS } else { BILLS };
@@ -194,6 +235,18 @@ fn polled_deletions(inside: bool) {
     for (rule, at, event) in [
         (Excuse::AskedDeletion, if inside { 5_000 } else { 5_002 }, RunEvent::AskedDeletion(ORDERS)),
         (Excuse::ProgramSettings, 0, if inside { RunEvent::ProgramRuns } else { RunEvent::PolledBrokers }),
+        (Excuse::ProgramSettings, 0, RunEvent::ProgramChanges(if inside { ORDERS } else { BILLS }.topic)),
+        (Excuse::ProgramSettings, if inside { 5_000 } else { 5_002 }, RunEvent::ProgramChanges(ORDERS.topic)),
+        (
+            Excuse::ProgramSettings,
+            0,
+            RunEvent::ProgramBackdates(ORDERS.topic, Span::from_secs(if inside { 56 } else { 53 })),
+        ),
+        (
+            Excuse::FileTimestamps,
+            0,
+            RunEvent::FileTimestampRange(ORDERS.topic, if inside { -56_000 } else { -52_000 }, 0),
+        ),
     ] {
         let (mut run, promises) = deleted(rule, 60, None);
         run.0.invariants.note(Time::from_millis(at), event);

@@ -2,7 +2,7 @@
 
 use tribunal_contract::{Span, Time};
 use tribunal_model::libraries::{Disturbance, Incident, LibraryError};
-use tribunal_model::{AppCall, Property};
+use tribunal_model::{AppCall, Excuse, ExcuseUses, Property};
 
 fn at(seconds: u64) -> Time {
     Time(0) + Span::from_secs(seconds)
@@ -14,7 +14,9 @@ fn fault(began: u64, ended: u64) -> Disturbance {
 
 /// The incident ends at 100 s, and a request times out after 2 s.
 fn blamed(incident: &Incident, faults: &[Disturbance]) -> Option<Property> {
-    incident.check(at(100), "producer 0", Span::from_secs(2), faults).map(|(property, _)| property)
+    incident
+        .check(at(100), "producer 0", Span::from_secs(2), faults, &ExcuseUses::default())
+        .map(|(property, _)| property)
 }
 
 #[test]
@@ -49,4 +51,13 @@ fn a_call_may_block_as_long_as_its_causes_explain() {
     assert_eq!(blamed(&blocked(21, 21), &[fault(79, 79)]), None);
     assert_eq!(blamed(&blocked(21, 21), &[Disturbance { loses_requests: false, ..fault(79, 79) }]), late);
     assert_eq!(blamed(&blocked(21, 21), &[fault(10, 20), fault(101, 200)]), late);
+}
+
+/// A call blocks from 70 s on. A fault does not explain the wait before it.
+pub(crate) fn disturbed_client(inside: bool) {
+    let (took, uses) = (Span::from_secs(30), ExcuseUses::default());
+    let blocked = Incident::Blocked { call: AppCall::Commit, took, quiet: took, own_waits: Span::ZERO };
+    let wrong = blocked.check(at(100), "member 0", took, &[fault(if inside { 85 } else { 86 }, 99)], &uses);
+    assert_eq!((wrong.is_none(), uses.all().len()), (inside, usize::from(inside)));
+    crate::excuse_rows::saw(Excuse::DisturbedClient, inside);
 }

@@ -4,6 +4,7 @@ pub(crate) mod activities;
 pub(crate) mod app_clients;
 pub(crate) mod bounds;
 pub(crate) mod client_errors;
+mod commit_waits;
 pub(crate) mod coverage;
 pub(crate) mod examination;
 pub(crate) mod expiry;

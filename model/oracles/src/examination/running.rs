@@ -53,7 +53,7 @@ pub fn examine(
     }
     if let Ok(Some(stored)) = Stored::of(&folder)
         && let Err(wrong) = files::sizes(&stored, max_message_bytes)
-        && !truth.excuses(FilesAgree, Case::TopicSettings)
+        && !truth.excuses(FilesAgree, Case::SettingsOf(partition.1.topic))
     {
         findings.insert(0, (FilesAgree, Err(wrong)));
     }

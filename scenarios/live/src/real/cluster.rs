@@ -115,6 +115,7 @@ impl Cluster {
         let drivers = Drivers::start(plan, folder.path(), brokers.capabilities())?;
         let places = !matches!(brokers.kind, Kind::Adapter(_)) && !plan.topics.is_empty();
         let mut checks = real::ExternalChecks::new(plan, program.as_ref().map_or(&[], |program| &program.settings));
+        checks.expect_program_requests();
         if hosts.is_some() {
             checks.rely_on_the_clock();
         }

@@ -10,7 +10,7 @@ use std::time::Instant;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
-use tribunal_contract::NodeId;
+use tribunal_contract::{NodeId, Time};
 use tribunal_faults::{Instead, Request, Session};
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::messages::{ApiVersionsRequest, RequestHeader};
@@ -20,7 +20,7 @@ use tribunal_protocol::{
 };
 use tribunal_security::{Io, LOGIN_TIMEOUT, Stream, warn_refused};
 use tribunal_server::faults::{Entry, INTERNAL_CLIENT, Logged};
-use tribunal_world::real::FOREIGN;
+use tribunal_world::real::{FOREIGN, RealCluster};
 use tribunal_world::requests::{Hit, Wait};
 
 use super::cluster::{Cluster, TICK};
@@ -309,6 +309,9 @@ impl Relay<'_> {
         let hit = ApiKey::try_from(i16::from_be_bytes([k0, k1])).ok().and_then(|api| {
             let request = Request { client_id, api, version: i16::from_be_bytes([v0, v1]), body, topic_name };
             self.driver().iter().for_each(|driver| driver.see_request(request));
+            if self.port.is_some() && cluster.program.is_some() {
+                cluster.checks.borrow_mut().see_program_request(api, body, Time(cluster.now().as_nanos() as u64));
+            }
             cluster.armed.borrow_mut().judge((self.sender, self.broker), session, request)
         });
         let entry = cluster.program.as_ref().zip(self.port.as_ref()).zip(body).and_then(|((program, port), body)| {

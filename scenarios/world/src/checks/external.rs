@@ -6,7 +6,7 @@
 //! | input | file |
 //! |---|---|
 //! | polled metadata, offsets and quorum | `polls.rs` |
-//! | requests and responses at the proxy | `frames.rs`; `traffic.rs` for notes |
+//! | requests and responses at the proxy | `frames.rs`; `programs.rs` for excuses; `traffic.rs` for notes |
 //! | polls, fetches and processes over time | `bounds.rs` |
 //! | the final metadata logs | `metadata_log.rs` |
 //! | the final logs of partitions, and the clients' reports | `logs.rs`, `group_offsets.rs` |
@@ -18,6 +18,7 @@ mod group_offsets;
 mod logs;
 mod metadata_log;
 mod polls;
+mod programs;
 #[cfg(test)]
 pub(crate) mod tests;
 mod traffic;
@@ -71,6 +72,10 @@ impl Results {
         if excuses(violation.partition) || violation.property == Property::TransactionAtomicity && excuses(None) {
             return;
         }
+        self.report_unexcused(violation);
+    }
+
+    fn report_unexcused(&mut self, violation: Violation) {
         if self.reported.insert((violation.property, violation.partition)) {
             self.violations.push(Violation { cause: Vec::new(), ..violation });
         }
@@ -93,6 +98,10 @@ pub struct ExternalChecks {
     /// The log end offsets of replicas whose final files have no batch.
     emptied_logs: SortedMap<TopicIdPartition, Vec<(NodeId, i64)>>,
     producer_expiration: Span,
+    /// `None` if the requests of programs are not seen.
+    programs: Option<programs::ProgramRequests>,
+    /// The leader epochs that have begun with an unclean election.
+    unclean_epochs: SortedMap<TopicIdPartition, SortedSet<i32>>,
 }
 
 impl ExternalChecks {
@@ -107,9 +116,19 @@ impl ExternalChecks {
             });
         let times: SortedMap<&str, Span> = times.collect();
         let planned = crate::build::broker_settings(plan).producer_id_expiration;
+        let mut results = Results::default();
+        // The command line can give these as well as a program can.
+        for setting in settings.iter().map(|setting| setting.trim_start()) {
+            if ["log.retention.", "log.cleanup.", "message.max."].iter().any(|area| setting.starts_with(area)) {
+                results.events.note(Time(0), RunEvent::ProgramRuns);
+            } else if ["auto.leader.", "broker.rack", "leader.imbalance."].iter().any(|area| setting.starts_with(area))
+            {
+                results.events.note(Time(0), RunEvent::ProgramAdministers);
+            }
+        }
         ExternalChecks {
             plan: plan.clone(),
-            results: Results::default(),
+            results,
             names: Names::default(),
             now: Time(0),
             sampled: Sampled::default(),
@@ -119,6 +138,8 @@ impl ExternalChecks {
             bounds: bounds::Bounds::new(plan, &times),
             clients: Default::default(),
             emptied_logs: SortedMap::new(),
+            programs: None,
+            unclean_epochs: SortedMap::new(),
             producer_expiration: times.get(PRODUCER_EXPIRATION).copied().unwrap_or(planned),
         }
     }

@@ -24,6 +24,7 @@ use self::parts::{Failures, Outside, Records, Tallies};
 use crate::app::Watch;
 use crate::checks::app_clients::AppClients;
 use crate::checks::client_errors::SeenError;
+use crate::checks::commit_waits::CommitWaits;
 use crate::checks::coverage::Coverage;
 use crate::checks::promises::{least_retention, listeners, promises};
 use crate::cluster::{Cluster, Simulated};
@@ -38,6 +39,7 @@ use crate::requests::{Armed, Gate};
 pub(crate) struct Observer {
     pub(crate) checks: Checks<Oracles, Schemas>,
     pub(crate) calls: CallChecks,
+    commit_waits: CommitWaits,
     pub(crate) rules: Option<Box<Rules>>,
     /// How far clocks may differ without a fault.
     pub(crate) skew: Option<Span>,
@@ -125,12 +127,14 @@ impl Observer {
                 .iter()
                 .any(|workload| matches!(workload, Workload::Registry(_)))
                 .then(|| Schemas::new(crate::apps::schemas::incompatible())),
-            excuses: Excuses::new(plan.expect.excuses.clone().unwrap_or_default(), weak),
+            excuses: Excuses::new(plan.expect.excuses.clone().unwrap_or_default(), weak)
+                .with_old_protocol(plan.cluster.transaction_version == 0),
             ..Checks::new(Invariants::new(config))
         };
         Observer {
             checks,
             calls: super::feed::call_checks(plan),
+            commit_waits: CommitWaits::default(),
             rules: (plan.expect.protocol_rules == Some(true)).then(|| Rules::new(plan.cluster.nodes()).into()),
             skew: Some(plan.cluster.clock_skew.times(2)),
             clients: AppClients::default(),

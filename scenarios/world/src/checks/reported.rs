@@ -228,7 +228,7 @@ impl Observer {
         let names = self.checks.invariants.truth().names();
         let has_weak =
             plan.workloads.iter().any(|workload| matches!(workload, Workload::Producer(own) if own.acks != Acks::All));
-        let mut events = Vec::from_iter((!self.checks.has_truth).then_some(RunEvent::ProgramRuns));
+        let mut events = Vec::new();
         let known = self.known.partitions.keys().chain(&clients.weak).chain(&clients.compacted);
         for id in known.copied().filter(|id| !self.is_of_workloads(*id)) {
             let is_kept =

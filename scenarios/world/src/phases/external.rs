@@ -22,7 +22,7 @@ impl Run<'_> {
                 &real.facts().borrow(),
             );
         }
-        if self.serving().is_some() {
+        if self.serving().is_some() && !checks.borrow().sees_programs() {
             checks.borrow_mut().note(RunEvent::ProgramRuns);
         }
         let now = self.kernel.now();
@@ -68,7 +68,7 @@ impl Run<'_> {
         let external = self.kernel.observer().outside.external.as_ref();
         match &self.whole_plan().faults[fault.fault].action {
             // Kafka repairs no corrupt segment, and registers only when it starts.
-            Action::Corrupt(_) => true,
+            Action::Corrupt(_) => fault.hit_nothing.is_none(),
             Action::Unregister(_) => {
                 external.is_none_or(|checks| !checks.borrow().has_registered_since(node, fault.began))
             }
@@ -116,12 +116,17 @@ impl Run<'_> {
         real.facts().borrow_mut().checked.extend(results.checked.clone());
         real.facts().borrow_mut().notes.append(&mut results.notes);
         observer.checks.invariants.truth().excused().take_from(results.events.truth().excused());
-        let losses = results
-            .events
-            .truth()
-            .noted()
-            .filter(|(_, event)| matches!(event, RunEvent::NoElection(_) | RunEvent::PossibleLoss(_)));
-        losses.for_each(|(at, event)| observer.checks.invariants.note(at, event));
+        let of_history = results.events.truth().noted().filter(|(_, event)| {
+            matches!(
+                event,
+                RunEvent::NoElection(_)
+                    | RunEvent::PossibleLoss(_)
+                    | RunEvent::ProgramBackdates(..)
+                    | RunEvent::ProgramChanges(_)
+                    | RunEvent::ProgramRuns
+            )
+        });
+        of_history.for_each(|(at, event)| observer.checks.invariants.note(at, event));
         results
             .deletions
             .drain(..)

@@ -6,6 +6,7 @@ use tribunal_model::RunEvent;
 use tribunal_sim::Mode;
 
 use super::Run;
+use crate::build::ADMIN;
 use crate::checks::service::producers;
 
 impl Run<'_> {
@@ -14,9 +15,13 @@ impl Run<'_> {
         self.faults.note_disks(&mut self.kernel);
         let mut all = Vec::from_iter(self.silent_hosts().into_iter().map(|event| (self.kernel.now(), event)));
         all.extend(self.kernel.saturations().map(|one| (one.until, RunEvent::SaturatedLink(one.link[0], one.link[1]))));
-        let from_files = producers(self.plan).filter(|producer| producer.file.is_some());
-        let topics = from_files.filter_map(|producer| self.faults.ids.get(producer.topic.as_str()));
-        all.extend(topics.map(|topic| (Time(0), RunEvent::FileTimestamps(*topic))));
+        all.extend(producers(self.plan).filter_map(|producer| {
+            let (ends, topic) =
+                ([producer.records.first()?, producer.records.last()?], self.faults.ids.get(producer.topic.as_str())?);
+            let began = Time(self.kernel.clock(ADMIN).0.saturating_sub(self.kernel.now().0)).as_millis();
+            let [oldest, newest] = ends.map(|record| record.timestamp_ms.saturating_sub(began));
+            Some((Time(0), RunEvent::FileTimestampRange(*topic, oldest, newest)))
+        }));
         self.note(all);
     }
 
@@ -37,7 +42,14 @@ impl Run<'_> {
         let mut all = Vec::from_iter(
             deleted.chain(recreated).chain(observer.program_events(self.plan)).map(|event| (now, event)),
         );
-        all.extend((self.plan.cluster.transaction_version == 0).then_some((Time(0), RunEvent::OldTransactionProtocol)));
+        let sees_program = observer.checks.has_truth
+            || observer.outside.external.as_ref().is_some_and(|checks| checks.borrow().sees_programs());
+        all.extend((observer.outside.reported.is_some() && !sees_program).then_some((Time(0), RunEvent::ProgramRuns)));
+        if self.plan.cluster.transaction_version == 0 {
+            let sees_requests = observer.checks.oracles.is_some();
+            let late = if sees_requests { observer.checks.excuses.first_late_request() } else { Some(Time(0)) };
+            all.extend(late.map(|at| (at, RunEvent::OldTransactionProtocol)));
+        }
         for fault in &self.faults.log.happened {
             if let Action::AlterTopic(alter) = &self.whole_plan().faults[fault.fault].action
                 && alter.partitions.is_some()

@@ -93,7 +93,7 @@ impl ExternalChecks {
     pub fn rely_on_the_clock(&mut self) {
         self.bounds.blank = Some(self.invariants());
         // A user's program may elect leaders, or have the brokers do it.
-        if self.plan.live != Default::default() {
+        if self.plan.live != Default::default() && !self.sees_programs() {
             self.note(RunEvent::ProgramAdministers);
         }
         self.bounds.service.set_preferred_elections(crate::checks::service::has_preferred_elections(&self.plan));
@@ -180,6 +180,7 @@ impl ExternalChecks {
         (self.now, self.names) = (now, names.clone());
         self.results.events.set_names(names.clone());
         self.sampled.set_names(names.clone());
+        self.note_program_requests();
         // Without a quorum that describes itself, nothing says whether the controller could act.
         let Some(controller) = self.polls.controller else { return };
         let (voters, is_recent) = (self.voters(), |at: Time| now.since(at) <= RESPONDS_WITHIN);

@@ -4,7 +4,7 @@ use bytes::Buf;
 use tribunal_common::{BatchMark, ClientObs, Obs, Sequence, TopicIdPartition};
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time};
 use tribunal_model::Property::*;
-use tribunal_model::{Excuse, Invariants, ModelConfig, Transactions, Violation};
+use tribunal_model::{Case, Excuse, Invariants, ModelConfig, RunEvent, Transactions, Violation};
 use tribunal_records::{Batch, BatchHeader, ControlType};
 
 use super::polls::Sample;
@@ -27,7 +27,7 @@ const NO_LATE_REQUESTS: &str =
 pub(super) struct ClientReports {
     reads: Invariants,
     polled: u64,
-    changed_reads: Vec<Violation>,
+    changed_reads: Vec<(Case<'static>, Violation)>,
     /// The producers that have begun a transaction.
     transactional: SortedSet<NodeId>,
     /// Their acknowledgements and outcomes, the polls of `read_committed` consumers, and the offsets that members got.
@@ -98,7 +98,13 @@ impl ExternalChecks {
                     clients.reads.set_names(self.names.clone());
                 }
                 clients.polled += 1;
-                clients.changed_reads.extend(clients.reads.observe(at, node, obs).err().map(|violation| *violation));
+                clients.changed_reads.extend(
+                    clients
+                        .reads
+                        .observe(at, node, obs)
+                        .err()
+                        .map(|violation| (Case::PolledRecord(partition, offset), *violation)),
+                );
                 if of_run.is_reader(node) {
                     clients.transactions.add_reader(node);
                     let bare = ClientObs::Polled { partition, offset, timestamp, key: None, value: None };
@@ -155,6 +161,12 @@ impl ExternalChecks {
         if !counts(leader) {
             return;
         }
+        // A second unclean election can bring lost records back, so that the log no longer shows where the first has cut it.
+        if let Some(epoch) = self.unclean_epochs.get(&id).filter(|all| all.len() == 1).and_then(|all| all.iter().next())
+            && let Some(kept) = logs[&leader].iter().rfind(|batch| batch.header.partition_leader_epoch < *epoch)
+        {
+            self.results.events.note(Time(0), RunEvent::KeptBefore(id, kept.header.next_offset()));
+        }
         if self.names.of_topic(id) == Some("__consumer_offsets") && is_whole(&logs[&leader]) {
             let commits = super::group_offsets::commits(&logs[&leader]);
             self.clients.commits.extend(commits.into_iter().flatten().map(|obs| (leader, obs)));
@@ -204,7 +216,11 @@ impl ExternalChecks {
             std::mem::take(&mut self.clients);
         [READS, COMMITTED_READS, FETCHED, OUTCOMES].iter().for_each(|input| self.results.count(input, 0));
         self.results.count(&READS, polled);
-        changed_reads.into_iter().for_each(|violation| self.results.report(violation));
+        for (case, violation) in changed_reads {
+            if !self.results.events.truth().excuses_during(violation.property, case, violation.at..=violation.at) {
+                self.results.report_unexcused(violation);
+            }
+        }
         let has_offsets = commits.iter().any(|(_, obs)| matches!(obs, Obs::TransactionalOffset { .. }));
         for (node, obs) in commits {
             // Markers of different partitions have no order, so their epochs may seem to go back.

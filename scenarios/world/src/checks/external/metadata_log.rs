@@ -2,7 +2,7 @@
 //! which polls do not.
 
 use tribunal_common::{METADATA_LOG, Obs, PartitionState, QuorumRole, TopicIdPartition};
-use tribunal_contract::{NodeId, SortedMap, Span};
+use tribunal_contract::{NodeId, SortedMap, Span, Time};
 use tribunal_core::{MetadataImage, observation_of};
 use tribunal_model::Property::*;
 use tribunal_model::{Case, RunEvent, Truth};
@@ -46,7 +46,7 @@ impl ExternalChecks {
         });
         // What was not replayed may have an unclean election.
         if replayed.is_none() {
-            self.note(RunEvent::PossibleLoss(None));
+            self.results.events.note(Time(0), RunEvent::PossibleLoss(None));
         }
         self.note_first_leaders();
         self.compare_leaders();
@@ -59,7 +59,7 @@ impl ExternalChecks {
         let of_coordinators =
             first.iter().any(|(id, _)| is_internal(id)) && !later.iter().any(|(id, _)| is_internal(id));
         for id in first.into_iter().map(|(id, _)| Some(*id)).chain(of_coordinators.then_some(None)) {
-            self.results.events.note(self.now, RunEvent::NoElection(id));
+            self.results.events.note(Time(0), RunEvent::NoElection(id));
         }
     }
 
@@ -88,7 +88,9 @@ impl ExternalChecks {
                     let mut verdict = invariants.observe(self.now, node, &obs);
                     if let Obs::PartitionCommitted { state, .. } = &obs {
                         if state.unclean {
-                            self.note(RunEvent::PossibleLoss(Some(state.partition)));
+                            // The log has no times of the run's clock.
+                            self.results.events.note(Time(0), RunEvent::PossibleLoss(Some(state.partition)));
+                            self.unclean_epochs.entry(state.partition).or_default().insert(state.leader_epoch);
                         }
                         // A cancellation removes the replicas that were being added.
                         let added = &Vec::from_iter(adding.iter().copied().filter(|id| state.replicas.contains(id)));

@@ -184,6 +184,12 @@ impl Judge<Node> for Observer {
         {
             SeenError::of_response(body).for_each(|error| self.note_client_error(step.at, step.node, error));
         }
+        if let (Node::App(_) | Node::Listener(_), Event::Msg { msg: Packet(message), .. }) = (step.machine, event)
+            && let Message::Response { body, .. } = &**message
+        {
+            let event = self.commit_waits.response(step.node, body);
+            self.note_application(step.at, step.node, event.as_slice());
+        }
         if let (Node::Listener(_) | Node::Member(_), Event::Msg { conn, msg: Packet(response), .. }) =
             (step.machine, event)
         {
@@ -218,6 +224,7 @@ impl Judge<Node> for Observer {
             (Some(request @ Message::Request { body, .. }), _) if body.api_key() == ApiKey::OffsetCommit => {
                 self.calls.message(at, conn.initiator, request, self.checks.invariants.truth().names());
             }
+            (Some(Message::Request { body, .. }), _) => self.commit_waits.request(conn.initiator, body),
             (Some(Message::Response { body, .. }), Some(coverage)) if let Some(code) = error_of(body) => {
                 coverage.activities.note(at, conn.acceptor, Activity::Error(body.api_key(), code));
             }
@@ -251,6 +258,10 @@ impl Judge<Node> for Observer {
             )
         {
             self.found(broken);
+        }
+        if let Node::App(_) | Node::Listener(_) = step.machine {
+            let event = self.commit_waits.after_step(step.node);
+            self.note_application(step.at, step.node, event.as_slice());
         }
         let mut check =
             |calls: &[_]| self.calls.step(step.at, step.node, calls, self.checks.invariants.truth().names());

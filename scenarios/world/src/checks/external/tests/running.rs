@@ -201,3 +201,20 @@ fn a_lasting_fault_excuses_only_the_bounds_that_need_its_broker() {
     }
     assert_eq!(after(out_of_sync, 4).0, [FollowerRejoins]);
 }
+
+#[test]
+fn a_program_is_a_cause_only_by_its_requests() {
+    let noted = |request: tribunal_protocol::RequestBody| {
+        let mut noted = Vec::new();
+        violated(|checks| {
+            checks.expect_program_requests();
+            checks.see_program_request(request.api_key(), Some(&request), Time(0));
+            noted.extend(checks.results.events.truth().noted().map(|(_, event)| event));
+        });
+        noted
+    };
+    let deletion = messages::DeleteTopicsRequest { topic_names: vec!["t".into()], ..Default::default() };
+    assert_eq!(noted(deletion.into()), [RunEvent::ProgramChanges(ID.topic)]);
+    assert_eq!(noted(messages::ElectLeadersRequest::default().into()), [RunEvent::ProgramAdministers]);
+    assert_eq!(noted(messages::CreateTopicsRequest::default().into()), []);
+}
