@@ -37,6 +37,11 @@ impl Sessions {
         let Some(request) = of_consumer(exchange) else { return };
         // A client's newer fetch may replace one that waits.
         open.of_lane(exchange.conn).for_each(|other| other.predicted.wanted = None);
+        // A fetch that still waits when another one advances or closes its session no longer has the session's epoch.
+        let is_of_session = |other: &Exchange| {
+            request.session_id != 0 && of_consumer(other).is_some_and(|own| own.session_id == request.session_id)
+        };
+        open.all_mut().filter(|other| is_of_session(other)).for_each(|other| other.predicted.error = None);
         let mut wanted = match self.0.remove(&request.session_id) {
             _ if !exchange.is_exact => return,
             _ if request.session_epoch <= 0 => Wanted::new(),

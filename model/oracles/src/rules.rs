@@ -25,7 +25,7 @@ use tribunal_common::{Obs, TopicIdPartition, lanes};
 use tribunal_contract::{ConnId, NodeId, SortedMap, SortedSet, Time};
 use tribunal_core::{Broker, MetadataImage};
 use tribunal_model::{Case, CauseStep, Names, Property, Truth, Violation};
-use tribunal_protocol::{ApiKey, Message, RequestBody};
+use tribunal_protocol::{ApiKey, Message, RequestBody, Uuid};
 use tribunal_quorum::QuorumView;
 
 use crate::Oracles;
@@ -138,6 +138,8 @@ pub struct Rules {
     broken: Option<Broken>,
     /// Later violations mostly follow from the first.
     has_reported: bool,
+    /// The node and the incarnation of the broker whose step has begun and not ended.
+    stepping: Option<(NodeId, Uuid)>,
 }
 
 fn is_about_metadata(conn: ConnId) -> bool {
@@ -179,11 +181,21 @@ impl Rules {
 
     /// The process of a node has ended.
     pub fn on_stop(&mut self, node: NodeId) {
+        self.stepping
+            .take_if(|(own, _)| *own == node)
+            .into_iter()
+            .for_each(|(_, process)| self.controller.on_unseen_step(process));
         self.calls.retain(|conn, _| conn.acceptor != node);
         self.clients.on_stop(node);
         self.quorum.on_stop(node);
         self.refusals.on_stop(node);
         self.replicas.on_stop(node);
+    }
+
+    /// The step that has begun is that of this process of a broker.
+    #[doc(hidden)]
+    pub fn broker_steps(&mut self, node: NodeId, incarnation: Uuid) {
+        self.stepping = Some((node, incarnation));
     }
 
     /// A step begins.
@@ -244,6 +256,7 @@ impl Rules {
 
     /// Returns the first violation of the run, after the step that shows it. `oracles` knows the requests without a response.
     pub fn stepped(&mut self, view: &NodeView<'_>, oracles: Option<&Oracles>) -> Option<Violation> {
+        self.stepping = None;
         if let Some(state) = State::of(view) {
             let open =
                 oracles.and_then(|oracles| oracles.processes.get(view.node.index())).map(|process| &process.open);

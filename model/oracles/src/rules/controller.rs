@@ -28,6 +28,11 @@ struct Process {
 }
 
 impl Controller {
+    /// A process has died in the middle of a step. Nobody has seen how much metadata it applied in that step.
+    pub(super) fn on_unseen_step(&mut self, incarnation: Uuid) {
+        self.processes.entry(incarnation).and_modify(|process| process.applied = i64::MAX);
+    }
+
     pub(super) fn stepped(&mut self, state: &State<'_>) -> Finding {
         let (image, config) = (state.image, state.broker.config());
         let has_open_logs = state.broker.replicas().is_some_and(|all| all.has_opened_all() && !all.is_closing());
