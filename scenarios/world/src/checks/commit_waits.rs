@@ -1,4 +1,4 @@
-//! The waits of listeners, outboxes and Rust applications for the ends of their transactions. Unlike workloads they do not report
+//! The waits of listeners and Rust applications for the ends of their transactions. Unlike workloads they do not report
 //! their calls, so their requests show them.
 
 use tribunal_contract::{NodeId, SortedSet};
@@ -34,5 +34,28 @@ impl CommitWaits {
         let ResponseBody::EndTxn(end) = response else { return None };
         (!ErrorCode::from_code(end.error_code).is_retriable() && self.waiting.remove(&node))
             .then_some(AppEvent::WaitsIn(None))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tribunal_protocol::messages::{EndTxnRequest, EndTxnResponse};
+
+    use super::*;
+
+    #[test]
+    fn a_commit_waits_through_its_retries() {
+        let (mut waits, node) = (CommitWaits::default(), NodeId(7));
+        let events = [ErrorCode::NotCoordinator, ErrorCode::None].map(|error| {
+            waits.request(node, &EndTxnRequest { committed: true, ..Default::default() }.into());
+            [
+                waits.after_step(node),
+                waits.response(node, &EndTxnResponse { error_code: error.code(), ..Default::default() }.into()),
+            ]
+        });
+        assert_eq!(
+            events,
+            [[Some(AppEvent::WaitsIn(Some(AppCall::CommitTransaction))), None], [None, Some(AppEvent::WaitsIn(None))]]
+        );
     }
 }
