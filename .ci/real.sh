@@ -88,6 +88,21 @@ simulated_programs() {
     tests/interop/install.sh python_clients kafkajs_client example_programs postgresql && deterministic repeats && deterministic hunts
 }
 
+# Runs a part of the tests of whole services.
+on_hosts() {
+    python3 tests/deterministic/hosts.py "$release" "$work/hosts" "$@"
+}
+
+postgresql_and_apps() {
+    on_hosts databases postgres && on_hosts faults app && on_hosts schemas
+}
+
+# Each fault affects each kind of host, each database recovers, and the examples with a database repeat on both kinds of brokers.
+whole_services() {
+    tests/interop/install.sh python_clients postgresql debezium && tests/interop/install.sh other_databases &&
+        on_hosts faults && on_hosts databases && on_hosts examples && on_hosts examples --kafka
+}
+
 # Apache Kafka gives the same trace, log and files twice, with a power loss in the run.
 kafka_repeats() {
     "$release" run tests/deterministic/power-loss.toml --world kafka:4.1.1 --deterministic --check-determinism --out "$work/kafka"

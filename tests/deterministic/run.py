@@ -38,8 +38,6 @@ PROGRAMS = {
 # The goals: how many times faster than in real time the single faults are covered, and the memory of Tribunal itself.
 LEAST_SPEEDUP = {"confluent-kafka": 10, "kafkajs": 10, "spring-kafka": 3}
 MOST_MEMORY_MIB = 150
-# The schema registry is not simulated.
-SIMULATED = [name for name, example in EXAMPLES.items() if "--registry" not in example.flags]
 
 
 def toml(value: object) -> str:
@@ -211,7 +209,7 @@ def parse_arguments() -> argparse.Namespace:
     subparsers = parser.add_subparsers(dest="part", required=True)
     parts: dict[str, tuple[list[str], str]] = {
         "repeats": (list(PROGRAMS), "each seed gives the same trace and output three times, once under load"),
-        "hunts": (SIMULATED, "each mistake is found and replays, and no corrected twin is blamed"),
+        "hunts": (list(EXAMPLES), "each mistake is found and replays, and no corrected twin is blamed"),
         "benchmark": (list(LEAST_SPEEDUP), "the time to cover all single faults against real time, and Tribunal's memory"),
     }
     for part, (names, about) in parts.items():

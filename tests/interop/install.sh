@@ -154,6 +154,24 @@ postgresql() {
     python3 -m pip --quiet --disable-pip-version-check install --upgrade --no-deps --target "$to/psycopg" psycopg==3.3.11
 }
 
+# MariaDB and Redis, which simulated runs start themselves.
+other_databases() {
+    [[ -x /usr/sbin/mariadbd ]] && command -v redis-server >/dev/null && return
+    need apt-get "install MariaDB and Redis by hand"
+    apt-get -qq -o DPkg::Lock::Timeout=120 update
+    DEBIAN_FRONTEND=noninteractive apt-get -qq -o DPkg::Lock::Timeout=120 install -y --no-install-recommends mariadb-server redis-server >/dev/null
+}
+
+# Kafka Connect with Debezium's connector for PostgreSQL.
+debezium() {
+    local pom=$here/../../scenarios/examples/shop/pom.xml
+    is_done debezium "$pom" && return
+    need mvn "install Maven 3.8 or later"
+    rm -rf "$to/debezium"
+    mvn --quiet --batch-mode -f "$pom" dependency:copy-dependencies -DoutputDirectory="$(cd "$to" && pwd)/debezium"
+    done_with debezium "$pom"
+}
+
 # A Java runtime of version 25 or later: the usual one, one beside it, or one from conda-forge.
 java_25() {
     local java

@@ -6,9 +6,9 @@
 //! | JSON Schema | `schema/json_schema.rs`, `schema/json_schema/compatibility.rs` |
 //! | Protobuf | `schema/protobuf.rs`, `schema/protobuf/print.rs`, `schema/protobuf/compatibility.rs` |
 
-mod avro;
+pub(crate) mod avro;
 mod json_schema;
-mod protobuf;
+pub(crate) mod protobuf;
 
 use serde::{Deserialize, Serialize};
 

@@ -160,7 +160,7 @@ pub enum Stop {
     PowerLoss,
 }
 
-/// `crash = { broker, power, disk, metadata, mid_step, zombie }`
+/// `crash = { broker, power, disk, metadata, mid_step, zombie, new_address }`
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Crash {
     /// The broker.
@@ -175,6 +175,8 @@ pub struct Crash {
     pub mid_step: bool,
     /// Whether the old machine was only frozen, and goes on once another one has registered under its id.
     pub zombie: bool,
+    /// Whether its host returns with another address.
+    pub new_address: Option<bool>,
 }
 
 /// `pause = { broker }`
@@ -318,7 +320,8 @@ pub(super) use {defaults, tables};
 
 defaults! {
     Crash Crash {
-        broker: Target::Any, power: Power::Kept, disk: DiskLoss::Kept, metadata: false, mid_step: false, zombie: false
+        broker: Target::Any, power: Power::Kept, disk: DiskLoss::Kept, metadata: false, mid_step: false, zombie: false,
+        new_address: None
     };
     Pause Pause { broker: Target::Any };
     Shutdown Shutdown { broker: Target::Any };
@@ -360,6 +363,11 @@ tables! {
             "zombie",
             "Whether the old machine was only frozen, and goes on once another one has registered under its id.",
             &mut this.zombie,
+        );
+        v.key(
+            "new_address",
+            "With --deterministic: whether the host's name gets another address. Nothing answers at the old one.",
+            &mut this.new_address,
         );
     };
     Pause, "a table such as { broker = \"controller\" }", |this, v| {

@@ -109,6 +109,8 @@ pub struct SlowDisk {
 pub struct StallDisk {
     /// The broker.
     pub broker: Target,
+    /// Whether writes wait too. `None` if only those of simulated processes do.
+    pub writes: Option<bool>,
 }
 
 defaults! {
@@ -121,7 +123,7 @@ defaults! {
     };
     FullDisk FullDisk { broker: Target::Any, free: 4_096 };
     SlowDisk SlowDisk { broker: Target::Any, factor: 10 };
-    StallDisk StallDisk { broker: Target::Any };
+    StallDisk StallDisk { broker: Target::Any, writes: None };
 }
 
 tables! {
@@ -153,7 +155,12 @@ tables! {
         v.key("factor", "Factor by which a sync takes longer.", &mut this.factor);
     };
     StallDisk, "a table such as { broker = \"broker 2\" }", |this, v| {
-        v.required("broker", "The broker whose disk completes no sync until the fault ends.", &mut this.broker);
+        v.required("broker", "The broker or app whose disk completes no sync until the fault ends.", &mut this.broker);
+        v.key(
+            "writes",
+            "Whether writes wait too. That is the default for apps and for Kafka. Tribunal's broker has one thread, so it then stands still.",
+            &mut this.writes,
+        );
     };
 }
 

@@ -15,7 +15,7 @@ pub use crate::expect::{AtMost, CountedError, CountedRecords, Expect};
 pub use crate::fault::{ACTIONS, Fault, ScenarioFault};
 pub use crate::group::Group;
 pub use crate::kafka_action::{AlterBroker, FailLogDir, KafkaAction, Quota};
-pub use crate::live_tables::{Live, variable_name};
+pub use crate::live_tables::{Live, TopicSchema, variable_name};
 pub use crate::member_action::{Decommission, Join, Reassign, Unregister};
 pub use crate::network_action::{Cut, Reset, SlowLink};
 pub use crate::objectives::{Objectives, Percentiles, Share};

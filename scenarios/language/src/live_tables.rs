@@ -24,6 +24,19 @@ pub struct Live {
     pub deliveries: Vec<Delivery>,
     /// `[[registry_outage]]`.
     pub outages: Vec<RegistryOutage>,
+    /// `[[schema]]`.
+    pub schemas: Vec<TopicSchema>,
+}
+
+/// The Avro or Protobuf schema of a topic's values.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TopicSchema {
+    /// The topic.
+    pub topic: String,
+    /// An `.avsc` or `.proto` file.
+    pub file: String,
+    /// The Protobuf message, unless it is the file's first.
+    pub message: Option<String>,
 }
 
 impl Live {
@@ -35,7 +48,7 @@ impl Live {
             ("serve.teardown".to_owned(), self.serve.teardown.as_ref()),
         ];
         for (index, app) in self.apps.iter().enumerate() {
-            all.push((format!("app[{index}].command"), Some(&app.command)));
+            all.push((format!("app[{index}].command"), Some(&app.command).filter(|_| app.server.is_none())));
             all.push((format!("app[{index}].ready"), app.ready.as_ref()));
             all.push((format!("app[{index}].verify"), app.verify.as_ref()));
         }
@@ -44,6 +57,17 @@ impl Live {
             all.push((format!("delivery[{index}].to_command"), delivery.to_command.as_ref()));
         }
         all.into_iter().filter_map(|(path, words)| Some((path, words?))).collect()
+    }
+
+    /// The apps that are servers. In simulated time, the registry that other keys ask for is one too.
+    pub fn servers(&self) -> Vec<App> {
+        let mut all = Vec::from_iter(self.apps.iter().filter(|app| app.server.is_some()).cloned());
+        if (self.serve.registry == Some(true) || !self.outages.is_empty())
+            && all.iter().all(|app| app.server != Some(Server::Registry))
+        {
+            all.push(App { name: "tribunal-registry".to_owned(), server: Some(Server::Registry), ..App::default() });
+        }
+        all
     }
 
     /// Whether a run may kill processes, and so must clean up after them.
@@ -129,6 +153,26 @@ pub struct App {
     pub ready: Option<Vec<String>>,
     /// The time that a process has to become ready. `None` is 60 s.
     pub starts_within: Option<Span>,
+    /// The installed database server that it is, in place of a command.
+    pub server: Option<Server>,
+    /// The file whose statements that server runs once, before the other apps start.
+    pub init: Option<String>,
+    /// The server's settings, each as `NAME=VALUE`.
+    pub config: Option<Vec<String>>,
+}
+
+/// A server that Tribunal knows how to start.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Server {
+    /// MariaDB.
+    MariaDb,
+    /// PostgreSQL.
+    Postgres,
+    /// Redis.
+    Redis,
+    /// Tribunal's own schema registry.
+    Registry,
 }
 
 /// What must become of the records of an input topic.
@@ -196,7 +240,7 @@ pub struct RegistryOutage {
 }
 
 defaults! {
-    App App { name: String::new(), command: Vec::new(), instances: 1, env: BTreeMap::new(), expire_sessions: true, verify: None, within: None, ready: None, starts_within: None };
+    App App { name: String::new(), command: Vec::new(), instances: 1, env: BTreeMap::new(), expire_sessions: true, verify: None, within: None, ready: None, starts_within: None, server: None, init: None, config: None };
     Delivery Delivery {
         from: String::new(),
         from_command: None,
@@ -220,6 +264,7 @@ impl Keys for Live {
         v.tables("app", "Live clusters only: your service. Producer workloads feed it.", &mut self.apps);
         v.tables("delivery", "Live clusters only: what must become of a topic's records.", &mut self.deliveries);
         v.tables("registry_outage", "Live clusters only: the schema registry responds 503.", &mut self.outages);
+        v.tables("schema", "With --deterministic: the Avro or Protobuf schema of a topic's values.", &mut self.schemas);
     }
 }
 
@@ -252,7 +297,14 @@ impl Keys for Serve {
 impl Keys for App {
     fn keys<V: Visitor>(&mut self, v: &mut V) {
         v.required("name", "Faults target `app:NAME`, or `app:NAME/0` for one instance.", &mut self.name);
-        v.required("command", "Program and arguments, such as [\"python3\", \"worker.py\"].", &mut self.command);
+        v.key("command", "Program and arguments, such as [\"python3\", \"worker.py\"].", &mut self.command);
+        v.key(
+            "server",
+            "Instead of `command`: \"postgres\", \"mariadb\", \"redis\" or \"registry\", on an empty data folder.",
+            &mut self.server,
+        );
+        v.key("init", "A file of statements that the server runs before the other apps start.", &mut self.init);
+        v.key("config", "The server's settings, such as [\"synchronous_commit=off\"].", &mut self.config);
         v.key("instances", "Number of processes; TRIBUNAL_INSTANCE counts them from 0.", &mut self.instances);
         v.key("env", "Variables; `${KAFKA_BOOTSTRAP_SERVERS}` is replaced here and in `command`.", &mut self.env);
         v.key(
@@ -285,6 +337,18 @@ impl Keys for Delivery {
         v.key("match", "A record's identity: \"key\", \"value\", `header:NAME` or `json:FIELD`.", &mut self.matched_by);
         v.key("match_output", "The same for the output topic, if it differs.", &mut self.output_matched_by);
         v.key("within", "Time without progress after which the check concludes.", &mut self.within);
+    }
+}
+
+impl Keys for TopicSchema {
+    fn keys<V: Visitor>(&mut self, v: &mut V) {
+        v.required(
+            "topic",
+            "The topic. Its producer workloads encode their JSON, and `json:FIELD` reads its fields.",
+            &mut self.topic,
+        );
+        v.required("file", "An .avsc or .proto file. A registry of the run gets it as `TOPIC-value`.", &mut self.file);
+        v.key("message", "The Protobuf message; by default the file's first.", &mut self.message);
     }
 }
 
@@ -321,6 +385,12 @@ string_value! {
 }
 
 word_value! {
+    Server, "\"postgres\", \"mariadb\", \"redis\" or \"registry\"", {
+        "mariadb" => Server::MariaDb,
+        "postgres" => Server::Postgres,
+        "redis" => Server::Redis,
+        "registry" => Server::Registry,
+    };
     Guarantee, "\"at-least-once\", \"at-most-once\" or \"exactly-once\"", {
         "at-least-once" => Guarantee::AtLeastOnce,
         "at-most-once" => Guarantee::AtMostOnce,

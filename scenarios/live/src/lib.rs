@@ -54,7 +54,7 @@ pub use service::Service;
 pub use service::apps::Environment;
 pub use service::fixture::Fixture;
 pub use service::verify::Settled;
-pub use simulated::DeterministicWorld;
+pub use simulated::{DeterministicWorld, RegistryOrders};
 pub use transcript::{Origin, ReplayChecks};
 pub use verdict::Verdict;
 

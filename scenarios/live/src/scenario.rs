@@ -8,8 +8,8 @@ use tribunal_contract::Span;
 use tribunal_language::files::{self, LoadError};
 use tribunal_language::internal::Live;
 use tribunal_language::internal::{
-    Action, Clock, Condition, Diagnostic, Diagnostics, Places, Plan, ProcessFault, Scenario, ScenarioFault, Source,
-    Target, Trigger, Workload,
+    Action, Clock, Condition, Diagnostic, Diagnostics, Places, Plan, Scenario, ScenarioFault, Source, Stop, Target,
+    Trigger, Workload,
 };
 use tribunal_language::settings::Overrides;
 use tribunal_model::Property;
@@ -316,6 +316,13 @@ impl LiveScenario {
         self.live().serve.config.iter().flatten().try_for_each(|setting| settings::set(config, setting))
     }
 
+    /// The brokers' `connections.max.idle.ms`, unless that is off or longer than any run.
+    pub(crate) fn max_idle(&self) -> Option<Span> {
+        let mut config = ClusterConfig::new(Vec::new(), Default::default());
+        _ = self.apply_all_settings(&mut config);
+        u32::try_from(config.max_idle.as_millis()).ok().map(|millis| Span::from_millis(millis.into()))
+    }
+
     /// Gives a simulated broker the settings that a program finds under `serve`.
     pub(crate) fn configure_simulated(&self, broker: &mut BrokerConfig) {
         let brokers = self.plan.cluster.first_brokers() as i32;
@@ -432,14 +439,37 @@ fn app_mistake(plan: &Plan, places: &Places, path: &str, action: &Action, can: C
             let label = "name an [[app]], or one of its instances from 0, such as \"app:billing/0\"";
             return Some(places.mistake(&at("broker"), format!("there is no process `{target}`"), label));
         }
-        let key = ["power", "disk", "metadata", "mid_step", "zombie"].into_iter().find(|key| places.has(&at(key)))?;
+        let loses_power =
+            places.has(&at("power")) || matches!(action, Action::RollingRestart(own) if own.stop == Stop::PowerLoss);
+        if loses_power && !can.has(Feature::ProcessFaults) {
+            return Some(places.mistake(
+                &format!("{path}.{}", action.name()),
+                "in real time an app cannot lose power",
+                "add --deterministic",
+            ));
+        }
+        let key = ["disk", "metadata", "mid_step", "zombie"].into_iter().find(|key| places.has(&at(key)))?;
         return Some(places.mistake(&at(key), format!("`{key}` is for brokers"), "leave it out"));
     }
-    if let Action::Clock(Clock { broker: target, .. }) | Action::Process { what: ProcessFault { of: target, .. }, .. } =
-        action
-        && can.has(Feature::ProcessFaults)
-    {
-        let name = target.app().filter(|name| !is_declared(&plan.live.apps, name))?;
+    let is_of_host = matches!(
+        action,
+        Action::Clock(_)
+            | Action::Disk(_)
+            | Action::FullDisk { .. }
+            | Action::Process { .. }
+            | Action::SlowCpu { .. }
+            | Action::SlowDisk { .. }
+            | Action::StallDisk { .. }
+    );
+    if is_of_host && !can.has(Feature::ProcessFaults) && places.has("app[0]") {
+        return Some(places.mistake(
+            &format!("{path}.{}", action.name()),
+            "in real time an app has this machine's own clock, disk and processor",
+            "add --deterministic",
+        ));
+    }
+    if is_of_host && can.has(Feature::ProcessFaults) {
+        let name = action.targets()[0].app().filter(|name| !is_declared(&plan.live.apps, name))?;
         let label = "name an [[app]], one of its instances, or \"clients\" for every program";
         return Some(places.mistake(
             &format!("{path}.{}", action.name()),

@@ -31,7 +31,7 @@ features! {
     RegistryWorkload = "Registry workloads, which `serve` leaves out with a note",
     ConsumerProtocol = "Group workloads with the consumer protocol of KIP-848",
     ClientLibraries = "`client`: workloads through real client libraries",
-    ProcessFaults = "`process`, and `clock` for an app or a client library",
+    ProcessFaults = "`process`, `new_address`, `[[schema]]`, an app's `server`, and the faults of an app's power, clock, disk and processor",
     DataLoss = "A broker's `crash` that loses power or wipes the disk",
     StartFaults = "Faults with `during_start`",
     PartialCrash = "A broker's `crash` with `mid_step`",
@@ -141,6 +141,7 @@ impl Capabilities {
         MachineFaults,
         Corruption,
         HalfOpen,
+        MachineBandwidth,
     ]);
 
     const fn with(self, features: &[Feature]) -> Capabilities {
@@ -190,6 +191,12 @@ impl Capabilities {
         }
         for (table, _) in tables.into_iter().filter(|(_, count)| *count > 0 && !self.has(Programs)) {
             refuse(format!("`[[{table}]]`"), format!("{table}[0]"));
+        }
+        if let Some(index) = live.apps.iter().position(|app| app.server.is_some() && !self.has(ProcessFaults)) {
+            refuse("`server`".to_owned(), format!("app[{index}].server"));
+        }
+        if !live.schemas.is_empty() && !self.has(ProcessFaults) {
+            refuse("`[[schema]]`".to_owned(), "schema[0]".to_owned());
         }
         if plan.expect.protocol_rules == Some(true) && !self.has(BrokerState) {
             refuse("`protocol_rules`".to_owned(), "expect.protocol_rules".to_owned());
@@ -269,7 +276,7 @@ impl Capabilities {
             }
             () => "`tribunal serve --scenario`",
         };
-        let other = if key == "process" { "--deterministic" } else { other };
+        let other = if key == "process" || key == "crash.new_address" { "--deterministic" } else { other };
         // These brokers are in simulated time already; it is the programs that need the flag.
         let unless = if self == Capabilities::SIMULATOR && is_of_processes { " without programs" } else { "" };
         Some((place, format!("{what} is not supported on {world}{unless}: remove it, or use {other}")))
@@ -322,6 +329,7 @@ fn needs(action: &Action) -> Vec<(Feature, Option<&'static str>, bool)> {
     match action {
         Action::Crash { what, .. } => vec![
             (Zombie, Some("zombie"), what.zombie),
+            (ProcessFaults, Some("new_address"), what.new_address == Some(true)),
             (PartialCrash, Some("mid_step"), of_broker && what.mid_step),
             (MetadataLoss, Some("metadata"), of_broker && what.metadata),
             (OldDisk, Some("disk"), of_broker && what.disk == DiskLoss::Old),

@@ -61,7 +61,7 @@ pub(super) enum Task {
     /// Marks the end of a fault of an app, which its supervisor performs.
     AppReturns,
     /// Stops an instance of an app whose turn in a rolling restart has come.
-    StopApp { instance: String, signal: Signal, down: Span },
+    StopApp { instance: String, signal: Signal, down: Span, loses_power: bool },
     /// Ends a process of a producer once it knows the outcome of every record.
     CloseProducer { node: NodeId, incarnation: Option<u32> },
     /// Ends the request fault with this index in the plan.
@@ -148,6 +148,8 @@ pub(super) struct Faults {
     clock_uses: SortedMap<NodeId, tribunal_model::ClockUse>,
     /// Each DeleteRecords: its time, its partition and its offset, which is `None` for the high watermark.
     pub(crate) deletions: Vec<(Time, tribunal_language::internal::Partition, Option<i64>)>,
+    /// The nodes of the apps that are servers, and so no clients.
+    pub(super) servers: Vec<NodeId>,
     /// Brokers that stay down by the plan, also in the liveness phase.
     pub(super) buried: Vec<NodeId>,
     /// Brokers that were to stay down, and that the liveness phase needs.
@@ -193,6 +195,7 @@ impl Faults {
             consumers,
             groups,
             apps: Vec::new(),
+            servers: Vec::new(),
             offsets_partitions: plan.cluster.offsets_partitions,
             upgrades: Upgrades::default(),
             crashed: Crashed::default(),
@@ -280,7 +283,12 @@ impl Faults {
                 }
             }
             Task::AppReturns => {}
-            Task::StopApp { instance, signal, down } => self.stop_app(kernel, &instance, signal, down),
+            Task::StopApp { instance, signal, down, loses_power } => {
+                self.stop_app(kernel, &instance, signal, down);
+                if loses_power {
+                    self.cut_power(kernel, &instance);
+                }
+            }
             Task::CloseProducer { node, incarnation } => self.close_producer(kernel, node, incarnation),
             Task::Disarm(fault) => {
                 self.log.reopen(fault);

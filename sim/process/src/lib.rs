@@ -6,7 +6,8 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | what happens to each system call, and all that depends on x86-64 | `linux/x86_64.rs` |
+//! | what happens to each system call | `linux/calls/treatments.rs` |
+//! | registers and machine code | `linux/x86_64.rs` |
 //! | which thread runs, and what its calls cost | `linux/schedule.rs` |
 //! | `ptrace`, and the memory of a program | `linux/tracee.rs` |
 //! | clock readings without a system call | `linux/shared_page.rs` |
@@ -16,7 +17,7 @@
 //! | files, `/proc` and the temporary folder | `linux/calls/files.rs`, `linux/calls/metadata.rs`, `linux/paths.rs` |
 //! | hosts, their disks and their faults | `linux/hosts.rs`, `linux/disk.rs`, `linux/calls/storage.rs` |
 //! | saving a process, and starting copies of it | `linux/snapshot.rs` |
-//! | names, and servers outside the run | `linux/dns.rs`, `linux/outside.rs` |
+//! | names, addresses, and servers outside the run | `linux/dns.rs`, `linux/routes.rs`, `linux/outside.rs` |
 //! | threads that spin or block | `linux/watchdog.rs` |
 //! | the first call at which two runs differ | `log.rs` |
 
@@ -121,6 +122,18 @@ pub struct Host(usize);
 /// A connection to one of [`Settings::remote`], or from [`Processes::connect_to`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Socket(u64);
+
+/// What TCP must know of a socket besides its bytes.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct SocketState {
+    pub timeouts: tribunal_sim::streams::TcpTimeouts,
+    /// Whether nothing follows the bytes in its send buffer.
+    pub is_shut: bool,
+    /// Whether its receive buffer has space.
+    pub can_receive: bool,
+}
 
 /// One of the two output streams of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

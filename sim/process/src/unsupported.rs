@@ -2,13 +2,14 @@
 #![allow(missing_docs, clippy::missing_errors_doc, reason = "`linux` describes each function")]
 
 use std::env::consts::{ARCH, OS};
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tribunal_contract::Time;
 use tribunal_sim::{DiskConfig, Fault};
 
-use crate::{CallLog, Disconnect, Event, Host, Settings, Socket, Tree, Unsupported};
+use crate::{CallLog, Disconnect, Event, Host, Settings, Socket, SocketState, Tree, Unsupported};
 
 pub enum Processes {}
 
@@ -36,7 +37,9 @@ impl Processes {
     }
 
     unreachable_methods! {
+        accept_on(&mut Self, Host, Socket) -> Option<Socket>;
         add_host(&mut Self, &Path, DiskConfig, &[(String, PathBuf)]) -> std::io::Result<Host>;
+        add_open_host(&mut Self, bool) -> Host;
         apply(&mut Self, Host, Fault) -> std::io::Result<()>;
         can_save(&Self, Tree) -> bool;
         close_input(&mut Self, Tree) -> ();
@@ -46,29 +49,38 @@ impl Processes {
         digest(&Self) -> u64;
         disconnected(&mut Self, Socket, Disconnect) -> ();
         disk_files(&Self, Host) -> Vec<(String, u64, u64)>;
+        end_receiving(&mut Self, Socket) -> ();
         files_read(&Self) -> Vec<PathBuf>;
+        has_aborted(&mut Self, Socket) -> bool;
         has_processes(&Self, Tree) -> bool;
         has_used_outside(&Self) -> bool;
+        hide_root(&mut Self, Tree) -> ();
         is_listening(&mut Self, u16) -> bool;
         kill(&mut Self, Tree) -> ();
         note_changed_disk(&mut Self, Host) -> ();
         notes(&Self) -> Vec<String>;
         occupy(&mut Self, Host) -> ();
+        place(&mut Self, Tree, Host) -> ();
         quit(&mut Self, Tree) -> ();
         receive(&mut Self, Socket, &[u8]) -> ();
+        reset(&mut Self, Socket) -> ();
         restore(&mut Self, Tree, &Path) -> std::io::Result<()>;
         run(&mut Self, Time) -> Result<Option<Time>, Unsupported>;
+        set_address(&mut Self, Host, Ipv4Addr) -> ();
         set_clock(&mut Self, Tree, u64) -> ();
+        set_name(&mut Self, &str, &[Ipv4Addr]) -> ();
         set_paused(&mut Self, Tree, bool) -> ();
         set_resolves_names(&mut Self, Tree, bool) -> ();
         set_send_buffer_full(&mut Self, Socket, bool) -> ();
         spawn(&mut Self, &str, &Command) -> std::io::Result<Tree>;
         spawn_on(&mut Self, Host, &str, &Command) -> std::io::Result<Tree>;
+        stall_writes(&mut Self, Host) -> ();
         take_events(&mut Self) -> Vec<Event>;
         take_log(&mut Self) -> CallLog;
         take_sent(&mut Self, Socket) -> Vec<u8>;
         terminate(&mut Self, Tree) -> ();
         thread_names(&Self, Tree) -> Vec<String>;
+        watch_socket(&mut Self, Socket) -> Option<SocketState>;
         write_input(&mut Self, Tree, &[u8]) -> ();
     }
 }

@@ -1,6 +1,7 @@
 //! The kernel: nodes, the run loop, and the calls allowed between events.
 
 mod external;
+mod hosts;
 mod process;
 mod reseed;
 mod script;

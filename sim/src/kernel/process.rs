@@ -110,6 +110,7 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         self.world.tracer.emit(self.world.now, node, TraceKind::Fault { label, digest });
         self.troubles.note(&fault, self.world.now);
         self.world.external.iter_mut().for_each(|external| external.note(&fault));
+        self.world.net.faults_of_hosts.iter_mut().for_each(|all| all.push(fault));
         true
     }
 

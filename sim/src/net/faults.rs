@@ -112,7 +112,8 @@ impl<M: Wire> Net<M> {
             let conn = direction.conn;
             let between = (direction.from, direction.to) == (a, b) || (direction.from, direction.to) == (b, a);
             let over = direction.to_end == End::Gone && self.directions[to_acceptor as usize + 1].to_end == End::Gone;
-            if !between || over || lane.is_some_and(|lane| lane != conn.lane) {
+            if !between || over || self.decoded.contains(&conn.initiator) || lane.is_some_and(|lane| lane != conn.lane)
+            {
                 continue;
             }
             any = true;
@@ -126,7 +127,11 @@ impl<M: Wire> Net<M> {
         let mut any = false;
         for i in 0..self.directions.len() as u32 {
             let incoming = &mut self.directions[i as usize];
-            if incoming.to != node || incoming.from != peer || incoming.to_end != End::Open {
+            if incoming.to != node
+                || incoming.from != peer
+                || incoming.to_end != End::Open
+                || self.decoded.contains(&incoming.conn.initiator)
+            {
                 continue;
             }
             any = true;

@@ -96,6 +96,9 @@ impl Links {
     fn through_machines(&mut self, link: u32, conn: &ConnId, now: u64, size: usize) -> (u64, u64) {
         let (Some(machines), link) = (&self.machines, &self.links[link as usize]) else { return (now, 0) };
         let ([from, to], mut passed) = (link.ends.map(NodeId::index), now);
+        if from == to {
+            return (now, 0);
+        }
         if let Some(bandwidth) = machines.bandwidth.filter(|_| size > 0) {
             self.busy_until.resize(self.busy_until.len().max(from.max(to) + 1), [0; 2]);
             for (way, node) in [from, to].into_iter().enumerate() {
@@ -163,7 +166,9 @@ impl Links {
             return link;
         }
         let seed = self.seed.index(from.0.into()).index(to.0.into());
-        let latency = self.usual(seed);
+        // A machine reaches itself without the network.
+        let (latency, bandwidth) =
+            if from == to { (Latency::fixed(Span::ZERO), 0) } else { (self.usual(seed), self.default_bandwidth) };
         if self.places.len() <= from.index() {
             self.places.resize_with(from.index() + 1, Vec::new);
         }
@@ -175,7 +180,7 @@ impl Links {
             ends: [from, to],
             seed,
             latency,
-            bandwidth: self.default_bandwidth,
+            bandwidth,
             busy_until: 0,
             sent: self.first_draw,
             cut: false,

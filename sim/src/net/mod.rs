@@ -26,16 +26,17 @@ mod faults;
 mod link;
 mod saturation;
 mod script;
+pub mod streams;
 
 use std::collections::VecDeque;
 
-use tribunal_contract::{ConnId, Lane, NodeId};
+use tribunal_contract::{ConnId, Lane, NodeId, SortedSet};
 
 use crate::judge::Wire;
 use crate::kernel::Mode;
 use crate::queue::{Kind, Queue, Target};
 use crate::slab::Slab;
-use crate::{NetConfig, Seed};
+use crate::{Fault, NetConfig, Seed};
 
 use events::Draw;
 pub(crate) use events::NetEvent;
@@ -144,13 +145,30 @@ pub(crate) struct Net<M> {
     /// The connections whose directions may be reused.
     free: Vec<u32>,
     events: Slab<NetEvent>,
+    /// The nodes whose messages have already crossed the network as bytes.
+    pub(crate) decoded: SortedSet<NodeId>,
+    /// The faults that the owner of byte streams has not taken yet. `None` without one.
+    pub(crate) faults_of_hosts: Option<Vec<Fault>>,
 }
 
 impl<M: Wire> Net<M> {
     pub(crate) fn new(seed: Seed, config: NetConfig) -> Net<M> {
         let seed = seed.fork("network");
         let links = Links::new(seed, &config);
-        Net { seed, config, links, directions: Vec::new(), free: Vec::new(), events: Slab::new() }
+        Net {
+            seed,
+            config,
+            links,
+            directions: Vec::new(),
+            free: Vec::new(),
+            events: Slab::new(),
+            decoded: SortedSet::new(),
+            faults_of_hosts: None,
+        }
+    }
+
+    pub(crate) fn carry(&mut self, streams: &mut streams::Streams, now: u64) {
+        streams.carry(now, &mut self.links, &self.config);
     }
 
     pub(crate) fn reseed(&mut self, seed: u64) {
@@ -219,6 +237,8 @@ impl<M: Wire> Net<M> {
         let slot = self.free.pop().unwrap_or(self.directions.len() as u32 / 2);
         let attempt = self.links.open(out, lane, slot);
         let conn = ConnId { initiator, acceptor, lane, attempt };
+        let [out, back] =
+            if self.decoded.contains(&initiator) { [self.links.between(acceptor, acceptor); 2] } else { [out, back] };
         let (out_cut, back_cut) = (self.links.is_cut(out), self.links.is_cut(back));
         let outgoing = Direction::new(conn, initiator, acceptor, out, cut_flags(out_cut, back_cut));
         let incoming = Direction::new(conn, acceptor, initiator, back, cut_flags(back_cut, out_cut));

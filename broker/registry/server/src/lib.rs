@@ -38,6 +38,7 @@ pub struct Running {
     status: watch::Receiver<Status>,
     standing: watch::Receiver<http::Standing>,
     outages: Arc<Outages>,
+    requests: tokio::sync::mpsc::Sender<http::Asked>,
     tasks: Vec<tokio::task::JoinHandle<()>>,
 }
 
@@ -92,13 +93,24 @@ impl Running {
         let scheme = access.scheme();
         let world = tokio::spawn(world::run(bootstrap, advertised, inbox, report, elections));
         let outages = Arc::<Outages>::default();
-        let http = tokio::spawn(http::serve(listener, requests, standing.clone(), outages.clone(), access));
-        Ok(Running { address, scheme, status, standing, outages, tasks: vec![world, http] })
+        let http = tokio::spawn(http::serve(listener, requests.clone(), standing.clone(), outages.clone(), access));
+        Ok(Running { address, scheme, status, standing, outages, requests, tasks: vec![world, http] })
     }
 
     /// Its injected outages.
     pub fn outages(&self) -> &Outages {
         &self.outages
+    }
+
+    /// Registers a schema as the body of an HTTP request would, but meets no outage. Returns the body of the response.
+    #[doc(hidden)]
+    pub async fn register(&self, subject: &str, body: &str) -> Option<String> {
+        let request =
+            tribunal_registry::Request::new("POST", &format!("/subjects/{subject}/versions"), "", body.as_bytes())
+                .ok()?;
+        let (answer, answered) = tokio::sync::oneshot::channel();
+        self.requests.send((http::Task::Decide(request), answer)).await.ok()?;
+        Some(answered.await.ok()?.body)
     }
 
     /// Its `schema.registry.url`.

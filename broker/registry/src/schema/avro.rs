@@ -9,6 +9,7 @@ mod defaults;
 mod depth;
 mod parser;
 mod text;
+mod values;
 
 use self::parser::Parser;
 pub(super) use self::text::check_limits;

@@ -9,6 +9,7 @@ mod limits;
 mod literals;
 mod options;
 mod print;
+pub(crate) mod values;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;

@@ -202,7 +202,7 @@ fn simulated_template(args: &HuntArgs, scenario: Option<Source>, flags: &Cluster
         ("--advertised", program.advertised.is_some()),
         ("--allow-remote", program.allow_remote),
         ("--cluster-id", program.cluster_id.is_some()),
-        ("--registry", program.registry.is_some()),
+        (serve_simulated::OTHER_REGISTRY, program.registry.is_some_and(|at| !serve_simulated::can_be_registry(at))),
         ("TLS or SASL", !program.security.flags().is_empty()),
     ])?;
     let mut more = serve_simulated::of_flags(&program.command, &program.bootstrap_env)?;

@@ -62,6 +62,11 @@ async fn run(args: &RegistryArgs, started: Instant) -> Exit {
         Ok(registry) => registry,
         Err(error) => return fail(Exit::Failed, error),
     };
+    if let Some(folder) = &args.run_folder
+        && let Err(why) = join_run(&registry, folder).await
+    {
+        return fail(Exit::Failed, why);
+    }
     let took = started.elapsed().as_secs_f64();
     print_line(format!("ready: in {took:.2} s, schema.registry.url={}{}", registry.url(), security.summary()));
     tokio::select! {
@@ -160,4 +165,18 @@ async fn check_policy(broker: SocketAddr) -> Result<(), String> {
              as with `kafka-configs.sh --bootstrap-server {broker} --alter --topic {TOPIC} --add-config cleanup.policy=compact`"
         )),
     }
+}
+
+/// Does what a simulated run asks of its registry, and tells it that the registry is ready.
+async fn join_run(registry: &Running, folder: &std::path::Path) -> Result<(), String> {
+    let orders = tribunal_live::RegistryOrders::read(folder)?;
+    for (subject, id, body) in &orders.schemas {
+        let response = registry.register(subject, body).await.unwrap_or_default();
+        if !serde_json::from_str::<serde_json::Value>(&response).is_ok_and(|json| json["id"] == *id) {
+            return Err(format!("the schema of {subject} has not got the id {id}: {response}"));
+        }
+    }
+    orders.outages.iter().for_each(|(nth, lasts)| registry.outages().plan(*nth, *lasts));
+    registry.outages().count_in(folder.join(tribunal_live::RegistryOrders::COUNT));
+    std::fs::write(folder.join("ready"), "").map_err(|error| format!("{}: {error}", folder.display()))
 }

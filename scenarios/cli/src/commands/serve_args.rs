@@ -158,6 +158,9 @@ pub(crate) enum RecordValues {
 #[cfg(feature = "registry")]
 #[derive(Debug, Args)]
 pub(crate) struct RegistryArgs {
+    /// The folder through which a simulated run gives its registry schemas and outages
+    #[arg(long, hide = true)]
+    pub(crate) run_folder: Option<std::path::PathBuf>,
     /// Brokers of the cluster that keeps the schemas, Tribunal's or Apache Kafka's from 4.1 on
     #[arg(long, value_name = "HOST:PORT,…", default_value = "127.0.0.1:9092", value_delimiter = ',')]
     pub(crate) bootstrap: Vec<String>,

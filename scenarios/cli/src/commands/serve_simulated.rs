@@ -71,10 +71,16 @@ pub(super) fn of_flags(command: &[OsString], bootstrap_env: &[String]) -> Result
     Ok(simulated)
 }
 
+pub(super) const OTHER_REGISTRY: &str = "--registry at another port than 8081";
+
+pub(super) fn can_be_registry(address: std::net::SocketAddr) -> bool {
+    matches!(address.port(), 0 | 8081)
+}
+
 /// The scenario's first seed, with the command and the flags in it.
 fn plan(args: &ServeArgs, world: &DeterministicWorld) -> Result<Plan, Wrong> {
     #[cfg(feature = "registry")]
-    refuse(&[("--registry", args.registry.is_some())])?;
+    refuse(&[(OTHER_REGISTRY, args.registry.is_some_and(|at| !can_be_registry(at)))])?;
     refuse(&[
         ("--listen at another address than 127.0.0.1:9092", args.listen_flag.is_some_and(|at| !can_listen(at))),
         ("--advertised", args.advertised.is_some()),
@@ -103,6 +109,9 @@ fn plan(args: &ServeArgs, world: &DeterministicWorld) -> Result<Plan, Wrong> {
         create: args.create.iter().map(topic).collect(),
         config: broker_settings::for_hunt(args.config_file.as_deref(), &of_serve, &args.settings, target)
             .map_err(Wrong::Usage)?,
+        #[cfg(feature = "registry")]
+        registry: args.registry.is_some(),
+        #[cfg(not(feature = "registry"))]
         registry: false,
     };
     let template = Template::simulated(source.clone(), &flags, of_flags(&args.command, &args.bootstrap_env)?);

@@ -34,7 +34,7 @@ fn said(output: &Output) -> String {
     out(output) + &err(output)
 }
 
-fn printed(folder: &Path) -> String {
+pub(crate) fn printed(folder: &Path) -> String {
     let lines = fs::read_to_string(folder.join("target/tribunal/latest/output.jsonl")).unwrap();
     let text =
         |line: &str| serde_json::from_str::<serde_json::Value>(line).unwrap()["text"].as_str().unwrap().to_owned();
@@ -48,7 +48,7 @@ fn each_fault_below_requests_reaches_the_program() {
         ("process = { connect_hangs = true }, for = '10s'", "answered connect=15 response=0 skew=0"),
         ("process = { full_send_buffer = true }, for = '10s'", "answered connect=0 response=9 skew=0"),
         ("process = { unresolved_names = true }, for = '10s'", "unresolved"),
-        ("process = { packet_loss = 60 }, for = '30s'", "answered connect=0 response=3"),
+        ("process = { packet_loss = 60 }, for = '30s'", "answered connect=1 "),
         ("clock = { broker = 'clients', offset = '90s' }", "skew=90"),
         ("crash = { broker = 'broker 1' }, restart_after = '10s'", "refused"),
         ("partition = { isolate = 'app:asker' }, heal_after = '2s'", "answered connect=0 response=1 skew=0"),

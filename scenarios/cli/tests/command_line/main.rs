@@ -16,6 +16,7 @@ mod drivers;
 mod every_action;
 mod explanations;
 mod file_limits;
+mod hosts;
 mod hunt_gates;
 mod hunts;
 mod idle_faults;

@@ -117,9 +117,9 @@ fn disk(shape: &Shape, kind: Kind, waits: bool) -> BoxedStrategy<Action> {
         Kind::SlowDisk => (one, 5..100u32, length())
             .prop_map(|(broker, factor, lasts)| Action::SlowDisk { what: SlowDisk { broker, factor }, lasts })
             .boxed(),
-        _ => {
-            (one, length()).prop_map(|(broker, lasts)| Action::StallDisk { what: StallDisk { broker }, lasts }).boxed()
-        }
+        _ => (one, length())
+            .prop_map(|(broker, lasts)| Action::StallDisk { what: StallDisk { broker, writes: None }, lasts })
+            .boxed(),
     }
 }
 

@@ -81,7 +81,7 @@ fn fault(at: Span, draws: &mut Draws) -> Fault {
         4 => Action::Pause { what: Pause { broker }, lasts },
         5 => Action::Partition { what: Cut { isolate: Some(broker), ..Cut::default() }, heal: restart },
         6 => Action::FullDisk { what: FullDisk { broker, free: draws.pick(&[0, 10_000]) }, lasts },
-        7 => Action::StallDisk { what: StallDisk { broker }, lasts },
+        7 => Action::StallDisk { what: StallDisk { broker, writes: None }, lasts },
         _ => {
             let broker = Target::Leader(Partition { topic: TOPIC.to_owned(), index: 0 });
             Action::Crash { what: Crash { broker, ..Crash::default() }, restart }

@@ -5,7 +5,7 @@ use tribunal_contract::Span;
 use super::{
     Checked, MAX_PARTITIONS, Setup, bounds, known_partition, known_topic, largest_message, positive, positive_range,
 };
-use crate::action::{Action, Stop};
+use crate::action::Action;
 use crate::disk_action::DiskLoss;
 use crate::fault::Fault;
 use crate::kafka_action::KafkaAction;
@@ -275,9 +275,6 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
                 check_process(cx, setup, &at("of"), of);
                 if rolling.truncation.is_some() && (of.is_client() || of.app().is_some()) {
                     cx.error_at(&at("truncation"), "`truncation` is for brokers", "leave it out");
-                }
-                if rolling.stop == Stop::PowerLoss && of.app().is_some() {
-                    cx.error_at(&at("stop"), "an app cannot lose power", "use \"kill\"");
                 }
             }
             rolling.count.into_iter().for_each(|count| _ = bounds(cx, &at("count"), count, 1..=1_000));

@@ -2,13 +2,13 @@
 
 use super::{bounds, positive};
 use crate::keys::{Clients, Context};
-use crate::live_tables::{Identity, Live, variable_name};
+use crate::live_tables::{Identity, Live, Server, variable_name};
 
 const MAX_INSTANCES: u32 = 32;
 const MAX_INPUTS: u32 = 100_000;
 
 pub(crate) fn check(cx: &mut Context, live: &Live) {
-    for table in ["serve", "app[0]", "delivery[0]", "registry_outage[0]"] {
+    for table in ["serve", "app[0]", "delivery[0]", "registry_outage[0]", "schema[0]"] {
         if cx.has(table) && cx.clients != Clients::Real {
             let label =
                 "run the file with `tribunal serve --scenario` or `tribunal hunt --scenario`, or add --deterministic";
@@ -17,7 +17,8 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
     }
     live.serve.timeout.into_iter().for_each(|timeout| positive(cx, "serve.timeout", timeout));
     for (path, _) in live.commands().into_iter().filter(|(_, words)| words.is_empty()) {
-        cx.error_at(&path, "the command is empty", "such as [\"python3\", \"worker.py\"]");
+        let message = if cx.has(&path) { "the command is empty" } else { "an app needs a `command`, or a `server`" };
+        cx.error_at(&path, message, "such as [\"python3\", \"worker.py\"]");
     }
     for (index, name) in live.serve.bootstrap_env.iter().flatten().enumerate() {
         if let Err(help) = variable_name(name) {
@@ -41,7 +42,32 @@ pub(crate) fn check(cx: &mut Context, live: &Live) {
                 "add that, or move this to a [[delivery]]",
             );
         }
+        if app.server.is_some() && !app.command.is_empty() {
+            cx.error_at(&at("command"), "a `server` has its own command", "leave one out; `config` has its settings");
+        }
+        if app.server.is_some() && app.instances > 1 {
+            cx.error_at(&at("instances"), "a `server` has one instance", "add an [[app]] for each further one");
+        }
+        if app.server.is_some() && !app.name.chars().all(|one| one.is_ascii_alphanumeric() || "-_".contains(one)) {
+            cx.error_at(&at("name"), "this is no host name", "use letters, digits and hyphens");
+        }
+        for (key, is_given) in [("init", app.init.is_some()), ("config", app.config.is_some())] {
+            if is_given && matches!(app.server, None | Some(Server::Registry)) {
+                cx.error_at(&at(key), format!("`{key}` is for a database"), "give one in `server`, or leave this out");
+            }
+        }
+        for (place, _) in app.config.iter().flatten().enumerate().filter(|(_, one)| !one.contains('=')) {
+            cx.error_at(&at(&format!("config[{place}]")), "this is no setting", "write NAME=VALUE");
+        }
         bounds(cx, &at("instances"), app.instances, 1..=MAX_INSTANCES);
+    }
+    for (index, schema) in live.schemas.iter().enumerate() {
+        if live.schemas[..index].iter().any(|other| other.topic == schema.topic) {
+            cx.error_at(&format!("schema[{index}].topic"), "this topic has a schema already", "leave one out");
+        }
+        if schema.message.is_some() && !schema.file.ends_with(".proto") {
+            cx.error_at(&format!("schema[{index}].message"), "`message` is for a .proto file", "leave it out");
+        }
     }
     for (index, delivery) in live.deliveries.iter().enumerate() {
         let at = |key: &str| format!("delivery[{index}].{key}");

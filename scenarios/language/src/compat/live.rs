@@ -3,7 +3,7 @@
 pub use super::request::RequestOptions;
 use crate::RequestFault;
 pub use crate::filter::Filter;
-pub use crate::live_tables::{App, Delivery, Guarantee, Identity, RegistryOutage, Serve};
+pub use crate::live_tables::{App, Delivery, Guarantee, Identity, RegistryOutage, Serve, Server};
 pub use crate::request_action::RequestEvent;
 
 /// What a scenario says beyond its [`Scenario`](crate::Scenario).

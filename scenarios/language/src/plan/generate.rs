@@ -216,7 +216,9 @@ impl<'s> Draw<'s> {
                 let bandwidth = stream.percent(30).then(|| 2_000 + stream.below(200_000));
                 Action::SlowLink { what: SlowLink { between: self.pair(stream), latency, bandwidth }, lasts }
             }
-            FaultKind::StallDisk => Action::StallDisk { what: StallDisk { broker: self.broker(stream) }, lasts },
+            FaultKind::StallDisk => {
+                Action::StallDisk { what: StallDisk { broker: self.broker(stream), writes: None }, lasts }
+            }
         })
     }
 

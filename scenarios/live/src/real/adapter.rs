@@ -76,8 +76,8 @@ impl Adapter {
     pub(super) fn command(&self, cluster: &Cluster, node: &Node) -> Result<Command, String> {
         let [[client, advertised], [peer, advertised_peer], [controller, advertised_controller]] = Listener::ALL
             .map(|listener| [node.own(listener), node.proxy(listener)].map(|address| address.port().to_string()));
-        let [data, config, here] =
-            [node.data(), node.write_config("")?, self.here.clone()].map(|path| path.display().to_string());
+        let [data, config, here] = [node.data(), node.write_config("")?, self.here.clone()]
+            .map(|path| node.visible(&path).display().to_string());
         let values = [
             node.id.0.to_string(),
             client,
@@ -93,11 +93,13 @@ impl Adapter {
             settings::properties(cluster, node, Vec::new()),
             here,
         ];
-        std::fs::create_dir_all(node.data()).map_err(at(&node.folder))?;
+        cluster.changed_disk(node, std::fs::create_dir_all(node.data()))?;
         node.write_config(&filled(&self.config, &values)?)?;
         let words = self.start.iter().map(|word| filled(word, &values)).collect::<Result<Vec<_>, _>>()?;
         let mut command = Command::new(&words[0]);
         command.args(&words[1..]);
+        // A simulated broker inherits nothing by itself.
+        command.envs(tribunal_process::inherited_variables());
         Ok(command)
     }
 }

@@ -90,12 +90,13 @@ impl Brokers {
     pub(crate) fn simulated(self) -> Result<Brokers, String> {
         let kind = match self.kind {
             Kind::Kafka(first, second) => Kind::Kafka(first.simulated()?, second.map(Release::simulated).transpose()?),
-            Kind::Processes => Kind::Processes,
-            Kind::Adapter(_) => {
-                return Err("an adapter's broker runs only in real time: leave out --deterministic".to_owned());
-            }
+            other => other,
         };
         Ok(Brokers { name: self.name, kind, is_simulated: true })
+    }
+
+    pub(crate) fn is_adapter(&self) -> bool {
+        matches!(self.kind, Kind::Adapter(_))
     }
 
     pub(super) fn releases(&self) -> impl Iterator<Item = &Release> {

@@ -103,7 +103,7 @@ impl Cluster {
             |id: u32| if first == 0 || id > plan.cluster.brokers { 0 } else { first.saturating_add(id as u16 - 1) };
         let mounts = || brokers.releases().flat_map(|release| release.mounts()).collect();
         let nodes = (1..=plan.cluster.nodes()).map(|id| match event_loop {
-            Some(_) => Node::simulated(NodeId(id), folder.path(), mounts(), brokers.are_ours()),
+            Some(_) => Node::simulated(NodeId(id), folder.path(), mounts(), (brokers.are_ours(), brokers.is_adapter())),
             None => Node::new(id, folder.path(), port(id), brokers.are_ours()),
         });
         let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
@@ -132,7 +132,7 @@ impl Cluster {
             facts: RefCell::new(Facts { notes, ..Facts::default() }),
             program,
             view: RefCell::default(),
-            links: RefCell::new(Links::new(plan, brokers.is_simulated)),
+            links: RefCell::new(Links::new(plan)),
             armed: Rc::default(),
             changed: Notify::new(),
             is_upgrading: Cell::new(false),
@@ -327,9 +327,10 @@ impl Cluster {
         let log = fs::File::options().create(true).append(true).open(&path).map_err(at(&path))?;
         let log_start = log.metadata().map_err(at(&path))?.len();
         let spawned = if let Some(hosts) = &self.hosts {
-            self.links.borrow_mut().turn_on(node.id);
-            self.changed.notify_waiters();
-            launch.command.current_dir(node.visible(&node.folder));
+            // An adapter's command may name files of the working folder, as in real time.
+            if !self.brokers.is_adapter() {
+                launch.command.current_dir(node.visible(&node.folder));
+            }
             let spawned = hosts.event_loop.supervisor.programs.spawn_broker(node.id, hosts.of(node), &launch, log);
             spawned.map(|process| (None, Process::of_simulated(process)))
         } else {
@@ -358,7 +359,7 @@ impl Cluster {
         self.read_last_log_lines(node);
         node.running.take();
         // This also takes back a crash that was still to come.
-        self.apply_to_host(Fault::Crash { node: node.id }).unwrap_or_else(|why| self.fail(why));
+        self.supervisor().iter().for_each(|all| all.apply(Fault::Crash { node: node.id }));
         self.facts.borrow_mut().serving.remove(&node.id);
     }
 
@@ -412,7 +413,7 @@ impl Cluster {
                 Fault::Resume { node } if let Some(driver) = self.drivers.get(node) => driver.signal(Signal::CONT),
                 Fault::PowerLoss { node } if let Some(node) = self.node(node).filter(|node| node.is_simulated()) => {
                     self.kill(node);
-                    self.apply_to_host(fault)?;
+                    self.supervisor().iter().for_each(|all| all.apply(fault));
                 }
                 Fault::PowerLoss { node } if let Some(node) = self.node(node) => {
                     self.kill(node);
@@ -425,7 +426,7 @@ impl Cluster {
                 }
                 fault => {
                     self.links.borrow_mut().apply(fault);
-                    self.apply_to_host(fault)?;
+                    self.supervisor().iter().for_each(|all| all.apply(fault));
                 }
             },
         }

@@ -170,7 +170,7 @@ impl Release {
         if !cache::is_intact(&entry) {
             eprintln!("warming up a JVM for Kafka {}, so that later runs start faster", self.version);
             publish(&entry, |scratch, part| {
-                let node = Node::simulated(NodeId(1), scratch, self.mounts(), false)?;
+                let node = Node::simulated(NodeId(1), scratch, self.mounts(), (false, false))?;
                 let saved = save_warm_jvm(self.java(&node, Vec::new())?, (home, &self.libs), &node, part)?;
                 saved.or_else(|why| fs::write(part.join(NO_SNAPSHOT), why).map_err(at(part)))
             })?;

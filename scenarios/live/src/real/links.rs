@@ -1,11 +1,11 @@
-//! The faults of the links between nodes.
+//! The faults of the links between nodes, as the proxy applies them in real time.
 
 use std::cell::Cell;
 use std::time::Duration;
 
-use tribunal_contract::{NodeId, SortedMap, SortedSet, Span};
+use tribunal_contract::{NodeId, SortedMap, Span};
 use tribunal_language::internal::{Cluster, Plan, SpanRange};
-use tribunal_sim::{Fault, Range, Seed};
+use tribunal_sim::{Fault, Seed};
 
 use crate::duration;
 
@@ -15,8 +15,6 @@ pub(super) struct Link {
     pub(super) is_cut: bool,
     /// The number of times that its connections were reset.
     pub(super) resets: u64,
-    /// The number of times that the sending node has forgotten its connections without notice.
-    pub(super) forgotten: u64,
     latency: Option<(Span, Span)>,
     bandwidth: Option<u64>,
 }
@@ -26,48 +24,29 @@ pub(super) struct Links {
     racks: Vec<Option<String>>,
     rack_latency: Option<SpanRange>,
     faulty: SortedMap<(NodeId, NodeId), Link>,
-    /// The number of power losses of each simulated host, and the hosts that are off now.
-    power_losses: SortedMap<NodeId, u64>,
-    off: SortedSet<NodeId>,
     /// The source of latencies, and the number of draws so far.
     draws: (Seed, Cell<u64>),
 }
 
 impl Links {
-    /// In real time, loopback stands for the default latency, and any other one is added.
-    pub(super) fn new(plan: &Plan, is_simulated: bool) -> Links {
+    /// Loopback stands for the default latency, and any other one is added.
+    pub(super) fn new(plan: &Plan) -> Links {
         let (cluster, rack_latency) = (&plan.cluster, plan.cluster.rack_latency);
-        let has_latency = is_simulated || cluster.latency != Cluster::default().latency;
+        let has_latency = cluster.latency != Cluster::default().latency;
         let latency = has_latency.then_some((cluster.latency.min, cluster.latency.max));
         Links {
             usual: Link { latency, bandwidth: cluster.bandwidth, ..Link::default() },
             faulty: SortedMap::new(),
             racks: (1..=cluster.nodes()).map(|id| cluster.rack_of(id).map(str::to_owned)).collect(),
             rack_latency,
-            power_losses: SortedMap::new(),
-            off: SortedSet::new(),
             draws: (Seed(plan.seed).fork("links"), Cell::new(0)),
         }
-    }
-
-    /// A host forgets its connections, and nothing reaches it until it is turned on.
-    pub(super) fn lose_power(&mut self, node: NodeId, is_on_again: bool) {
-        *self.power_losses.entry(node).or_default() += 1;
-        self.off.extend((!is_on_again).then_some(node));
-    }
-
-    pub(super) fn turn_on(&mut self, node: NodeId) {
-        self.off.remove(&node);
     }
 
     /// A number above 0, and at most 1.
     fn draw(&self) -> f64 {
         self.draws.1.update(|count| count + 1);
         (self.draws.0.below(self.draws.1.get(), 1 << 53) + 1) as f64 / (1_u64 << 53) as f64
-    }
-
-    pub(super) fn time_within(&self, Range { min, max }: Range) -> Duration {
-        duration(min) + duration(max - min).mul_f64(self.draw())
     }
 
     /// The latency of one frame, with the simulator's distribution.
@@ -88,8 +67,6 @@ impl Links {
         Link {
             latency: parts.reduce(|a, b| (a.0 + b.0, a.1 + b.1)),
             bandwidth: link.bandwidth.or(self.usual.bandwidth),
-            is_cut: link.is_cut || self.off.contains(&from) || self.off.contains(&to),
-            forgotten: link.forgotten + self.power_losses.get(&from).unwrap_or(&0),
             ..link
         }
     }
@@ -105,7 +82,6 @@ impl Links {
             Fault::Partition { from, to, both } => change(from, to, both, &|link| link.is_cut = true),
             Fault::Heal { from, to, both } => change(from, to, both, &|link| link.is_cut = false),
             Fault::Reset { a, b, .. } => change(a, b, true, &|link| link.resets += 1),
-            Fault::HalfOpen { node, peer } => change(node, peer, false, &|link| link.forgotten += 1),
             Fault::LinkLatency { from, to, both, latency } => {
                 change(from, to, both, &|link| link.latency = latency.map(|latency| (latency.min, latency.max)));
             }
@@ -124,7 +100,6 @@ impl Link {
         Link {
             is_cut: self.is_cut || other.is_cut,
             resets: self.resets + other.resets,
-            forgotten: self.forgotten + other.forgotten,
             latency: self.latency.max(other.latency),
             bandwidth: self.bandwidth.into_iter().chain(other.bandwidth).min(),
         }

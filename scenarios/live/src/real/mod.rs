@@ -47,7 +47,7 @@ pub(crate) use self::monitor::Caller;
 pub use self::overhead::proxy_overhead;
 pub use self::served::Access;
 pub(crate) use self::settings::use_segment_bytes;
-pub(crate) use self::simulated::{Launch, SPIN_LIMIT, add_addresses};
+pub(crate) use self::simulated::{Launch, SPIN_LIMIT, local_ports};
 pub use self::world::RealWorld;
 pub(crate) use self::world::set_signatures;
 pub use crate::compat::{Ready, Served, Session};

@@ -90,11 +90,11 @@ impl Node {
         id: NodeId,
         root: &Path,
         mut mounts: Vec<(String, PathBuf)>,
-        one_port: bool,
+        (one_port, is_adapter): (bool, bool),
     ) -> Result<Node, String> {
         let ports = Listener::ALL.map(|listener| Port {
             own: own_address(id, if one_port { Listener::Client } else { listener }).into(),
-            proxy: proxy_address(id, listener).into(),
+            proxy: proxy_address(id, listener, is_adapter).into(),
             listener: None,
             _reservation: None,
         });

@@ -109,29 +109,15 @@ impl Cluster {
         };
         let relay = self.identify(&first, listener, broker, origin);
         relay.driver().iter().for_each(|driver| driver.see_connection());
-        let ends = || [relay.link(true).resets, relay.link(true).forgotten, relay.link(false).forgotten];
-        let before = ends();
+        let resets = relay.link(true).resets;
         let late = tokio::select! {
             biased;
-            () = self.until(|| ends() != before) => None,
+            () = self.until(|| relay.link(true).resets != resets) => None,
             late = relay.carry(&mut stream, frames, first, &mut upstream) => late,
-        };
-        match (late, std::array::from_fn(|index| ends()[index] != before[index])) {
-            (Some(late), _) => {
-                drop(stream);
-                relay.released(&late, Wait::Late).await;
-                relay.exchange(late, &mut upstream).await.map(drop)
-            }
-            (None, [false, true, false]) => {
-                drop(stream);
-                relay.leave_half_open(upstream.0).await
-            }
-            (None, [false, false, true]) => {
-                drop(upstream);
-                relay.leave_half_open(stream).await
-            }
-            (None, _) => None,
-        }
+        }?;
+        drop(stream);
+        relay.released(&late, Wait::Late).await;
+        relay.exchange(late, &mut upstream).await.map(drop)
     }
 
     /// Performs the handshakes that clients owe.
@@ -190,6 +176,10 @@ impl Relay<'_> {
     }
 
     fn link(&self, towards_broker: bool) -> super::links::Link {
+        // In simulated time the proxy is on the broker's host, and the bytes have crossed the kernel's links.
+        if self.cluster.hosts.is_some() {
+            return Default::default();
+        }
         let (links, facts) = (self.cluster.links.borrow(), self.cluster.facts.borrow());
         let of = |&sender: &NodeId| {
             if towards_broker { links.get(sender, self.broker) } else { links.get(self.broker, sender) }
@@ -201,19 +191,10 @@ impl Relay<'_> {
         }
     }
 
-    /// Keeps one end of a connection open that the other has forgotten. It learns of that when it sends, or probes an idle peer.
-    async fn leave_half_open(&self, mut end: Box<dyn Io>) -> Option<()> {
-        let net = &self.cluster.hosts.as_ref()?.config.net;
-        let [probe, gives_up] =
-            [net.keepalive, net.tcp_timeout].map(|range| self.cluster.links.borrow().time_within(range));
-        timeout(probe, end.read_u8()).await.transpose().ok()?;
-        timeout(gives_up, self.cluster.until(|| !self.link(true).is_cut && !self.link(false).is_cut)).await
-    }
-
     /// A frame that is sent now.
     fn depart(&self, frame: Bytes, towards_broker: bool) -> Travelling {
         let latency = self.cluster.links.borrow().latency(self.link(towards_broker));
-        (frame, clock::now() + latency + self.cluster.retransmissions([self.sender, self.broker]))
+        (frame, clock::now() + latency)
     }
 
     async fn released(&self, call: &Call, wait: Wait) {

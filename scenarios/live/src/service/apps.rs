@@ -17,7 +17,7 @@ const RESTART_AFTER: Duration = Duration::from_millis(200);
 const TERM_WITHIN: Duration = Duration::from_secs(10);
 
 /// The default of an app's `starts_within`.
-const STARTS_WITHIN: Duration = Duration::from_secs(60);
+pub(crate) const STARTS_WITHIN: Duration = Duration::from_secs(60);
 
 /// The variables that tell a program where the cluster is.
 pub type Environment = Vec<(&'static str, String)>;
@@ -72,7 +72,7 @@ enum State {
 }
 
 /// A process that has ended.
-pub(super) struct Ended {
+pub(crate) struct Ended {
     /// A description, if it failed without a signal of ours.
     pub(super) failure: Option<String>,
     /// The same if it has exited with code 0.
@@ -91,9 +91,9 @@ pub(crate) fn is_declared(apps: &[App], target: &str) -> bool {
 }
 
 impl Apps {
-    /// Processes that [`Apps::supervise`] starts. With `one_stream` their standard error goes to standard output.
-    pub(super) fn new(apps: &[App], environment: &Environment, one_stream: bool) -> Apps {
-        let instance = |app: &App, number: u32| {
+    /// Adds the processes of an app, which [`Apps::supervise`] starts. With `one_stream` their standard error goes to standard output.
+    pub(crate) fn add(&mut self, app: &App, environment: &Environment, one_stream: bool) {
+        let instance = |number: u32| {
             let mut ours = environment.clone();
             ours.push(("TRIBUNAL_INSTANCE", number.to_string()));
             let command = super::commands::command(&app.command, &app.env, &ours);
@@ -113,12 +113,11 @@ impl Apps {
                 exit,
             }
         };
-        let instances = apps.iter().flat_map(|app| (0..app.instances).map(move |number| instance(app, number)));
-        Apps { instances: instances.collect(), has_any_failed: false }
+        self.instances.extend((0..app.instances).map(instance));
     }
 
     /// Starts, resumes and kills the processes that are due. One that fails starts again, as under any supervisor.
-    pub(super) fn supervise(&mut self) -> Result<Vec<Ended>, String> {
+    pub(crate) fn supervise(&mut self) -> Result<Vec<Ended>, String> {
         let (now, mut ended) = (clock::now(), Vec::new());
         for instance in &mut self.instances {
             let name = &instance.name;
@@ -162,6 +161,11 @@ impl Apps {
         Ok(ended)
     }
 
+    /// Whether any has a `ready` command.
+    pub(super) fn have_probes(&self) -> bool {
+        self.instances.iter().any(|instance| instance.app.ready.is_some())
+    }
+
     /// Whether no process is paused, stopping or about to start.
     pub(super) fn are_steady(&self) -> bool {
         self.instances.iter().all(|instance| matches!(instance.state, State::Running | State::Down { until: None }))
@@ -172,9 +176,11 @@ impl Apps {
         self.instances.iter().any(|instance| matches!(instance.state, State::Down { until: Some(_) }))
     }
 
-    /// Whether every process has ended for good.
+    /// Whether every process but those of servers has ended for good.
     pub(super) fn are_over(&self) -> bool {
-        self.instances.iter().all(|instance| matches!(instance.state, State::Down { until: None }))
+        self.instances
+            .iter()
+            .all(|instance| instance.app.server.is_some() || matches!(instance.state, State::Down { until: None }))
     }
 
     pub(super) fn running(&self) -> impl Iterator<Item = &Instance> {

@@ -39,10 +39,10 @@ pub(crate) fn command(words: &[String], own: &BTreeMap<String, String>, ours: &E
 }
 
 /// A command that has ended. Dropping this kills what it has left running.
-pub(super) struct Finished {
-    pub(super) status: ExitStatus,
+pub(crate) struct Finished {
+    pub(crate) status: ExitStatus,
     /// The part of its messages that tells of a failure.
-    pub(super) excerpt: String,
+    pub(crate) excerpt: String,
     /// Its standard output, if that is data.
     pub(super) data: Vec<u8>,
     _process: Process,
@@ -50,13 +50,13 @@ pub(super) struct Finished {
 
 /// What a command's standard output is.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Prints {
+pub(crate) enum Prints {
     Data,
     Messages,
 }
 
 /// Runs a command to its end. `key` names it in an error. Output goes to files, because a daemon would keep a pipe open.
-pub(super) async fn run(
+pub(crate) async fn run(
     key: &str,
     mut command: Command,
     prints: Prints,

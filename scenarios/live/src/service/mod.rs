@@ -12,6 +12,7 @@ mod outputs;
 mod overtime;
 mod reader;
 mod readiness;
+mod schemas;
 pub(crate) mod sequence;
 pub(crate) mod verify;
 
@@ -25,7 +26,7 @@ use tribunal_protocol::ApiKey;
 use tribunal_server::GroupView;
 use tribunal_world::real::Control;
 
-use self::apps::{Apps, Environment};
+use self::apps::Environment;
 use self::inputs::CommandInputs;
 use self::outputs::Outputs;
 use self::reader::Reader;
@@ -89,7 +90,10 @@ impl Context {
         one_stream: bool,
     ) -> Result<Option<Service>, String> {
         let live = self.scenario.live();
-        self.apps.replace(Apps::new(&live.apps, &environment, one_stream));
+        // Servers run already.
+        for app in live.apps.iter().filter(|app| app.server.is_none()) {
+            self.apps.borrow_mut().add(app, &environment, one_stream);
+        }
         self.apps.borrow_mut().supervise()?;
         let deliveries = live.deliveries.clone();
         let has_input = !run.plan().workloads.is_empty() || deliveries.iter().any(|one| one.from_command.is_some());
@@ -272,7 +276,8 @@ impl Service {
         let Some(within) = self.within else { return Ok(None) };
         let mut outputs = Outputs::new(&self.deliveries, &self.environment);
         let may_drop = self.deliveries.iter().all(|delivery| delivery.guarantee == Guarantee::AtMostOnce);
-        let (mut reader, mut compared, mut quiet) = (Reader::default(), Vec::new(), clock::now());
+        let schemas = self.cluster.with(|context, _| schemas::Schemas::of(&context.scenario.plan)).await?;
+        let (mut reader, mut compared, mut quiet) = (Reader::new(schemas), Vec::new(), clock::now());
         let (mut offsets, held_up) = (Vec::new(), if clock::is_simulated() { HELD_UP_SIMULATED } else { HELD_UP });
         let (mut progressed, mut disturbed, mut last_news) = (clock::now(), clock::now(), clock::now());
         let (mut awaits_stage, mut given) = (false, CommandInputs::default());

@@ -6,8 +6,10 @@ use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_protocol::ResponseBody;
 use tribunal_protocol::messages::fetch_request::{FetchPartition, FetchRequest, FetchTopic};
 use tribunal_records::Record;
+use tribunal_registry::TOPIC as SCHEMAS;
 use tribunal_server::{ReplicaView, View};
 
+use super::schemas::Schemas;
 use crate::serve::handle::Handle;
 use crate::transcript::visible;
 
@@ -25,10 +27,22 @@ pub(super) struct Reader {
     pub(super) records: usize,
     /// The size of their keys and values.
     pub(super) bytes: usize,
+    schemas: Option<Schemas>,
+    /// The topics that may have values with a schema, with such values as JSON.
+    decoded: SortedMap<String, Topic>,
 }
 
 impl Reader {
+    pub(super) fn new(schemas: Option<Schemas>) -> Reader {
+        Reader { schemas, ..Reader::default() }
+    }
+
+    /// The records of a topic, as deliveries compare them.
     pub(super) fn topic(&self, name: &str) -> &Topic {
+        self.decoded.get(name).unwrap_or_else(|| self.undecoded(name))
+    }
+
+    pub(super) fn undecoded(&self, name: &str) -> &Topic {
         static EMPTY: Topic = Topic::new();
         self.topics.get(name).unwrap_or(&EMPTY)
     }
@@ -49,7 +63,39 @@ impl Reader {
                 *complete.entry((&replica.topic, replica.partition)).or_insert(false) |= at_end;
             }
         }
+        // A schema is registered before its first record is written, so its topic is read last.
+        let replicas = views.iter().flat_map(|view| view.replicas.iter().map(move |replica| (view, replica)));
+        for (view, replica) in replicas.filter(|(_, replica)| replica.topic == SCHEMAS && replica.leads) {
+            if self.schemas.is_some() {
+                self.fetch(cluster, brokers[&view.broker], replica).await;
+            }
+        }
+        self.decode();
         !views.is_empty() && complete.into_values().all(|at_end| at_end)
+    }
+
+    /// Decodes the new records, and after a new schema all of them.
+    fn decode(&mut self) {
+        let Some(schemas) = &mut self.schemas else { return };
+        for record in self.topics.remove(SCHEMAS).unwrap_or_default().into_values().flatten() {
+            schemas.learn(record.value.as_deref().unwrap_or_default());
+            self.decoded.clear();
+        }
+        for (name, topic) in &self.topics {
+            if !schemas.may_decode(name) {
+                continue;
+            }
+            for (partition, records) in topic {
+                let decoded = self.decoded.entry(name.clone()).or_default().entry(*partition).or_default();
+                for record in &records[decoded.len()..] {
+                    let json = record.value.as_deref().and_then(|value| schemas.decode(name, value));
+                    decoded.push(Record {
+                        value: json.map(|json| json.to_string().into()).or(record.value.clone()),
+                        ..record.clone()
+                    });
+                }
+            }
+        }
     }
 
     /// Returns the new position.

@@ -1,7 +1,7 @@
 //! Decides when the processes of a service have started. Input waits for that, and so does a verdict on missing records.
 
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::Workload;
+use tribunal_language::internal::{Live, Workload};
 use tribunal_protocol::ApiKey;
 use tribunal_server::faults::Logged;
 
@@ -51,7 +51,7 @@ impl Context {
                 process.is_ready.get()
             };
             // An app beside others need not use Kafka at all, so only one that asks for it is awaited on its own.
-            if live.apps.len() > 1 && process.app.starts_within.is_some() && !is_working() {
+            if own_apps(live) > 1 && process.app.starts_within.is_some() && !is_working() {
                 return Some("Fetch or Produce".to_owned());
             }
             if workloads.is_empty() && sources.is_empty() {
@@ -83,12 +83,17 @@ impl Context {
             }
             on_the_way.extend(live.deliveries.iter().map(|delivery| &delivery.from).filter(|from| !from.is_empty()));
             let has_unread = !on_the_way.is_subset(&topics(ApiKey::Fetch));
-            apps.running().filter(|one| one.app.ready.is_none() && one.is_young()).any(|one| match live.apps.len() {
+            apps.running().filter(|one| one.app.ready.is_none() && one.is_young()).any(|one| match own_apps(live) {
                 1 => requests.last().is_none_or(|last| last.at <= one.runs_since),
                 _ => !has_sent(one, requests, |api| CONSUMING.contains(&api) || one.starts == 1 && !has_unread),
             })
         })
     }
+}
+
+/// The number of apps that are the user's programs.
+fn own_apps(live: &Live) -> usize {
+    live.apps.iter().filter(|app| app.server.is_none()).count()
 }
 
 /// Whether an open connection of the process has carried such a request. Where the system cannot tell, any connection counts.
@@ -101,7 +106,7 @@ fn has_sent(process: &Instance, requests: &[Logged], is_wanted: impl Fn(ApiKey) 
 impl Service {
     /// Runs the `ready` command of each new process until it succeeds. Returns only if a process is not ready in time.
     pub(super) async fn probe(&self) -> String {
-        if self.cluster.with(|context, _| context.scenario.live().apps.iter().all(|app| app.ready.is_none())).await {
+        if self.cluster.with(|context, _| !context.apps.borrow().have_probes()).await {
             return std::future::pending().await;
         }
         loop {

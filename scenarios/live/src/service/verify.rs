@@ -196,7 +196,7 @@ fn write_input(topics: &SortedSet<String>, Settled { reader, given, .. }: &Settl
         None => NamedTempFile::with_suffix(".jsonl")?,
     });
     for topic in topics {
-        for (partition, record) in records(reader.topic(topic)) {
+        for (partition, record) in records(reader.undecoded(topic)) {
             let headers = record.headers.iter().map(|header| (text(&header.key), header.value.as_deref().map(text)));
             let line = json!({
                 "topic": topic,

@@ -27,7 +27,7 @@ pub(super) struct Attachments(BTreeMap<Socket, Vec<u8>>);
 
 impl Attachments {
     pub(super) fn accept(&mut self, socket: Socket, programs: &Programs) {
-        programs.processes.borrow_mut().connected(socket);
+        programs.change(|processes| processes.connected(socket));
         self.0.insert(socket, Vec::new());
     }
 
@@ -38,7 +38,7 @@ impl Attachments {
     /// Takes what a connection has sent, and serves its request once that is complete.
     pub(super) fn read(&mut self, socket: Socket, programs: &Programs, run: Handle) {
         let Some(bytes) = self.0.get_mut(&socket) else { return };
-        bytes.extend(programs.processes.borrow_mut().take_sent(socket));
+        bytes.extend(programs.change(|processes| processes.take_sent(socket)));
         let Some(flags) = flags_in(bytes) else { return };
         self.0.remove(&socket);
         clock::spawn(async move {

@@ -10,7 +10,7 @@ use tribunal_language::internal::{After, RequestFault};
 use tribunal_process::TEMPORARY;
 use tribunal_world::real::{self, Control, Serving, Signal};
 
-use super::Supervisor;
+use super::{Supervisor, servers};
 use crate::clock::{self, Tasks};
 use crate::excerpt::{excerpt_of_text, headline};
 use crate::hunt::{Ending, Observed};
@@ -55,12 +55,17 @@ impl Conductor {
         let context = Context::new(cluster, scenario, output, handle.clone(), watch::channel(None).0, true);
         let (own, supervisor, result) = (context.clone(), supervisor.clone(), observed.clone());
         clock::spawn(async move {
+            let environment = start_servers(&supervisor, &own).await;
             while !handle.with(|_, run| run.is_up().then(|| run.open()).is_some() && run.is_open()).await {
                 clock::sleep(POLL).await;
             }
             own.is_telling.set(tells);
             let began = clock::now();
-            let ending = run_program(&supervisor, &own, sequence).await.unwrap_or_else(Ending::NotStarted);
+            let ending = async { run_program(&supervisor, &own, environment?, sequence).await }
+                .await
+                .unwrap_or_else(Ending::NotStarted);
+            own.registry_requests
+                .set(super::registry::requests(supervisor.scenario.live(), &supervisor.programs.temporary));
             let of_run = ending.clone();
             result.replace(Some(handle.with(move |context, run| context.observed(run, began, of_run)).await));
             let ending = note_results(&supervisor, &own, ending);
@@ -88,12 +93,27 @@ fn environment(supervisor: &Supervisor) -> Environment {
         .collect()
 }
 
-async fn run_program(supervisor: &Supervisor, context: &Context, sequence: Option<Steps>) -> Result<Ending, String> {
+/// Starts the databases before the times of faults begin. Returns the variables of all programs.
+async fn start_servers(supervisor: &Supervisor, context: &Context) -> Result<Environment, String> {
+    let servers = servers::installed(supervisor.scenario.live())?;
+    while !servers.is_empty() && !context.handle.with(|_, run| run.is_up()).await {
+        clock::sleep(POLL).await;
+    }
+    let environment = [environment(supervisor), servers::variables(&servers)].concat();
+    servers::start(&servers, supervisor, context, &environment).await.map(|()| environment)
+}
+
+async fn run_program(
+    supervisor: &Supervisor,
+    context: &Context,
+    environment: Environment,
+    sequence: Option<Steps>,
+) -> Result<Ending, String> {
     let handle = &context.handle;
     if let Some(steps) = sequence {
         handle.with(|context, run| context.follow(run, steps)).await?;
     }
-    let (plan, environment) = (&supervisor.scenario.plan, environment(supervisor));
+    let plan = &supervisor.scenario.plan;
     let of_service = environment.clone();
     let service = handle.with(move |context, run| context.start_service(run, of_service, false)).await?;
     let mut program = Program::of_file(&plan.live, service, &environment, false)?;
@@ -128,7 +148,9 @@ async fn run_program(supervisor: &Supervisor, context: &Context, sequence: Optio
 /// Hands the warnings and a usage error to the run. Returns the ending with what the program has said about its failure.
 fn note_results(supervisor: &Supervisor, context: &Context, mut ending: Ending) -> Ending {
     supervisor.ending.borrow_mut().untested =
-        untested(&context.scenario.plan, 0, |fault| !context.without_effect.borrow().contains(&fault));
+        untested(&context.scenario.plan, context.registry_requests.get(), |fault| {
+            !context.without_effect.borrow().contains(&fault)
+        });
     match &mut ending {
         Ending::Failed(why) | Ending::Hung(why) => {
             let output = excerpt_of_text(&supervisor.programs.last_output(|role| !matches!(role, Role::Broker(_))));

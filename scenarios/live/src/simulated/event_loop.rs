@@ -3,33 +3,28 @@
 //! Tasks run until all of them wait. Then the processes run, and when those wait too, the clock jumps.
 
 use std::cell::{Cell, RefCell};
-use std::net::SocketAddrV4;
 use std::pin::pin;
 use std::rc::Rc;
-use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use tokio::sync::mpsc;
 use tribunal_contract::{NodeId, Span, Time};
-use tribunal_process::Host;
+use tribunal_hosts::{Attempt, Connection};
 
-use super::streams::Stream;
-use super::supervisor::{Activity, Supervisor};
+use super::supervisor::{LostFiles, Supervisor};
 use crate::clock::{self, Tasks};
 
 /// What processes have done that their cluster must act on.
 pub(crate) enum Notice {
-    /// A process of a node connects from its port to a broker's address.
-    Connecting(Stream, NodeId, Arc<u16>, SocketAddrV4),
-    /// With the files that have lost bytes, and their number.
-    PowerLost(Host, Vec<(String, u64)>),
+    Connecting(Connection, Attempt),
+    PowerLost(NodeId, LostFiles),
 }
 
 pub(crate) struct EventLoop {
     pub(crate) supervisor: Rc<Supervisor>,
     tasks: Rc<Tasks>,
-    /// When the processes must run next, unless they get something before.
+    /// When the processes or the network must run next, unless they get something before.
     due: Cell<Option<Time>>,
     sender: mpsc::UnboundedSender<Notice>,
     /// The cluster takes it.
@@ -76,29 +71,25 @@ impl EventLoop {
 
     /// Lets the processes run if they have something to do now. Otherwise moves the clock to their next turn, or to `limit`.
     fn step(&self, limit: Time) {
-        let (now, Supervisor { programs, faults, ending, .. }) = (self.tasks.now(), &*self.supervisor);
-        if std::mem::take(&mut faults.borrow_mut().have_changed) {
-            programs.change(|processes| programs.streams.borrow_mut().review(&faults.borrow(), processes));
-        }
+        let (now, Supervisor { programs, links, ending, .. }) = (self.tasks.now(), &*self.supervisor);
         if ending.borrow().limit.is_some() {
             return clock::set_time(limit);
         }
-        match self.due.get() {
-            _ if programs.have_news.take() => {}
+        // The network stands still while the run has the kernel.
+        let links = links.get().filter(|links| links.are_free());
+        let due = if links.is_some() { self.due.get() } else { self.supervisor.processes_due.get() };
+        match due {
+            _ if programs.have_news.get() || links.is_some() && programs.hosts.borrow().streams.is_waiting() => {}
             Some(due) if due < limit => clock::set_time(due.max(now)),
             _ => return clock::set_time(limit),
         }
-        let (due, activities) = self.supervisor.run(self.tasks.now());
+        let now = self.tasks.now();
+        let (due, losses) =
+            self.supervisor.run(now, &mut |streams| links.iter().for_each(|links| links.carry(streams, now)));
         self.due.set(due);
-        for activity in activities {
-            match activity {
-                Activity::Attached => programs.have_news.set(true),
-                Activity::Connecting(socket, node, port, address) => {
-                    drop(self.sender.send(Notice::Connecting(Stream::new(socket, node), node, port, address)))
-                }
-                Activity::PowerLost(host, lost) => drop(self.sender.send(Notice::PowerLost(host, lost))),
-                Activity::Sent(socket, rest) => programs.streams.borrow_mut().sent(socket, rest),
-            }
-        }
+        let (attempts, _) = programs.hosts.borrow_mut().take_arrivals();
+        let connecting = attempts.into_iter().map(|attempt| Notice::Connecting(Connection::at(attempt.end), attempt));
+        let notices = losses.into_iter().map(|(node, lost)| Notice::PowerLost(node, lost)).chain(connecting);
+        notices.for_each(|notice| drop(self.sender.send(notice)));
     }
 }

@@ -1,4 +1,4 @@
-//! The machine of a node that programs run on. It stands for their operating system: it has their connections to brokers.
+//! The machine of a node that programs run on. It exchanges their decoded messages with our brokers.
 
 use std::cell::RefCell;
 use std::rc::Rc;

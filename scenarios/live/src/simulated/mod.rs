@@ -10,20 +10,22 @@
 //! | the start and the end of a user's program | `conductor.rs` |
 //! | test helpers | `attach.rs` |
 //! | commands and their output | `supervisor.rs`, `programs.rs` |
-//! | sockets, and the faults below requests | `network.rs`, `host.rs`, `faults.rs` |
+//! | from bytes to the messages of our brokers | `decoder.rs`, `host.rs` |
+//! | databases and the schema registry | `servers.rs`, `registry.rs` |
 //! | brokers that are processes | `event_loop.rs`, `streams.rs`, `broker_logs.rs`, `../real/simulated` |
 //! | the request log and acknowledgements | `requests.rs` |
 
 mod attach;
 mod broker_logs;
 mod conductor;
+mod decoder;
 mod differences;
 mod event_loop;
-mod faults;
 mod host;
-mod network;
 mod programs;
+mod registry;
 mod requests;
+mod servers;
 mod streams;
 mod supervisor;
 mod world;
@@ -47,15 +49,14 @@ use tribunal_world::real::{Attachment, Facts, LibraryEvidence, Nodes, ProcessCon
 use tribunal_world::requests::Armed;
 use tribunal_world::{App, Duty};
 
+use self::decoder::{Decoder, Ends};
+pub(crate) use self::decoder::{address_of, broker_at, local_address_of};
 pub(crate) use self::event_loop::{EventLoop, Notice};
-pub(crate) use self::faults::{CONNECTS_WITHIN, FIRST_SYN_TIMEOUT};
 use self::host::{Host, Mail, ORDERED};
-use self::network::{Ends, Network};
-pub(crate) use self::network::{address_of, broker_at};
 pub(crate) use self::programs::{Programs, SimulatedProcess};
+pub use self::registry::RegistryOrders;
 use self::requests::Requests;
 pub(crate) use self::streams::Stream;
-use self::supervisor::Activity;
 pub(crate) use self::supervisor::Supervisor;
 pub use self::world::DeterministicWorld;
 use crate::clock;
@@ -70,7 +71,7 @@ const LEAVE_OUT: &str = "leave out --deterministic to run it in real time";
 struct Simulation {
     supervisor: Rc<Supervisor>,
     programs: Rc<Programs>,
-    network: RefCell<Network>,
+    decoder: RefCell<Decoder>,
     mail: Rc<RefCell<Mail>>,
     requests: Requests,
     drivers: Drivers,
@@ -84,12 +85,14 @@ struct Simulation {
 
 impl Simulation {
     fn new(supervisor: Rc<Supervisor>, drivers: Drivers) -> Rc<Simulation> {
-        let (network, mail, facts, armed, opened, listening) = Default::default();
+        let mut decoder = Decoder::default();
+        decoder.max_idle = supervisor.scenario.max_idle();
+        let (mail, facts, armed, opened, listening) = Default::default();
         let (programs, requests) = (supervisor.programs.clone(), Requests::new());
         let simulation = Rc::new(Simulation {
             supervisor,
             programs,
-            network,
+            decoder: decoder.into(),
             mail,
             requests,
             drivers,
@@ -124,24 +127,38 @@ impl Simulation {
         }
     }
 
-    fn with_network<T>(&self, now: Time, act: impl FnOnce(&mut Network, &mut Ends<'_>) -> T) -> T {
-        let mut ends = Ends {
-            now,
-            processes: &mut self.programs.processes.borrow_mut(),
-            mail: &mut self.mail.borrow_mut(),
-            faults: &mut self.supervisor.faults.borrow_mut(),
-            requests: &self.requests,
-            guests: &self.facts.borrow().guests,
-            listening: &self.listening.borrow(),
-        };
-        act(&mut self.network.borrow_mut(), &mut ends)
+    /// Passes the kernel's faults on to the hosts. A broker can also lose power in the middle of a step.
+    fn pass_faults_on(&self, nodes: &mut Nodes<'_>) {
+        nodes.take_faults().into_iter().for_each(|fault| self.supervisor.apply(fault));
+        let streams = &mut self.programs.hosts.borrow_mut().streams;
+        self.broker_nodes().for_each(|node| streams.set_power(node, nodes.has_power(node)));
+    }
+
+    /// Serves the brokers' ends of the programs' connections.
+    fn decode(&self, nodes: &Nodes<'_>) {
+        let (hosts, decoder) = (&mut *self.programs.hosts.borrow_mut(), &mut *self.decoder.borrow_mut());
+        let ((attempts, news), mail) = (hosts.take_arrivals(), &mut *self.mail.borrow_mut());
+        let mut ends = Ends { now: nodes.now(), streams: &mut hosts.streams, mail, requests: &self.requests };
+        for attempt in attempts {
+            // Kafka opens its port only when it has caught up with the metadata.
+            self.note_listening(nodes);
+            match self.listening.borrow().contains(&attempt.to) {
+                true => decoder.accept(attempt, &mut ends),
+                false => ends.streams.reset(attempt.end),
+            }
+        }
+        decoder.busy.extend(news);
+        decoder.advance(&mut ends);
     }
 
     /// Lets the hosts perform their orders, and the applications of drivers read their messages.
     fn wake_hosts(&self, nodes: &mut Nodes<'_>) {
         self.mail.borrow_mut().orders.retain(|_, orders| !orders.is_empty());
         let hosts = Vec::from_iter(self.mail.borrow().orders.keys().copied().filter(|host| nodes.runs(*host)));
-        hosts.into_iter().for_each(|host| nodes.wake(host, ORDERED));
+        for host in hosts {
+            nodes.set_decoded(host);
+            nodes.wake(host, ORDERED);
+        }
         for (node, driver) in self.drivers.all() {
             // One message at a time, because a step may end the run.
             if nodes.runs(node)
@@ -169,6 +186,7 @@ impl Processes for Simulation {
     fn follow(&self, nodes: &Nodes<'_>) {
         self.note_listening(nodes);
         self.supervisor.follow(nodes);
+        self.programs.have_news.set(true);
         for (&tree, started) in &*self.programs.started.borrow() {
             if let Role::Driver(node, _) = started.role {
                 self.programs.processes.borrow_mut().set_paused(tree, nodes.is_paused(node));
@@ -184,7 +202,7 @@ impl Processes for Simulation {
     fn run(&self, nodes: &mut Nodes<'_>) -> Option<Time> {
         let now = nodes.now();
         self.see(now);
-        self.programs.have_news.set(false);
+        self.pass_faults_on(nodes);
         if self.supervisor.has_new_processes() {
             self.follow(nodes);
         }
@@ -192,42 +210,16 @@ impl Processes for Simulation {
             self.mail.borrow_mut().events.clear();
             return None;
         }
-        if self
-            .mail
-            .borrow()
-            .events
-            .iter()
-            .any(|(_, event)| !matches!(event, Some(tribunal_contract::Event::Msg { .. })))
-        {
-            self.follow(nodes);
-        }
-        let mut of_network = self.with_network(now, |network, ends| {
-            network.receive(ends);
-            network.advance(ends)
-        });
-        let (of_programs, activities) = self.supervisor.run(now);
-        let has_used_socket = !activities.is_empty();
-        for activity in activities {
-            let network = &mut *self.network.borrow_mut();
-            match activity {
-                Activity::Connecting(socket, host, port, to) => {
-                    network.connect(socket, (host, broker_at(to)), port, now)
-                }
-                Activity::Sent(socket, rest) => network.sent(socket, rest),
-                Activity::Attached | Activity::PowerLost(..) => {}
-            }
-        }
-        if has_used_socket {
-            of_network = self.with_network(now, Network::advance);
-            // A socket may have got space or a response.
-            self.programs.have_news.set(true);
-        }
+        self.decode(nodes);
+        let (due, _) = self.supervisor.run(now, &mut |streams| nodes.carry(streams));
+        self.decode(nodes);
         self.wake_hosts(nodes);
-        of_programs.into_iter().chain(of_network).min()
+        due.into_iter().chain(self.decoder.borrow().due).min()
     }
 
     fn is_waiting(&self) -> bool {
         self.programs.have_news.get()
+            || self.programs.hosts.borrow().streams.is_waiting()
             || self.requests.have_arrived()
             || !self.mail.borrow().events.is_empty()
             || !self.facts.borrow().news.is_empty()
@@ -252,7 +244,7 @@ impl Processes for Simulation {
     fn conclude(&self) {
         self.drivers.unconnected().into_iter().for_each(|why| self.fail(why));
         let mut notes = self.drivers.notes();
-        notes.extend(self.network.borrow().notes.iter().map(|note| (*note).to_owned()));
+        notes.extend(self.decoder.borrow().notes.iter().map(|note| (*note).to_owned()));
         if self.supervisor.handle.get().is_none() && self.drivers.all().next().is_none() {
             notes.push("the scenario has no program and no client library, so --deterministic adds nothing".to_owned());
         }

@@ -11,6 +11,7 @@ use std::sync::{Arc, Weak};
 
 use rustix::process::Signal;
 use tribunal_contract::{NodeId, SortedMap, Time};
+use tribunal_hosts::Hosts;
 use tribunal_process::{Host, Output, Processes, Tree};
 use tribunal_reports::OutputLine;
 use tribunal_reports::secrets::MaskedStream;
@@ -41,6 +42,7 @@ pub(super) enum Echo {
 
 pub(crate) struct Programs {
     pub(super) processes: RefCell<Processes>,
+    pub(crate) hosts: Rc<RefCell<Hosts>>,
     pub(super) started: RefCell<SortedMap<Tree, Started>>,
     /// The folder that programs see as their temporary one.
     pub(crate) temporary: PathBuf,
@@ -90,10 +92,11 @@ impl Drop for Installed {
 }
 
 impl Programs {
-    pub(super) fn install(processes: Processes, temporary: PathBuf, echo: Echo) -> Installed {
+    pub(super) fn install(processes: Processes, hosts: Hosts, temporary: PathBuf, echo: Echo) -> Installed {
         let (started, have_news, have_started, have_messages, streams, has_brokers, output) = Default::default();
         let programs = Rc::new(Programs {
             processes: processes.into(),
+            hosts: hosts.install(),
             started,
             temporary,
             have_news,

@@ -1,4 +1,4 @@
-//! The sockets of simulated processes as async streams, for the proxy and the polls of brokers that are such processes.
+//! Connections to a broker that is a simulated process, past the network. They serve its proxy and the polls.
 
 use std::collections::VecDeque;
 use std::io;
@@ -7,9 +7,9 @@ use std::task::{Context, Poll, Waker};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tribunal_contract::{NodeId, SortedMap};
+use tribunal_hosts::Hosts;
 use tribunal_process::{Disconnect, Processes, Socket};
 
-use super::faults::ProcessFaults;
 use super::programs::{Programs, programs};
 
 /// The state of each [`Stream`].
@@ -38,9 +38,10 @@ impl Streams {
     }
 
     /// Takes up a change of the faults.
-    pub(super) fn review(&mut self, faults: &ProcessFaults, processes: &mut Processes) {
-        let full = faults.lasting.values().filter(|(_, fault)| fault.full_send_buffer);
-        let before = std::mem::replace(&mut self.blocked, full.flat_map(|(nodes, _)| nodes.clone()).collect());
+    pub(super) fn review(&mut self, hosts: &Hosts, processes: &mut Processes) {
+        let full =
+            hosts.faulty_nodes().into_iter().filter(|node| hosts.faults_of(*node).any(|fault| fault.full_send_buffer));
+        let before = std::mem::replace(&mut self.blocked, full.collect());
         for (socket, state) in &mut self.open {
             let is_blocked = self.blocked.contains(&state.node);
             if is_blocked != before.contains(&state.node) {
@@ -51,11 +52,11 @@ impl Streams {
     }
 }
 
-/// Our end of a connection with a simulated process. Dropping it closes the connection, or refuses the attempt to make it.
+/// Our end of a connection with a simulated process. Dropping it closes the connection.
 pub(crate) struct Stream(Socket);
 
 impl Stream {
-    pub(super) fn new(socket: Socket, node: NodeId) -> Stream {
+    fn new(socket: Socket, node: NodeId) -> Stream {
         let programs = programs();
         let streams = &mut *programs.streams.borrow_mut();
         streams.open.insert(socket, State { node, unread: VecDeque::new(), has_closed: false, reader: None });
@@ -68,21 +69,6 @@ impl Stream {
     /// Connects to the process of a node, if it listens at this port.
     pub(crate) fn connect(node: NodeId, port: u16) -> Option<Stream> {
         Some(Stream::new(programs().change(|processes| processes.connect_to(port))?, node))
-    }
-
-    /// Tells the process that its attempt to connect has succeeded.
-    pub(crate) fn accept(&self) {
-        programs().change(|processes| processes.connected(self.0));
-    }
-
-    /// Tells it that the attempt has had no answer.
-    pub(crate) fn time_out(self) {
-        programs().streams.borrow_mut().open.remove(&self.0);
-        programs().change(|processes| processes.disconnected(self.0, Disconnect::TimedOut));
-    }
-
-    pub(crate) fn has_closed(&self) -> bool {
-        programs().streams.borrow().open[&self.0].has_closed
     }
 }
 

@@ -5,14 +5,16 @@ use std::net::SocketAddrV4;
 use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
-use tribunal_contract::{NodeId, SortedMap, Time};
-use tribunal_language::internal::ProcessFault;
-use tribunal_process::{Event, Host, Socket, Tree};
+use tribunal_contract::{NodeId, SortedMap, StableSort, Time};
+use tribunal_hosts::Hosts;
+use tribunal_language::internal::{ProcessFault, Target};
+use tribunal_process::{Event, Processes, Socket, Tree};
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
-use tribunal_sim::Seed;
-use tribunal_world::real::{FOREIGN, Nodes, ProcessControl};
+use tribunal_reports::words::count;
+use tribunal_sim::Fault;
+use tribunal_sim::streams::Streams;
+use tribunal_world::real::{FOREIGN, Facts, HostChange, Nodes, ProcessControl, SharedLinks};
 
-use super::faults::ProcessFaults;
 use super::programs::{KEPT_OUTPUT, Programs};
 use super::{LEAVE_OUT, attach};
 use crate::drivers::DrivenCluster;
@@ -22,11 +24,18 @@ use crate::{LiveScenario, clock};
 
 /// The first port of Linux's range for clients.
 const FIRST_PORT: u16 = 32_768;
+/// The node of the run's own admin client, whose links no fault touches.
+const UNDISTURBED: NodeId = NodeId(0);
+/// The number of files that a note on a power loss names.
+const NAMED_FILES: usize = 3;
 
 pub(crate) struct Supervisor {
     pub(crate) scenario: LiveScenario,
     pub(crate) programs: Rc<Programs>,
-    pub(crate) faults: RefCell<ProcessFaults>,
+    /// Set if the brokers are processes.
+    pub(super) links: OnceCell<SharedLinks>,
+    /// When the processes must run next, unless they get something before.
+    pub(super) processes_due: Cell<Option<Time>>,
     pub(crate) cluster: OnceCell<Weak<dyn DrivenCluster>>,
     /// `None` without a user's program.
     pub(super) handle: OnceCell<Handle>,
@@ -53,25 +62,18 @@ pub(super) struct Outcome {
     pub(super) has_connected: bool,
 }
 
-/// What processes have done that the network must know of.
-pub(super) enum Activity {
-    /// A socket of a node connects from its port to a broker's address.
-    Connecting(Socket, NodeId, Arc<u16>, SocketAddrV4),
-    /// A socket has new bytes, or with the rest of them its last ones.
-    Sent(Socket, Option<Vec<u8>>),
-    PowerLost(Host, Vec<(String, u64)>),
-    /// The connection of a test helper was served.
-    Attached,
-}
+/// The files that a power loss has taken bytes from, each with their number.
+pub(crate) type LostFiles = Vec<(String, u64)>;
 
 impl Supervisor {
     pub(super) fn new(scenario: LiveScenario, programs: Rc<Programs>) -> Rc<Supervisor> {
-        let faults = ProcessFaults::new(Seed(scenario.plan.seed)).into();
-        let (cluster, handle, ending, zero, attachments, connections, undelayed) = Default::default();
+        let (links, processes_due, cluster, handle, ending, zero, attachments, connections, undelayed) =
+            Default::default();
         Rc::new(Supervisor {
             scenario,
             programs,
-            faults,
+            links,
+            processes_due,
             cluster,
             handle,
             ending,
@@ -90,41 +92,122 @@ impl Supervisor {
         self.cluster().facts().borrow_mut().notes.push(note);
     }
 
-    /// Lets the processes do what is due now. Returns when they must run again, and what they have done.
-    pub(super) fn run(&self, now: Time) -> (Option<Time>, Vec<Activity>) {
-        let ran = self.programs.processes.borrow_mut().run(now);
-        let due = ran.unwrap_or_else(|why| {
-            self.ending.borrow_mut().limit = Some(format!("{why}; {LEAVE_OUT}"));
-            None
-        });
-        let events = self.programs.processes.borrow_mut().take_events();
-        (due, events.into_iter().filter_map(|event| self.take(event, now)).collect())
+    fn change<T>(&self, act: impl FnOnce(&mut Hosts, &mut Processes) -> T) -> T {
+        self.programs.change(|processes| act(&mut self.programs.hosts.borrow_mut(), processes))
     }
 
-    fn take(&self, event: Event, now: Time) -> Option<Activity> {
-        let attachments = &mut *self.attachments.borrow_mut();
+    /// Passes a fault on to the connections and the host of its node.
+    pub(crate) fn apply(&self, fault: Fault) {
+        if let Err(error) = self.change(|hosts, processes| hosts.apply(fault, processes)) {
+            self.cluster().fail(format!("the fault `{}` cannot change its file: {error}", fault.label()));
+        }
+    }
+
+    /// Lets the network and the processes do what is due now. Returns when they must run again, and the brokers that have lost power.
+    pub(super) fn run(
+        &self,
+        now: Time,
+        carry: &mut dyn FnMut(&mut Streams),
+    ) -> (Option<Time>, Vec<(NodeId, LostFiles)>) {
+        let (Programs { hosts, processes, have_news, .. }, mut losses) = (&*self.programs, Vec::new());
+        let mut exchange = || hosts.borrow_mut().exchange(&mut processes.borrow_mut(), carry);
+        if exchange() | have_news.take() || self.processes_due.get().is_some_and(|due| due <= now) {
+            self.processes_due.set(processes.borrow_mut().run(now).unwrap_or_else(|why| {
+                self.ending.borrow_mut().limit = Some(format!("{why}; {LEAVE_OUT}"));
+                None
+            }));
+            let mut events = processes.borrow_mut().take_events();
+            events.stable_sort_by_key(|event| !matches!(event, Event::PowerLost(..)));
+            losses.extend(events.into_iter().filter_map(|event| self.take(event, now)));
+            have_news.set(exchange() || have_news.get());
+        }
+        (self.processes_due.get().into_iter().chain(hosts.borrow().streams.due()).min(), losses)
+    }
+
+    fn is_server(&self, role: &Role) -> bool {
+        self.scenario.live().servers().iter().any(|app| *role == Role::App(format!("{}/0", app.name)))
+    }
+
+    fn connect(&self, tree: Tree, socket: Socket, to: SocketAddrV4) -> Option<()> {
+        let mut all = self.programs.started.borrow_mut();
+        let (started, is_to_broker) = (all.get_mut(&tree)?, self.programs.hosts.borrow().is_broker_at(to));
+        let port = Arc::new(FIRST_PORT + (self.connections.get() % u64::from(FIRST_PORT)) as u16);
+        if is_to_broker {
+            self.ending.borrow_mut().has_connected |=
+                matches!(started.role, Role::App(_) | Role::Command) && !self.is_server(&started.role);
+            self.connections.update(|count| count + 1);
+            started.ports.retain(|port| port.strong_count() > 0);
+            started.ports.push(Arc::downgrade(&port));
+        }
+        // A query must see the service as it is, whatever happens to the clients.
+        let node = if matches!(started.role, Role::Check(_)) && !is_to_broker { UNDISTURBED } else { started.node? };
+        self.change(|hosts, processes| hosts.connect(socket, (node, port), to, processes));
+        Some(())
+    }
+
+    fn note_power_loss(&self, node: NodeId, mut lost: LostFiles) -> Option<()> {
+        let app = self.cluster().facts().borrow().guests.iter().find(|(_, own)| **own == node)?.0.clone();
+        lost.stable_sort_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
+        let named = lost.iter().take(NAMED_FILES).map(|(file, bytes)| format!("{} of {file}", count(*bytes, "byte")));
+        let others = (lost.len() > NAMED_FILES)
+            .then(|| format!("less of {}", count((lost.len() - NAMED_FILES) as u64, "other file")));
+        self.note(match &*Vec::from_iter(named.chain(others)).join(", ") {
+            "" => format!("app {app} had no unsynced bytes in TMPDIR when it lost power; files elsewhere lose nothing"),
+            what => format!("app {app} lost power before it had synced {what}"),
+        });
+        Some(())
+    }
+
+    /// Puts a new command on its host, and returns the node of that.
+    fn place(&self, tree: Tree, role: &Role, facts: &Facts) -> NodeId {
+        let (node, names) = match role {
+            Role::Broker(node) | Role::Driver(node, _) => (*node, Vec::new()),
+            Role::App(instance) => {
+                let app = instance.split('/').next().unwrap_or_default();
+                if self.is_server(role) {
+                    self.programs.change(|processes| processes.hide_root(tree));
+                }
+                (
+                    *facts.guests.get(instance).unwrap_or_else(|| &facts.guests[app]),
+                    vec![app.to_owned(), instance.replace('/', "-")],
+                )
+            }
+            Role::Check(_) | Role::Command => (facts.guests[FOREIGN], Vec::new()),
+        };
+        self.change(|hosts, processes| hosts.place(tree, node, names, processes));
+        // For a fault of links, `app:NAME` also means the clients with that id in other programs.
+        let named = self.scenario.plan.faults.iter().flat_map(|fault| fault.action.targets()).filter_map(Target::app);
+        let client_nodes = named.filter_map(|id| {
+            let others = facts.guests.iter().filter(|(name, _)| name.split('/').next() != Some(id));
+            Some((id.to_owned(), (*facts.guests.get(id)?, others.map(|(_, node)| *node).collect())))
+        });
+        self.programs.hosts.borrow_mut().client_nodes = client_nodes.collect();
+        node
+    }
+
+    /// Returns the power loss of a broker.
+    fn take(&self, event: Event, now: Time) -> Option<(NodeId, LostFiles)> {
+        let (attachments, is_carried) =
+            (&mut *self.attachments.borrow_mut(), |socket| self.programs.hosts.borrow().carries(socket));
         match event {
-            Event::Connecting(_, socket, attach::ADDRESS) => {
-                attachments.accept(socket, &self.programs);
-                return Some(Activity::Attached);
-            }
+            Event::Connecting(_, socket, attach::ADDRESS) => attachments.accept(socket, &self.programs),
             Event::Sent(socket) if let Some(run) = self.handle.get().filter(|_| attachments.has(socket)) => {
-                attachments.read(socket, &self.programs, run.clone());
-                return Some(Activity::Attached);
+                attachments.read(socket, &self.programs, run.clone())
             }
-            Event::Connecting(tree, socket, address) => {
-                let mut all = self.programs.started.borrow_mut();
-                let started = all.get_mut(&tree)?;
-                self.ending.borrow_mut().has_connected |= matches!(started.role, Role::App(_) | Role::Command);
-                self.connections.update(|count| count + 1);
-                let port = Arc::new(FIRST_PORT + (self.connections.get() % u64::from(FIRST_PORT)) as u16);
-                started.ports.retain(|port| port.strong_count() > 0);
-                started.ports.push(Arc::downgrade(&port));
-                return Some(Activity::Connecting(socket, started.node?, port, address));
+            Event::Connecting(tree, socket, to) => self.connect(tree, socket, to)?,
+            Event::Sent(socket) if is_carried(socket) => self.change(|hosts, processes| hosts.serve(socket, processes)),
+            Event::Closed(socket, rest) if is_carried(socket) => {
+                self.change(|hosts, processes| hosts.close(socket, rest, processes))
             }
-            Event::Sent(socket) => return Some(Activity::Sent(socket, None)),
-            Event::Closed(socket, rest) => return Some(Activity::Sent(socket, Some(rest))),
-            Event::PowerLost(host, lost) => return Some(Activity::PowerLost(host, lost)),
+            Event::Sent(socket) => self.programs.streams.borrow_mut().sent(socket, None),
+            Event::Closed(socket, rest) => self.programs.streams.borrow_mut().sent(socket, Some(rest)),
+            Event::PowerLost(host, lost) => {
+                let node = self.programs.hosts.borrow_mut().see_power_loss(host)?;
+                if node.0 <= self.scenario.plan.cluster.nodes() {
+                    return Some((node, lost));
+                }
+                self.note_power_loss(node, lost)?
+            }
             Event::Printed(tree, output, at, bytes) => self.programs.printed(tree, output, at, &bytes),
             Event::Delayed(tree, thread) => {
                 self.undelayed.borrow_mut().remove(&tree);
@@ -147,26 +230,18 @@ impl ProcessControl for Supervisor {
         self.scenario.created_in_simulation()
     }
 
-    /// Gives each command the clock, the name server and the pauses of its node.
+    /// Gives each command the host, the clock and the name server of its node.
     fn follow(&self, nodes: &Nodes<'_>) {
-        let (cluster, faults) = (self.cluster(), self.faults.borrow());
-        let (facts, processes) = (cluster.facts().borrow(), &mut *self.programs.processes.borrow_mut());
         self.programs.have_started.set(false);
         for (&tree, started) in &mut *self.programs.started.borrow_mut() {
-            let node = *started.node.get_or_insert_with(|| match &started.role {
-                Role::Broker(node) | Role::Driver(node, _) => *node,
-                Role::App(instance) => {
-                    let app = instance.split('/').next().unwrap_or_default();
-                    [&**instance, app]
-                        .iter()
-                        .find_map(|name| facts.guests.get(*name))
-                        .copied()
-                        .unwrap_or(facts.guests[FOREIGN])
-                }
-                Role::Check(_) | Role::Command => facts.guests[FOREIGN],
-            });
+            let node =
+                *started.node.get_or_insert_with(|| self.place(tree, &started.role, &self.cluster().facts().borrow()));
+            let (hosts, processes) = (self.programs.hosts.borrow(), &mut *self.programs.processes.borrow_mut());
             processes.set_clock(tree, nodes.clock(node).0.saturating_sub(nodes.now().0));
-            processes.set_resolves_names(tree, !faults.of(node).any(|fault| fault.unresolved_names));
+            processes.set_resolves_names(
+                tree,
+                matches!(started.role, Role::Check(_)) || !hosts.faults_of(node).any(|fault| fault.unresolved_names),
+            );
             started.has_faulty_disk |= nodes.has_faulty_disk(node);
         }
     }
@@ -198,19 +273,36 @@ impl ProcessControl for Supervisor {
                 what.of
             ));
         }
-        let faults = &mut *self.faults.borrow_mut();
-        faults.lasting.insert(fault, (nodes, what.clone()));
-        faults.have_changed = true;
+        self.change(|hosts, processes| {
+            hosts.begin_fault(fault, nodes, what.clone(), processes);
+            self.programs.streams.borrow_mut().review(hosts, processes);
+        });
     }
 
     fn end_fault(&self, fault: Option<usize>) {
-        let faults = &mut *self.faults.borrow_mut();
-        faults.lasting.retain(|index, _| fault.is_some_and(|fault| fault != *index));
-        faults.have_changed = true;
+        self.change(|hosts, processes| {
+            hosts.end_fault(fault, processes);
+            self.programs.streams.borrow_mut().review(hosts, processes);
+        });
     }
 
     fn faulty_nodes(&self) -> Vec<NodeId> {
-        self.faults.borrow().lasting.values().flat_map(|(nodes, _)| nodes.clone()).collect()
+        self.programs.hosts.borrow().faulty_nodes()
+    }
+
+    fn change_host(&self, node: NodeId, change: HostChange) -> bool {
+        let host = self.programs.hosts.borrow().host(node);
+        match (change, host) {
+            (HostChange::NewAddress, _) => self.change(|hosts, processes| hosts.change_address(node, processes)),
+            (HostChange::PowerLoss, Some(_)) => self.apply(Fault::PowerLoss { node }),
+            (HostChange::StalledWrites, Some(host)) => self.programs.change(|processes| processes.stall_writes(host)),
+            (_, None) => {}
+        }
+        host.is_some()
+    }
+
+    fn use_links(&self, links: SharedLinks) {
+        self.links.get_or_init(|| links);
     }
 
     fn limit(&self) -> Option<String> {

@@ -1,6 +1,7 @@
 //! Runs plans with simulated processes.
 
 use std::cell::RefCell;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -9,7 +10,8 @@ use std::sync::{Mutex, OnceLock};
 use tribunal_common::Bug;
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_host::lock;
-use tribunal_language::internal::{Action, Client, Plan, parse_seed};
+use tribunal_hosts::Hosts;
+use tribunal_language::internal::{Action, Client, Plan, Power, Stop, parse_seed};
 use tribunal_model::ProgramProperty;
 use tribunal_process::{Processes, Settings};
 use tribunal_reports::{Answer, ReportError, RunFolder};
@@ -21,14 +23,13 @@ use tribunal_world::real::{self, simulate};
 
 use super::conductor::Conductor;
 use super::differences::Record;
-use super::network::{address_of, local_address_of};
 use super::programs::{Echo, Programs};
-use super::{EventLoop, LEAVE_OUT, Simulation, Supervisor, broker_logs};
+use super::{EventLoop, LEAVE_OUT, Simulation, Supervisor, address_of, broker_logs, local_address_of, servers};
 use crate::clock::{SimulatedClock, Tasks};
 use crate::drivers::{self, Drivers};
 use crate::hunt::Observed;
 use crate::process::scratch;
-use crate::real::{Access, Brokers, Cluster, KeptRuns, SPIN_LIMIT, add_addresses, block_on, set_signatures};
+use crate::real::{Access, Brokers, Cluster, KeptRuns, SPIN_LIMIT, block_on, local_ports, set_signatures};
 use crate::serve::context::ServedCluster;
 use crate::service::sequence::Steps;
 use crate::{Fixture, LiveScenario, Verdict};
@@ -159,11 +160,8 @@ impl DeterministicWorld {
     /// Installs the drivers of a plan. Returns what one of them, or this world, does not support.
     ///
     /// # Errors
-    /// If a driver cannot be installed.
+    /// If a driver cannot be installed, a server is missing, or a schema is wrong.
     pub fn refusal(&self, plan: &Plan) -> Result<Option<String>, String> {
-        if plan.live.serve.registry == Some(true) || !plan.live.outages.is_empty() {
-            return Ok(Some(format!("the schema registry is not simulated; {LEAVE_OUT}")));
-        }
         if !has_program(plan) && !plan.live.deliveries.is_empty() {
             return Ok(Some("a [[delivery]] needs a program: add an [[app]], or `command` in [serve]".to_owned()));
         }
@@ -179,6 +177,8 @@ impl DeterministicWorld {
                 "a `process` fault needs a program or a client library: add one, or give --client".to_owned(),
             ));
         }
+        servers::installed(&plan.live)?;
+        real::LoadedSchema::of_plan(plan)?;
         drivers::refusal(plan, self.capabilities())
     }
 
@@ -226,19 +226,34 @@ impl DeterministicWorld {
             settings.is_unlisted = is_our_output;
             settings.private_names.push(STREAMS_STATE.to_owned());
             settings.remote.extend((plan.live.serve.attach == Some(true)).then_some(super::attach::ADDRESS));
-            let nodes = if self.brokers.is_some() { plan.cluster.nodes() } else { plan.cluster.brokers };
             if self.brokers.is_some() {
-                add_addresses(&mut settings, nodes);
                 settings.spin_limit = SPIN_LIMIT;
             }
-            for broker in (1..=nodes).map(NodeId) {
-                settings.hosts.push((format!("b{}", broker.0), *address_of(broker).ip()));
-                settings.remote.extend([address_of(broker), local_address_of(broker)]);
-            }
+            servers::prepare(plan, &settings.temporary)?;
             self.simulate(LiveScenario::of_plan(plan, self.capabilities())?, settings, (how, wants_answer), echo, steps)
         });
         let torn_down = block_on(fixture.tear_down());
         ran.and_then(|ran| torn_down.map(|()| ran))
+    }
+
+    /// A run that has the addresses of its brokers, and no process yet.
+    fn hosts(&self, plan: &Plan, mut settings: Settings) -> Result<(Processes, Hosts), String> {
+        let brokers =
+            (1..=if self.brokers.is_some() { plan.cluster.nodes() } else { plan.cluster.brokers }).map(NodeId);
+        let ports = |node| {
+            if self.brokers().is_some_and(Brokers::is_adapter) {
+                local_ports(node).to_vec()
+            } else {
+                vec![local_address_of(node).port()]
+            }
+        };
+        settings
+            .remote
+            .extend(brokers.clone().flat_map(ports).map(|port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)));
+        let mut processes = Processes::new(settings).map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
+        let mut hosts = Hosts::new(Seed(plan.seed), plan.faults.iter().any(|fault| needs_disk_of_app(&fault.action)));
+        brokers.for_each(|node| hosts.add_broker(node, *address_of(node).ip(), &ports(node), &mut processes));
+        Ok((processes, hosts))
     }
 
     fn simulate(
@@ -250,8 +265,8 @@ impl DeterministicWorld {
         steps: Option<Steps>,
     ) -> Result<Ran, String> {
         let (plan, temporary) = (scenario.plan.clone(), settings.temporary.clone());
-        let processes = Processes::new(settings).map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
-        let installed = Programs::install(processes, temporary, echo);
+        let (processes, hosts) = self.hosts(&plan, settings)?;
+        let installed = Programs::install(processes, hosts, temporary, echo);
         let (clock, programs) = (SimulatedClock::install(), &installed.0);
         let (supervisor, shown) =
             (Supervisor::new(scenario, programs.clone()), std::mem::take(&mut *lock(&self.shown)));
@@ -369,6 +384,16 @@ fn is_our_output(entry: &Path) -> bool {
 
 fn error_of(plan: &Plan) -> impl Fn(String) -> ReportError {
     |why| ReportError::Corrupt { path: plan.path.clone().into(), why }
+}
+
+fn needs_disk_of_app(action: &Action) -> bool {
+    action.targets().iter().any(|target| target.app().is_some())
+        && match action {
+            Action::Crash { what, .. } => what.power == Power::Lost,
+            Action::RollingRestart(rolling) => rolling.stop == Stop::PowerLoss,
+            Action::Disk(_) | Action::FullDisk { .. } | Action::SlowDisk { .. } | Action::StallDisk { .. } => true,
+            _ => false,
+        }
 }
 
 fn has_program(plan: &Plan) -> bool {

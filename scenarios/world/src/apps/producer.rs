@@ -12,6 +12,7 @@ use tribunal_records::Compression;
 use super::calls::{self, ClientCall, Waiting};
 use super::source::{DueRecord, Source};
 use super::transactions::{self, Stage, TransactionPlan};
+use crate::real::LoadedSchema;
 
 /// The settings of a producer application.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -82,6 +83,8 @@ pub struct ProducerApp {
     pub(crate) waiting: Waiting,
     /// Whether this process has had a record acknowledged. Until then its records may wait for metadata.
     has_written: bool,
+    /// The schema by which it encodes its values.
+    schema: Option<Box<LoadedSchema>>,
 }
 
 const DUE: TimerId = TimerId { class: timers::WORKLOAD, index: 0 };
@@ -103,12 +106,23 @@ impl ProducerApp {
             calls: Vec::new(),
             waiting: Waiting::default(),
             has_written: false,
+            schema: None,
         }
     }
 
     pub(crate) fn with_options(mut self, options: ClientOptions) -> ProducerApp {
         self.producer.set_compression(options.compression);
         self.producer.set_timestamp_lag(options.timestamp_lag);
+        self
+    }
+
+    pub(crate) fn with_schema(mut self, all: &[LoadedSchema]) -> ProducerApp {
+        let source = &self.config.source;
+        self.schema = all
+            .iter()
+            .find(|one| source.count() > 0 && source.record(0, |_| 0).topic == *one.topic)
+            .cloned()
+            .map(Box::new);
         self
     }
 
@@ -252,7 +266,10 @@ impl ProducerApp {
     }
 
     fn send_next(&mut self, io: &mut DynClientIo<'_>) {
-        let record = self.config.source.record(self.next, |below| io.fx.choose(below));
+        let mut record = self.config.source.record(self.next, |below| io.fx.choose(below));
+        if let Some(schema) = &self.schema {
+            record.value = record.value.map(|json| schema.encode(&json).unwrap_or(json));
+        }
         self.next += 1;
         let id = calls::send(&mut self.producer, record, &mut self.calls, io);
         if self.config.transactions.is_some() {

@@ -16,6 +16,9 @@ pub(super) fn call_checks(plan: &Plan) -> CallChecks {
 
 pub(super) fn begin_step(rules: &mut Rules, step: &Step<'_, Node>, event: &Event<Packet, NodeInput>, truth: &Truth) {
     rules.begin_step();
+    if let Node::Broker(broker) = step.machine {
+        rules.broker_steps(step.node, broker.config().incarnation);
+    }
     match (event, step.machine) {
         (Event::Msg { msg: Packet(message), .. }, Node::Consumer(_) | Node::Member(_)) => {
             rules.consumer_receives(step.node, message, truth.names())

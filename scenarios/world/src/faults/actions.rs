@@ -10,9 +10,11 @@ use crate::apps::AdminInput;
 use crate::build::{ADMIN, latency};
 use crate::faults::atlas::Damage;
 use crate::faults::clients::turns;
+use crate::faults::served::change_host;
 use crate::faults::topic_actions::alter_topic;
 use crate::faults::{Faults, SimKernel, Task};
 use crate::node::NodeInput;
+use crate::real::HostChange;
 
 /// A process that dies in the middle of a step dies within this many effects.
 const MID_STEP_EFFECTS: u32 = 200;
@@ -36,6 +38,9 @@ impl Faults {
         let fits = |node: &NodeId| !(needs_broker && plan.cluster.dedicated_ids().contains(&node.0));
         struck.iter_mut().for_each(|nodes| nodes.retain(fits));
         self.cover(kernel, &plan.faults[index].action, &struck);
+        if let Action::Crash { what: Crash { new_address: Some(true), .. }, .. } = plan.faults[index].action {
+            struck.iter().flatten().for_each(|node| _ = change_host(kernel, *node, HostChange::NewAddress));
+        }
         self.log.begin(now, index, struck);
         if self.signal_app(plan, kernel, &plan.faults[index].action) {
             return;
@@ -95,6 +100,9 @@ impl Faults {
             Action::Crash { what, restart } => {
                 for node in meant(self, &what.broker) {
                     if self.is_producer_or_member(node) {
+                        if what.power == Power::Lost {
+                            change_host(kernel, node, HostChange::PowerLoss);
+                        }
                         self.stop_client(kernel, node, Stop::Kill);
                         self.restart_after(kernel, node, *restart, now);
                     } else {
@@ -241,7 +249,13 @@ impl Faults {
             }
             Action::StallDisk { what, lasts } => {
                 for node in scene(self, &what.broker) {
-                    self.impose(kernel, [KernelFault::DiskStall { node, stalled: true }], now + *lasts);
+                    let has_host = what.writes != Some(false) && change_host(kernel, node, HostChange::StalledWrites);
+                    let pause = (what.writes == Some(true) && !has_host).then_some(KernelFault::Pause { node });
+                    self.impose(
+                        kernel,
+                        [KernelFault::DiskStall { node, stalled: true }].into_iter().chain(pause),
+                        now + *lasts,
+                    );
                 }
             }
             Action::SlowDisk { what, lasts } => {

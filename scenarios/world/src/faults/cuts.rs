@@ -21,7 +21,10 @@ impl Faults {
                 let isolated = self.resolve(kernel, target, subject, chance);
                 let workloads = self.resolve(kernel, &Target::Clients, subject, chance);
                 let apps = self.apps.iter().filter(|(name, _)| name != FUZZED).map(|(_, node)| node);
-                let clients = workloads.iter().chain(apps).filter(|_| cut.clients);
+                // The peers of an app's host are the other apps too.
+                let is_of_host = target.app().is_some() && kernel.observer().process_control().is_some();
+                let clients =
+                    workloads.iter().filter(|_| cut.clients).chain(apps.filter(|_| cut.clients || is_of_host));
                 let others = self.brokers.iter().chain(clients).filter(|node| !isolated.contains(node));
                 let others = others.copied().collect();
                 vec![isolated, others]

@@ -31,6 +31,11 @@ impl Faults {
         self.release(kernel, None);
         kernel.observer().process_control().iter().for_each(|processes| processes.end_fault(None));
         self.cuts.clear();
+        // The loops below restore only the links of brokers.
+        if kernel.observer().process_control().is_some() {
+            let of_links = self.effects.iter().filter(|(_, fault)| fault.nodes()[1].is_some());
+            Vec::from_iter(of_links.map(|(token, _)| *token)).into_iter().for_each(|token| self.lift(kernel, token));
+        }
         self.effects.clear();
         self.stops.clear();
         self.failed_disks.values_mut().for_each(|state| *state = super::disk_faults::DiskState::Repaired);

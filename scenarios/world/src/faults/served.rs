@@ -1,12 +1,17 @@
 //! Faults under `serve`: those of a user's processes, and those that the console ends early.
 
 use tribunal_contract::{NodeId, Span};
-use tribunal_language::internal::{Action, After, Plan, Workload};
+use tribunal_language::internal::{Action, After, Plan, Power, Stop, Target, Workload};
 
 use crate::faults::clients::turns;
 use crate::faults::fault_log::{Happened, outlasts_healing};
 use crate::faults::{Faults, SimKernel, Task};
-use crate::real::{Signal, aimed_at_app};
+use crate::real::{HostChange, Signal, aimed_at_app};
+
+/// Returns whether the node has a host of simulated processes.
+pub(super) fn change_host(kernel: &SimKernel, node: NodeId, change: HostChange) -> bool {
+    kernel.observer().process_control().is_some_and(|control| control.change_host(node, change))
+}
 
 impl Faults {
     /// Keeps the end of a fault that has no time, so that the console can end it.
@@ -31,12 +36,24 @@ impl Faults {
                 for (number, at) in (0..app.instances).zip(turns(rolling, kernel.now())) {
                     let instance = format!("{target}/{number}");
                     instances.push(instance.clone());
-                    self.schedule(kernel, at, Task::StopApp { instance, signal, down: rolling.down });
+                    self.schedule(
+                        kernel,
+                        at,
+                        Task::StopApp {
+                            instance,
+                            signal,
+                            down: rolling.down,
+                            loses_power: rolling.stop == Stop::PowerLoss,
+                        },
+                    );
                 }
                 (Some(instances.join(", ")), After::Never)
             }
             _ => (program.signal(target, signal, down), down),
         };
+        if matches!(action, Action::Crash { what, .. } if what.power == Power::Lost) {
+            self.cut_power(kernel, target);
+        }
         if let Some(fault) = self.log.current() {
             (fault.nodes, fault.processes) = (fault.meant.concat(), Some(processes));
         }
@@ -44,6 +61,13 @@ impl Faults {
             self.schedule(kernel, kernel.now() + down, Task::AppReturns);
         }
         true
+    }
+
+    /// The only instance of an app has the app's own node.
+    pub(super) fn cut_power(&self, kernel: &SimKernel, target: &str) {
+        let nodes = |name: &str| self.resolve(kernel, &Target::App(name.to_owned()), None, 0);
+        let own = Some(nodes(target)).filter(|own| !own.is_empty()).or_else(|| target.strip_suffix("/0").map(nodes));
+        own.into_iter().flatten().for_each(|node| _ = change_host(kernel, node, HostChange::PowerLoss));
     }
 
     pub(super) fn stop_app(&mut self, kernel: &mut SimKernel, instance: &str, signal: Signal, down: Span) {

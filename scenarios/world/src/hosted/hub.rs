@@ -46,7 +46,7 @@ pub(crate) struct Hub {
     pub(crate) real: Option<Rc<dyn RealCluster>>,
     /// The host of each of the plan's nodes.
     pub(super) hosts: Vec<String>,
-    pub(super) kernel: RefCell<Option<Box<SimKernel>>>,
+    pub(crate) kernel: RefCell<Option<Box<SimKernel>>>,
     /// Whether the cluster is part of a user's simulation, whose faults the kernel does not see.
     pub(crate) is_embedded: bool,
     /// The user's clients. The first stands for all foreign ones, and is added when the cluster is ready.

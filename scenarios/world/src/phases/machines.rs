@@ -23,6 +23,7 @@ use crate::{App, Duty, Extras, Node, Part};
 /// clients, the prober, the auditor, the applications of a test, and those with an outbox.
 pub(super) struct Machines {
     pub(super) plan: Plan,
+    pub(super) schemas: Vec<crate::real::LoadedSchema>,
     pub(super) bugs: Vec<Bug>,
     pub(super) clients: Vec<Client>,
     pub(super) extras: Extras,
@@ -112,9 +113,13 @@ impl Machines {
             ClientConfig::Producer(_) if let Some(crashed) = self.crashed.borrow_mut().remove(&node) => {
                 Node::Producer(crashed)
             }
-            ClientConfig::Producer(config) => self
-                .stand_in(options, || Part::Producer(Box::new(config.clone())), incarnation)
-                .unwrap_or_else(|| Node::Producer(Box::new(ProducerApp::new(config.clone()).with_options(options)))),
+            ClientConfig::Producer(config) => {
+                self.stand_in(options, || Part::Producer(Box::new(config.clone())), incarnation).unwrap_or_else(|| {
+                    Node::Producer(Box::new(
+                        ProducerApp::new(config.clone()).with_options(options).with_schema(&self.schemas),
+                    ))
+                })
+            }
             ClientConfig::Consumer(config) => {
                 Node::Consumer(Box::new(ConsumerApp::new(config.clone()).with_rack(rack).with_options(options)))
             }

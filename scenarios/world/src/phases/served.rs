@@ -62,20 +62,33 @@ impl Run<'_> {
         self.served.plan.as_ref().unwrap_or(self.plan)
     }
 
-    /// Gives nodes to the program's clients, and to each `client.id` or app that a fault names.
+    /// Gives nodes to the program's clients, and to each `client.id` or app that a fault names. In simulated time
+    /// every instance of an app has one.
     pub(super) fn add_guests(&mut self) {
         let Some(attached) = self.attachment().filter(|_| self.serving().is_some()) else { return };
         let named = self.whole_plan().faults.iter().flat_map(|fault| fault.action.targets()).filter_map(Target::app);
-        for name in Vec::from_iter([FOREIGN].into_iter().chain(named).map(str::to_owned)) {
+        let mut names = Vec::from_iter([FOREIGN].into_iter().chain(named).map(str::to_owned));
+        let servers = self.plan.live.servers();
+        for app in self.plan.live.apps.iter().chain(&servers).filter(|_| attached.process_control().is_some()) {
+            match app.instances {
+                1 if !names.contains(&format!("{}/0", app.name)) => names.push(app.name.clone()),
+                count => names.extend((0..count).map(|number| format!("{}/{number}", app.name))),
+            }
+        }
+        let is_server = |name: &str| servers.iter().any(|app| name.split('/').next() == Some(&app.name));
+        for name in names {
             if self.faults.apps.iter().all(|(known, _)| *known != name) {
                 let node = self.kernel.add_node();
                 self.names.node(node, &name);
                 // At real brokers, the faults of all clients apply to the named ones through this node.
-                self.faults.consumers.extend((name == FOREIGN || attached.process_control().is_some()).then_some(node));
+                self.faults.consumers.extend(
+                    (name == FOREIGN || attached.process_control().is_some() && !is_server(&name)).then_some(node),
+                );
                 attached.facts().borrow_mut().guests.insert(name.clone(), node);
                 if self.processes().is_some() {
                     self.kernel.start(node);
                 }
+                self.faults.servers.extend(is_server(&name).then_some(node));
                 self.faults.apps.push((name, node));
             }
         }

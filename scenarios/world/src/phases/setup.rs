@@ -100,6 +100,8 @@ impl<'p> Run<'p> {
         faults.program = program;
         let (made, topics): (Rc<RefCell<Vec<_>>>, TopicIds) = Default::default();
         let machines = Machines {
+            // The only world that has schemas has refused wrong ones.
+            schemas: crate::real::LoadedSchema::of_plan(plan).unwrap_or_default(),
             plan: plan.clone(),
             bugs: how.bugs.to_vec(),
             clients,

@@ -1,6 +1,6 @@
 //! Programs that run on the kernel's clock and network, as clients of simulated brokers. `tribunal-live` has their side.
 
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 
 use tribunal_common::BrokerConfig;
 use tribunal_contract::{ConnId, Event, NodeId, Time, TimerId};
@@ -9,10 +9,12 @@ use tribunal_language::internal::{Plan, ProcessFault};
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
 use tribunal_protocol::{RequestBody, ResponseBody, Str};
 use tribunal_reports::{Answer, ReportError};
-use tribunal_sim::Mode;
+use tribunal_sim::streams::Streams;
+use tribunal_sim::{Fault, Mode};
 
 use super::{Attachment, Program};
 use crate::faults::SimKernel;
+use crate::hosted::Hub;
 use crate::internal::{How, Trial};
 use crate::phases::Run;
 use crate::{App, Extras, Node};
@@ -61,6 +63,43 @@ pub trait ProcessControl {
     fn limit(&self) -> Option<String>;
     /// Ends the processes. `zero` is the start of the workload. Returns a hash of what they have sent and printed.
     fn finish(&self, zero: Time) -> u64;
+    /// Does to the host of a node what no fault of the kernel says. False if no program has run on that node.
+    #[doc(hidden)]
+    fn change_host(&self, _node: NodeId, _change: HostChange) -> bool {
+        false
+    }
+    /// Gets the links of a run whose brokers are processes.
+    #[doc(hidden)]
+    fn use_links(&self, _links: SharedLinks) {}
+}
+
+/// A change of the host of simulated processes.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug)]
+pub enum HostChange {
+    /// It loses power, and is on again when its next program starts.
+    PowerLoss,
+    NewAddress,
+    /// The stall of its disk also holds writes.
+    StalledWrites,
+}
+
+/// The kernel's links, which others may use while the run waits.
+#[doc(hidden)]
+pub struct SharedLinks(pub(crate) Weak<Hub>);
+
+impl SharedLinks {
+    /// Whether the run waits.
+    pub fn are_free(&self) -> bool {
+        self.0.upgrade().is_some_and(|hub| hub.kernel.borrow().is_some())
+    }
+
+    /// Moves byte streams as far as they get by this time, if the links are free.
+    pub fn carry(&self, streams: &mut Streams, now: Time) {
+        if let Some(hub) = self.0.upgrade() {
+            hub.kernel.borrow_mut().iter_mut().for_each(|kernel| kernel.carry(streams, now));
+        }
+    }
 }
 
 /// The nodes of a run, between two of its events.
@@ -100,6 +139,25 @@ impl Nodes<'_> {
     /// Lets the machine of a node take a step, as if this timer had fired.
     pub fn wake(&mut self, node: NodeId, timer: TimerId) {
         self.0.inject(node, Event::Timer(timer));
+    }
+}
+
+#[doc(hidden)]
+impl Nodes<'_> {
+    pub fn has_power(&self, node: NodeId) -> bool {
+        self.0.mode(node) != Mode::Off
+    }
+
+    pub fn carry(&mut self, streams: &mut Streams) {
+        self.0.carry(streams, self.0.now());
+    }
+
+    pub fn set_decoded(&mut self, node: NodeId) {
+        self.0.set_decoded(node);
+    }
+
+    pub fn take_faults(&mut self) -> Vec<Fault> {
+        self.0.take_faults_of_hosts()
     }
 }
 

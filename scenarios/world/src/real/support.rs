@@ -74,8 +74,8 @@ pub(crate) fn notes(plan: &Plan, can: crate::capabilities::Capabilities) -> impl
     macro_rules! changed {
         ($($key:ident),*) => { [$((plan.cluster.$key != usual.$key).then_some(stringify!($key))),*] };
     }
-    let keys = changed!(fetch_sessions_from, link_spread, rare_paths, snapshot_every, truncation);
-    let of_machines = changed!(clock_skew, disk_throughput, sync_latency)
+    let keys = changed!(fetch_sessions_from, rare_paths, snapshot_every, truncation);
+    let of_machines = changed!(clock_skew, disk_throughput, link_spread, sync_latency)
         .map(|key| key.filter(|_| !can.has(crate::capabilities::Feature::MachineFaults)));
     // Kafka counts it in minutes, and refuses smaller segments.
     let inexact = [

@@ -28,7 +28,7 @@ impl Faults {
     /// Says which nodes are clients. The admin, the prober and the auditor are none.
     pub(crate) fn name_clients(&self, kernel: &SimKernel) {
         let mut clients = self.resolve(kernel, &Target::Clients, None, 0);
-        clients.extend(self.apps.iter().map(|(_, node)| node));
+        clients.extend(self.apps.iter().map(|(_, node)| node).filter(|node| !self.servers.contains(node)));
         if self.program.as_ref().is_some_and(|program| program.serving().feeds) {
             clients.retain(|node| !self.producers.contains(node));
         }

@@ -5,6 +5,8 @@
 //! - The *data* of a file survives if a sync of that file has covered it. That includes data written through a mapping.
 //! - *Names* and *truncations* survive if any sync on the disk has completed after them, as the journals of ext4 and XFS have it.
 //! - The data that a *failed* sync covered counts as clean, as on Linux. It reads as zeros after a power loss.
+//! - What has been dirty for 30 s is written back without a sync.
+//! - Several disks can share a folder. When one changes or syncs a file, what the others have written to it counts as synced.
 
 use std::fs::{self, File};
 use std::hash::{Hash, Hasher};
@@ -20,6 +22,8 @@ use super::calls::FileId;
 use super::tracee::data_after;
 
 const PAGE: usize = 4_096;
+/// The calls of [`Disk::write_back`] that dirty pages outlast.
+const DIRTY_ROUNDS: u32 = 6;
 
 pub(super) struct Disk {
     pub(super) folder: PathBuf,
@@ -29,6 +33,7 @@ pub(super) struct Disk {
     files: SortedMap<FileId, Written>,
     /// The changes since the last sync, in order.
     journal: Vec<Change>,
+    journal_rounds: u32,
     /// The bytes that appends may still add. `None` without a limit.
     pub(super) free: Option<u64>,
 }
@@ -39,12 +44,16 @@ struct Written {
     path: PathBuf,
     /// Its length on the medium.
     length: u64,
-    /// Up to this position the real file has the bytes of the medium.
+    /// Up to this position the real file has the bytes of the medium, apart from those in `overwritten`.
     unchanged: u64,
     /// The bytes of the medium beyond that, by position. Zeros may be left out.
     saved: Vec<(u64, Vec<u8>)>,
-    /// What failed syncs have not brought to the medium.
-    unwritten: Vec<Range<u64>>,
+    /// The bytes that writes before `unchanged` have replaced, in the order of the writes.
+    overwritten: Vec<(u64, Vec<u8>)>,
+    /// What the medium has where failed syncs have not written, with the oldest first.
+    unwritten: Vec<(u64, Vec<u8>)>,
+    /// The calls of [`Disk::write_back`] since it became dirty.
+    dirty_rounds: Option<u32>,
     /// Whether it can change without a system call.
     is_mapped: bool,
     /// The bytes that appends have taken from the free space.
@@ -69,6 +78,7 @@ enum Change {
 impl Written {
     /// Keeps the bytes of the medium from a position on, because the real file is about to change there.
     fn save_from(&mut self, position: u64) -> io::Result<()> {
+        self.dirty_rounds.get_or_insert(0);
         if position < self.unchanged {
             let range = position..std::mem::replace(&mut self.unchanged, position);
             for_each_page(&self.path, range, |at, bytes| self.saved.push((at, bytes.to_vec())))?;
@@ -78,17 +88,42 @@ impl Written {
 
     fn shorten(&mut self, length: u64) {
         self.length = self.length.min(length);
-        self.saved.iter_mut().for_each(|(at, bytes)| bytes.truncate(length.saturating_sub(*at) as usize));
-        self.unwritten.iter_mut().for_each(|range| range.end = range.end.min(length));
+        let all = self.saved.iter_mut().chain(&mut self.overwritten).chain(&mut self.unwritten);
+        all.for_each(|(at, bytes)| bytes.truncate(length.saturating_sub(*at) as usize));
     }
 
-    /// Returns the number of appended bytes that are gone.
+    /// Keeps the bytes of the medium in a range. A database overwrites a few pages of a long file.
+    fn save(&mut self, range: Range<u64>) -> io::Result<()> {
+        self.dirty_rounds.get_or_insert(0);
+        self.unwritten.retain(|(at, bytes)| *at < range.start || range.end < at + bytes.len() as u64);
+        let mut bytes = vec![0; range.end.min(self.unchanged).saturating_sub(range.start) as usize];
+        if !bytes.is_empty() {
+            // `truncate` by path may have shortened the file.
+            let length = File::open(&self.path)?.read_at(&mut bytes, range.start)?;
+            bytes.truncate(length);
+            self.overwritten.push((range.start, bytes));
+        }
+        Ok(())
+    }
+
+    fn overwritten_bytes(&self) -> u64 {
+        self.overwritten.iter().map(|(_, bytes)| bytes.len() as u64).sum()
+    }
+
+    /// Returns the number of written bytes that are gone.
     fn restore(&mut self) -> io::Result<u64> {
+        if self.dirty_rounds.take().is_none() && self.unwritten.is_empty() {
+            return Ok(0);
+        }
         let file = File::options().write(true).open(&self.path)?;
-        let lost = if self.is_mapped { 0 } else { file.metadata()?.len().saturating_sub(self.unchanged) };
+        let lost = if self.is_mapped {
+            0
+        } else {
+            file.metadata()?.len().saturating_sub(self.unchanged) + self.overwritten_bytes()
+        };
         file.set_len(self.unchanged)?;
-        let zeros = self.unwritten.drain(..).map(|range| (range.start, vec![0; range.count()]));
-        for (at, bytes) in self.saved.drain(..).chain(zeros) {
+        for (at, bytes) in self.saved.drain(..).chain(self.unwritten.drain(..).chain(self.overwritten.drain(..)).rev())
+        {
             file.write_all_at(&bytes, at)?;
         }
         file.set_len(self.length)?;
@@ -127,15 +162,50 @@ pub(super) fn walk(folder: &Path) -> Vec<PathBuf> {
 }
 
 impl Disk {
-    pub(super) fn new(folder: &Path) -> io::Result<Disk> {
-        let folder = fs::canonicalize(folder)?;
-        let removed = folder.with_extension("removed");
-        fs::create_dir_all(&removed)?;
-        Ok(Disk { folder, removed, files: SortedMap::new(), journal: Vec::new(), free: None })
+    pub(super) fn new(folder: PathBuf, removed: PathBuf) -> Disk {
+        Disk { folder, removed, files: SortedMap::new(), journal: Vec::new(), journal_rounds: 0, free: None }
+    }
+
+    /// Stops following a file, whose present contents and name then survive.
+    pub(super) fn release(&mut self, file: FileId) {
+        if self.files.remove(&file).is_some() {
+            self.commit_journal();
+        }
+    }
+
+    /// The same for a name, and for all below it.
+    pub(super) fn release_name(&mut self, path: &Path) {
+        let was_moved = self
+            .journal
+            .iter()
+            .any(|change| matches!(change, Change::Moved { from, to } if from == path || to == path));
+        if self.files.extract_if(.., |_, written| written.path.starts_with(path)).count() > 0 || was_moved {
+            self.commit_journal();
+        }
+    }
+
+    /// Syncs what has been dirty for long. Returns whether anything else is dirty.
+    pub(super) fn write_back(&mut self) -> bool {
+        self.files.values_mut().filter_map(|written| written.dirty_rounds.as_mut()).for_each(|rounds| *rounds += 1);
+        let old = self.files.iter().filter(|(_, written)| written.dirty_rounds > Some(DIRTY_ROUNDS));
+        for file in Vec::from_iter(old.map(|(file, _)| *file)) {
+            if self.length_of(file).is_none() || self.synced(file, u64::MAX, false).is_err() {
+                self.release(file);
+            }
+        }
+        self.journal_rounds += u32::from(!self.journal.is_empty());
+        if self.journal_rounds > DIRTY_ROUNDS {
+            self.commit_journal();
+        }
+        !self.journal.is_empty() || self.files.values().any(|written| written.dirty_rounds.is_some())
     }
 
     pub(super) fn path_of(&self, file: FileId) -> Option<&Path> {
         self.files.get(&file).map(|written| &*written.path)
+    }
+
+    pub(super) fn is_dirty(&self, file: FileId) -> bool {
+        self.files.get(&file).is_some_and(|written| written.dirty_rounds.is_some())
     }
 
     /// The present length of a file that was opened for writing.
@@ -146,7 +216,7 @@ impl Disk {
     /// The bytes that a sync of a file has to write, apart from those in mappings.
     pub(super) fn unsynced(&self, file: FileId) -> u64 {
         let known = self.files.get(&file).filter(|written| !written.is_mapped).zip(self.length_of(file));
-        known.map_or(0, |(written, length)| length.saturating_sub(written.unchanged))
+        known.map_or(0, |(written, length)| length.saturating_sub(written.unchanged) + written.overwritten_bytes())
     }
 
     /// A file that exists is about to be opened for writing.
@@ -177,7 +247,7 @@ impl Disk {
         }
         let Some(written) = self.files.get_mut(&file) else { return Ok(true) };
         written.occupied += growth;
-        written.save_from(range.start).map(|()| true)
+        written.save(range).map(|()| true)
     }
 
     pub(super) fn before_resize(&mut self, file: FileId, to: u64) -> io::Result<()> {
@@ -197,6 +267,7 @@ impl Disk {
     /// Keeps the file with this name, which a call is about to remove or replace. Returns its second name.
     pub(super) fn keep(&mut self, path: &Path) -> Option<PathBuf> {
         let kept = self.removed.join(self.journal.len().to_string());
+        fs::create_dir_all(&self.removed).ok()?;
         // An earlier call may have failed.
         _ = fs::remove_file(&kept);
         fs::hard_link(path, &kept).ok().map(|()| kept)
@@ -234,12 +305,18 @@ impl Disk {
         if has_failed && written.is_mapped {
             return Ok(());
         }
-        written.unwritten.extend(has_failed.then_some(written.unchanged..length));
+        let overwritten = std::mem::take(&mut written.overwritten);
+        if has_failed {
+            written.unwritten.extend(overwritten);
+            written.unwritten.push((written.unchanged, vec![0; (length - written.unchanged) as usize]));
+        }
+        written.dirty_rounds = (length < present).then_some(0);
         (written.length, written.unchanged, written.saved) = (length, length, Vec::new());
         if written.is_mapped { written.save_from(0) } else { Ok(()) }
     }
 
     fn commit_journal(&mut self) {
+        self.journal_rounds = 0;
         for change in std::mem::take(&mut self.journal) {
             match change {
                 Change::Moved { to, .. } if to.starts_with(&self.removed) => {
@@ -270,7 +347,7 @@ impl Disk {
         Vec::from_iter(self.files.keys().copied()).into_iter().try_for_each(|file| self.synced(file, u64::MAX, false))
     }
 
-    /// Takes back what was not synced. Returns the files that have lost appended bytes, each with their number.
+    /// Takes back what was not synced. Returns the files that have lost written bytes, each with their number.
     pub(super) fn lose_power(&mut self) -> Vec<(PathBuf, u64)> {
         // A step fails only if the caller has taken its file away, and then nothing is left to take back.
         let lost = self.files.values_mut().filter_map(|one| Some((one.path.clone(), one.restore().ok()?)));

@@ -32,8 +32,10 @@ impl Processes {
         if !self.tree().resolves_names || name.ends_with(".arpa") {
             return Vec::new();
         }
-        if let Some((_, address)) = self.settings.hosts.iter().find(|(host, _)| host == name) {
-            return vec![*address];
+        let own =
+            Vec::from_iter(self.settings.hosts.iter().filter(|(host, _)| host == name).map(|(_, address)| *address));
+        if !own.is_empty() {
+            return own;
         }
         let addresses = self.resolved.entry(name.to_owned()).or_insert_with(|| {
             let all = (name, 0).to_socket_addrs().into_iter().flatten();

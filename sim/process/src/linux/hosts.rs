@@ -1,4 +1,7 @@
-//! Hosts: machines whose disk and processor can fail, and whose programs see the same paths on every computer.
+//! Hosts: machines whose disk and processor can fail.
+//!
+//! The programs of a *sealed* host have a disk of their own, and see the same paths on every computer. Those of an *open* host see
+//! this computer, and their disk is their part of the temporary folder.
 
 use std::fs::{self, File};
 use std::io;
@@ -9,14 +12,26 @@ use std::path::{Path, PathBuf};
 use tribunal_contract::{DiskError, SortedMap};
 use tribunal_sim::{DiskConfig, DiskOp, Fault, Repeat, stable_hash};
 
-use super::calls::{FileId, Halt};
+use super::calls::{FileId, Halt, SYNC};
 use super::disk::{Disk, content_hash, walk};
 use super::paths::below;
 use super::schedule::Timer;
 use super::{Draws, Id, Processes};
 use crate::{Event, Host, Tree};
 
+/// The interval at which Linux looks for old dirty pages, in nanoseconds.
+const WRITE_BACK: u64 = 5_000_000_000;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum HostKind {
+    Sealed,
+    Open,
+    /// An open host whose disk has no faults, so that its files need not be followed.
+    WithoutDisk,
+}
+
 pub(super) struct HostState {
+    pub(super) kind: HostKind,
     /// The folders that its programs see under other paths: the visible path, and the real one.
     mounts: Vec<(Vec<u8>, Vec<u8>)>,
     pub(super) disk: Disk,
@@ -28,6 +43,8 @@ pub(super) struct HostState {
     pub(super) misdirection: Option<(PathBuf, PathBuf, u64)>,
     /// The threads whose syncs wait for the end of a stall. `None` without a stall.
     pub(super) stalled: Option<Vec<Id>>,
+    /// Whether writes wait for it too.
+    pub(super) stalls_writes: bool,
     /// The latency of syncs, in percent of the usual one.
     sync_percent: u32,
     /// The time at which the device has written the data of all syncs so far.
@@ -40,6 +57,10 @@ pub(super) struct HostState {
 }
 
 impl HostState {
+    pub(super) fn is_sealed(&self) -> bool {
+        self.kind == HostKind::Sealed
+    }
+
     pub(super) fn real_path(&self, given: &[u8]) -> Option<Vec<u8>> {
         self.mounts.iter().find_map(|(visible, real)| Some([real, below(given, visible)?].concat()))
     }
@@ -79,7 +100,7 @@ impl HostState {
 }
 
 impl Processes {
-    /// Adds a host. `disk` is the real folder to which its disk faults apply. Each of `mounts` is a path directly below the root
+    /// Adds a sealed host. `disk` is the real folder to which its disk faults apply. Each of `mounts` is a path directly below the root
     /// that its programs see, and the real folder behind it.
     ///
     /// # Errors
@@ -88,21 +109,56 @@ impl Processes {
         let mount = |(visible, real): &(String, PathBuf)| {
             Ok((visible.clone().into_bytes(), fs::canonicalize(real)?.into_os_string().into_vec()))
         };
+        let (mounts, folder) = (mounts.iter().map(mount).collect::<io::Result<_>>()?, fs::canonicalize(disk)?);
+        let host =
+            self.push_host(HostKind::Sealed, Disk::new(folder.clone(), folder.with_extension("removed")), device);
+        self.hosts[host.0].mounts = mounts;
+        Ok(host)
+    }
+
+    /// Adds an open host. Faults of its disk and power losses change its files only if it `has_disk`.
+    #[doc(hidden)]
+    pub fn add_open_host(&mut self, has_disk: bool) -> Host {
+        let (folder, removed) = self.files.folders(&format!("removed-{}", self.hosts.len()));
+        let mut device = tribunal_sim::Config::new(0).disk;
+        (device.sync_latency.min.0, device.sync_latency.max.0, device.throughput) = (SYNC, SYNC, None);
+        self.push_host(
+            if has_disk { HostKind::Open } else { HostKind::WithoutDisk },
+            Disk::new(folder, removed),
+            device,
+        )
+    }
+
+    /// Puts a command from [`Processes::spawn`] on an open host, before its first instruction.
+    #[doc(hidden)]
+    pub fn place(&mut self, tree: Tree, host: Host) {
+        self.trees[tree.0].host = Some(host);
+    }
+
+    /// The present or next stall of a host's disk also holds writes and changes of names.
+    #[doc(hidden)]
+    pub fn stall_writes(&mut self, host: Host) {
+        self.hosts[host.0].stalls_writes = true;
+    }
+
+    fn push_host(&mut self, kind: HostKind, disk: Disk, device: DiskConfig) -> Host {
         self.hosts.push(HostState {
-            mounts: mounts.iter().map(mount).collect::<io::Result<_>>()?,
-            disk: Disk::new(disk)?,
+            kind,
+            mounts: Vec::new(),
+            disk,
             device,
             draws: Draws(self.settings.seed.fork("disks").index(self.hosts.len() as u64), 0),
             failures: SortedMap::new(),
             misdirection: None,
             stalled: None,
+            stalls_writes: false,
             sync_percent: 100,
             written_until: 0,
             slowness: 0,
             busy_until: 0,
             crash: None,
         });
-        Ok(Host(self.hosts.len() - 1))
+        Host(self.hosts.len() - 1)
     }
 
     /// Performs a fault of a disk or a processor on a host, whichever node it names. Other faults have no effect. A fault names
@@ -130,7 +186,10 @@ impl Processes {
                 state.misdirection = Some((state.file_with(from)?, state.file_with(to)?, position));
             }
             Fault::DiskStall { stalled: true, .. } => _ = state.stalled.get_or_insert_default(),
-            Fault::DiskStall { .. } => state.stalled.take().into_iter().flatten().for_each(|thread| self.wake(thread)),
+            Fault::DiskStall { .. } => {
+                state.stalls_writes = false;
+                state.stalled.take().into_iter().flatten().for_each(|thread| self.wake(thread));
+            }
             Fault::SlowCpu { nanos, .. } => {
                 (state.slowness, state.busy_until) = (nanos, state.busy_until.min(self.now))
             }
@@ -151,8 +210,36 @@ impl Processes {
         if loses_power {
             let lost = state.disk.lose_power().into_iter().map(|(path, bytes)| (state.name_of(&path), bytes)).collect();
             self.events.push(Event::PowerLost(host, lost));
-            self.note_changed_disk(host);
+            if self.hosts[host.0].is_sealed() {
+                self.note_changed_disk(host);
+            }
         }
+    }
+
+    pub(super) fn schedule_write_back(&mut self) {
+        self.scheduler.timers.insert(((self.now + 1).next_multiple_of(WRITE_BACK), Timer::WriteBack));
+    }
+
+    /// Writes the old dirty pages of all disks that work.
+    pub(super) fn write_back(&mut self) {
+        let mut is_dirty = false;
+        for host in &mut self.hosts {
+            is_dirty |= host.stalled.is_some() || host.fails(DiskOp::Sync) || host.disk.write_back();
+        }
+        if is_dirty && self.threads.values().next().is_some() {
+            self.schedule_write_back();
+        }
+    }
+
+    pub(super) fn is_sealed(&mut self) -> bool {
+        self.host().is_some_and(|host| host.is_sealed())
+    }
+
+    /// The disks of the other hosts that have files in the folder of the current one.
+    pub(super) fn sharing_disks(&mut self) -> impl Iterator<Item = &mut Disk> {
+        let own = self.tree().host.filter(|host| self.hosts[host.0].kind == HostKind::Open);
+        let others = self.hosts.iter_mut().enumerate().filter(move |(index, _)| own.is_some_and(|own| own.0 != *index));
+        others.filter(|(_, host)| host.kind == HostKind::Open).map(|(_, host)| &mut host.disk)
     }
 
     /// Counts a write, sync or send of the current thread towards the crash of its host.

@@ -7,6 +7,7 @@ mod hosts;
 mod objects;
 mod outside;
 mod paths;
+mod routes;
 mod schedule;
 mod shared_page;
 mod shortcuts;
@@ -28,7 +29,7 @@ use std::process::{Command, Stdio};
 use tribunal_contract::{SortedMap, SortedSet, Time};
 use tribunal_sim::{Seed, StableHasher};
 
-use self::calls::{Call, FileId, Files, Futexes, IntervalTimer, Signal, SignalActions};
+use self::calls::{Call, FileId, Files, Futexes, IntervalTimer, Segment, Signal, SignalActions};
 use self::hosts::HostState;
 use self::objects::{Descriptor, Endpoint, Family, Objects, Peer};
 use self::schedule::{Delay, Scheduler};
@@ -61,6 +62,8 @@ pub struct Processes {
     futexes: Futexes,
     objects: Objects,
     files: Files,
+    segments: Vec<Segment>,
+    routes: routes::Routes,
     /// The real name server's answers.
     resolved: SortedMap<String, Vec<std::net::Ipv4Addr>>,
     events: Vec<Event>,
@@ -110,6 +113,8 @@ struct Process {
     descriptors: SortedMap<i32, Descriptor>,
     /// The writable mappings of files on its host's disk by their first address, each with its end.
     mappings: SortedMap<u64, (u64, FileId)>,
+    /// The ids of its shared memory segments, by their addresses.
+    segments: SortedMap<u64, u32>,
     actions: SignalActions,
     /// The signals that every thread has blocked so far.
     signals: Vec<Signal>,
@@ -136,6 +141,7 @@ struct TreeState {
     wall_offset: u64,
     is_paused: bool,
     resolves_names: bool,
+    hides_root: bool,
     delay: Option<Delay>,
 }
 
@@ -203,6 +209,8 @@ impl Processes {
                 hosts: Vec::new(),
                 futexes: Futexes::default(),
                 objects: Objects::default(),
+                segments: Vec::new(),
+                routes: routes::Routes::default(),
                 resolved: SortedMap::new(),
                 events: Vec::new(),
                 digest: StableHasher::new(0),
@@ -284,6 +292,7 @@ impl Processes {
             wall_offset: 0,
             is_paused: false,
             resolves_names: true,
+            hides_root: false,
             delay: None,
         });
         let process = Process {
@@ -294,6 +303,7 @@ impl Processes {
             session: id,
             descriptors: (0..).zip(ends.map(|object| Descriptor { object, closes_on_exec: false })).collect(),
             mappings: SortedMap::new(),
+            segments: SortedMap::new(),
             actions: SignalActions::default(),
             signals: Vec::new(),
             timers: SortedMap::new(),

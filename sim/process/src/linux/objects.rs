@@ -11,7 +11,7 @@ use tribunal_contract::{SortedMap, SortedSet};
 use super::calls::{FileId, Inotify, IntervalTimer};
 use super::outside::Outside;
 use super::{Id, Processes};
-use crate::{Event, Output, Socket, Tree};
+use crate::{Event, Host, Output, Socket, Tree};
 
 /// The bytes that can wait in one direction of a connection, and in a pipe. Both are Linux's defaults.
 pub(super) const SOCKET_BUFFER: usize = 208 << 10;
@@ -51,6 +51,11 @@ pub(super) enum Kind {
         is_semaphore: bool,
     },
     Timer(IntervalTimer),
+    /// A `signalfd` for this set.
+    Signals {
+        set: u64,
+        is_pending: bool,
+    },
     /// By the object and the descriptor under which it was added.
     Epoll(SortedMap<(u64, i32), Interest>),
 }
@@ -82,6 +87,8 @@ pub(super) struct Endpoint {
     pub(super) has_ended: bool,
     /// Whether it has shut down its sending side.
     pub(super) is_shut: bool,
+    /// Whether the caller carries it as a TCP connection, and so learns of more than its bytes.
+    pub(super) is_watched: bool,
     /// The error that its next call reports, or 0.
     pub(super) error: i32,
     pub(super) send_buffer: usize,
@@ -136,6 +143,7 @@ impl Endpoint {
             backlog: None,
             has_ended: false,
             is_shut: false,
+            is_watched: false,
             error: 0,
             send_buffer: if matches!(family, Family::Pipe { .. }) { PIPE_BUFFER } else { SOCKET_BUFFER },
             options: SortedMap::new(),
@@ -147,9 +155,12 @@ impl Endpoint {
 pub(super) struct Objects {
     all: SortedMap<u64, Object>,
     last: u64,
-    /// The sockets that have an address, by whether they are for datagrams and by that address without its host. All programs of
-    /// a run share one machine.
-    pub(super) bound: SortedMap<(bool, Address), u64>,
+    /// The sockets that have an address: by whether they are for datagrams, by their port or path, and by the host of the port.
+    pub(super) bound: SortedMap<(bool, Address, Option<Host>), u64>,
+    /// The process of each `signalfd`.
+    pub(super) signal_readers: SortedMap<u64, Id>,
+    /// The carried connections that have closed with a reset, until the caller has asked.
+    pub(super) aborted: SortedSet<u64>,
     /// The number of ports that the run has chosen.
     pub(super) ports: u32,
     /// The connections to servers outside the run.
@@ -196,6 +207,7 @@ impl Objects {
         let endpoint = match &self[id].kind {
             Kind::File { .. } | Kind::Random => return POLLIN | POLLOUT,
             Kind::Counter { count, .. } => return when(*count > 0, POLLIN) | POLLOUT,
+            Kind::Signals { is_pending, .. } => return when(*is_pending, POLLIN),
             Kind::Timer(timer) => return when(timer.expirations > 0, POLLIN),
             Kind::Epoll(all) => return when(all.iter().any(|((object, _), one)| self.due(*object, one) != 0), POLLIN),
             Kind::Endpoint(endpoint) => endpoint,
@@ -282,6 +294,7 @@ impl Processes {
             return;
         }
         self.end_sending(id, true);
+        self.objects.signal_readers.remove(&id);
         let Some(Object { kind, waiters, watchers, .. }) = self.objects.all.remove(&id) else { return };
         for thread in waiters {
             self.wake(thread);
@@ -317,7 +330,11 @@ impl Processes {
                 }
                 self.changed(other);
             }
+            Peer::Remote(_) if !closes && endpoint.is_watched => self.events.push(Event::Sent(Socket(id))),
             Peer::Connecting | Peer::Remote(_) => {
+                let lingers = endpoint.options.get(&(libc::SOL_SOCKET, libc::SO_LINGER));
+                let discards = lingers.is_some_and(|value| matches!(value[..], [(1..), _, _, _, 0, 0, 0, 0]));
+                let resets = endpoint.is_watched && (discards || !endpoint.received.is_empty());
                 // A broker closes a connection when its client has stopped sending.
                 endpoint.has_ended = true;
                 let sent = if let Peer::Remote(sent) = std::mem::replace(&mut endpoint.peer, Peer::Gone) {
@@ -325,6 +342,7 @@ impl Processes {
                 } else {
                     Vec::new()
                 };
+                self.objects.aborted.extend(resets.then_some(id));
                 self.announce(Event::Closed(Socket(id), sent));
             }
             Peer::Outside(outside) => outside.shut_down(),

@@ -25,7 +25,7 @@ const CONSTANT: [&str; 8] = [
     "/sys/kernel/mm/transparent_hugepage/",
 ];
 
-/// The beginnings of the paths that programs on a host do not find, because they differ between computers.
+/// The beginnings of the paths that programs on a sealed host do not find, because they differ between computers.
 const OF_THIS_COMPUTER: [&str; 9] = [
     "/etc/gai.conf",
     "/etc/host.conf",
@@ -54,11 +54,11 @@ impl Processes {
             return Ok(Some(real));
         }
         let Ok(given) = str::from_utf8(given) else { return Ok(None) };
-        let is_on_host = self.host().is_some();
+        let is_sealed = self.is_sealed();
         let text = match given {
-            "/etc/hosts" if is_on_host => "127.0.0.1 localhost\n".to_owned(),
-            "/etc/nsswitch.conf" if is_on_host => "passwd: files\nhosts: files dns\n".to_owned(),
-            _ if is_on_host && OF_THIS_COMPUTER.iter().any(|hidden| given.starts_with(hidden)) => {
+            "/etc/hosts" if is_sealed => "127.0.0.1 localhost\n".to_owned(),
+            "/etc/nsswitch.conf" if is_sealed => "passwd: files\nhosts: files dns\n".to_owned(),
+            _ if is_sealed && OF_THIS_COMPUTER.iter().any(|hidden| given.starts_with(hidden)) => {
                 return Err(Fails(libc::ENOENT));
             }
             "/etc/resolv.conf" => "nameserver 127.0.0.53\n".to_owned(),

@@ -13,10 +13,9 @@ use std::os::unix::net::{SocketAddr, UnixListener};
 use tribunal_contract::{SortedSet, Time};
 use tribunal_sim::Seed;
 
-use super::calls::{Call, Halt, Reply, word};
+use super::calls::{Call, Halt, Reply, lookup, word};
 use super::tracee::{Affinity, Stop};
 use super::watchdog::Stuck;
-use super::x86_64::lookup;
 use super::{Draws, Id, Processes};
 use crate::{Event, Unsupported};
 
@@ -54,6 +53,8 @@ pub(super) enum Timer {
     Object(u64),
     /// A look at the servers outside the run.
     Outside,
+    /// A look for old dirty pages.
+    WriteBack,
 }
 
 /// A thread that is yet to be delayed.
@@ -165,6 +166,7 @@ impl Processes {
                 Timer::Signal(process, number) => self.fire_signal_timer(process, number, at),
                 Timer::Object(object) => self.fire_timer_object(object, at),
                 Timer::Outside => self.look_outside(),
+                Timer::WriteBack => self.write_back(),
             }
         }
     }

@@ -81,8 +81,11 @@ impl SharedPage {
         let call = |number, arguments| tracee.run_to_trap(&entry.calling(number, arguments));
         // Nothing lies below the stack pointer yet.
         let space = entry.stack() - 256;
-        tracee.write(space, format!("{}\0", self.0.path()).as_bytes());
-        let file = call(libc::SYS_openat, [libc::AT_FDCWD as u64, space, libc::O_RDWR as u64, 0, 0, 0])?;
+        let open = |path: String| {
+            tracee.write(space, format!("{path}\0").as_bytes());
+            call(libc::SYS_openat, [libc::AT_FDCWD as u64, space, libc::O_RDWR as u64, 0, 0, 0])
+        };
+        let file = open(self.0.path()).or_else(|error| self.0.lend(tracee.user_and_group().ok_or(error)?, open))?;
         let flags = (libc::MAP_SHARED | libc::MAP_FIXED) as u64;
         for (offset, length, access) in [(0, PAGE, libc::PROT_EXEC), (PAGE, LENGTH - PAGE, libc::PROT_WRITE)] {
             let (offset, access) = (offset as u64, (libc::PROT_READ | access) as u64);

@@ -42,7 +42,7 @@ impl Processes {
 
     /// Whether the current thread must also stop before and after the calls that its filter lets through.
     pub(super) fn may_fail_read(&mut self) -> bool {
-        self.host().is_some_and(|host| host.fails(DiskOp::Read))
+        self.host().is_some_and(|host| host.is_sealed() && host.fails(DiskOp::Read))
     }
 
     /// Replaces the result of a `pread` that has just returned, if a fault makes it fail.

@@ -2,9 +2,12 @@
 
 use std::net::{Ipv4Addr, SocketAddrV4};
 
+use tribunal_contract::Span;
+use tribunal_sim::streams::TcpTimeouts;
+
 use super::Processes;
 use super::objects::{self, Address, Peer};
-use crate::{Disconnect, Socket, Tree};
+use crate::{Disconnect, Host, Socket, SocketState, Tree};
 
 impl Processes {
     /// Adds bytes to the standard input of a tree.
@@ -18,19 +21,20 @@ impl Processes {
     }
 
     /// The socket of a program that listens at a port.
-    fn listener(&mut self, port: u16) -> Option<u64> {
-        let bound = *self.objects.bound.get(&(false, Address::Inet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, port))))?;
+    fn listener(&mut self, host: Option<Host>, port: u16) -> Option<u64> {
+        let bound =
+            *self.objects.bound.get(&(false, Address::Inet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, port)), host))?;
         self.objects.endpoint(bound)?.backlog.as_ref().map(|_| bound)
     }
 
     /// Whether a program listens at a port.
     pub fn is_listening(&mut self, port: u16) -> bool {
-        self.listener(port).is_some()
+        self.listener(None, port).is_some()
     }
 
     /// Connects the caller to the program that listens at a port.
     pub fn connect_to(&mut self, port: u16) -> Option<Socket> {
-        let listener = self.listener(port)?;
+        let listener = self.listener(None, port)?;
         let [own, source] =
             [port, self.next_port()].map(|port| Address::Inet(SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)));
         self.add_to_backlog(listener, (own, Some(source)), Peer::Remote(Vec::new())).map(Socket)
@@ -83,6 +87,73 @@ impl Processes {
         if let Some(endpoint) = self.objects.endpoint(id) {
             endpoint.send_buffer = if is_full { 16 } else { objects::SOCKET_BUFFER };
             self.changed(id);
+        }
+    }
+}
+
+/// For a caller that carries connections as TCP does.
+#[doc(hidden)]
+impl Processes {
+    /// Gives the attempt of a socket to the program that listens for it on a host. Returns the accepted socket.
+    pub fn accept_on(&mut self, host: Host, Socket(caller): Socket) -> Option<Socket> {
+        let caller = self.objects.endpoint(caller)?;
+        let (Address::Inet(mut source), Address::Inet(own)) = caller.local.clone().zip(caller.remote.clone())? else {
+            return None;
+        };
+        // Servers may admit only `localhost`, so a connection to that name also comes from it.
+        let from = self.trees[caller.tree.0].host.filter(|_| !Address::Inet(own).is_local());
+        source.set_ip(*from.and_then(|from| self.routes.of_hosts.get(&from)).unwrap_or(&Ipv4Addr::LOCALHOST));
+        let listener = self.listener(Some(host), own.port())?;
+        let accepted =
+            self.add_to_backlog(listener, (Address::Inet(own), Some(Address::Inet(source))), Peer::Remote(Vec::new()))?;
+        self.objects.endpoint(accepted)?.options = self.objects.endpoint(listener)?.options.clone();
+        Some(Socket(accepted))
+    }
+
+    /// The state of a socket, unless it is closed. From now on [`Event::Sent`](crate::Event::Sent) also announces changes of that.
+    pub fn watch_socket(&mut self, Socket(id): Socket) -> Option<SocketState> {
+        let endpoint = self.objects.endpoint(id)?;
+        endpoint.is_watched = true;
+        let option = |level, name| {
+            let value = i32::from_ne_bytes(*endpoint.options.get(&(level, name))?.first_chunk()?);
+            (value > 0).then_some(value.unsigned_abs())
+        };
+        let seconds = |name, usual| Span::from_secs(option(libc::SOL_TCP, name).unwrap_or(usual).min(32_767).into());
+        let mut timeouts = TcpTimeouts::default();
+        timeouts.user = option(libc::SOL_TCP, libc::TCP_USER_TIMEOUT).map(|millis| Span::from_millis(millis.into()));
+        timeouts.keep_alive = option(libc::SOL_SOCKET, libc::SO_KEEPALIVE).map(|_| {
+            (
+                seconds(libc::TCP_KEEPIDLE, 7_200),
+                seconds(libc::TCP_KEEPINTVL, 75),
+                option(libc::SOL_TCP, libc::TCP_KEEPCNT).unwrap_or(9),
+            )
+        });
+        Some(SocketState {
+            timeouts,
+            is_shut: endpoint.is_shut,
+            can_receive: endpoint.received.len() < objects::SOCKET_BUFFER,
+        })
+    }
+
+    /// Whether a watched socket that has just closed had unread bytes or an `SO_LINGER` of 0, at which Linux sends a reset.
+    pub fn has_aborted(&mut self, Socket(id): Socket) -> bool {
+        self.objects.aborted.remove(&id)
+    }
+
+    /// The peer of a socket sends nothing more. The socket still can.
+    pub fn end_receiving(&mut self, Socket(id): Socket) {
+        if self.objects.endpoint(id).is_some_and(|endpoint| !std::mem::replace(&mut endpoint.has_ended, true)) {
+            self.changed(id);
+        }
+    }
+
+    /// The peer has reset the connection of a socket, or has refused it.
+    pub fn reset(&mut self, socket: Socket) {
+        let is_open =
+            self.objects.endpoint(socket.0).is_some_and(|one| matches!(one.peer, Peer::Remote(_)) && !one.has_ended);
+        self.disconnected(socket, Disconnect::ByPeer);
+        if let Some(endpoint) = self.objects.endpoint(socket.0).filter(|_| is_open) {
+            endpoint.error = libc::ECONNRESET;
         }
     }
 }

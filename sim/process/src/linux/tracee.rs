@@ -9,7 +9,7 @@ use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use tribunal_contract::StableSort;
@@ -82,6 +82,14 @@ impl Tracee {
             | libc::PTRACE_O_TRACESYSGOOD;
         tracee.request(libc::PTRACE_SETOPTIONS as _, 0, options as u64)?;
         Ok(tracee)
+    }
+
+    /// Its effective user and group.
+    pub(super) fn user_and_group(self) -> Option<(u32, u32)> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.0)).ok()?;
+        let field =
+            |name| status.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().nth(1)?.parse().ok();
+        field("Uid:").zip(field("Gid:"))
     }
 
     /// A request whose arguments are numbers, or addresses in the tracee.
@@ -294,6 +302,20 @@ impl SharedMemory {
     /// The path at which another process of this user can open it.
     pub(super) fn path(&self) -> String {
         format!("/proc/{}/fd/{}", std::process::id(), self.file.as_raw_fd())
+    }
+
+    /// Calls `open` with a path at which a process of another user can open it. A shell of that user holds it meanwhile.
+    pub(super) fn lend<T>(
+        &self,
+        (user, group): (u32, u32),
+        open: impl FnOnce(String) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", "echo; read _"]).env_clear().current_dir("/").uid(user).gid(group);
+        let mut shell = shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(self.file.try_clone()?).spawn()?;
+        let started = shell.stdout.iter_mut().try_for_each(|output| io::Read::read_exact(output, &mut [0]));
+        let opened = started.and_then(|()| open(format!("/proc/{}/fd/2", shell.id())));
+        shell.wait().and(opened)
     }
 
     pub(super) fn bytes(&mut self) -> &mut [u8] {

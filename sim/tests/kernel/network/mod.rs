@@ -4,6 +4,7 @@ mod connecting;
 mod endings;
 mod links;
 mod partitions;
+mod streams;
 
 use crate::common::{Do, Lab, Saw};
 use tribunal_contract::{ConnId, NodeId};

@@ -216,7 +216,10 @@ fn stale_leader(_: &mut Scenario, draws: &mut Draws) -> Sequence {
         (
             expanded(),
             0,
-            Action::StallDisk { what: StallDisk { broker: Target::Subject }, lasts: millis(draws.pick(&[700, 2_000])) },
+            Action::StallDisk {
+                what: StallDisk { broker: Target::Subject, writes: None },
+                lasts: millis(draws.pick(&[700, 2_000])),
+            },
         ),
         (expanded(), 0, Action::Request(lost)),
         (expanded(), draws.pick(&[20, 200]), stop(Target::Follower(first_partition()), millis(700), draws)),

@@ -3,36 +3,33 @@
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::rc::Rc;
-use std::sync::Arc;
-use std::time::Duration;
 
-use tribunal_contract::{NodeId, Time};
-use tribunal_process::Settings;
+use tribunal_contract::NodeId;
+use tribunal_hosts::{Attempt, Connection};
 use tribunal_world::hosted::Socket;
 
-use crate::real::cluster::Cluster;
+use crate::clock;
+use crate::real::cluster::{Cluster, TICK};
 use crate::real::node::Listener;
 use crate::real::proxy::Origin;
-use crate::simulated::{CONNECTS_WITHIN, FIRST_SYN_TIMEOUT, Stream, address_of, broker_at};
-use crate::{clock, duration};
+use crate::simulated::{Stream, address_of, broker_at, local_address_of};
 
-/// The brokers themselves listen from here on, at ten ports each. Users' programs share their ports, and hardly choose these.
+/// The brokers themselves listen from here on, at ten ports each.
 const OWN_PORTS: u16 = 31_000;
-/// The bytes that wait between one of our clients and the proxy.
-const BUFFER: usize = 256 << 10;
 
 pub(in crate::real) fn own_address(node: NodeId, listener: Listener) -> SocketAddrV4 {
     SocketAddrV4::new(Ipv4Addr::LOCALHOST, OWN_PORTS + 10 * node.0 as u16 + listener as u16)
 }
 
-pub(in crate::real) fn proxy_address(node: NodeId, listener: Listener) -> SocketAddrV4 {
-    SocketAddrV4::new(*address_of(node).ip(), address_of(node).port() + listener as u16)
+pub(in crate::real) fn proxy_address(node: NodeId, listener: Listener, is_adapter: bool) -> SocketAddrV4 {
+    let port =
+        if is_adapter { local_ports(node)[listener as usize] } else { address_of(node).port() + listener as u16 };
+    SocketAddrV4::new(*address_of(node).ip(), port)
 }
 
-/// Lets processes reach the ports of these nodes for brokers and for the quorum.
-pub(crate) fn add_addresses(settings: &mut Settings, nodes: u32) {
-    let of_node = |id| [Listener::Peer, Listener::Controller].map(|listener| proxy_address(NodeId(id), listener));
-    settings.remote.extend((1..=nodes).flat_map(of_node));
+/// The ports of an adapter's broker, which advertises them on `localhost`.
+pub(crate) fn local_ports(node: NodeId) -> [u16; 3] {
+    Listener::ALL.map(|listener| local_address_of(node).port() + 100 * listener as u16)
 }
 
 /// Connects to a broker past the proxy, by its own address or by the one for clients.
@@ -43,41 +40,23 @@ pub(crate) fn connect(address: SocketAddr) -> Option<Stream> {
 }
 
 impl Cluster {
-    fn is_linked(&self, a: NodeId, b: NodeId) -> bool {
-        let links = self.links.borrow();
-        !links.get(a, b).is_cut && !links.get(b, a).is_cut
-    }
-
-    /// Waits for the answer to a SYN. Returns whether the broker listens.
-    async fn handshake(&self, sender: NodeId, broker: NodeId, listener: Listener) -> bool {
-        let way = |from, to| self.links.borrow().latency(self.links.borrow().get(from, to));
-        // A caller may connect again at once, so time must pass even on a link without latency.
-        clock::sleep((way(sender, broker) + way(broker, sender)).max(Duration::from_micros(100))).await;
-        let Some((hosts, node)) = self.hosts.as_ref().zip(self.node(broker)) else { return false };
-        hosts.with(node, |processes, _| processes.is_listening(node.own(listener).port()))
-    }
-
-    /// Serves the attempt of a process to connect.
-    pub(super) async fn accept_process(
-        self: Rc<Self>,
-        stream: Stream,
-        (sender, port): (NodeId, Arc<u16>),
-        to: SocketAddrV4,
-    ) {
-        let (broker, began) = (broker_at(to), clock::now());
-        let listener =
-            Listener::ALL.into_iter().find(|one| proxy_address(broker, *one) == to).unwrap_or(Listener::Client);
-        let loses_syn = || self.supervisor().is_some_and(|all| all.faults.borrow_mut().loses_syn(sender));
-        while !self.is_linked(sender, broker) || loses_syn() {
-            clock::sleep(clock::since(began) + duration(FIRST_SYN_TIMEOUT)).await;
-            if stream.has_closed() || clock::since(began) >= duration(CONNECTS_WITHIN) {
-                return stream.time_out();
-            }
-        }
-        if self.handshake(sender, broker, listener).await {
-            stream.accept();
-            self.relay(Box::new(stream), Origin { port, node: Some(sender) }, broker, listener).await;
-        }
+    /// Serves an attempt that has reached the host of a broker, if its process listens.
+    pub(super) async fn accept_simulated(self: Rc<Self>, connection: Connection, attempt: Attempt) -> Option<()> {
+        let (hosts, node) = self.hosts.as_ref().zip(self.node(attempt.to))?;
+        let listener = match attempt.to_port == local_address_of(node.id).port() && attempt.is_to_localhost {
+            true => Listener::Client,
+            false => Listener::ALL.into_iter().find(|one| node.proxy(*one).port() == attempt.to_port)?,
+        };
+        hosts
+            .with(node, |processes, _| processes.is_listening(node.own(listener).port()))
+            .then(|| connection.accept())?;
+        self.relay(
+            Box::new(connection),
+            Origin { port: attempt.from_port, node: Some(attempt.from) },
+            node.id,
+            listener,
+        )
+        .await
     }
 
     /// Connects one of our clients, which has its own timeout.
@@ -86,21 +65,14 @@ impl Cluster {
         client: NodeId,
         broker: NodeId,
     ) -> io::Result<Box<dyn Socket>> {
-        self.until(|| self.is_linked(client, broker)).await;
-        if !self.handshake(client, broker, Listener::Client).await || !self.is_reachable(broker) {
-            // The admin connects again at once.
-            clock::sleep(crate::real::cluster::TICK).await;
-            return Err(io::ErrorKind::ConnectionRefused.into());
+        if let Some(node) = self.node(broker)
+            && let Ok(connection) = Connection::open(client, broker, node.proxy(Listener::Client).port()).await
+            && self.is_reachable(broker)
+        {
+            return Ok(Box::new(connection));
         }
-        let ((own, of_proxy), origin) = (tokio::io::duplex(BUFFER), Origin { port: Arc::new(0), node: Some(client) });
-        clock::spawn(async move { self.relay(Box::new(of_proxy), origin, broker, Listener::Client).await });
-        Ok(Box::new(own))
-    }
-
-    /// The time for which a frame between two nodes waits for lost packets to be sent again.
-    pub(in crate::real) fn retransmissions(&self, nodes: [NodeId; 2]) -> Duration {
-        let Some(supervisor) = self.supervisor().filter(|_| nodes[0] != nodes[1]) else { return Duration::ZERO };
-        let faults = &mut *supervisor.faults.borrow_mut();
-        Duration::from_nanos(nodes.into_iter().fold(Time(0), |at, node| faults.departure(node, at)).0)
+        // The admin connects again at once.
+        clock::sleep(TICK).await;
+        Err(io::ErrorKind::ConnectionRefused.into())
     }
 }

@@ -4,8 +4,8 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | hosts, and the faults of their disks and processors | this file |
-//! | addresses, and connects that hang or are refused | `connections.rs` |
+//! | the brokers' disks | this file |
+//! | addresses, and accepting connections | `connections.rs` |
 //! | brokers that retry without a pause | `retries.rs` |
 //! | Kafka's tools, and the saved JVM from which brokers start | `preparation.rs`, `WarmUp.java` |
 
@@ -23,9 +23,9 @@ use rustix::process::Signal;
 use tribunal_contract::{NodeId, StableSort};
 use tribunal_process::{Host, Processes};
 use tribunal_reports::words::count;
-use tribunal_sim::{Config, Fault};
+use tribunal_sim::Config;
 
-pub(crate) use self::connections::{add_addresses, connect};
+pub(crate) use self::connections::{connect, local_ports};
 pub(super) use self::connections::{own_address, proxy_address};
 pub(crate) use self::preparation::{Launch, SPIN_LIMIT};
 pub(super) use self::preparation::{WARM_UP, run_tool, save_warm_jvm};
@@ -63,6 +63,7 @@ impl Hosts {
         let add = |node: &Node| {
             programs
                 .change(|all| all.add_host(&node.disk(), config.disk.clone(), &node.mounts))
+                .inspect(|host| programs.hosts.borrow_mut().set_host(node.id, *host))
                 .map_err(at(&node.folder))
         };
         let all = nodes.iter().map(add).collect::<Result<_, _>>()?;
@@ -79,27 +80,21 @@ impl Hosts {
 }
 
 impl Cluster {
-    /// Acts on what the processes do. It must be the first task, so that the proxy knows of a power loss before it sees the
-    /// sockets of that broker close.
+    /// Acts on what the processes do.
     pub(super) async fn take_notices(self: Rc<Self>) -> Option<()> {
         let hosts = self.hosts.as_ref()?;
         let mut notices = hosts.event_loop.notices.take()?;
         loop {
             match notices.recv().await? {
-                Notice::Connecting(stream, node, port, address) => {
-                    clock::spawn(self.clone().accept_process(stream, (node, port), address));
+                Notice::Connecting(connection, attempt) => {
+                    clock::spawn(self.clone().accept_simulated(connection, attempt))
                 }
-                Notice::PowerLost(host, lost) => {
-                    self.see_power_loss(self.nodes.iter().find(|node| hosts.of(node) == host)?, &lost);
-                }
+                Notice::PowerLost(node, lost) => self.see_power_loss(self.node(node)?, &lost),
             }
         }
     }
 
     fn see_power_loss(&self, node: &Node, lost: &[(String, u64)]) {
-        let has_restarted = node.running.borrow_mut().as_mut().is_some_and(|own| own.process.status().is_none());
-        self.links.borrow_mut().lose_power(node.id, has_restarted);
-        self.changed.notify_waiters();
         self.checks.borrow_mut().see_disk_loss();
         let mut logs = Vec::from_iter(lost.iter().filter(|(file, _)| file.ends_with(".log")));
         logs.stable_sort_by_key(|(_, bytes)| std::cmp::Reverse(*bytes));
@@ -116,14 +111,6 @@ impl Cluster {
             "" => format!("b{} had synced all its log segments when it lost power", node.id.0),
             _ => format!("b{} lost power before it had synced {what}", node.id.0),
         });
-    }
-
-    /// Passes a fault on to the host of its broker, if there is one.
-    pub(super) fn apply_to_host(&self, fault: Fault) -> Result<(), String> {
-        let Some((hosts, node)) = self.hosts.as_ref().zip(fault.nodes()[0].and_then(|id| self.node(id))) else {
-            return Ok(());
-        };
-        hosts.with(node, |processes, host| processes.apply(host, fault)).map_err(at(&node.disk()))
     }
 
     /// Takes the result of adding files to a broker's disk, or of removing some.

@@ -9,8 +9,8 @@ use std::process::Command;
 use std::time::Duration;
 use std::{fs, io};
 
-use tribunal_contract::Time;
-use tribunal_process::{BEFORE_RUNS, Event, Host, Processes, Settings, Tree};
+use tribunal_hosts::run_alone;
+use tribunal_process::{BEFORE_RUNS, Host, Processes, Settings, Tree};
 use tribunal_sim::{Config, Seed};
 
 use crate::hunt::quoted;
@@ -87,23 +87,13 @@ pub(in crate::real) fn run_tool(
     let tree =
         host.and_then(|host| tool.spawn(&mut processes, host, "a tool of Kafka")).map_err(|why| why.to_string())?;
     processes.set_clock(tree, config.epoch.0 - snapshot.map_or(0, |_| BEFORE_RUNS.0));
-    let (mut due, mut printed, mut is_warm) = (Some(Time(0)), Vec::new(), false);
-    while let Some(now) = due.filter(|due| due.0 < BEFORE_RUNS.0) {
-        due = processes.run(now).map_err(|why| why.to_string())?;
-        for event in processes.take_events() {
-            match event {
-                Event::Printed(.., bytes) => {
-                    is_warm |= bytes.starts_with(WARMED_UP.as_bytes());
-                    printed.extend(bytes);
-                }
-                Event::Exited(_, status) if status.success() && snapshot.is_none() => return Ok(Ok(())),
-                Event::Exited(..) => due = None,
-                _ => {}
-            }
-        }
-        if let Some(folder) = snapshot.filter(|_| is_warm && processes.can_save(tree)) {
-            return processes.save(tree, folder).map(Ok).map_err(at(folder));
-        }
+    let mut is_warm = false;
+    let ran = run_alone(&mut processes, |processes, printed| {
+        is_warm |= String::from_utf8_lossy(printed).contains(WARMED_UP);
+        is_warm && processes.can_save(tree)
+    });
+    match (ran.map_err(|why| why.to_string())?, snapshot) {
+        (Ok(()), Some(folder)) => processes.save(tree, folder).map(Ok).map_err(at(folder)),
+        (ran, _) => Ok(ran.map_err(|printed| quoted(&crate::excerpt::excerpt_of_text(&printed)))),
     }
-    Ok(Err(quoted(&crate::excerpt::excerpt_of_text(&String::from_utf8_lossy(&printed)))))
 }

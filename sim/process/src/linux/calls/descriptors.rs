@@ -249,6 +249,7 @@ impl Processes {
         let Some(id) = self.simulated(fd) else { return self.read_file(fd, buffers) };
         let value = match &mut self.objects[id].kind {
             Kind::Endpoint(_) => return self.recv(fd, buffers, 0, (0, 0)),
+            &mut Kind::Signals { set, .. } => return self.read_signal(id, set, buffers),
             _ if total(buffers) < 8 => return Err(Fails(EINVAL)),
             Kind::Counter { count, is_semaphore } => {
                 let taken = if *is_semaphore { (*count).min(1) } else { *count };
@@ -259,7 +260,7 @@ impl Processes {
             _ => return Err(Fails(EINVAL)),
         };
         // Kafka's sender of transaction markers wakes its own event loop again and again while it may not reconnect.
-        if value > 0 && self.host().is_some() {
+        if value > 0 && self.is_sealed() {
             self.thread().idle_calls += 1;
         }
         if value == 0 { self.wait_on(id, 0, Timeout::Nanos(None)) } else { self.scatter(buffers, &value.to_ne_bytes()) }

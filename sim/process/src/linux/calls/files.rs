@@ -4,8 +4,8 @@ use std::fs;
 use std::io;
 
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::os::unix::fs::FileTypeExt;
-use std::path::Path;
+use std::os::unix::fs::{FileTypeExt, chown};
+use std::path::{Path, PathBuf};
 
 use libc::{O_CREAT, O_DIRECTORY, O_TMPFILE};
 use tribunal_contract::SortedSet;
@@ -28,6 +28,7 @@ pub(in crate::linux) struct Files {
     private: Vec<u8>,
     /// The real folder that they see as [`SHARED_MEMORY`].
     shared: Vec<u8>,
+    pub(super) shared_id: FileId,
     /// The beginnings of those names. Runs with one seed choose the same random names, and must not meet there.
     private_names: Vec<Vec<u8>>,
     pub(in crate::linux) inodes: Inodes,
@@ -46,6 +47,7 @@ impl Files {
         Ok(Files {
             temporary: temporary.into_os_string().into_vec(),
             private: private.into_os_string().into_vec(),
+            shared_id: FileId::of(&fs::metadata(&shared)?),
             shared: shared.into_os_string().into_vec(),
             private_names: settings.private_names.iter().map(|name| name.clone().into_bytes()).collect(),
             inodes: Inodes::new(
@@ -55,6 +57,22 @@ impl Files {
             has_fifos: false,
             read: SortedSet::new(),
         })
+    }
+
+    pub(super) fn give_to(&self, user: u32) -> io::Result<()> {
+        [&self.temporary, &self.private, &self.shared]
+            .into_iter()
+            .try_for_each(|own| chown(path(own), Some(user), None))
+    }
+
+    /// The real temporary folder, and a folder with this name that programs do not use.
+    pub(in crate::linux) fn folders(&self, name: &str) -> (PathBuf, PathBuf) {
+        (path(&self.temporary), path(&self.private).join(format!(".{name}")))
+    }
+
+    /// Whether a real path stands for a file that Linux keeps in memory, such as one in `/dev/shm` or `/proc`.
+    pub(super) fn is_in_memory(&self, real: &Path) -> bool {
+        below(real.as_os_str().as_bytes(), &self.private).is_some_and(|rest| rest.starts_with(b"/."))
     }
 
     /// The real path of a temporary file.

@@ -104,8 +104,7 @@ impl Processes {
         let (family, remote) = (endpoint.family, endpoint.remote.clone());
         let paired = if let Peer::Local(peer) = endpoint.peer { Some(peer) } else { None };
         let to = if to.0 == 0 || family == Family::Netlink { remote } else { self.load_address(to)? };
-        let bound =
-            to.as_ref().filter(|to| to.is_local()).and_then(|to| self.objects.bound.get(&(true, to.key())).copied());
+        let bound = to.as_ref().and_then(|to| self.bound_at(true, to)).map(|(_, socket)| socket);
         let (receiver, datagrams) = match (paired.or(bound), &to) {
             (Some(receiver), _) => (receiver, vec![(source, bytes)]),
             _ if family == Family::Netlink => {
@@ -168,6 +167,8 @@ impl Processes {
             && waiting + libc::PIPE_BUF > endpoint.send_buffer
         {
             self.changed(peer);
+        } else if endpoint.is_watched && waiting >= SOCKET_BUFFER && endpoint.received.len() < SOCKET_BUFFER {
+            self.events.push(Event::Sent(Socket(id)));
         }
         self.call().passed = passed;
         let thread = self.thread();

@@ -16,7 +16,7 @@ use crate::linux::Processes;
 use crate::linux::objects::Family;
 use crate::linux::paths::{below, path};
 
-/// The time of every file from before the run, for programs on a host: 1 January 2020.
+/// The time of every file from before the run, for programs on a sealed host: 1 January 2020.
 const INSTALLED: u64 = 1_577_836_800 * SECOND;
 
 /// A real file: its device and its inode number.
@@ -144,12 +144,12 @@ impl Processes {
         let real = seconds.saturating_mul(SECOND).saturating_add(field(offset_of!(stat, st_mtime_nsec)));
         let blocks = field(offset_of!(stat, st_size)).div_ceil(512);
         // An older file keeps its time, by which caches of compiled code know it.
-        let (is_older, is_on_host) = (real < self.files.inodes.began, self.host().is_some());
+        let (is_older, is_sealed) = (real < self.files.inodes.began, self.is_sealed());
         let first_seen = if is_older { real } else { self.wall_clock() };
         let inode = self.files.inodes.get(file);
-        let modified = if is_older && is_on_host { INSTALLED } else { *inode.modified.get_or_insert(first_seen) };
+        let modified = if is_older && is_sealed { INSTALLED } else { *inode.modified.get_or_insert(first_seen) };
         let time = split(modified, 1).map(u64::to_ne_bytes);
-        if is_on_host {
+        if is_sealed {
             set(&mut status, offset_of!(stat, st_dev), 1_u64.to_ne_bytes());
             set(&mut status, offset_of!(stat, st_blksize), 4_096_u64.to_ne_bytes());
         }
@@ -158,6 +158,12 @@ impl Processes {
             set(&mut status, field, time.as_flattened());
         }
         set(&mut status, offset_of!(stat, st_blocks), blocks.to_ne_bytes());
+        // MariaDB takes a file on the device of `/dev/shm` for persistent memory, and does not sync it.
+        if file == self.files.shared_id {
+            set(&mut status, offset_of!(stat, st_dev), 2_u64.to_ne_bytes());
+        }
+        let owner = self.visible_user(super::int(&status, offset_of!(stat, st_uid)) as u32);
+        set(&mut status, offset_of!(stat, st_uid), owner.to_ne_bytes());
         status
     }
 

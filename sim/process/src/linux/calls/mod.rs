@@ -1,4 +1,4 @@
-//! The emulation of system calls. `x86_64.rs` says which function serves which call.
+//! The emulation of system calls. `treatments.rs` says which function serves which call.
 //!
 //! A call that cannot complete returns [`Halt::Waits`], and is made again from its start whenever its thread is woken.
 
@@ -13,10 +13,13 @@ mod metadata;
 mod passing;
 mod poll;
 mod processes;
+mod shared_memory;
 mod signals;
 mod sockets;
 mod storage;
 mod time;
+mod treatments;
+mod users;
 
 use std::hash::Hasher;
 
@@ -27,11 +30,15 @@ pub(super) use self::files::Files;
 pub(super) use self::futex::Futexes;
 pub(super) use self::inotify::Inotify;
 pub(super) use self::metadata::FileId;
+pub(super) use self::shared_memory::Segment;
 pub(super) use self::signals::{Signal, SignalActions};
+pub(super) use self::storage::SYNC;
 pub(super) use self::time::{IntervalTimer, Timeout};
+use self::treatments::Treatment;
+pub(super) use self::treatments::lookup;
 use super::Processes;
 use super::tracee::Stop;
-use super::x86_64::{Registers, Treatment, lookup};
+use super::x86_64::Registers;
 
 /// The most bytes that one call reads from a program's memory. A longer read or write is cut short, as Linux may do.
 const LONGEST: usize = 16 << 20;

@@ -138,6 +138,7 @@ impl Processes {
         self.call().is_unchanged = true;
         self.thread().clears = 0;
         self.process().actions.reset_handlers();
+        self.process().segments.clear();
         self.delete_created_timers();
         self.forget_descriptors(id, |_, descriptor| descriptor.closes_on_exec);
         if let Some(parent) = self.process().suspends.take() {
@@ -335,13 +336,14 @@ impl Processes {
     }
 
     /// Every process has the capabilities of the one that asks. Linux would take the id in the header for a real one.
-    pub(in crate::linux) fn capget(&mut self, header: u64, to: u64) -> Reply {
+    pub(in crate::linux) fn capabilities(&mut self, header: u64, to: u64) -> Reply {
         let given = self.load(header, 8)?;
         if int(&given, 4) == 0 {
             return self.pass();
         }
         let own = self.page.put(0, &[&given[..4], &[0; 4]].concat());
-        self.inject(libc::SYS_capget, [own, to, 0, 0, 0, 0])
+        let number = self.call().registers.number();
+        self.inject(number, [own, to, 0, 0, 0, 0])
     }
 
     /// Passes on a call whose first argument is a process, or 0 for its own.

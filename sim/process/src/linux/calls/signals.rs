@@ -1,11 +1,13 @@
 //! Signals. One stays in our lists until its thread is about to run, and only then becomes a real signal.
 
 use std::collections::BTreeMap;
+use std::mem::offset_of;
 
-use libc::{EINTR, EINVAL, ESRCH, SIGCHLD, SIGCONT, SIGKILL};
+use libc::{EINTR, EINVAL, ESRCH, SIGCHLD, SIGCONT, SIGKILL, signalfd_siginfo};
 
 use super::Halt::{self, Fails};
-use super::{Reply, Timeout, int, set, word};
+use super::{Buffer, Reply, Timeout, int, set, total, word};
+use crate::linux::objects::Kind;
 use crate::linux::x86_64::Registers;
 use crate::linux::{Id, Processes};
 
@@ -190,6 +192,7 @@ impl Processes {
             (None, Some(process)) => add(&mut process.signals, signal),
             (None, None) => {}
         }
+        self.review_signal_readers(id);
     }
 
     pub(in crate::linux) fn signal_thread(&mut self, id: Id, signal: Signal) {
@@ -202,6 +205,60 @@ impl Processes {
             _ => {}
         }
         self.wake(id);
+        self.review_signal_readers(process);
+    }
+
+    /// Tells the `signalfd` objects of a process which signals are pending now.
+    fn review_signal_readers(&mut self, process: Id) {
+        let own = self.objects.signal_readers.iter().filter(|(_, owner)| **owner == process);
+        for id in Vec::from_iter(own.map(|(id, _)| *id)) {
+            let of_threads = self.threads.values().filter(|one| one.process == process).flat_map(|one| &one.signals);
+            let pending = self
+                .processes
+                .get(&process)
+                .into_iter()
+                .flat_map(|one| &one.signals)
+                .chain(of_threads)
+                .fold(0, |set, signal| set | signal.bit());
+            if let Kind::Signals { set, is_pending } = &mut self.objects[id].kind {
+                *is_pending = pending & *set != 0;
+                self.changed(id);
+            }
+        }
+    }
+
+    pub(super) fn signalfd(&mut self, fd: i32, set: u64, flags: i32) -> Reply {
+        let kind = Kind::Signals { set: word(&self.load(set, 8)?, 0) & !UNBLOCKABLE, is_pending: false };
+        let fd = match self.object_of(fd) {
+            None if fd == -1 => self.open_object(kind, flags)?,
+            Some(id) if self.objects.signal_readers.contains_key(&id) => {
+                self.objects[id].kind = kind;
+                fd as u64
+            }
+            _ => return Err(Fails(EINVAL)),
+        };
+        let (id, process) = (self.object_of(fd as i32).ok_or(Fails(EINVAL))?, self.thread().process);
+        self.objects.signal_readers.insert(id, process);
+        self.review_signal_readers(process);
+        Ok(fd)
+    }
+
+    /// Reads one signal from such an object. After a `fork`, the object follows the process that has read it last.
+    pub(super) fn read_signal(&mut self, id: u64, wanted: u64, buffers: &[Buffer]) -> Reply {
+        let (mut info, process) = ([0; size_of::<signalfd_siginfo>()], self.thread().process);
+        if total(buffers) < info.len() {
+            return Err(Fails(EINVAL));
+        }
+        self.objects.signal_readers.insert(id, process);
+        let taken = self.take_pending(wanted);
+        self.review_signal_readers(process);
+        let Some(signal) = taken else { return self.wait_on(id, 0, Timeout::Nanos(None)) };
+        set(&mut info, offset_of!(signalfd_siginfo, ssi_signo), signal.number.to_ne_bytes());
+        set(&mut info, offset_of!(signalfd_siginfo, ssi_code), signal.code.to_ne_bytes());
+        set(&mut info, offset_of!(signalfd_siginfo, ssi_pid), signal.source.to_ne_bytes());
+        set(&mut info, offset_of!(signalfd_siginfo, ssi_status), (signal.value as i32).to_ne_bytes());
+        set(&mut info, offset_of!(signalfd_siginfo, ssi_ptr), signal.value.to_ne_bytes());
+        self.scatter(buffers, &info)
     }
 
     /// Ends the stop of a process, and drops the signals that would stop it. SIGCONT does that even while it is blocked.

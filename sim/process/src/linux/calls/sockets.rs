@@ -15,15 +15,15 @@ const PORTS: u32 = 28_000;
 
 impl Address {
     /// What tells it from other bound addresses.
-    pub(super) fn key(&self) -> Address {
+    pub(in crate::linux) fn key(&self) -> Address {
         match self {
             Address::Inet(address) => Address::Inet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, address.port())),
             unix => unix.clone(),
         }
     }
 
-    /// Whether it is one of the machine that the programs share.
-    pub(super) fn is_local(&self) -> bool {
+    /// Whether it is a path, or an address of `localhost`.
+    pub(in crate::linux) fn is_local(&self) -> bool {
         !matches!(self, Address::Inet(address) if !address.ip().is_loopback() && !address.ip().is_unspecified())
     }
 
@@ -121,7 +121,9 @@ impl Processes {
     /// Gives a socket an address. Port 0 stands for the next free one.
     fn take_address(&mut self, id: u64, mut address: Address) -> Reply {
         let is_datagram = self.objects.endpoint(id).is_some_and(|endpoint| endpoint.datagrams.is_some());
-        let is_taken = |p: &Processes, address: &Address| p.objects.bound.contains_key(&(is_datagram, address.key()));
+        let (.., host) = self.binding(is_datagram, &address);
+        let is_taken =
+            |p: &Processes, address: &Address| p.objects.bound.contains_key(&(is_datagram, address.key(), host));
         if let Address::Inet(any) = address.clone()
             && any.port() == 0
         {
@@ -135,7 +137,7 @@ impl Processes {
         if is_taken(self, &address) {
             return Err(Fails(libc::EADDRINUSE));
         }
-        self.objects.bound.insert((is_datagram, address.key()), id);
+        self.objects.bound.insert((is_datagram, address.key(), host), id);
         if let Some(endpoint) = self.objects.endpoint(id) {
             endpoint.local = Some(address);
         }
@@ -174,7 +176,7 @@ impl Processes {
             made.map_err(|halt| if halt == Fails(libc::EEXIST) { Fails(libc::EADDRINUSE) } else { halt })?;
             let new = self.seen_from_here(libc::AT_FDCWD as u64, &real);
             self.files.inodes.note_new_at(&new);
-            self.objects.bound.retain(|(_, known), _| *known != address);
+            self.objects.bound.retain(|(_, known, _), _| *known != address);
         }
         self.take_address(id, address)
     }
@@ -182,7 +184,10 @@ impl Processes {
     pub(in crate::linux) fn listen(&mut self, fd: i32) -> Reply {
         let (id, endpoint) = self.endpoint_of(fd)?;
         endpoint.backlog.get_or_insert_default();
-        self.source_address(id).map(|_| 0)
+        if let (Some(Address::Inet(own)), host) = (self.source_address(id)?, self.host_of_ports()) {
+            self.routes.listened.insert(own.port(), host);
+        }
+        Ok(0)
     }
 
     pub(in crate::linux) fn accept(&mut self, fd: i32, address: (u64, u64), flags: i32) -> Reply {
@@ -199,7 +204,7 @@ impl Processes {
 
     pub(in crate::linux) fn connect(&mut self, fd: i32, address: Buffer) -> Reply {
         let (address, has_waited) = (self.load_address(address)?, self.call().has_waited);
-        let is_remote = matches!(&address, Some(Address::Inet(address)) if self.settings.remote.contains(address));
+        let carried = if let Some(Address::Inet(to)) = address { self.carried_to(to) } else { None };
         let (id, endpoint) = self.endpoint_of(fd)?;
         let (tree, timeout) = (endpoint.tree, endpoint.timeout(libc::SO_SNDTIMEO));
         if endpoint.datagrams.is_some() && endpoint.family != Family::Unix {
@@ -209,11 +214,11 @@ impl Processes {
         let is_new = matches!(endpoint.peer, Peer::None);
         match (std::mem::take(&mut endpoint.error), &endpoint.peer, address) {
             (0, Peer::Connecting, _) => {}
-            (0, Peer::None, Some(Address::Inet(address))) if is_remote => {
+            (0, Peer::None, Some(Address::Inet(address))) if let Some(to) = carried => {
                 self.source_address(id)?;
                 let endpoint = self.endpoint_of(fd)?.1;
                 (endpoint.peer, endpoint.remote) = (Peer::Connecting, Some(Address::Inet(address)));
-                self.announce(Event::Connecting(tree, Socket(id), address));
+                self.announce(Event::Connecting(tree, Socket(id), to));
             }
             (0, Peer::None, Some(address)) => return self.connect_at_once(id, address),
             (0, Peer::None, None) => return Err(Fails(EINVAL)),
@@ -232,14 +237,14 @@ impl Processes {
     fn connect_at_once(&mut self, id: u64, address: Address) -> Reply {
         let source = self.source_address(id)?;
         let is_datagram = self.objects.endpoint(id).is_some_and(|endpoint| endpoint.datagrams.is_some());
-        let bound = self.objects.bound.get(&(is_datagram, address.key())).copied().filter(|_| address.is_local());
-        let peer = match bound {
+        let peer = match self.bound_at(is_datagram, &address).map(|(_, socket)| socket) {
             Some(_) if is_datagram => Peer::None,
             Some(bound) => {
                 let accepted = self.add_to_backlog(bound, (address.clone(), source), Peer::Local(id));
                 Peer::Local(accepted.ok_or(Fails(libc::ECONNREFUSED))?)
             }
             None if is_datagram => return Err(Fails(libc::ENOENT)),
+            None if self.was_listened_at(&address) => return Err(Fails(libc::ECONNREFUSED)),
             None => Peer::Outside(self.connect_outside(id, &address)?),
         };
         if let Some(endpoint) = self.objects.endpoint(id) {
@@ -296,10 +301,14 @@ impl Processes {
         self.store_address(to, Some(&address))
     }
 
-    /// Options are kept and reported, and only the timeouts have an effect.
+    /// Options are kept and reported, and only timeouts, keep-alive and `SO_LINGER` have an effect.
     pub(in crate::linux) fn setsockopt(&mut self, fd: i32, option: (i32, i32), (value, length): Buffer) -> Reply {
         let value = self.load(value, u64::from(length as u32).min(256))?;
-        self.endpoint_of(fd)?.1.options.insert(option, value);
+        let (id, endpoint) = self.endpoint_of(fd)?;
+        endpoint.options.insert(option, value);
+        if endpoint.is_watched {
+            self.events.push(Event::Sent(Socket(id)));
+        }
         Ok(0)
     }
 

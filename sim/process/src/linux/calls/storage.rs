@@ -9,12 +9,13 @@ use tribunal_sim::DiskOp;
 use super::Halt::{self, Fails};
 use super::{Arguments, Buffer, FileId, Reply, Timeout, total};
 use crate::linux::Processes;
-use crate::linux::hosts::HostState;
+use crate::linux::disk::Disk;
+use crate::linux::hosts::{HostKind, HostState};
 use crate::linux::objects::Kind;
 use crate::linux::paths::path;
 
-/// The nanoseconds that a sync takes outside the disk of a host. It does nothing else, because nothing there loses power.
-const SYNC: u64 = 500_000;
+/// The nanoseconds that a sync takes outside the disk of a sealed host.
+pub(in crate::linux) const SYNC: u64 = 500_000;
 
 impl Processes {
     fn own_host(&mut self) -> &mut HostState {
@@ -23,13 +24,21 @@ impl Processes {
 
     /// The absolute path of a name in a folder, if it is on the disk of the current host.
     pub(super) fn path_on_disk(&mut self, folder: u64, real: &[u8]) -> Option<PathBuf> {
-        self.host()?;
+        self.host().filter(|host| host.kind != HostKind::WithoutDisk)?;
         let start = if real.starts_with(b"/") {
             PathBuf::new()
         } else {
             fs::read_link(self.seen_from_here(folder, &[])).ok()?
         };
-        let whole: PathBuf = start.join(path(real)).components().collect();
+        let mut whole: PathBuf = start.join(path(real)).components().collect();
+        if !self.is_sealed() && whole.starts_with(&self.own_host().disk.folder) {
+            // A link or `..` can lead to the user's own files, which no power loss may change.
+            whole = match whole.parent().zip(whole.file_name()) {
+                Some((parent, name)) => fs::canonicalize(parent).ok()?.join(name),
+                None => fs::canonicalize(whole).ok()?,
+            };
+            (!self.files.is_in_memory(&whole) && !whole.is_symlink()).then_some(())?;
+        }
         whole.starts_with(&self.own_host().disk.folder).then_some(whole)
     }
 
@@ -39,8 +48,34 @@ impl Processes {
         if let Kind::File { on_disk, .. } = self.objects[id].kind { on_disk } else { None }
     }
 
+    /// The same for a file that the current host is about to change. It takes the file over from the last host that did.
+    fn file_to_change(&mut self, fd: i32) -> Option<FileId> {
+        let file = self.file_on_disk(fd)?;
+        self.sharing_disks().for_each(|disk| disk.release(file));
+        if self.own_host().disk.path_of(file).is_none()
+            && let Ok(path) = fs::read_link(self.seen_from_here(fd as u64, &[]))
+            && path.starts_with(&self.own_host().disk.folder)
+            && let Some(metadata) = fs::metadata(&path).ok().filter(|one| one.is_file() && FileId::of(one) == file)
+        {
+            self.own_host().disk.follow(&path, &metadata);
+        }
+        Some(file)
+    }
+
     /// Begins an operation that changes the disk.
     fn begin_change(&mut self, operation: DiskOp) -> Result<&mut HostState, Halt> {
+        let thread = self.current;
+        if let HostState { stalled: Some(stalled), stalls_writes: true, .. } = self.own_host() {
+            stalled.push(thread);
+            self.call().is_uninterruptible = true;
+            self.wait_until(None)?;
+        }
+        self.begin_cached_change(operation)
+    }
+
+    /// The same for a change that does not wait for a stalled disk.
+    fn begin_cached_change(&mut self, operation: DiskOp) -> Result<&mut HostState, Halt> {
+        self.schedule_write_back();
         self.count_effect()?;
         let host = self.own_host();
         host.attempt(operation).map(|()| host)
@@ -55,6 +90,9 @@ impl Processes {
     ) -> Result<(u64, Option<FileId>), Halt> {
         let Some(path) = path else { return Ok((self.inject(number, arguments)?, None)) };
         let existing = fs::metadata(&path).ok();
+        if flags & libc::O_TRUNC != 0 || existing.is_none() && flags & libc::O_CREAT != 0 {
+            self.sharing_disks().for_each(|disk| disk.release_name(&path));
+        }
         match &existing {
             None if flags & libc::O_CREAT != 0 => _ = self.begin_change(DiskOp::Create)?,
             Some(file) if file.is_file() && flags & libc::O_EXCL == 0 => {
@@ -79,7 +117,13 @@ impl Processes {
     /// Passes on a call that removes one name, or renames or links the first of two. `paths` has those that are on the disk.
     pub(super) fn change_names_on_disk(&mut self, places: &[usize], paths: &[PathBuf], adds_name: bool) -> Reply {
         let Some(last) = paths.last() else { return self.pass_with_paths(places) };
+        self.sharing_disks().for_each(|disk| paths.iter().for_each(|path| disk.release_name(path)));
         match paths {
+            // Users' programs need these calls to work, so their files count as synced.
+            _ if (adds_name || paths.len() < places.len()) && !self.is_sealed() => {
+                paths.iter().for_each(|path| self.own_host().disk.release_name(path));
+                return self.pass_with_paths(places);
+            }
             // A file with two names could not be followed by its path.
             _ if adds_name => return Err(Fails(libc::EPERM)),
             _ if paths.len() < places.len() => return Err(Fails(libc::EXDEV)),
@@ -105,9 +149,12 @@ impl Processes {
 
     /// Writes to a file at a position, or else at that of its descriptor.
     pub(in crate::linux) fn write_file(&mut self, fd: i32, buffers: &[Buffer], position: Option<u64>) -> Reply {
-        let Some(file) = self.file_on_disk(fd) else { return self.pass_write(fd, buffers) };
+        let Some(file) = self.file_to_change(fd) else { return self.pass_write(fd, buffers) };
         let (offset, flags) = self.offset_and_flags(fd).ok_or(Fails(libc::EBADF))?;
-        let disk = &mut self.begin_change(DiskOp::Append)?.disk;
+        // The page cache takes the first write to a clean file. Later ones wait for its write-back.
+        let is_cached = !self.own_host().disk.is_dirty(file) && flags & libc::O_DSYNC == 0;
+        let begin = if is_cached { Processes::begin_cached_change } else { Processes::begin_change };
+        let disk = &mut begin(self, DiskOp::Append)?.disk;
         let end = if flags & libc::O_APPEND != 0 { disk.length_of(file) } else { None };
         let start = end.or(position.filter(|given| *given != u64::MAX)).unwrap_or(offset);
         if !disk.before_write(file, start..start.saturating_add(total(buffers) as u64))? {
@@ -137,8 +184,18 @@ impl Processes {
     }
 
     pub(in crate::linux) fn ftruncate(&mut self, fd: i32, length: u64) -> Reply {
-        if let Some(file) = self.file_on_disk(fd) {
+        if let Some(file) = self.file_to_change(fd) {
             self.begin_change(DiskOp::Truncate)?.disk.before_resize(file, length)?;
+        }
+        self.pass()
+    }
+
+    pub(super) fn fallocate(&mut self, fd: i32, mode: u64, (start, length): (u64, u64)) -> Reply {
+        if let Some(file) = self.file_to_change(fd).filter(|_| mode as i32 == 0) {
+            let (disk, end) = (&mut self.begin_change(DiskOp::Append)?.disk, start.saturating_add(length));
+            if !disk.before_write(file, disk.length_of(file).unwrap_or(end).min(end)..end)? {
+                return Err(Fails(libc::ENOSPC));
+            }
         }
         self.pass()
     }
@@ -147,7 +204,8 @@ impl Processes {
         let address = self.pass()?;
         self.process().mappings.extract_if(address..address + length, |_, _| true).for_each(drop);
         let writes = access as i32 & libc::PROT_WRITE != 0 && flags as i32 & libc::MAP_SHARED != 0;
-        if let Some(file) = self.file_on_disk(fd as i32).filter(|_| writes) {
+        if writes && let Some(file) = self.file_to_change(fd as i32) {
+            self.schedule_write_back();
             self.own_host().disk.before_mapping(file)?;
             self.process().mappings.insert(address, (address + length, file));
         }
@@ -168,6 +226,7 @@ impl Processes {
     /// `sync` and `syncfs`.
     pub(in crate::linux) fn sync_everything(&mut self) -> Reply {
         self.sync(None)?;
+        self.sharing_disks().try_for_each(Disk::sync_all)?;
         self.host().map(|host| host.disk.sync_all()).transpose()?;
         Ok(0)
     }
@@ -192,6 +251,7 @@ impl Processes {
         }
         let result = host.attempt(DiskOp::Sync);
         host.disk.synced(file, covered, result.is_err())?;
+        self.sharing_disks().for_each(|disk| disk.release(file));
         result.map(|()| 0)
     }
 }

@@ -1,0 +1,59 @@
+//! The files through which a run and its schema registry, a simulated process, tell each other of schemas and outages.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use tribunal_language::internal::{Live, Plan};
+use tribunal_language::live::Server;
+use tribunal_world::real::LoadedSchema;
+
+use crate::duration;
+use crate::real::at;
+
+const ORDERS: &str = "orders.json";
+
+/// What the registry does at its start.
+#[doc(hidden)]
+#[derive(Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RegistryOrders {
+    /// Each with its subject, the id that it must get, and the request that registers it.
+    pub schemas: Vec<(String, i32, String)>,
+    /// Each with the number of its first request.
+    pub outages: Vec<(u32, Duration)>,
+}
+
+impl RegistryOrders {
+    /// The file with the number of requests so far.
+    pub const COUNT: &str = "requests";
+
+    pub(super) fn write(plan: &Plan, folder: &Path) -> Result<(), String> {
+        let schemas = LoadedSchema::of_plan(plan)?.into_iter().filter_map(|one| {
+            Some((
+                format!("{}-value", one.topic),
+                one.id?,
+                json!({ "schemaType": one.kind, "schema": one.text }).to_string(),
+            ))
+        });
+        let outages = plan.live.outages.iter().map(|outage| (outage.nth, duration(outage.lasts))).collect();
+        fs::write(folder.join(ORDERS), json!(RegistryOrders { schemas: schemas.collect(), outages }).to_string())
+            .map_err(at(folder))
+    }
+
+    /// # Errors
+    /// If the folder has none.
+    pub fn read(folder: &Path) -> Result<RegistryOrders, String> {
+        fs::read(folder.join(ORDERS)).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)).map_err(at(folder))
+    }
+}
+
+/// The number of HTTP requests that the run's registry has had.
+pub(super) fn requests(live: &Live, temporary: &Path) -> u32 {
+    let own = live.servers().into_iter().filter(|app| app.server == Some(Server::Registry));
+    own.filter_map(|app| fs::read_to_string(temporary.join(app.name).join(RegistryOrders::COUNT)).ok()?.parse().ok())
+        .max()
+        .unwrap_or(0)
+}

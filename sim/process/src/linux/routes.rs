@@ -1,0 +1,81 @@
+//! The names and addresses of hosts, and where a connection to an address leads.
+
+use std::net::{Ipv4Addr, SocketAddrV4};
+
+use tribunal_contract::{SortedMap, SortedSet};
+
+use super::Processes;
+use super::objects::Address;
+use crate::Host;
+
+#[derive(Default)]
+pub(super) struct Routes {
+    /// Every address that a name of the run has had.
+    known: SortedSet<Ipv4Addr>,
+    pub(super) of_hosts: SortedMap<Host, Ipv4Addr>,
+    /// The host that last listened at each port.
+    pub(super) listened: SortedMap<u16, Option<Host>>,
+}
+
+#[doc(hidden)]
+impl Processes {
+    /// Lets a name resolve to these addresses. The caller carries all connections to them, also once the name has others.
+    pub fn set_name(&mut self, name: &str, addresses: &[Ipv4Addr]) {
+        let name = name.to_lowercase();
+        self.settings.hosts.retain(|(known, _)| *known != name);
+        self.settings.hosts.extend(addresses.iter().map(|address| (name.clone(), *address)));
+        self.routes.known.extend(addresses.iter().copied());
+    }
+
+    /// Gives a host an address, and with it ports of its own. The caller carries the connections that other hosts make to those.
+    pub fn set_address(&mut self, host: Host, address: Ipv4Addr) {
+        self.routes.of_hosts.insert(host, address);
+        self.routes.known.insert(address);
+    }
+
+    /// The host whose ports the current thread uses. Programs without an address share theirs.
+    pub(super) fn host_of_ports(&mut self) -> Option<Host> {
+        self.tree().host.filter(|host| self.routes.of_hosts.contains_key(host))
+    }
+
+    /// The key under which the current thread binds an address.
+    pub(super) fn binding(&mut self, is_datagram: bool, address: &Address) -> (bool, Address, Option<Host>) {
+        (is_datagram, address.key(), self.host_of_ports().filter(|_| matches!(address, Address::Inet(_))))
+    }
+
+    /// The socket that the current thread reaches at an address, and its host. `localhost` leads to another host if the own one
+    /// does not use the port, because that is how apps reach each other in real time.
+    pub(super) fn bound_at(&mut self, is_datagram: bool, address: &Address) -> Option<(Option<Host>, u64)> {
+        let (_, key, own) = self.binding(is_datagram, address);
+        let all =
+            self.objects.bound.range((is_datagram, key.clone(), None)..=(is_datagram, key, Some(Host(usize::MAX))));
+        let is_meant = |host: &Option<Host>| match address {
+            Address::Inet(to) if !address.is_local() => {
+                host.is_some_and(|host| self.routes.of_hosts[&host] == *to.ip())
+            }
+            _ => true,
+        };
+        all.map(|((.., host), socket)| (*host, *socket))
+            .filter(|(host, _)| is_meant(host))
+            .min_by_key(|(host, _)| *host != own)
+    }
+
+    /// The address to which the caller must carry a connection of the current thread. `None` if it uses no link.
+    pub(super) fn carried_to(&mut self, to: SocketAddrV4) -> Option<SocketAddrV4> {
+        if self.settings.remote.contains(&to) {
+            return Some(to);
+        }
+        let (address, own) = (Address::Inet(to), self.host_of_ports());
+        let host = match self.bound_at(false, &address) {
+            Some((host, _)) => host,
+            None if address.is_local() => *self.routes.listened.get(&to.port())?,
+            None => return self.routes.known.contains(to.ip()).then_some(to),
+        };
+        host.filter(|_| host != own).map(|host| SocketAddrV4::new(self.routes.of_hosts[&host], to.port()))
+    }
+
+    /// Whether a program of the run has ever listened there. Such a port never leads outside.
+    pub(super) fn was_listened_at(&self, address: &Address) -> bool {
+        matches!(address, Address::Inet(to) if address.is_local() && self.routes.listened.contains_key(&to.port()))
+    }
+}

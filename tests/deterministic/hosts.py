@@ -1,0 +1,207 @@
+#!/usr/bin/env python3
+"""Tests of whole services with --deterministic: the faults of every kind of host, databases, and schemas.
+
+They need Linux, and `tests/interop/install.sh python_clients registry_clients postgresql other_databases debezium`.
+"""
+
+import argparse
+import csv
+import itertools
+import json
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+REPO = HERE.parents[1]
+INSTALLED = Path(os.environ.get("INTEROP_HOME", REPO / "target/interop"))
+VIOLATED = 100
+KAFKA = ["--world", "kafka:4.1.1"]
+ENVIRONMENT = {
+    **{name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")},
+    "PATH": f"{INSTALLED}/python/bin:{os.environ['PATH']}",
+    "PYTHONPATH": f"{INSTALLED}/psycopg",
+    "CLASSPATH": f"{INSTALLED}/debezium/*",
+}
+
+
+def run(args, scenario, *flags, codes=(0,), seed=0):
+    """Runs the text of a scenario, and returns what Tribunal has printed."""
+    (args.work / "s.toml").write_text(scenario)
+    command = [args.tribunal, "run", "s.toml", "--deterministic", "--seed", str(seed), "--no-report", "--out", "runs", *flags]
+    done = subprocess.run(command, cwd=args.work, env=ENVIRONMENT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    assert done.returncode in codes, f"exit code {done.returncode} for {args.work}/s.toml {flags}\n{done.stdout[-3000:]}"
+    return done.stdout
+
+
+def lines(args, name):
+    return [json.loads(line) for line in (args.work / "runs/latest" / name).read_text().splitlines()]
+
+
+# Each fault lasts 3 s, in a time slot of its own. HOST is its target, and PEER the host that talks to it.
+SLOT = 15
+OF_EVERY_HOST = {
+    "partition": 'partition = { groups = [[HOST], [PEER]] }, heal_after = "3s"',
+    "slow link": 'slow_link = { between = [HOST, PEER], latency = "2s" }, for = "3s"',
+    "narrow link": 'slow_link = { between = [HOST, PEER], latency = "1ms", bandwidth = 500 }, for = "1s"',
+    "crash": 'crash = { broker = HOST }, restart_after = "3s"',
+    "power loss": 'crash = { broker = HOST, power = "lost" }, restart_after = "3s"',
+    "new address": 'crash = { broker = HOST, new_address = true }, restart_after = "3s"',
+}
+OF_PROCESSES = {"lossy link": 'process = { of = HOST, packet_loss = 90 }, for = "3s"'}
+OF_DISKS = {
+    "slow processor": 'slow_cpu = { broker = HOST, event = "1s" }, for = "3s"',
+    "stalled disk": 'stall_disk = { broker = HOST }, for = "3s"',
+    "slow disk": 'slow_disk = { broker = HOST, factor = 4000 }, for = "3s"',
+    "full disk": 'full_disk = { broker = HOST, free = 0 }, for = "3s"',
+    "failing disk": 'disk = { broker = HOST, fail = "append", once = false }',
+}
+PRODUCER = 'topic = [{ name = "t", partitions = 1 }]\nworkload = [{ kind = "producer", topic = "t", rate = "5/s", value_size = 1000 }]'
+STORE = """app = [{ name = "store", command = ["python3", "store.py", "serve"], ready = ["true"] },
+       { name = "user", command = ["python3", "store.py", "ask", "999"], ready = ["true"] }]"""
+# A driver has no files, and our broker is no process: packets are lost on the connections of programs.
+HOSTS = {
+    "ours": ("broker 1", "clients", PRODUCER, [], OF_EVERY_HOST | OF_DISKS),
+    "kafka": ("broker 1", "clients", PRODUCER, KAFKA, OF_EVERY_HOST | OF_PROCESSES | OF_DISKS),
+    "driver": ("producers", "broker 1", PRODUCER, ["--client", "librdkafka"], OF_EVERY_HOST | OF_PROCESSES),
+    "app": ("app:store", "app:user", STORE, [], OF_EVERY_HOST | OF_PROCESSES | OF_DISKS),
+}
+
+
+def acknowledgements(args, kind, seconds, cluster, listed):
+    """The times at which the host's peer has got an answer."""
+    host, peer, tables, flags, _ = HOSTS[kind]
+    listed = ",\n".join(listed).replace("HOST", f'"{host}"').replace("PEER", f'"{peer}"')
+    cluster = f'cluster = {{ brokers = 1, fault_atlas = false, flush = "every-write", sync_latency = "500us"{cluster} }}'
+    run(args, f'name = "s"\nduration = "{seconds}s"\n{cluster}\n{tables}\nfault = [{listed}]', *flags)
+    found = lines(args, "output.jsonl" if kind == "app" else "history.jsonl")
+    return [line["time_s"] for line in found if line.get("event", line.get("text")).startswith("acknowledged")]
+
+
+def faults(args):
+    """Every machine fault holds up the peer of every kind of host, which works before it."""
+    shutil.copy(HERE / "store.py", args.work)
+    for kind in args.names or HOSTS:
+        slots = {SLOT * number: fault for number, fault in enumerate(HOSTS[kind][4].items(), 1)}
+        times = acknowledgements(args, kind, max(slots) + 5, "", [f'{{ at = "{at}s", {text} }}' for at, (_, text) in slots.items()])
+        for at, (name, _) in slots.items():
+            before, during = (
+                max(b - a for a, b in itertools.pairwise([start, *(time for time in times if start < time < end), end]))
+                for start, end in [(at - 1, at), (at, at + 5)]
+            )
+            print(f"{kind:<7} {name:<15} longest wait {before:.1f} s before, {during:.1f} s during", flush=True)
+            assert before < 0.5 < 1 <= during, f"{name} of {kind}"
+        if kind == "app":
+            assert len({line["text"] for line in lines(args, "output.jsonl")}) == 2, "the store has had two addresses"
+        # Each second, five requests of 1 kB are due.
+        count = sum(4 < time < 8 for time in acknowledgements(args, kind, 8, ', machine_bandwidth = "3kB/s"', []))
+        print(f"{kind:<7} {'network card':<15} {count} answers in 4 s", flush=True)
+        assert 0 < count <= 14, f"network card of {kind}"
+
+
+TABLE = "CREATE TABLE t (id int);"
+# For each server: its `init`, how to add a row and to count them, and settings that keep and that may lose a committed row.
+SERVERS = {
+    "postgres": (TABLE, "psql -Xqc 'INSERT INTO t VALUES (1)'", "psql -XAtc 'SELECT count(*) FROM t'", [], ["synchronous_commit=off"]),
+    "mariadb": (TABLE, "mariadb -uroot app -e 'INSERT INTO t VALUES (1)'", "mariadb -uroot app -Ne 'SELECT count(*) FROM t'", [], ["innodb_flush_log_at_trx_commit=2"]),
+    "redis": ("SET t 0", "redis-cli -u $REDIS_URL INCR t", "redis-cli -u $DB_URL GET t", ["appendonly=yes", "appendfsync=always"], []),
+}
+
+
+def databases(args):
+    """A power loss takes committed rows only from a server that does not sync them."""
+    for server in args.names or SERVERS:
+        init, add, count, safe, unsafe = SERVERS[server]
+        (args.work / "init").write_text(init + "\n")
+        script = f'sleep 1.1; n=0; while timeout 0.5 {add}; do n=$((n + 1)); sleep 0.03; done; sleep 5; echo "rows: $({count}) $n"'
+        for config in [safe, unsafe]:
+            scenario = f"""name = "s"
+                duration = "9s"
+                cluster = {{ brokers = 1 }}
+                app = [{{ name = "db", server = "{server}", init = "init", config = {json.dumps(config)} }},
+                       {{ name = "user", command = ["sh", "-c", {json.dumps(script)}] }}]
+                fault = [{{ at = "1520ms", crash = {{ broker = "app:db", power = "lost" }}, restart_after = "1s" }}]"""
+            run(args, scenario, "--check-determinism")
+            rows, committed = next(map(int, line["text"].split()[1:]) for line in lines(args, "output.jsonl") if line["text"].startswith("rows: "))
+            print(f"{server:<9} keeps {rows} of {committed} committed rows with {config or 'its defaults'}", flush=True)
+            assert committed > 0 and (rows >= committed) == (config is safe)
+
+
+def examples(args):
+    """The shop and Debezium hold, and each seed repeats."""
+    shutil.copytree(REPO / "scenarios/examples/shop", args.work, dirs_exist_ok=True)
+    for name, seed in itertools.product(args.names or ["shop", "debezium"], range(args.seeds)):
+        said = run(args, (args.work / f"{name}.toml").read_text(), "--check-determinism", *(KAFKA if args.kafka else []), seed=seed)
+        assert "app db lost power" in said, said
+        print(next(line for line in said.splitlines() if line.startswith("PASS")), flush=True)
+
+
+FIELDS = {
+    "id": ("string", None),
+    "amount": ("long", None),
+    "price": ("double", -1.5),
+    "note": (["null", "string"], "gr\u00fcn"),
+    "state": ({"type": "enum", "name": "State", "symbols": ["NEW", "PAID"]}, "PAID"),
+    "parts": ({"type": "map", "values": {"type": "array", "items": "int"}}, {"a": [-300, 0], "b": []}),
+}
+
+
+def schemas(args):
+    """Other people's serializers read our input, and deliveries read their output."""
+    shutil.copy(HERE / "typed_relay.py", args.work)
+    fields = [{"name": name, "type": kind} for name, (kind, _) in FIELDS.items()]
+    (args.work / "order.avsc").write_text(json.dumps({"type": "record", "name": "Order", "fields": fields}))
+    (args.work / "text.proto").write_text('syntax = "proto3"; message Other {} message Text { string id = 1; }')
+    orders = [{**{name: value for name, (_, value) in FIELDS.items()}, "id": f"o{n}", "amount": 5 * n} for n in range(4)]
+    with open(args.work / "orders.csv", "w", newline="") as file:
+        csv.writer(file).writerows([["key", "value", "timestamp"], *(["", json.dumps(order), "2025-01-01T00:00:00Z"] for order in orders)])
+
+    def scenario(file, more, least=10):
+        is_avro, has_registry = file.endswith(".avsc"), "registry" in more
+        return f"""name = "s"
+            cluster = {{ brokers = 1 }}
+            topic = [{{ name = "in", partitions = 1 }}, {{ name = "out" }}]
+            app = [{{ name = "relay", command = ["{INSTALLED}/registry/python/bin/python", "typed_relay.py", "{file}"] }}]
+            workload = [{{ kind = "producer", topic = "in", serializer = "json", rate = "5/s", {'file = "orders.csv"' if is_avro else 'for = "1s"'} }}]
+            {more}
+            [[schema]]
+            topic = "in"
+            file = "{file}"
+            {"" if is_avro else 'message = "Text"'}
+            [[delivery]]
+            from = "in"
+            to = "out"
+            match = "json:id"
+            match_output = "json:{"value" if has_registry else "id"}"
+            {f'filter = "json:amount >= {least}"' if is_avro else ""}"""
+
+    of_output = '[[schema]]\ntopic = "out"\nfile = "text.proto"\nmessage = "Text"'
+    run(args, scenario("order.avsc", of_output))
+    assert [json.loads(line["text"]) for line in lines(args, "output.jsonl") if line["text"].startswith("{")] == orders[2:]
+    assert "at-least-once" in run(args, scenario("order.avsc", of_output, least=5), codes=[VIOLATED])
+    said = run(args, scenario("order.avsc", 'registry_outage = [{ nth = 1, for = "200ms" }]'), "--check-determinism")
+    assert "no registry outage" not in said, said
+    run(args, scenario("text.proto", "serve = { registry = true }"))
+
+
+def main():
+    parts = {part.__name__: part for part in [faults, databases, examples, schemas]}
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("tribunal", type=lambda path: Path(path).resolve())
+    parser.add_argument("work", type=lambda path: Path(path).resolve())
+    parser.add_argument("part", choices=parts)
+    parser.add_argument("names", nargs="*", help="the hosts, servers or examples; by default all")
+    parser.add_argument("--seeds", type=int, default=10, help="for `examples`")
+    parser.add_argument("--kafka", action="store_true", help="runs `examples` on Apache Kafka")
+    args = parser.parse_args()
+    args.work /= args.part
+    shutil.rmtree(args.work, ignore_errors=True)
+    args.work.mkdir(parents=True)
+    parts[args.part](args)
+    print(f"{args.part}: passed")
+
+
+if __name__ == "__main__":
+    sys.exit(main())
