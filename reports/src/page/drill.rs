@@ -16,6 +16,8 @@ pub struct DrillPage<'p> {
     columns: &'p [&'p str],
     rows: String,
     risks: String,
+    unranked: Vec<String>,
+    sound: Vec<String>,
     remarks: String,
     has_warning: bool,
 }
@@ -28,6 +30,8 @@ impl<'p> DrillPage<'p> {
             columns,
             rows: String::new(),
             risks: String::new(),
+            unranked: Vec::new(),
+            sound: Vec::new(),
             remarks: String::new(),
             has_warning: false,
         }
@@ -35,12 +39,27 @@ impl<'p> DrillPage<'p> {
 
     /// Adds a risk after the graver ones. Each line has a label.
     pub fn risk(&mut self, title: &str, lines: &[(&str, String)]) {
-        self.risks += &format!("<li>{}</li>", labelled(title, lines));
+        self.linked_risk(title, lines, &[]);
+    }
+
+    /// As [`DrillPage::risk`], with the text and the path of each link.
+    pub fn linked_risk(&mut self, title: &str, lines: &[(&str, String)], links: &[(&str, &Path)]) {
+        self.risks += &format!("<li>{}</li>", labelled(title, lines, links));
+    }
+
+    /// Adds a paragraph to the risks that has no rank.
+    pub fn unranked_risk(&mut self, text: &str) {
+        self.unranked.push(text.to_owned());
+    }
+
+    /// Gives the next row the figures of the sound cluster, one for each column.
+    pub fn compare_with(&mut self, figures: Vec<String>) {
+        self.sound = figures;
     }
 
     /// Adds a result that is no risk, and has no rank.
     pub fn remark(&mut self, title: &str, lines: &[(&str, String)]) {
-        self.remarks += &labelled(title, lines);
+        self.remarks += &labelled(title, lines, &[]);
     }
 
     /// Gives a verdict that is not bad the colour of a warning.
@@ -68,11 +87,18 @@ impl<'p> DrillPage<'p> {
             format!("<td class=\"{class}\" data-column=\"{}\">{}</td>", escaped(column), escaped(text))
         };
         let cells: String = self.columns.iter().zip(figures).map(cell).collect();
+        let sound = String::from_iter(
+            self.columns.iter().zip(self.sound.drain(..)).map(|(column, text)| cell((column, &(text, false)))),
+        );
+        let (height, sound) = match sound.is_empty() {
+            true => (2, sound),
+            false => (3, format!("<tr class=\"sound\"><td>sound cluster</td>{sound}</tr>")),
+        };
         let [scenario, report] = [scenario, &run.join("report.html")].map(|path| escaped(&path.to_string_lossy()));
         let (title, span, remarks) = (escaped(title), self.columns.len() + 1, paragraphs(remarks));
         self.rows += &format!(
-            "<tbody><tr><th scope=\"row\">{title}</th>{cells}<td rowspan=\"2\" class=\"plot\">\
-             <a href=\"{report}\" aria-label=\"report: {title}\">{plot}</a></td></tr><tr><td colspan=\"{span}\">{remarks}\
+            "<tbody><tr><th scope=\"row\">{title}</th>{cells}<td rowspan=\"{height}\" class=\"plot\">\
+             <a href=\"{report}\" aria-label=\"report: {title}\">{plot}</a></td></tr>{sound}<tr><td colspan=\"{span}\">{remarks}\
              <p><a href=\"{report}\">report</a> · <a href=\"{scenario}\">scenario file</a></p></td></tr></tbody>"
         );
         Ok(())
@@ -105,22 +131,33 @@ impl<'p> DrillPage<'p> {
             columns.collect::<String>(),
             self.rows
         );
-        let risks = Section { id: "risks", title: "Risks", body: format!("<ol>{}</ol>", self.risks) };
-        let mut sections = Vec::from_iter((!self.risks.is_empty()).then_some(risks));
+        let mut sections = vec![Section { id: "failures", title: "Failures", body: table }];
+        if !self.risks.is_empty() || !self.unranked.is_empty() {
+            let body = format!("<ol>{}</ol>{}", self.risks, paragraphs(&self.unranked));
+            sections.push(Section { id: "risks", title: "Risks", body });
+        }
         sections.extend((!self.remarks.is_empty()).then_some(Section {
             id: "other",
             title: "Other results",
             body: self.remarks,
         }));
-        sections.push(Section { id: "failures", title: "Failures", body: table });
         sections.extend((!notes.is_empty()).then(|| Section { id: "notes", title: "Notes", body: paragraphs(notes) }));
         page_of_charts(&format!("Drill of {name}"), &head, &sections, &[])
     }
 }
 
-fn labelled(title: &str, lines: &[(&str, String)]) -> String {
+fn labelled(title: &str, lines: &[(&str, String)], links: &[(&str, &Path)]) -> String {
+    let link = |(text, path): &(&str, &Path)| {
+        format!("<a href=\"{}\">{}</a>", escaped(&path.to_string_lossy()), escaped(text))
+    };
+    let links = (!links.is_empty())
+        .then(|| format!("<dt>open</dt><dd>{}</dd>", Vec::from_iter(links.iter().map(link)).join(" · ")));
     let lines = lines.iter().map(|(label, text)| format!("<dt>{}</dt><dd>{}</dd>", escaped(label), escaped(text)));
-    format!("<div class=\"risk text\"><strong>{}</strong><dl>{}</dl></div>", escaped(title), String::from_iter(lines))
+    format!(
+        "<div class=\"risk text\"><strong>{}</strong><dl>{}</dl></div>",
+        escaped(title),
+        String::from_iter(lines.chain(links))
+    )
 }
 
 fn paragraphs(lines: &[String]) -> String {

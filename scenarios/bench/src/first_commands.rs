@@ -6,13 +6,15 @@ use std::{fs, io};
 use crate::long::cpu_of_children;
 use crate::{BenchError, Figure, Goal};
 
+/// Some settings are not Kafka's defaults, as in most clusters, so that the sound cluster needs runs of its own.
 const CLUSTER: &str = "name = 'six'\n\
-    cluster = { brokers = 6, racks = ['a', 'b', 'c', 'a', 'b', 'c'], settings = { 'min.insync.replicas' = 2 } }\n\
+    cluster = { brokers = 6, racks = ['a', 'b', 'c', 'a', 'b', 'c'], settings = { 'min.insync.replicas' = 2, \
+    'group.initial.rebalance.delay.ms' = 0, 'log.retention.hours' = 72 } }\n\
     topic = [{ name = 'orders', partitions = 30, replication = 3 }, { name = 'payments', partitions = 20, replication = 3 }]";
 
 /// Measures both commands, and tells each figure.
 pub fn measure(tell: &mut dyn FnMut(&Figure)) -> Result<(), BenchError> {
-    for (name, line, goal) in [("demo", "demo", 3.0), ("drill of 6 brokers and 50 partitions", "drill six.toml", 60.0)]
+    for (name, line, goal) in [("demo", "demo", 3.0), ("drill of 6 brokers and 50 partitions", "drill six.toml", 90.0)]
     {
         let seconds = cpu_seconds(line).map_err(|error| BenchError::Failed(format!("{name}: {error}")))?;
         tell(&Figure::new(name, "CPU seconds", vec![seconds], Some(Goal::AtMost(goal))));

@@ -18,6 +18,12 @@ pub struct Deployment {
     pub assumed: Vec<Aspect>,
     /// What its user cannot change.
     pub unchangeable: Vec<Aspect>,
+    /// Whether the dedicated controllers stand for ZooKeeper's servers; none is false.
+    pub zookeeper: Option<bool>,
+    /// Its risks that the scenario cannot show, a sentence each.
+    pub risks: Option<Vec<String>>,
+    /// Its other settings and features that the scenario lacks.
+    pub not_simulated: Option<Vec<String>>,
 }
 
 /// A part of a deployment.
@@ -49,7 +55,10 @@ tables! {
         v.key("release", "Its release of Kafka, which a drill names.", &mut this.release);
         v.key("ephemeral_brokers", "Ids of the brokers whose storage does not outlive their pod. A drill wipes their disks when it replaces the pod.", &mut this.ephemeral_brokers);
         v.key("assumed", "What an import has guessed: \"brokers\", \"broker-session\", \"controllers\", \"producers\", \"racks\" or \"topics\". A drill says which results depend on it.", &mut this.assumed);
-        v.key("unchangeable", "Those of the same that no remedy may change, as in a managed service.", &mut this.unchangeable);
+        v.key("unchangeable", "Those of the same that no remedy may change, as in a managed service. With \"racks\", a remedy adds equally many brokers to each rack.", &mut this.unchangeable);
+        v.key("zookeeper", "Whether the dedicated controllers stand for ZooKeeper's servers, and broker.session.timeout.ms for zookeeper.session.timeout.ms.", &mut this.zookeeper);
+        v.key("risks", "Risks that the scenario cannot show, a sentence each. A drill ranks them with those that it measures.", &mut this.risks);
+        v.key("not_simulated", "Other settings and features that the scenario lacks. A drill names them after its risks.", &mut this.not_simulated);
     };
 }
 

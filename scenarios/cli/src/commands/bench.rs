@@ -95,6 +95,7 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
     };
     let options = BenchOptions { rounds: args.rounds, references: !args.no_references, bugs: &[] };
     for &bench in benches {
+        super::progress::stage(format!("measuring {bench:?}"));
         if std::io::stderr().is_terminal() {
             eprintln!("measuring: {bench:?}, {} rounds …", args.rounds);
         }

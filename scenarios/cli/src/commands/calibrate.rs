@@ -171,6 +171,7 @@ fn measure(load: &Plan, brief: &Plan, world: &dyn World) -> Result<(Calibration,
     // The scenario's own latencies are in both worlds, and must not be fitted a second time.
     let (bare, plan) = (simulate(&with_probes(brief.clone()), times)?, with_probes(load.clone()));
     percentiles(&bare, None)?;
+    super::progress::stage("measuring the brokers".to_owned());
     eprintln!("measuring for {:.0} s; keep the machine idle", plan.duration.as_secs_f64());
     let real = operations(world, &plan)?;
     let probe = |n| Ok::<f64, Failure>(percentiles(&real, Some(n))?[0] - percentiles(&bare, Some(n))?[0]);
@@ -186,6 +187,7 @@ fn measure(load: &Plan, brief: &Plan, world: &dyn World) -> Result<(Calibration,
 
     // For each share of the service time that varies, bisection matches p50. The share that comes nearest at p75 wins.
     let mut fits = Vec::new();
+    super::progress::stage("fitting the simulated times".to_owned());
     for varying in [0.0, 0.5, 1.0] {
         let (mut low, mut high) = (0.0, most * 1.5);
         for _ in 0..8 {

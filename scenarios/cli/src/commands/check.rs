@@ -58,6 +58,7 @@ pub(super) fn check(args: &CheckArgs) -> Exit {
         let world = Arc::new(World::new(config.clone()));
         // The Explorer starts before the first state.
         print_line(format!("{}: http://{address}/#/steps/0 (end with ctrl-c)", config.name));
+        super::progress::stop();
         return match explore(world, address) {
             Ok(()) => Exit::AllHeld,
             Err(error) => {
@@ -91,6 +92,7 @@ fn one(config: &CheckConfig, text: &str, args: &CheckArgs) -> (Exit, String) {
     };
     let limit = args.limit.unwrap_or(config.limit);
     let search = Search { order, limit, time: args.time.map(Duration::from_secs) };
+    super::progress::stage(format!("checking {}, {order}", config.name));
     if human && std::io::stderr().is_terminal() {
         note(format!("checking {}, {order} …", config.name));
     }

@@ -1,13 +1,12 @@
 //! `tribunal hunt`.
 
-use std::io::IsTerminal;
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::ProgressBar;
 use tribunal_hunt::internal::Hunted;
 use tribunal_hunt::shrink;
 use tribunal_hunt::{HuntOptions, HuntReporter};
@@ -286,13 +285,7 @@ impl Progress {
                 budget_s: options.budget.map(|budget| budget.as_secs_f64()),
             }),
         }
-        let bar = match output.message_format {
-            MessageFormat::Human if std::io::stderr().is_terminal() => ProgressBar::new_spinner(),
-            _ => ProgressBar::hidden(),
-        };
-        bar.set_draw_target(ProgressDrawTarget::stderr());
-        let style = ProgressStyle::with_template("{spinner} {elapsed} {msg}");
-        bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_spinner()));
+        let bar = super::progress::spinner();
         Progress { output, bar, wants_reports }
     }
 }

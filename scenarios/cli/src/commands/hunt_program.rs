@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use clap::Args;
-use indicatif::{ProgressBar, ProgressStyle};
 use tribunal_language::Source;
 use tribunal_language::files::{self, LoadError};
 use tribunal_language::internal::Seeds;
@@ -134,9 +133,10 @@ pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>) -> Exit {
     let _reaper = Reaper::install(false);
     let _ = ctrlc::set_handler(|| INTERRUPTED.store(true, Ordering::Relaxed));
     let (is_human, is_simulated) = (output.message_format == MessageFormat::Human, chosen.deterministic().is_some());
-    let bar = if is_human { ProgressBar::new(1) } else { ProgressBar::hidden() };
-    let style = ProgressStyle::with_template("{bar:20} {pos}/{len} faults  {elapsed}  {wide_msg}");
-    bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+    let bar = super::progress::bar(1, "faults");
+    if !is_human {
+        bar.set_draw_target(indicatif::ProgressDrawTarget::hidden());
+    }
     bar.enable_steady_tick(Duration::from_millis(500));
     let (is_announced, shown) = (AtomicBool::new(false), AtomicUsize::new(0));
     let (warned, seen) = (AtomicUsize::new(0), AtomicUsize::new(0));

@@ -10,6 +10,7 @@ mod compose;
 mod container;
 mod describe;
 mod dockerfile;
+mod folder;
 mod helm;
 mod images;
 mod model;
@@ -47,7 +48,7 @@ pub(super) fn scenario(
     versions: Versions,
 ) -> Result<(String, String), String> {
     let mut reader = Reader { versions, ..Reader::default() };
-    let read = paths.iter().try_for_each(|path| reader.file(path)).and_then(|()| reader.finish());
+    let read = paths.iter().try_for_each(|path| reader.path(path)).and_then(|()| reader.finish());
     let mut deployment = read.map_err(|why| remarks::printable(&why))?;
     let cluster = clusters::choose(&mut deployment, chosen_cluster)?;
     write::scenario(name, cluster, deployment)
@@ -65,6 +66,13 @@ struct Reader {
 }
 
 impl Reader {
+    fn path(&mut self, path: &Path) -> Result<(), String> {
+        if !path.is_dir() {
+            return self.file(path);
+        }
+        folder::files(path, self.versions, &mut self.deployment.remarks)?.iter().try_for_each(|file| self.file(file))
+    }
+
     fn file(&mut self, path: &Path) -> Result<(), String> {
         let (shown, text) = (path.display().to_string(), read_text(path)?);
         let extension = path.extension().unwrap_or_default().to_string_lossy().to_lowercase();

@@ -19,16 +19,31 @@ pub(crate) struct ListArgs {
 #[derive(Debug, Args)]
 pub(crate) struct NewArgs {
     /// The scenario's name, or the path of its file
-    pub(crate) name: PathBuf,
+    #[arg(required_unless_present = "from")]
+    name: Option<PathBuf>,
     /// A compose file, Strimzi resources, Bitnami's Helm values, a broker's or client's .properties, or the output of
-    /// `kafka-topics --describe`, `kafka-configs --describe` or `aws kafka describe-cluster`; repeat it to combine them
-    #[arg(long, value_name = "FILE")]
-    pub(crate) from: Vec<PathBuf>,
+    /// `kafka-topics --describe`, `kafka-configs --describe` or `aws kafka describe-cluster`; several files, or a folder, are combined
+    #[arg(long, value_name = "PATH", num_args = 1..)]
+    from: Vec<PathBuf>,
     /// The cluster to import, if the files describe several
     #[arg(long, value_name = "NAME", requires = "from")]
     pub(crate) cluster: Option<String>,
     #[command(flatten)]
     pub(crate) versions: Versions,
+}
+
+impl NewArgs {
+    /// The name and the paths to import. In `new --from FILE NAME`, the parser takes the name for one more path.
+    pub(crate) fn name_and_paths(&self) -> Option<(PathBuf, Vec<PathBuf>)> {
+        let mut paths = self.from.clone();
+        let name = self.name.clone().or_else(|| {
+            let is_name =
+                |at: &usize| !paths[*at].is_file() || paths[*at].extension().is_some_and(|ending| ending == "toml");
+            let at = (1..paths.len()).filter(is_name).max_by_key(|at| !paths[*at].exists())?;
+            Some(paths.remove(at))
+        })?;
+        Some((name, paths))
+    }
 }
 
 #[derive(Debug, Args)]

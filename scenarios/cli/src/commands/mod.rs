@@ -26,10 +26,10 @@ mod json;
 mod list;
 mod lookup_args;
 mod manual;
-mod measure;
 mod merge;
 mod other_build;
 mod output;
+mod progress;
 mod recording;
 mod reference;
 #[cfg(feature = "registry")]
@@ -101,6 +101,13 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
         #[cfg(feature = "registry")]
         Command::Registry(_) => {}
         _ => tribunal_world::run::guard_memory(crate::allocator::out_of_memory),
+    }
+    // A server waits for its clients, which is no work.
+    match &command {
+        Command::Serve(_) if chosen.deterministic().is_none() => {}
+        #[cfg(feature = "registry")]
+        Command::Registry(_) => {}
+        _ => progress::start(),
     }
     let world = chosen.world();
     let exit = match command {
@@ -192,10 +199,7 @@ fn collect(
         MessageFormat::Json => Box::new(JsonReporter::new(std::io::stdout())),
     };
     if output.message_format == MessageFormat::Human {
-        // On a terminal the line replaces the progress bar, which is drawn again below it.
-        tribunal_world::run::show_progress(|line| {
-            eprintln!("{}{line}", if std::io::stderr().is_terminal() { "\r\x1b[K" } else { "" })
-        });
+        tribunal_world::run::show_progress(progress::line);
     }
     let mut reporter = ci::Collector { inner: reporter, cases };
     match execute(requests, options, world, &mut reporter) {
@@ -235,17 +239,19 @@ fn validate(args: &ValidateArgs) -> Exit {
 fn new(args: &NewArgs) -> Exit {
     /// File extensions of other formats. Other dots may be part of a name.
     const OTHER_FORMATS: [&str; 5] = ["json", "tml", "txt", "yaml", "yml"];
-    let mut path = args.name.clone();
+    let human = OutputArgs { message_format: MessageFormat::Human };
+    let Some((mut path, from)) = args.name_and_paths() else {
+        say_error("the scenario needs a name: tribunal new NAME --from PATH", human);
+        return Exit::Usage;
+    };
     if let Some(other) = path.extension().and_then(|extension| extension.to_str()).filter(|e| OTHER_FORMATS.contains(e))
     {
-        let human = OutputArgs { message_format: MessageFormat::Human };
         say_error(format!("scenario files are TOML: name it .toml and not .{other}, or leave the ending out"), human);
         return Exit::Usage;
     }
     if path.extension().is_none_or(|extension| extension != "toml") {
         path.as_mut_os_string().push(".toml");
     }
-    let human = OutputArgs { message_format: MessageFormat::Human };
     let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     let text = template(&name);
     let source = tribunal_language::Source::new(path.to_string_lossy(), text.clone());
@@ -253,10 +259,10 @@ fn new(args: &NewArgs) -> Exit {
         say_error(format!("`{name}` cannot be a scenario's name: lower case letters, digits and dashes only"), human);
         return Exit::Usage;
     }
-    let imported = if args.from.is_empty() {
+    let imported = if from.is_empty() {
         Ok((text, String::new()))
     } else {
-        import::scenario(&name, &args.from, args.cluster.as_deref(), args.versions)
+        import::scenario(&name, &from, args.cluster.as_deref(), args.versions)
     };
     let Ok((text, remarks)) = imported.map_err(|why| say_error(why, human)) else { return Exit::BadFile };
     match write_new(&path, &text) {

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use tribunal_drill::measure::save;
 use tribunal_language::files::LoadError;
 use tribunal_reports::words::list;
 use tribunal_world::internal::{RunRequest, Subject};
 
 use super::args::{MessageFormat, OutputArgs};
 use super::init;
-use super::measure::save;
 use super::output::{note, print_line};
 use super::select::{self, Selection, Wrong};
 

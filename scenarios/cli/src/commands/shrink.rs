@@ -1,12 +1,9 @@
 //! `tribunal shrink`.
 
-use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
-use indicatif::ProgressBar;
 use serde::Serialize;
 use tribunal_common::Bug;
 use tribunal_hunt::internal::{Shrunk, shrink_while};
@@ -22,9 +19,6 @@ use super::hunt_args::ShrinkArgs;
 use super::output::{note, print_line};
 use super::worlds::Chosen;
 use super::{Exit, complain, hunt_text, json, print, regressions, say_error, select};
-
-/// Without a terminal, progress is a line at this interval.
-const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Set by the first Ctrl-C or SIGTERM. The second one ends the process at once.
 pub(super) static INTERRUPTED: AtomicBool = AtomicBool::new(false);
@@ -45,7 +39,7 @@ pub(super) fn with_progress(
     max_runs: u64,
     world: &dyn World,
 ) -> Result<Option<Shrunk>, RunError> {
-    let (bar, last_line) = (ProgressBar::new_spinner(), Cell::new(Instant::now()));
+    let bar = super::progress::spinner();
     let shrunk = shrink_while(plan, bugs, max_runs, world, &|runs, Size { faults, operations, .. }| {
         let text = format!(
             "shrinking: {} and {} after {}",
@@ -53,10 +47,6 @@ pub(super) fn with_progress(
             count(operations, "operation"),
             count(runs, "run")
         );
-        if bar.is_hidden() && last_line.get().elapsed() >= PROGRESS_INTERVAL {
-            last_line.set(Instant::now());
-            note(&text);
-        }
         bar.set_message(text + "; Ctrl-C saves this plan");
         bar.tick();
         if INTERRUPTED.load(Ordering::Relaxed) { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }

@@ -3,7 +3,6 @@
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
-use indicatif::{ProgressBar, ProgressDrawTarget};
 use serde::Serialize;
 use tribunal_hunt::internal::SweepRequest;
 use tribunal_hunt::sweep::SweepOutcome;
@@ -101,7 +100,7 @@ fn scenarios(paths: &[PathBuf], clients: &[Client]) -> Result<Vec<Scenario>, sel
 }
 
 fn one(request: &SweepRequest, args: &SweepArgs, world: &dyn World) -> Result<Exit, Box<dyn std::error::Error>> {
-    let bar = ProgressBar::with_draw_target(Some(request.runs()?), ProgressDrawTarget::stderr());
+    let bar = super::progress::bar(request.runs()?, "runs");
     let (outcome, notes) = request.run_with_notes(world, &|| bar.inc(1))?;
     bar.finish_and_clear();
     let page = outcome.comparison.write(&request.out, ReportOptions { png: args.png })?;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::ProgressBar;
 use tribunal_contract::Span;
 use tribunal_language::text::lines;
 use tribunal_reports::words::count;
@@ -66,9 +66,7 @@ impl TerminalReporter {
 impl Reporter for TerminalReporter {
     fn started(&mut self, runs: u64) {
         self.many = runs > MANY;
-        self.bar = ProgressBar::with_draw_target(Some(runs), ProgressDrawTarget::stderr());
-        let style = ProgressStyle::with_template("{bar:30} {pos}/{len} runs  {elapsed} {msg}");
-        self.bar.set_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()));
+        self.bar = super::progress::bar(runs, "runs");
     }
 
     fn run(&mut self, run: &RunOutcome) {

@@ -113,8 +113,8 @@ fn run_blocks(page: &str, folder: &str, is_selected: fn(&str) -> bool) {
                     let printed = out(&ran);
                     let must_fail =
                         shown.iter().any(|line| ["FAIL", "SHRINK", "error"].iter().any(|word| line.starts_with(word)));
-                    // Only a slow machine prints the progress of shrinking.
-                    let results: Vec<_> = printed.lines().filter(|line| !line.contains("shrinking: ")).collect();
+                    // Only a slow machine prints its progress.
+                    let results: Vec<_> = printed.lines().filter(|line| !line.starts_with("progress after ")).collect();
                     if ran.status.success() == must_fail || !output_matches(shown, &results) {
                         wrong.push(format!("$ {command}\n{printed}{}", ran.status));
                     }

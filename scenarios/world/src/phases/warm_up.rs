@@ -27,7 +27,8 @@ impl Run<'_> {
         if !is_prepared {
             self.await_brokers().await;
         }
-        let limit = self.kernel.now() + WARM_UP_LIMIT;
+        let allowed = self.time_to_start();
+        let limit = self.kernel.now() + allowed;
         while self.is_too_early_to_place() && self.kernel.now() < limit {
             if self.run_until(self.kernel.now() + STEP).await == Ran::Stopped {
                 return false;
@@ -50,7 +51,7 @@ impl Run<'_> {
                 break;
             }
             if self.kernel.now() >= limit {
-                let why = format!("the cluster is not up {WARM_UP_LIMIT:?} after it was started, before any fault");
+                let why = format!("the cluster is not up {allowed:?} after it was started, before any fault");
                 self.no_progress(why);
                 return false;
             }
@@ -76,6 +77,14 @@ impl Run<'_> {
         }
         self.looks.next_look = Some(self.zero + LOOK);
         true
+    }
+
+    /// An election begins after up to twice its timeout, and may have to be repeated. A heartbeat then unfences each broker.
+    fn time_to_start(&self) -> Span {
+        let cluster = &self.plan.cluster;
+        (cluster.election_timeout.times(2) + cluster.fetch_timeout + cluster.heartbeat_interval)
+            .times(4)
+            .max(WARM_UP_LIMIT)
     }
 
     /// Whether a topic would miss a broker or a rack, because the controller places replicas on the brokers that it knows.

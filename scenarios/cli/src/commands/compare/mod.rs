@@ -101,7 +101,9 @@ pub(super) fn compare(args: &CompareArgs, sim: Option<&dyn World>, chosen: &Chos
         return Exit::Failed;
     }
     let mut outcomes = Vec::new();
-    for runs in requests.chunk_by(|a, b| a.subject.path() == b.subject.path()) {
+    let scenarios = Vec::from_iter(requests.chunk_by(|a, b| a.subject.path() == b.subject.path()));
+    for (number, &runs) in (1..).zip(&scenarios) {
+        super::progress::stage(format!("comparing scenario {number} of {}", scenarios.len()));
         let mut comparison = Comparison {
             scenario: runs[0].subject.scenario(),
             path: runs[0].subject.path(),

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tribunal_checker::{CheckConfig, Order, SHIPPED, Search, Stopped};
+use tribunal_drill::measure::{Measured, measure, record, save};
 use tribunal_hunt::internal::shrink;
 use tribunal_language::command::CommandLine;
 use tribunal_language::internal::{Plan, Scenario, Source};
@@ -11,7 +12,6 @@ use tribunal_reports::thousands;
 use tribunal_reports::words::{count, duration};
 use tribunal_world::internal::{RunError, Verdict, World};
 
-use crate::commands::measure::{Measured, measure, record, save};
 use crate::commands::{Exit, print, say_error};
 
 const SCENARIO: &str = include_str!("orders.toml");

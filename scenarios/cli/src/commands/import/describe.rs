@@ -131,6 +131,7 @@ fn partition(topic: &str, line: &str, deployment: &mut Deployment) -> u32 {
         deployment.remarks.list("topics with replicas out of sync, which start in sync in the scenario", topic);
     }
     deployment.remarks.say("replicas are spread evenly over brokers and racks; the described assignment is not kept");
+    deployment.remarks.list(super::settings::NOT_SIMULATED, "the assignment of replicas");
     deployment.broker_ids.extend(&replicas);
     replicas.len() as u32
 }

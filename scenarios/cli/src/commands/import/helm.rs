@@ -40,6 +40,10 @@ const COMMON: &str = "affinity args auth broker clusterDomain clusterId command 
     zookeeper";
 
 impl Values {
+    pub(super) fn is_empty(&self) -> bool {
+        self.paths.is_empty()
+    }
+
     /// Returns whether the document has values of the chart, at its top or as the subchart `kafka`.
     /// `is_expected` says that the user has named the chart's version.
     pub(super) fn add(&mut self, path: &str, document: &Yaml, is_expected: bool) -> bool {

@@ -37,6 +37,8 @@ pub(super) struct Cluster {
     pub(super) is_partial: bool,
     /// Whether it is known to use ZooKeeper, even if no node has `zookeeper.connect`.
     pub(super) has_zookeeper: bool,
+    /// The number of ZooKeeper's servers, if the files give it otherwise than by `zookeeper.connect`.
+    pub(super) zookeepers: Option<u32>,
     /// The error that asks for what the files leave open. It matters only if this cluster is chosen.
     pub(super) question: Option<String>,
     pub(super) topics: Vec<Topic>,

@@ -9,8 +9,8 @@ use super::remarks::Remarks;
 use super::version::Version;
 use super::yaml::Yaml;
 
-/// What Amazon operates by itself.
-const MANAGED: [Aspect; 2] = [Aspect::BrokerSession, Aspect::Controllers];
+/// What Amazon operates by itself, or fixes when it creates a cluster.
+const MANAGED: [Aspect; 3] = [Aspect::BrokerSession, Aspect::Controllers, Aspect::Racks];
 
 #[derive(Default)]
 pub(super) struct Outputs {
@@ -160,10 +160,11 @@ fn cluster(path: &str, name: &str, info: &Yaml) -> Result<Cluster, String> {
     brokers.racks = if zones.is_empty() { Racks::Zones } else { Racks::Named(zones) };
     cluster.nodes.push(brokers);
     cluster.remarks.unchangeable.extend(MANAGED);
+    cluster.remarks.assume(Aspect::Controllers, "MSK does not show its controllers, so three are assumed");
     if version.contains("kraft") {
-        cluster.remarks.assume(Aspect::Controllers, "MSK does not show its controllers, so three are assumed");
         cluster.nodes.push(Node { count: 3, role: Role::Controller, ..Node::new(name, Entries::default()) });
     } else {
+        cluster.zookeepers = Some(3);
         cluster.has_zookeeper = get(info, "ZookeeperConnectString").is_set() || version.starts_with(['1', '2', '3']);
     }
     Ok(cluster)

@@ -4,14 +4,19 @@
 
 use tribunal_common::settings::items;
 use tribunal_contract::SortedSet;
+use tribunal_language::internal::Aspect;
 
 use super::model::{Cluster, Node, Role, is_unresolved};
 use super::remarks::{Remarks, counted};
 
+pub(super) const EPHEMERAL: &str =
+    "the cluster's metadata is on ephemeral storage, so every topic is lost if these pods are replaced together";
+
 #[derive(Clone, Copy)]
 pub(super) enum Quorum {
     Unknown,
-    ZooKeeper,
+    /// With the number of its servers.
+    ZooKeeper(u32),
     KRaft {
         combined: u32,
         dedicated: u32,
@@ -32,7 +37,7 @@ impl Quorum {
         let has = |name| cluster.nodes.iter().any(|node| node.settings.has_any(name));
         let listed = combined.saturating_add(dedicated);
         if listed == 0 && (cluster.has_zookeeper || has("zookeeper.connect") && !has("process.roles")) {
-            return Quorum::ZooKeeper;
+            return Quorum::ZooKeeper(cluster.zookeepers.unwrap_or_else(|| connected_servers(cluster, remarks)).max(1));
         }
         let mut voters = longest(cluster, "controller.quorum.voters", remarks);
         let is_static = !voters.is_empty();
@@ -78,6 +83,16 @@ impl Quorum {
         }
         if combined == 0 && dedicated == 0 { Quorum::Unknown } else { Quorum::KRaft { combined, dedicated, unlisted } }
     }
+}
+
+/// A broker cannot use the servers of an ensemble that it has no address of.
+fn connected_servers(cluster: &Cluster, remarks: &mut Remarks) -> u32 {
+    let lists = || cluster.nodes.iter().filter_map(|node| node.settings.get("zookeeper.connect"));
+    let servers = lists().map(|list| items(list).count()).max().unwrap_or(1);
+    if servers == 1 && (cluster.is_partial || lists().all(|list| is_unresolved(list) || list.contains('.'))) {
+        remarks.assume(Aspect::Controllers, "the files give at most one address of ZooKeeper, so one server is assumed; `dedicated_controllers` sets their number");
+    }
+    servers as u32
 }
 
 /// The longest list that the nodes have for a setting.

@@ -10,6 +10,8 @@ pub(super) struct Remarks {
     pub(super) assumed: SortedSet<Aspect>,
     /// What the provider or the operator does not let its users set.
     pub(super) unchangeable: SortedSet<Aspect>,
+    /// The sentences that name a risk which the scenario cannot show.
+    risks: SortedSet<String>,
 }
 
 impl Remarks {
@@ -26,7 +28,23 @@ impl Remarks {
         self.sentences.entry(heading.into()).or_default().insert(name.into());
     }
 
+    /// As `list`, where the real cluster is less safe than the scenario.
+    pub(super) fn risk(&mut self, heading: &str, name: impl Into<String>) {
+        self.risks.insert(heading.to_owned());
+        self.list(heading, name);
+    }
+
+    pub(super) fn risks(&self) -> Vec<String> {
+        self.risks.iter().map(|heading| format!("{heading}: {}", joined(&self.sentences[heading], 6))).collect()
+    }
+
+    /// The names that are listed under a heading.
+    pub(super) fn listed(&self, heading: &str) -> Vec<String> {
+        self.sentences.get(heading).into_iter().flatten().map(|name| printable(name)).collect()
+    }
+
     pub(super) fn extend(&mut self, other: &Remarks) {
+        self.risks.extend(other.risks.iter().cloned());
         self.assumed.extend(&other.assumed);
         self.unchangeable.extend(&other.unchangeable);
         for (heading, names) in &other.sentences {

@@ -16,6 +16,10 @@ pub(super) const UNRESOLVED: &str = "left out, because a variable gives the valu
 /// The settings that give the topology.
 const SHAPE: &str = "broker.rack controller.quorum.bootstrap.servers controller.quorum.voters process.roles";
 
+/// The settings with which a lower number, or `true`, loses more records.
+const OF_DURABILITY: &str = "default.replication.factor min.insync.replicas offsets.topic.replication.factor \
+    transaction.state.log.min.isr transaction.state.log.replication.factor unclean.leader.election.enable";
+
 /// Words in the names of settings for addresses, folders, security, monitoring and the JVM.
 const HARMLESS: &str = "acl advertised auth authorizer bootstrap certificate connect deserializer dir dirs host hostname id jmx kraft \
     license listener listeners log4j metric metrics opts password passwords port principal registry sasl security \
@@ -36,9 +40,6 @@ pub(super) fn merge(into: &mut Entries, from: &Entries, scope: Scope, remarks: &
 /// The one set of settings that all simulated brokers have. Those in `all` win.
 pub(super) fn of_brokers(mut all: Entries, cluster: &Cluster, deployment: &mut Deployment) -> Entries {
     let Deployment { reported, reported_defaults, single_nodes, remarks, .. } = deployment;
-    for entries in reported.values().chain([&*reported_defaults]) {
-        merge(&mut all, entries, Scope::Broker, remarks);
-    }
     let is_of_controllers = |name: &str| {
         ["auto.leader.", "broker.session.", "controller.", "leader.imbalance.", "unclean."]
             .iter()
@@ -46,15 +47,34 @@ pub(super) fn of_brokers(mut all: Entries, cluster: &Cluster, deployment: &mut D
     };
     let reads =
         |node: &Node, name: &str| if is_of_controllers(name) { node.role != Role::Broker } else { node.is_broker() };
+    let nodes = || cluster.nodes.iter().chain(&*single_nodes);
+    for (id, entries) in &*reported {
+        // A broker that is no controller reports its own value of a controller's setting, which nothing uses.
+        let votes = nodes().any(|node| node.id() == Some(*id) && node.role != Role::Broker);
+        let is_overruled = |name: &str| {
+            !votes && is_of_controllers(name) && nodes().any(|node| reads(node, name) && node.settings.has_any(name))
+        };
+        let mut used = entries.clone();
+        used.0.retain(|name, _| !is_overruled(name));
+        merge(&mut all, &used, Scope::Broker, remarks);
+    }
+    merge(&mut all, reported_defaults, Scope::Broker, remarks);
+    for name in OF_DURABILITY.split(' ') {
+        let readers = cluster.nodes.iter().filter(|node| reads(node, name));
+        if let Some(weakest) = weakest(name, readers).filter(|_| !all.has_any(name)) {
+            all.0.insert(name.to_owned(), weakest);
+        }
+    }
     for is_read in [true, false] {
-        for node in cluster.nodes.iter().chain(&*single_nodes) {
+        for node in nodes() {
             let mut own = node.settings.clone();
             own.0.retain(|name, _| reads(node, name) == is_read);
             merge(&mut all, &own, Scope::Broker, remarks);
         }
     }
     for (name, _) in all.0.iter().filter(|(name, entry)| Scope::Broker.uses(name, &entry.value) == Ok(true)) {
-        let (with, without): (Vec<_>, Vec<_>) = cluster.nodes.iter().partition(|node| node.settings.has_any(name));
+        let (mut with, without): (Vec<_>, Vec<_>) = cluster.nodes.iter().partition(|node| node.settings.has_any(name));
+        with.retain(|node| node.settings.get(name) == all.get(name));
         let reporting = reported.values().filter(|entries| entries.has_any(name)).count();
         if !with.is_empty() && without.iter().any(|node| reads(node, name)) || (1..reported.len()).contains(&reporting)
         {
@@ -71,6 +91,16 @@ pub(super) fn of_brokers(mut all: Entries, cluster: &Cluster, deployment: &mut D
     all
 }
 
+/// The least durable value among nodes of which some set it. The others have the default of their image, or Kafka's.
+fn weakest<'n>(name: &str, nodes: impl Iterator<Item = &'n Node> + Clone) -> Option<Entry> {
+    nodes.clone().find(|node| node.settings.has_any(name))?;
+    let default = Entry { value: settings::broker(name)?.default?.to_owned(), place: "Kafka's default".to_owned() };
+    let values = nodes.map(|node| node.settings.0.get(name).or(node.defaults.0.get(name)).unwrap_or(&default));
+    values
+        .min_by_key(|entry| (!entry.value.eq_ignore_ascii_case("true"), entry.value.parse().unwrap_or(u32::MAX)))
+        .cloned()
+}
+
 fn placed(name: &str, entry: &Entry) -> String {
     if entry.place.starts_with(name) { entry.place.clone() } else { format!("{name} ({})", entry.place) }
 }
@@ -81,6 +111,8 @@ pub(super) struct Filter {
     pub(super) remarks: Remarks,
     /// The settings that cannot affect a result.
     pub(super) ignored: SortedSet<String>,
+    /// Those whose value a scenario cannot have.
+    pub(super) unusable: SortedSet<String>,
     /// The mistake in each scenario that was tried. Thousands of topics share a few sets of settings.
     tried: SortedMap<String, Option<String>>,
 }
@@ -138,6 +170,7 @@ impl Filter {
     }
 
     fn unusable(&mut self, name: &str, entry: &Entry, why: &str) {
+        self.unusable.insert(name.to_owned());
         self.remarks.list(format!("left out, because a scenario cannot use the value ({why})"), placed(name, entry));
     }
 

@@ -68,6 +68,11 @@ impl Resource {
 }
 
 impl Resources {
+    /// Whether there are Kubernetes resources, and none of them is Strimzi's.
+    pub(super) fn are_foreign(&self) -> bool {
+        self.all.is_empty() && !self.others.is_empty()
+    }
+
     pub(super) fn add(&mut self, path: &str, document: &Yaml) {
         let (kind, version) = (document["kind"].text().unwrap_or_default(), document["apiVersion"].text());
         if kind.ends_with("List") || kind == "Template" {
@@ -249,6 +254,7 @@ fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, String> 
             volumes.iter().chain([&spec["storage"]]).any(|volume| volume["type"].text() == Some("ephemeral"));
         if volumes.len() > 1 {
             cluster.remarks.list("Tribunal's brokers have one disk each, unlike those of", name);
+            cluster.remarks.list(super::settings::NOT_SIMULATED, "several disks in a broker");
         }
         let template = |key: &str| {
             let own = &spec["template"];
@@ -265,6 +271,11 @@ fn cluster(members: &[&Resource], operator: Version) -> Result<Cluster, String> 
         });
     }
     cluster.has_zookeeper &= cluster.count(&[Role::Combined, Role::Controller]) == 0;
+    let zookeeper = &first.yaml["spec"]["zookeeper"];
+    cluster.zookeepers = zookeeper["replicas"].number();
+    if cluster.has_zookeeper && zookeeper["storage"]["type"].text() == Some("ephemeral") {
+        cluster.remarks.risk(super::quorum::EPHEMERAL, "ZooKeeper");
+    }
     cluster.is_partial = first.kind() == "KafkaTopic";
     Ok(cluster)
 }

@@ -13,6 +13,7 @@ pub(super) struct Topology {
     /// The voters that are brokers, and those that are not.
     pub(super) combined: u32,
     pub(super) dedicated: u32,
+    pub(super) has_zookeeper: bool,
     pub(super) racks: Vec<String>,
     pub(super) controller_racks: Vec<String>,
     pub(super) ephemeral_brokers: Vec<u32>,
@@ -51,15 +52,13 @@ impl Topology {
                 );
             }
             if node.role != Role::Broker {
-                remarks.list(
-                    "the simulated metadata log survives a restart, unlike that on the ephemeral storage of",
-                    &node.name,
-                );
+                remarks.risk(super::quorum::EPHEMERAL, &node.name);
             }
         }
         let ephemeral = (1..=brokers).zip(each_broker(cluster)).filter(|(_, node)| node.is_ephemeral);
         let ephemeral_brokers = ephemeral.map(|(id, _)| id).collect();
-        Topology { brokers, combined, dedicated, racks, controller_racks, ephemeral_brokers, summary }
+        let has_zookeeper = matches!(quorum, Quorum::ZooKeeper(_));
+        Topology { brokers, combined, dedicated, has_zookeeper, racks, controller_racks, ephemeral_brokers, summary }
     }
 }
 
@@ -94,14 +93,14 @@ fn voters(quorum: Quorum, brokers: u32, remarks: &mut Remarks) -> (u32, u32, Str
             remarks.assume(Aspect::Controllers, "the controllers are unknown, so three dedicated ones are assumed; if your brokers vote, write `controllers` for `dedicated_controllers`");
             (0, 3, "not in the files".to_owned())
         }
-        Quorum::ZooKeeper => {
-            remarks.unchangeable.extend([Aspect::BrokerSession, Aspect::Controllers]);
-            remarks.assumed.insert(Aspect::BrokerSession);
-            remarks.assume(
- Aspect::Controllers,               "ZooKeeper is not simulated: the scenario has three dedicated KRaft controllers. A crash is detected after \
-                 broker.session.timeout.ms (9 s by default), not zookeeper.session.timeout.ms (18 s)",
+        Quorum::ZooKeeper(servers) => {
+            // An operator that reserves KRaft's session timeout leaves ZooKeeper's to its users.
+            remarks.unchangeable.remove(&Aspect::BrokerSession);
+            remarks.say(
+                "ZooKeeper is not simulated: a dedicated KRaft controller stands for each of its servers, and \
+                 broker.session.timeout.ms for zookeeper.session.timeout.ms",
             );
-            (0, 3, "ZooKeeper".to_owned())
+            (0, servers, format!("ZooKeeper with {}", counted(servers, "server")))
         }
         Quorum::KRaft { combined, dedicated: 0, .. } => (combined, 0, format!("{combined}, on brokers")),
         Quorum::KRaft { combined: 0, dedicated, .. } => (0, dedicated, format!("{dedicated} dedicated")),

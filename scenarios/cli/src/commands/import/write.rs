@@ -4,15 +4,19 @@ use tribunal_contract::{SortedMap, SortedSet, StableSort};
 use tribunal_language::internal::{self, Aspect, Scenario, Source};
 use tribunal_language::settings::Scope;
 
-use super::model::{Cluster, Deployment, Entries, Topic};
+use super::model::{Cluster, Deployment, Entries, Entry, Topic};
 use super::remarks::{Remarks, counted, joined};
 use super::settings::{self, Filter};
 use super::topology::Topology;
+use super::version::Version;
 
 /// A scenario's limits. Of its 4 MiB, one is kept for everything but topics.
 const MAX_PARTITIONS: u32 = 10_000;
 const MAX_REPLICAS: u32 = 500_000;
 const MAX_TOPIC_BYTES: usize = 3 << 20;
+
+/// More than Kafka has settings.
+const MAX_NOT_SIMULATED: usize = 400;
 
 const FACTORS: [&str; 3] =
     ["default.replication.factor", "offsets.topic.replication.factor", "transaction.state.log.replication.factor"];
@@ -27,26 +31,34 @@ pub(super) fn scenario(
 ) -> Result<(String, String), String> {
     let mut topics = merge_topics(deployment.topics.drain(..).chain(cluster.topics.drain(..)), &mut deployment.remarks);
     let (internal, offsets_min_insync) = take_internal(&mut topics, &mut deployment.remarks);
-    let of_brokers = settings::of_brokers(internal, &cluster, &mut deployment);
+    let mut of_brokers = settings::of_brokers(internal, &cluster, &mut deployment);
     let factors = FACTORS.iter().chain(&["min.insync.replicas"]).filter_map(|name| of_brokers.number(name));
     let replication = factors.chain(topics.values().filter_map(|topic| topic.replication)).max().unwrap_or(0);
     let topology = Topology::of(&cluster, replication, &mut deployment);
     let release = super::release::remark(&cluster, &mut deployment);
+    if topology.has_zookeeper {
+        let default = if release.is_some_and(|release| !release.is_at_least(2, 5)) { "6000" } else { "18000" };
+        let default = Entry { value: default.to_owned(), place: "Kafka's default".to_owned() };
+        let session = of_brokers.0.remove("zookeeper.session.timeout.ms").unwrap_or(default);
+        of_brokers.0.insert("broker.session.timeout.ms".to_owned(), session);
+    }
     deployment.remarks.assumed.extend(topics.is_empty().then_some(Aspect::Topics));
     deployment.remarks.assumed.extend(deployment.producers.is_empty().then_some(Aspect::Producers));
-    let facts = internal::Deployment {
-        release: release.map(|release| release.to_string()),
-        ephemeral_brokers: topology.ephemeral_brokers.clone(),
-        assumed: deployment.remarks.assumed.iter().copied().collect(),
-        unchangeable: deployment.remarks.unchangeable.iter().copied().collect(),
-    };
     let mut summary = vec![format!("read: {}", joined(&deployment.sources, 20))];
     summary.extend(topology.summary.clone());
 
-    let mut writer =
-        Writer { topology, of_brokers, summary, text: String::new(), trial: String::new(), filter: Filter::default() };
+    let mut writer = Writer {
+        topology,
+        release,
+        of_brokers,
+        head: String::new(),
+        summary,
+        text: String::new(),
+        trial: String::new(),
+        filter: Filter::default(),
+    };
     writer.filter.remarks.extend(&deployment.remarks);
-    writer.cluster(offsets_min_insync, &facts);
+    writer.cluster(offsets_min_insync);
     let topic = writer.topics(topics.into_values().collect());
     writer.workloads(&topic, deployment);
     writer.finish(name, &topic)
@@ -110,6 +122,10 @@ struct Writer {
     topology: Topology,
     of_brokers: Entries,
     summary: Vec<String>,
+    release: Option<Version>,
+    /// The first keys of `[cluster]`. The key `deployment` follows them, and is known last.
+    head: String,
+    /// What follows that key.
     text: String,
     /// A small scenario with this cluster.
     trial: String,
@@ -117,7 +133,7 @@ struct Writer {
 }
 
 impl Writer {
-    fn cluster(&mut self, offsets_min_insync: Option<u32>, facts: &internal::Deployment) {
+    fn cluster(&mut self, offsets_min_insync: Option<u32>) {
         for name in FACTORS {
             if let Some(factor) = self.of_brokers.number(name).filter(|factor| *factor > self.topology.brokers) {
                 let factor = self.replication(name, factor);
@@ -132,25 +148,49 @@ impl Writer {
             text.extend((!racks.is_empty()).then(|| format!("{key} = {racks:?}\n")));
         }
         text += "fault_atlas = false # Faults happen as written, even if they lose data.\n";
-        if *facts != internal::Deployment::default() {
-            text += &format!(
-                "# For drills. Remove from `assumed` what you have corrected.\ndeployment = {}\n",
-                facts.to_toml()
-            );
-        }
         let replicas = self.of_brokers.number(FACTORS[1]).filter(|factor| *factor > 0);
         if replicas.is_none() && brokers < 3 {
             self.filter
                 .remarks
                 .say(format!("{} is {brokers} here; Kafka's default of 3 needs more brokers", FACTORS[1]));
+            let remarks = &mut self.filter.remarks;
+            // A managed service creates its internal topics to fit.
+            if !remarks.assumed.contains(&Aspect::Brokers) && !remarks.unchangeable.contains(&Aspect::Racks) {
+                remarks.risk("no consumer group can work, because Kafka cannot create __consumer_offsets with fewer brokers than its default", format!("{}=3", FACTORS[1]));
+            }
         }
         let least = self.min_insync("__consumer_offsets", offsets_min_insync, replicas.unwrap_or(brokers.min(3)));
         let settings = self.filter.table("cluster", Scope::Broker, &self.of_brokers, &format!("{TRIAL}{text}"));
         if offsets_min_insync.is_some() {
             text += &format!("offsets_min_insync = {least}\n");
         }
-        self.text = text + &settings;
-        self.trial = format!("{TRIAL}{}", self.text);
+        self.trial = format!("{TRIAL}{text}{settings}");
+        (self.head, self.text) = (text, settings);
+    }
+
+    /// The key `deployment`, unless it would be empty.
+    fn deployment(&self) -> String {
+        let remarks = &self.filter.remarks;
+        let mut lacking =
+            [settings::NOT_SIMULATED, settings::UNRESOLVED].map(|heading| remarks.listed(heading)).concat();
+        lacking.extend(self.filter.unusable.iter().cloned());
+        lacking.truncate(MAX_NOT_SIMULATED);
+        let facts = internal::Deployment {
+            release: self.release.map(|release| release.to_string()),
+            ephemeral_brokers: self.topology.ephemeral_brokers.clone(),
+            assumed: remarks.assumed.iter().copied().collect(),
+            unchangeable: remarks.unchangeable.iter().copied().collect(),
+            zookeeper: self.topology.has_zookeeper.then_some(true),
+            risks: Some(remarks.risks()).filter(|all| !all.is_empty()),
+            not_simulated: Some(lacking).filter(|all| !all.is_empty()),
+        };
+        if facts == internal::Deployment::default() {
+            return String::new();
+        }
+        format!(
+            "# For drills. Remove from `assumed` and `risks` what you have corrected.\ndeployment = {}\n",
+            facts.to_toml()
+        )
     }
 
     fn replication(&mut self, name: &str, factor: u32) -> u32 {
@@ -159,7 +199,7 @@ impl Writer {
             let heading = format!(
                 "replication is lowered to {brokers}, because Kafka creates no topic with more replicas than brokers"
             );
-            self.filter.remarks.list(heading, format!("{name} (from {factor})"));
+            self.filter.remarks.risk(&heading, format!("{name} (from {factor})"));
         }
         factor.min(brokers)
     }
@@ -168,10 +208,12 @@ impl Writer {
     fn min_insync(&mut self, name: &str, own: Option<u32>, replicas: u32) -> u32 {
         let least = own.or(self.of_brokers.number("min.insync.replicas")).unwrap_or(1);
         if least > replicas {
-            self.filter.remarks.list(
-                "min.insync.replicas is capped at the number of replicas, where older brokers refuse acks=all",
-                name,
-            );
+            let heading =
+                "min.insync.replicas is capped at the number of replicas, where older brokers refuse acks=all";
+            match self.release.map_or(self.topology.has_zookeeper, |release| !release.is_at_least(3, 7)) {
+                true => self.filter.remarks.risk(heading, name),
+                false => self.filter.remarks.list(heading, name),
+            }
         }
         least.min(replicas)
     }
@@ -182,12 +224,11 @@ impl Writer {
             ["num.partitions", FACTORS[0]].map(|name| self.of_brokers.number(name).filter(|number| *number > 0));
         let is_example = topics.is_empty();
         if is_example {
-            self.text += "\n# An example: replace it with your topics.";
-            let replication = replication.or(Some(self.topology.brokers.min(3)));
+            self.text += "\n# An example with the brokers' defaults: replace it with your topics.";
             topics.push(Topic {
                 name: "orders".to_owned(),
-                partitions: partitions.or(Some(3)),
-                replication,
+                partitions: partitions.or(Some(1)),
+                replication: replication.or(Some(1)),
                 ..Topic::default()
             });
         }
@@ -252,6 +293,7 @@ impl Writer {
                 counted(groups, "group")
             ),
         });
+        consumers.resize(consumers.len().max(1), Entries::default());
         // A scenario's group differs from Kafka's consumer in these two defaults.
         for (name, value) in [("auto.offset.reset", "latest"), ("enable.auto.commit", "true")] {
             for consumer in consumers.iter_mut().filter(|consumer| !consumer.has_any(name)) {
@@ -299,14 +341,14 @@ impl Writer {
     }
 
     fn finish(self, name: &str, topic: &str) -> Result<(String, String), String> {
+        let tables = format!("{}{}{}", self.head, self.deployment(), self.text);
         let mut lines = self.summary;
         lines.extend(self.filter.remarks.lines().map(|line| format!("note: {line}")));
         let comments: String = lines.iter().map(|line| comment(line)).collect();
         let text = format!(
-            "name = \"{name}\"\nabout = \"A leader crashes under this cluster's settings.\"\nduration = \"60s\"\n\n{comments}{}\n\
+            "name = \"{name}\"\nabout = \"A leader crashes under this cluster's settings.\"\nduration = \"60s\"\n\n{comments}{tables}\n\
              [[fault]]\nat = \"15s\"\ncrash = {{ broker = \"leader:{topic}/0\" }}\nrestart_after = \"20s\"\n\n\
-             [expect]\n# latency = {{ p50 = \"20ms\" }}\n# longest_outage = \"15s\"\n",
-            self.text
+             [expect]\n# latency = {{ p50 = \"20ms\" }}\n# longest_outage = \"15s\"\n"
         );
         Scenario::parse(Source::new(name, &*text))
             .map_err(|wrong| format!("these settings give no valid scenario, so none is written\n{wrong}"))?;

@@ -2,9 +2,7 @@
 
 use tribunal_common::FlushPolicy;
 use tribunal_contract::Span;
-use tribunal_language::internal::{
-    Acks, Aspect, Cluster, Commit, From, Group, Plan, Producer, Protocol, Topic, Workload,
-};
+use tribunal_language::internal::{Acks, Aspect, Cluster, From, Group, Plan, Producer, Protocol, Topic, Workload};
 use tribunal_reports::words::list;
 
 use super::Remedy;
@@ -16,10 +14,6 @@ const MIN_INSYNC: &str = "min.insync.replicas";
 pub enum Place {
     /// `[cluster]`.
     Cluster,
-    /// Its `settings`.
-    BrokerSettings,
-    /// Its `deployment`.
-    Deployment,
     /// The topic at this index.
     Topic(usize),
     /// The workload at this index.
@@ -37,8 +31,6 @@ pub struct Change {
     pub value: String,
     /// The change in Kafka's terms, without its places.
     pub text: String,
-    /// The broker setting from which these tables inherit the key, unless they have their own.
-    pub inherits: Option<&'static str>,
 }
 
 /// How far a remedy shortens a timeout.
@@ -51,7 +43,7 @@ pub enum Shorten {
 }
 
 /// The tables that a remedy looks at.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 pub struct Setup<'s> {
     /// The cluster.
     pub cluster: &'s Cluster,
@@ -59,34 +51,22 @@ pub struct Setup<'s> {
     pub topics: &'s [Topic],
     /// The workloads.
     pub workloads: &'s [Workload],
-    /// Whether a topic and its producers may be changed.
-    pub concerns: &'s dyn Fn(&str) -> bool,
-}
-
-impl std::fmt::Debug for Setup<'_> {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Setup").field("cluster", self.cluster).finish_non_exhaustive()
-    }
 }
 
 fn change(places: Vec<Place>, key: &'static str, value: impl ToString, text: impl Into<String>) -> Change {
-    Change { places, key, value: value.to_string(), text: text.into(), inherits: None }
+    Change { places, key, value: value.to_string(), text: text.into() }
 }
 
-fn inherited(places: Vec<Place>, key: &'static str, name: &'static str, value: &str) -> Change {
-    Change { inherits: Some(name), ..change(places, key, value, format!("{name}={value}")) }
+fn setting(places: Vec<Place>, key: &'static str, name: &'static str, value: &str) -> Change {
+    change(places, key, value, format!("{name}={value}"))
 }
 
 fn cluster_if(applies: bool) -> Vec<Place> {
     Vec::from_iter(applies.then_some(Place::Cluster))
 }
 
-fn broker_setting(applies: bool, name: &'static str, value: u32) -> Change {
-    change(Vec::from_iter(applies.then_some(Place::BrokerSettings)), name, value, format!("{name}={value}"))
-}
-
 impl Setup<'_> {
-    /// Empty if the remedy is in place, is a change of a program, or does not apply to this kind of cluster.
+    /// Empty if the remedy is in place, changes a program or the topology, or does not apply to this kind of cluster.
     pub fn changes(&self, remedy: Remedy, shorten: Shorten) -> Vec<Change> {
         let cluster = self.cluster;
         let mut all = match remedy {
@@ -94,35 +74,6 @@ impl Setup<'_> {
                 let weak = if remedy == Remedy::AcksAllForNone { Acks::None } else { Acks::Leader };
                 vec![change(self.producers(|own| own.acks == weak), "acks", "\"all\"", "acks=all")]
             }
-            Remedy::Idempotence => vec![
-                change(
-                    self.producers(|own| own.max_in_flight > 5),
-                    "max_in_flight",
-                    5,
-                    "max.in.flight.requests.per.connection=5",
-                ),
-                change(
-                    self.producers(|own| own.idempotent == Some(false)),
-                    "idempotent",
-                    true,
-                    "enable.idempotence=true",
-                ),
-            ],
-            Remedy::Retries => vec![
-                change(self.producers(|own| own.retries < i32::MAX as u32), "retries", i32::MAX, "retries=2147483647"),
-                change(
-                    self.producers(|own| own.delivery_timeout < Span::from_secs(120)),
-                    "delivery_timeout",
-                    "\"120s\"",
-                    "delivery.timeout.ms=120000",
-                ),
-            ],
-            Remedy::CommitAfterProcessing => vec![change(
-                self.groups(|own| own.commit == Commit::Before),
-                "commit",
-                "\"after\"",
-                "commits after processing",
-            )],
             Remedy::EarliestReset => vec![change(
                 self.groups(|own| own.from != From::Earliest),
                 "from",
@@ -131,24 +82,18 @@ impl Setup<'_> {
             )],
             Remedy::CleanElections => {
                 let unclean = self.topics(|topic| topic.unclean_election);
-                vec![inherited(unclean, "unclean_election", "unclean.leader.election.enable", "false")]
+                vec![setting(unclean, "unclean_election", "unclean.leader.election.enable", "false")]
             }
             Remedy::RaiseMinInsync => {
                 let low = self.topics(|topic| topic.min_insync < 2 && topic.replication > 2);
-                // On the brokers it would take the spare replica from a topic with fewer replicas.
-                let suits_all =
-                    self.topics.iter().all(|topic| topic.replication > 2) && cluster.offsets_replicas()[0] > 2;
-                vec![Change {
-                    inherits: suits_all.then_some(MIN_INSYNC),
-                    ..inherited(low, "min_insync", MIN_INSYNC, "2")
-                }]
+                vec![setting(low, "min_insync", MIN_INSYNC, "2")]
             }
             Remedy::LowerMinInsync => {
-                vec![inherited(self.topics(|topic| topic.min_insync > 2), "min_insync", MIN_INSYNC, "2")]
+                vec![setting(self.topics(|topic| topic.min_insync > 2), "min_insync", MIN_INSYNC, "2")]
             }
             Remedy::OffsetsMinInsync => {
                 let [replicas, least] = cluster.offsets_replicas();
-                vec![inherited(cluster_if(replicas > 2 && least != 2), "offsets_min_insync", MIN_INSYNC, "2")]
+                vec![setting(cluster_if(replicas > 2 && least != 2), "offsets_min_insync", MIN_INSYNC, "2")]
             }
             Remedy::ThreeReplicas => {
                 vec![change(self.topics(|topic| topic.replication < 3), "replication", 3, "replication factor 3")]
@@ -157,39 +102,6 @@ impl Setup<'_> {
                 let unflushed = self.topics(|topic| topic.flush.unwrap_or(cluster.flush) != FlushPolicy::EveryWrite);
                 vec![change(unflushed, "flush", "\"every-write\"", "flush.messages=1")]
             }
-            Remedy::OffsetsReplicas => {
-                vec![self.replicate("offsets.topic.replication.factor", cluster.offsets_replicas()[0])]
-            }
-            Remedy::TransactionReplicas => {
-                let [replicas, least] = cluster.transaction_replicas();
-                let factor = self.replicate("transaction.state.log.replication.factor", replicas);
-                vec![factor, broker_setting(least != 2, "transaction.state.log.min.isr", 2)]
-            }
-            Remedy::PersistentStorage => {
-                let places = Vec::from_iter((!cluster.ephemeral_brokers().is_empty()).then_some(Place::Deployment));
-                vec![change(places, "ephemeral_brokers", "[]", "persistent volumes for the brokers")]
-            }
-            Remedy::ThreeBrokers => {
-                vec![change(
-                    cluster_if(cluster.brokers < 3 && self.may_change(Aspect::Brokers)),
-                    "brokers",
-                    3,
-                    "3 brokers",
-                )]
-            }
-            Remedy::ThreeControllers => {
-                let places = cluster_if(cluster.voters() < 3 && self.may_change(Aspect::Controllers));
-                vec![match cluster.dedicated() {
-                    0 => change(places, "controllers", 3, "3 controllers"),
-                    _ => change(
-                        places,
-                        "dedicated_controllers",
-                        3u32.saturating_sub(cluster.controllers),
-                        "3 controllers",
-                    ),
-                }]
-            }
-            Remedy::SpreadBrokers | Remedy::SpreadControllers => Vec::from_iter(self.spread(remedy)),
             _ => self.timeouts(remedy, shorten),
         };
         all.retain(|change| !change.places.is_empty());
@@ -202,15 +114,12 @@ impl Setup<'_> {
 
     fn topics(&self, applies: impl Fn(&Topic) -> bool) -> Vec<Place> {
         let all = self.topics.iter().enumerate().filter(|_| self.may_change(Aspect::Topics));
-        all.filter(|(_, topic)| (self.concerns)(&topic.name) && applies(topic))
-            .map(|(at, _)| Place::Topic(at))
-            .collect()
+        all.filter(|(_, topic)| applies(topic)).map(|(at, _)| Place::Topic(at)).collect()
     }
 
     fn producers(&self, applies: impl Fn(&Producer) -> bool) -> Vec<Place> {
         let all = self.workloads.iter().enumerate().filter(|_| self.may_change(Aspect::Producers));
-        let fits =
-            |one: &Workload| matches!(one, Workload::Producer(own) if (self.concerns)(&own.topic) && applies(own));
+        let fits = |one: &Workload| matches!(one, Workload::Producer(own) if applies(own));
         all.filter(|(_, one)| fits(one)).map(|(at, _)| Place::Workload(at)).collect()
     }
 
@@ -218,48 +127,6 @@ impl Setup<'_> {
         let all =
             self.workloads.iter().enumerate().filter(|(_, one)| matches!(one, Workload::Group(own) if applies(own)));
         all.map(|(at, _)| Place::Workload(at)).collect()
-    }
-
-    fn replicate(&self, name: &'static str, replicas: u32) -> Change {
-        match self.cluster.internal_replication {
-            Some(_) => change(
-                cluster_if(replicas < 3),
-                "internal_replication",
-                3,
-                "replication factor 3 for the internal topics",
-            ),
-            None => broker_setting(replicas < 3, name, 3),
-        }
-    }
-
-    fn spread(&self, remedy: Remedy) -> Option<Change> {
-        let (cluster, mut zones) = (self.cluster, self.cluster.rack_names());
-        zones.first()?;
-        zones.extend(["added-1", "added-2"].into_iter().take(3usize.saturating_sub(zones.len())));
-        let racks = |nodes: u32| Vec::from_iter(zones.iter().copied().cycle().take(nodes as usize));
-        let text = |who: &str, nodes: u32| format!("{who} spread over {} zones", zones.len().min(nodes as usize));
-        if remedy == Remedy::SpreadControllers && cluster.dedicated() > 0 {
-            let racks = racks(cluster.dedicated());
-            let is_new = !cluster.dedicated_ids().filter_map(|id| cluster.rack_of(id)).eq(racks.iter().copied());
-            let places = cluster_if(is_new && self.may_change(Aspect::Controllers));
-            return Some(change(
-                places,
-                "controller_racks",
-                format!("{racks:?}"),
-                text("controllers", cluster.dedicated()),
-            ));
-        }
-        let racks = racks(cluster.brokers);
-        let in_zone = |zone: &&str| cluster.racks.iter().filter(|rack| rack == zone).count();
-        let is_even = zones.iter().map(in_zone).all(|brokers| brokers >= racks.len() / zones.len());
-        let helps = cluster.racks != racks && (remedy == Remedy::SpreadControllers || !is_even);
-        let who = if cluster.controllers > 0 { "brokers and controllers" } else { "brokers" };
-        Some(change(
-            cluster_if(helps && self.may_change(Aspect::Racks)),
-            "racks",
-            format!("{racks:?}"),
-            text(who, cluster.brokers),
-        ))
     }
 
     fn timeouts(&self, remedy: Remedy, shorten: Shorten) -> Vec<Change> {
@@ -334,7 +201,7 @@ impl Setup<'_> {
                     Workload::Group(_) => "groups",
                     Workload::Consumer(_) | Workload::Registry(_) => "consumers",
                 },
-                Place::Cluster | Place::BrokerSettings | Place::Deployment => return None,
+                Place::Cluster => return None,
             };
             names.extend((!names.contains(&name)).then_some(name));
         }
@@ -348,11 +215,6 @@ impl Change {
         let (key, value) = (self.key, &self.value);
         self.places.iter().try_for_each(|place| match *place {
             Place::Cluster => plan.cluster.set_key(key, value),
-            Place::BrokerSettings => {
-                plan.cluster.settings.set(key, value);
-                Ok(())
-            }
-            Place::Deployment => plan.cluster.deployment.get_or_insert_default().set_key(key, value),
             Place::Topic(at) => plan.topics[at].set_key(key, value),
             Place::Workload(at) => match &mut plan.workloads[at] {
                 Workload::Consumer(own) => own.set_key(key, value),

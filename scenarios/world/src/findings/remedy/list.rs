@@ -51,7 +51,8 @@ remedies! {
     OffsetsRetention: "the group's offsets expired while it had no member"
         => "raise offsets.retention.minutes";
     PersistentStorage: "a broker's storage did not outlive its pod"
-        => "use persistent volumes";
+        => "use persistent volumes",
+        but "a StatefulSet or node pool cannot change its storage, so the partitions must move to a new one";
     RaiseMinInsync: "the ISR had shrunk to the leader, so acks=all waited for nobody"
         => "set min.insync.replicas=2 with replication factor 3",
         but "writes stop while two of three replicas are away";
@@ -69,7 +70,8 @@ remedies! {
     ThreeBrokers: "the cluster has too few brokers for three replicas"
         => "run 3 brokers";
     ThreeControllers: "a majority of the controllers is away, so no leader can be elected"
-        => "run 3 or 5 controllers";
+        => "run 3 or 5 controllers",
+        but "a static quorum cannot be resized while it runs";
     ThreeReplicas: "a partition has no spare replica"
         => "use replication factor 3",
         but "an existing topic gets its new replicas only by a reassignment";

@@ -29,9 +29,8 @@ pub(super) const NOT_READ: &str = "left out, because this version of the chart d
 /// Fails for values that this version refuses.
 pub(super) fn cluster(path: &str, values: &Yaml, chart: Version) -> Result<Cluster, String> {
     let has_kraft = chart.major >= 32 || values["kraft"]["enabled"].flag().unwrap_or(chart.major >= 22);
-    let has_zookeeper = chart.major < 32
-        && (values["zookeeper"]["enabled"].flag().unwrap_or(chart.major < 22)
-            || values["externalZookeeper"]["servers"].is_set());
+    let has_own_zookeeper = values["zookeeper"]["enabled"].flag().unwrap_or(chart.major < 22);
+    let has_zookeeper = chart.major < 32 && (has_own_zookeeper || values["externalZookeeper"]["servers"].is_set());
     let is_on = |pool: &str, key: &str| values[pool][key].flag() == Some(true);
     let is_migrating = ["broker", "controller"].iter().any(|pool| is_on(pool, "zookeeperMigrationMode"));
     let refusal = |what: &str| {
@@ -50,6 +49,16 @@ pub(super) fn cluster(path: &str, values: &Yaml, chart: Version) -> Result<Clust
         controllers.into_iter().chain([(level("broker."), Role::Broker, 0)]).collect()
     };
     let mut cluster = Cluster { has_zookeeper: !has_kraft, ..Cluster::default() };
+    if !has_kraft && has_own_zookeeper {
+        cluster.zookeepers = values["zookeeper"]["replicaCount"].number().or(Some(1));
+        if values["zookeeper"]["persistence"]["enabled"].flag() == Some(false) {
+            cluster.remarks.risk(super::super::quorum::EPHEMERAL, "ZooKeeper");
+        }
+    } else {
+        // A single address may be that of a Kubernetes service with several servers.
+        let servers = values["externalZookeeper"]["servers"].texts().join(",").split(',').count();
+        cluster.zookeepers = (servers > 1).then_some(servers as u32);
+    }
     for (own, role, default) in pools {
         let pool = Pool { path, chart, top: values, own };
         let count = pool.count(default, &mut cluster.remarks)?;

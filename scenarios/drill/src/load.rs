@@ -5,9 +5,9 @@ use tribunal_contract::Span;
 use tribunal_language::internal::{Acks, Group, Producer, SCHEMAS, Scenario, Workload};
 use tribunal_reports::words::list;
 
-use super::base::{Base, Origin};
-use super::draft::{Draft, seconds, set, table};
-use super::failures::ADDED_TRANSACTIONS;
+use crate::base::{Base, Origin};
+use crate::draft::{Draft, seconds, set, table};
+use crate::failures::ADDED_TRANSACTIONS;
 
 /// Records per second of all producers, unless the partitions are more. An outage is exact to the time between two records.
 const RATE: f64 = 30.0;
@@ -16,12 +16,12 @@ const KEYS: i64 = 1_000_000;
 /// With one of these keys, the rate decides the result.
 const DEPENDS_ON_RATE: &str = "bandwidth calibration consumer_lag disk_throughput machine_bandwidth processing";
 /// The keys that describe a client, as opposed to its load.
-const CLIENT_KEYS: &str = "acks assignor batch_size commit commit_interval delivery_timeout fetch_max_wait heartbeat_interval \
+const CLIENT_KEYS: &str = "acks assignor batch_size commit commit_interval delivery_timeout fetch_max_wait from heartbeat_interval \
     idempotent isolation linger max_in_flight max_poll_interval max_poll_records metadata_max_age protocol request_timeout retries \
     retry_backoff session_timeout settings settings_file static";
 
 /// Whether a pipeline, listener or registry writes this topic, so that its checks allow no other producer.
-pub(super) fn is_reserved(workloads: &[Workload], topic: &str) -> bool {
+pub(crate) fn is_reserved(workloads: &[Workload], topic: &str) -> bool {
     workloads.iter().any(|workload| match workload {
         Workload::Group(group) => {
             let is_derived = |own: &String| topic != own && topic.starts_with(own);
@@ -32,14 +32,14 @@ pub(super) fn is_reserved(workloads: &[Workload], topic: &str) -> bool {
     })
 }
 
-pub(super) fn producers(workloads: &[Workload]) -> impl Iterator<Item = (usize, &Producer)> {
+pub(crate) fn producers(workloads: &[Workload]) -> impl Iterator<Item = (usize, &Producer)> {
     workloads.iter().enumerate().filter_map(|(at, workload)| match workload {
         Workload::Producer(producer) => Some((at, producer)),
         _ => None,
     })
 }
 
-pub(super) fn groups(scenario: &Scenario) -> impl Iterator<Item = (usize, &Group)> {
+pub(crate) fn groups(scenario: &Scenario) -> impl Iterator<Item = (usize, &Group)> {
     scenario.workloads.iter().enumerate().filter_map(|(at, workload)| match workload {
         Workload::Group(group) => Some((at, group)),
         _ => None,
@@ -47,7 +47,7 @@ pub(super) fn groups(scenario: &Scenario) -> impl Iterator<Item = (usize, &Group
 }
 
 /// The weakest `acks` of a topic's producers, unless that is `all`. A topic that a large cluster leaves out has the first producer's.
-pub(super) fn weak_acks(scenario: &Scenario, topic: &str) -> Option<Acks> {
+pub(crate) fn weak_acks(scenario: &Scenario, topic: &str) -> Option<Acks> {
     let is_kept = scenario.topics.iter().any(|kept| kept.name == topic);
     let own = producers(&scenario.workloads)
         .enumerate()
@@ -56,7 +56,7 @@ pub(super) fn weak_acks(scenario: &Scenario, topic: &str) -> Option<Acks> {
 }
 
 /// The longest that a client waits for a response.
-pub(super) fn request_timeout(scenario: &Scenario) -> Span {
+pub(crate) fn request_timeout(scenario: &Scenario) -> Span {
     let timeouts = scenario.workloads.iter().map(|workload| match workload {
         Workload::Producer(producer) => producer.request_timeout,
         Workload::Consumer(consumer) => consumer.request_timeout,
@@ -67,7 +67,7 @@ pub(super) fn request_timeout(scenario: &Scenario) -> Span {
 }
 
 /// Adds a transactional producer, on a topic that outlasts the crash of a broker.
-pub(super) fn add_transactions(draft: &mut Draft, scenario: &Scenario) {
+pub(crate) fn add_transactions(draft: &mut Draft, scenario: &Scenario) {
     let (name, replicas) = (ADDED_TRANSACTIONS, i64::from(scenario.cluster.brokers.min(3)));
     // The file of an earlier drill has it already.
     if scenario.topics.iter().all(|topic| topic.name != name) {
@@ -84,14 +84,7 @@ fn is_steady(producer: &Producer) -> bool {
     producer.file.is_none() && producer.at.is_none()
 }
 
-pub(super) fn add(base: &mut Base, origin: Origin, is_whole: bool) {
-    // The import's example group commits after every poll, which is not Kafka's default.
-    for (at, _) in groups(&base.scenario).filter(|_| origin == Origin::Imported) {
-        let group = &mut base.draft.workloads[at];
-        if !group.contains_key("settings") {
-            group.get_or_insert("commit", "auto");
-        }
-    }
+pub(crate) fn add(base: &mut Base, origin: Origin, is_whole: bool) {
     let mut notes = Vec::new();
     notes.extend(run_throughout(base));
     if !is_whole {
@@ -126,13 +119,14 @@ fn run_throughout(base: &mut Base) -> Option<String> {
     is_changed.then(|| "the workloads run throughout each failure, whatever their `start` and `for`".to_owned())
 }
 
-/// The second by which the groups have formed. The initial delay starts again when a second member joins.
-pub(super) fn start(scenario: &Scenario) -> u64 {
-    scenario.cluster.rebalance_delay.times(2).as_millis() / 1_000 + 2
+/// The second by which the groups have formed. The initial delay starts again when a second member joins. The sound
+/// cluster has Kafka's delay of 3 s.
+pub(crate) fn start(scenario: &Scenario) -> u64 {
+    scenario.cluster.rebalance_delay.max(Span::from_secs(3)).times(2).as_millis() / 1_000 + 2
 }
 
 /// Keeps the start of the cluster and its groups out of the figures and objectives.
-pub(super) fn start_after_groups(base: &mut Base) {
+pub(crate) fn start_after_groups(base: &mut Base) {
     for (at, _) in producers(&base.scenario.workloads) {
         base.draft.workloads[at].insert("start", seconds(start(&base.scenario)).into());
     }
@@ -203,7 +197,10 @@ fn add_group(base: &mut Base, origin: Origin) -> Option<String> {
         }
         _ => {
             let topics = Array::from_iter(unread.iter().copied());
-            let own = table! { "kind" => "group", "group" => "drill-readers", "topics" => topics, "commit" => "auto" };
+            let mut own = table! { "kind" => "group", "group" => "drill-readers", "topics" => topics };
+            if like.is_none() {
+                set(&mut own, table! { "commit" => "auto", "from" => "latest" });
+            }
             let table = workload(base, own, like);
             base.draft.workloads.push(table);
         }

@@ -11,20 +11,18 @@ use tribunal_world::internal::{
 };
 
 /// A run with its figures.
-pub(super) struct Measured {
-    pub(super) run: RunOutcome,
+#[non_exhaustive]
+pub struct Measured {
+    /// Its verdict and violations.
+    pub run: RunOutcome,
     /// Empty if the run ended early.
-    pub(super) figures: KeyFigures,
-    pub(super) topics: BTreeMap<String, TopicFigures>,
+    pub figures: KeyFigures,
+    /// The figures of each topic.
+    pub topics: BTreeMap<String, TopicFigures>,
 }
 
 /// Writes a run folder below `out` only for real brokers, whose run cannot be repeated.
-pub(super) fn measure(
-    scenario: &Arc<Scenario>,
-    seed: u64,
-    world: &dyn World,
-    out: &Path,
-) -> Result<Measured, RunError> {
+pub fn measure(scenario: &Arc<Scenario>, seed: u64, world: &dyn World, out: &Path) -> Result<Measured, RunError> {
     if world.runs_in_real_time() {
         return record(scenario, seed, world, out);
     }
@@ -38,7 +36,7 @@ pub(super) fn measure(
 }
 
 /// Writes a run folder with its report below `out`.
-pub(super) fn record(scenario: &Arc<Scenario>, seed: u64, world: &dyn World, out: &Path) -> Result<Measured, RunError> {
+pub fn record(scenario: &Arc<Scenario>, seed: u64, world: &dyn World, out: &Path) -> Result<Measured, RunError> {
     let request = RunRequest { subject: Subject::Seed(scenario.clone(), seed), recorded: None, required: false };
     let mut kept = Kept::default();
     execute(&[request], &RunOptions { report: true, ..RunOptions::quiet(out.to_owned()) }, world, &mut kept)?;
@@ -47,7 +45,7 @@ pub(super) fn record(scenario: &Arc<Scenario>, seed: u64, world: &dyn World, out
 }
 
 /// Writes a file and the folders above it.
-pub(super) fn save(path: &Path, text: &str) -> Result<(), RunError> {
+pub fn save(path: &Path, text: &str) -> Result<(), RunError> {
     let written = path.parent().map_or(Ok(()), std::fs::create_dir_all).and_then(|()| std::fs::write(path, text));
     written.map_err(|error| RunError::new(format!("{}: {error}", path.display())))
 }

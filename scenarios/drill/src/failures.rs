@@ -4,14 +4,17 @@ use clap::ValueEnum;
 use tribunal_contract::StableSort;
 use tribunal_language::internal::{Commit, Scenario, Topic};
 
-use super::causes::Cause;
-use super::load::{groups, producers, weak_acks};
+use crate::causes::Cause;
+use crate::load::{groups, producers, weak_acks};
 
 /// The topic and the transactional id with which a drill tries transactions if the user's clients have none.
-pub(super) const ADDED_TRANSACTIONS: &str = "drill-transactions";
+pub(crate) const ADDED_TRANSACTIONS: &str = "drill-transactions";
 
+/// A kind of failure. `docs/drill-failures.md` describes each one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Kind {
+#[expect(missing_docs, reason = "clap would print a line for each variant in the help")]
+#[non_exhaustive]
+pub enum Kind {
     BrokerCrash,
     BrokerIsolated,
     BrokerPause,
@@ -33,18 +36,20 @@ pub(super) enum Kind {
 
 /// One row of a drill.
 #[derive(Clone)]
-pub(super) struct Failure {
-    pub(super) kind: Kind,
+pub(crate) struct Failure {
+    pub(crate) kind: Kind,
     /// The name of its scenario and file.
-    pub(super) name: String,
-    pub(super) title: String,
-    pub(super) target: Target,
+    pub(crate) name: String,
+    pub(crate) title: String,
+    pub(crate) target: Target,
+    /// How many times as long as usual its faults last.
+    pub(crate) stretch: u64,
     /// Why the chosen world cannot inject it.
-    pub(super) refusal: Option<String>,
+    pub(crate) refusal: Option<String>,
 }
 
 #[derive(Clone, PartialEq)]
-pub(super) enum Target {
+pub(crate) enum Target {
     /// A zone, in a cluster that has none.
     NoZone,
     Broker(u32),
@@ -61,12 +66,17 @@ pub(super) enum Target {
 
 impl Kind {
     /// Whether several replicas of a partition may be away, in different zones.
-    pub(super) fn hits_several(self) -> bool {
+    pub(crate) fn hits_several(self) -> bool {
         matches!(self, Kind::BrokerMaintenance | Kind::LaggingFollower | Kind::LossSearch)
     }
 
+    /// Whether a sound cluster may stop too.
+    pub(crate) fn may_stop(self) -> bool {
+        self.hits_several() || matches!(self, Kind::BrokerIsolated | Kind::ControllerMaintenance)
+    }
+
     /// Whether brokers are away without closing their connections.
-    pub(super) fn is_silent(self) -> bool {
+    pub(crate) fn is_silent(self) -> bool {
         matches!(self, Kind::BrokerPause | Kind::BrokerPowerLoss | Kind::ZoneLoss)
     }
 
@@ -92,7 +102,7 @@ impl Kind {
     }
 }
 
-pub(super) fn all(scenario: &Scenario) -> Vec<Failure> {
+pub(crate) fn all(scenario: &Scenario) -> Vec<Failure> {
     let mut all = Vec::new();
     for &kind in Kind::value_variants() {
         let word = kind.to_possible_value().expect("no kind is skipped").get_name().to_owned();
@@ -100,7 +110,7 @@ pub(super) fn all(scenario: &Scenario) -> Vec<Failure> {
             // The name of a rack or topic need not be a valid name of a scenario.
             let name =
                 if nth > 1 || matches!(target, Target::Zone(_)) { format!("{word}-{nth}") } else { word.clone() };
-            all.push(Failure { kind, name, title: kind.title(&who), target, refusal: None });
+            all.push(Failure { kind, name, title: kind.title(&who), target, stretch: 1, refusal: None });
         }
     }
     all
@@ -137,8 +147,7 @@ fn targets(kind: Kind, scenario: &Scenario) -> Vec<(Target, String)> {
         Kind::GroupCoordinatorCrash => return group_coordinators(scenario),
         Kind::TransactionCoordinatorCrash => return transaction_coordinators(scenario),
         Kind::LossSearch => {
-            let pairs = topics.iter().flat_map(|topic| Cause::ALLOW_LOSS.map(|cause| (cause, *topic)));
-            let allowed = pairs.filter(|(cause, topic)| cause.is_of(topic, scenario));
+            let allowed = topics.iter().flat_map(|topic| losses(scenario, topic).map(move |cause| (cause, topic)));
             return allowed
                 .map(|(cause, topic)| (Target::Loss(cause, topic.name.clone()), search_title(cause, &topic.name)))
                 .collect();
@@ -148,8 +157,26 @@ fn targets(kind: Kind, scenario: &Scenario) -> Vec<(Target, String)> {
     all
 }
 
+/// The losses that a topic's settings allow, each of which needs its own sequence of faults.
+fn losses(scenario: &Scenario, topic: &Topic) -> impl Iterator<Item = Cause> {
+    let is_replicated = topic.replication > 1;
+    let all = [
+        (Cause::OneReplica, !is_replicated),
+        (Cause::WeakAcks, is_replicated && weak_acks(scenario, &topic.name).is_some()),
+        (Cause::UncleanElections, is_replicated && topic.unclean_election),
+        (Cause::MinInsyncOne, is_replicated && topic.min_insync == 1),
+        (Cause::EphemeralStorage, scenario.cluster.ephemeral_brokers().len() >= topic.replication as usize),
+    ];
+    all.into_iter().filter_map(|(cause, is_allowed)| is_allowed.then_some(cause))
+}
+
+/// Whether a write needs every replica.
+pub(crate) fn has_no_spare([replicas, least]: [u32; 2]) -> bool {
+    replicas <= least
+}
+
 /// Whether failures do the same to both topics.
-pub(super) fn is_same_kind(scenario: &Scenario, a: &Topic, b: &Topic) -> bool {
+pub(crate) fn is_same_kind(scenario: &Scenario, a: &Topic, b: &Topic) -> bool {
     let kind = |topic: &Topic| {
         (topic.replication, topic.min_insync, topic.unclean_election, topic.flush, weak_acks(scenario, &topic.name))
     };
@@ -197,7 +224,7 @@ fn group_coordinators(scenario: &Scenario) -> Vec<(Target, String)> {
         }
     }
     // Members may read on without a coordinator while their leaders stay, but they cannot join again.
-    if scenario.cluster.brokers > 1 && Cause::OffsetsTopic.is_of_cluster(&scenario.cluster) {
+    if scenario.cluster.brokers > 1 && has_no_spare(scenario.cluster.offsets_replicas()) {
         let target = groups(scenario).next().map(|(_, group)| Target::CoordinatorAndMembers(group.group.clone()));
         all.extend(target.map(|target| (target, "the coordinator of restarting consumers".to_owned())));
     }
@@ -206,20 +233,20 @@ fn group_coordinators(scenario: &Scenario) -> Vec<(Target, String)> {
 
 fn transaction_coordinators(scenario: &Scenario) -> Vec<(Target, String)> {
     let own = producers(&scenario.workloads).find_map(|(_, producer)| producer.transactional_id.clone());
-    let is_weak = scenario.cluster.brokers > 1 && Cause::TransactionLog.is_of_cluster(&scenario.cluster);
+    let is_weak = scenario.cluster.brokers > 1 && has_no_spare(scenario.cluster.transaction_replicas());
     let id = own.or_else(|| (is_weak || has_transactions(scenario)).then(|| ADDED_TRANSACTIONS.to_owned()));
     Vec::from_iter(id.map(|id| (Target::Coordinator(id), "a transaction coordinator".to_owned())))
 }
 
 /// Whether the records of a topic are written or read in transactions.
-pub(super) fn is_transactional(scenario: &Scenario, topic: &String) -> bool {
+pub(crate) fn is_transactional(scenario: &Scenario, topic: &String) -> bool {
     producers(&scenario.workloads).any(|(_, own)| own.topic == *topic && own.transactional_id.is_some())
         || groups(scenario).any(|(_, own)| {
             own.commit == Commit::Transaction && own.topics.iter().chain(&own.to).any(|name| name == topic)
         })
 }
 
-pub(super) fn has_transactions(scenario: &Scenario) -> bool {
+pub(crate) fn has_transactions(scenario: &Scenario) -> bool {
     scenario.topics.iter().any(|topic| is_transactional(scenario, &topic.name))
 }
 

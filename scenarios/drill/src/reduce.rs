@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use tribunal_language::internal::{Topic, Workload};
 use tribunal_reports::words::{count, list};
 
-use super::base::{Base, Origin};
-use super::load::is_reserved;
+use crate::base::{Base, Origin};
+use crate::load::is_reserved;
 
 /// A cluster with more partitions is reduced.
 const MAX_PARTITIONS: u32 = 100;
 
 /// Keeps one topic of each kind. Topics are of one kind if they have the same replication and settings, and if either both or
 /// neither have a partition for every broker.
-pub(super) fn topics(base: &mut Base, origin: Origin) {
+pub(crate) fn topics(base: &mut Base, origin: Origin) {
     let Base { draft, scenario, notes, .. } = base;
     let partitions = |topics: &[Topic]| topics.iter().map(|topic| topic.partitions).sum::<u32>();
     let (brokers, before) = (scenario.cluster.brokers, (scenario.topics.len(), partitions(&scenario.topics)));

@@ -2,22 +2,23 @@
 
 use toml_edit::{ArrayOfTables, DocumentMut, InlineTable, Item, Value};
 use tribunal_language::internal::{Diagnostics, Scenario, Source};
+use tribunal_world::internal::Place;
 
 /// The tables of a scenario as they were written, so that a generated file has only the keys that somebody chose.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Draft {
+pub(crate) struct Draft {
     /// The keys outside any table.
-    pub(super) head: InlineTable,
-    pub(super) cluster: InlineTable,
-    pub(super) topics: Vec<InlineTable>,
-    pub(super) workloads: Vec<InlineTable>,
-    pub(super) faults: Vec<InlineTable>,
-    pub(super) expect: InlineTable,
+    pub(crate) head: InlineTable,
+    pub(crate) cluster: InlineTable,
+    pub(crate) topics: Vec<InlineTable>,
+    pub(crate) workloads: Vec<InlineTable>,
+    pub(crate) faults: Vec<InlineTable>,
+    pub(crate) expect: InlineTable,
 }
 
 impl Draft {
     /// The cluster, topics, workloads and expectations of a valid scenario.
-    pub(super) fn of(source: &Source) -> Draft {
+    pub(crate) fn of(source: &Source) -> Draft {
         let mut document: DocumentMut = source.text().parse().expect("a valid scenario is TOML");
         let mut tables = |key| match document.remove(key).map(Item::into_value) {
             Some(Ok(Value::Array(all))) => all.iter().filter_map(Value::as_inline_table).cloned().collect(),
@@ -34,14 +35,27 @@ impl Draft {
     }
 
     /// A table inside `[cluster]`.
-    pub(super) fn of_cluster(&mut self, key: &str) -> &mut InlineTable {
-        self.cluster
-            .get_or_insert(key, InlineTable::new())
-            .as_inline_table_mut()
-            .expect("a valid scenario has a table here")
+    pub(crate) fn of_cluster(&mut self, key: &str) -> &mut InlineTable {
+        inner(&mut self.cluster, key)
     }
 
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn table(&self, place: Place) -> &InlineTable {
+        match place {
+            Place::Cluster => &self.cluster,
+            Place::Topic(at) => &self.topics[at],
+            Place::Workload(at) => &self.workloads[at],
+        }
+    }
+
+    pub(crate) fn table_mut(&mut self, place: Place) -> &mut InlineTable {
+        match place {
+            Place::Cluster => &mut self.cluster,
+            Place::Topic(at) => &mut self.topics[at],
+            Place::Workload(at) => &mut self.workloads[at],
+        }
+    }
+
+    pub(crate) fn text(&self) -> String {
         let one = |table: &InlineTable| Item::Table(table.clone().into_table());
         let many = |tables: &[InlineTable]| {
             Item::ArrayOfTables(ArrayOfTables::from_iter(tables.iter().cloned().map(InlineTable::into_table)))
@@ -58,7 +72,7 @@ impl Draft {
     }
 
     /// `path` is the file's name in messages and printed commands.
-    pub(super) fn parse(&self, path: &str) -> Result<Scenario, Diagnostics> {
+    pub(crate) fn parse(&self, path: &str) -> Result<Scenario, Diagnostics> {
         let mut named = self.clone();
         named.head.get_or_insert("name", "drill");
         Scenario::parse(Source::new(path, named.text()))
@@ -71,13 +85,18 @@ macro_rules! table {
         toml_edit::InlineTable::from_iter([$(($key, toml_edit::Value::from($value))),*])
     };
 }
-pub(super) use table;
+pub(crate) use table;
+
+/// A table inside another one.
+pub(crate) fn inner<'t>(table: &'t mut InlineTable, key: &str) -> &'t mut InlineTable {
+    table.get_or_insert(key, InlineTable::new()).as_inline_table_mut().expect("a valid scenario has a table here")
+}
 
 /// Sets the keys of `keys` in a table.
-pub(super) fn set(table: &mut InlineTable, keys: InlineTable) {
+pub(crate) fn set(table: &mut InlineTable, keys: InlineTable) {
     keys.into_iter().for_each(|(key, value)| _ = table.insert(key, value));
 }
 
-pub(super) fn seconds(seconds: u64) -> String {
+pub(crate) fn seconds(seconds: u64) -> String {
     format!("{seconds}s")
 }

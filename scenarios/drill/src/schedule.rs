@@ -5,11 +5,10 @@ use tribunal_contract::Span;
 use tribunal_language::internal::{Scenario, Seeds};
 use tribunal_reports::Outage;
 
-use super::base::Base;
-use super::causes::Cause;
-use super::draft::{Draft, seconds, table};
-use super::failures::{ADDED_TRANSACTIONS, Failure, Kind, Target, has_transactions};
-use super::load::{self, groups, request_timeout};
+use crate::causes::Cause;
+use crate::draft::{Draft, seconds, table};
+use crate::failures::{ADDED_TRANSACTIONS, Failure, Kind, Target, has_transactions};
+use crate::load::{self, groups, request_timeout};
 
 /// Seconds that a process is down in a rolling restart, and from one stop to the next. That is no multiple of a usual heartbeat
 /// interval, or every stop would be noticed equally soon.
@@ -20,13 +19,15 @@ const REAL_RESTART: u64 = 30;
 const RECOVERY: u64 = 8;
 /// Seconds from a controlled shutdown to the next fault, in which the other replicas take records without it.
 const MAINTENANCE: u64 = 10;
+/// A fault waits for no timeout beyond this many seconds. A longer outage counts as a stop.
+const LONGEST_TIMEOUT: u64 = 360;
 /// A rolling restart of consumers ends after this many members of each group.
 const RESTARTED_MEMBERS: u32 = 5;
 /// The keys of `[expect]` that limit waits.
-pub(super) const OBJECTIVES: [&str; 6] =
+pub(crate) const OBJECTIVES: [&str; 6] =
     ["availability", "consumer_lag", "delivery_latency", "latency", "longest_outage", "rebalance_time"];
 
-pub(super) struct Schedule {
+pub(crate) struct Schedule {
     faults: Vec<InlineTable>,
     /// Seconds for which the target is away, or all targets of a double failure.
     down: u64,
@@ -61,8 +62,13 @@ impl Schedule {
         Schedule { faults: self.faults, ..last }
     }
 
+    /// The seconds of the whole run.
+    pub(crate) fn duration(&self) -> u64 {
+        self.end + self.rest + RECOVERY
+    }
+
     /// Whether only the end of the failure has ended an outage.
-    pub(super) fn is_stop(&self, kind: Kind, outage: &Outage) -> bool {
+    pub(crate) fn is_stop(&self, kind: Kind, outage: &Outage) -> bool {
         let (down, end) = (self.down as f64, self.end as f64);
         match kind {
             Kind::ConsumerRollingRestart => false,
@@ -73,9 +79,9 @@ impl Schedule {
     }
 }
 
-/// The times of a cluster's failures, in seconds.
-struct Times<'s> {
-    scenario: &'s Scenario,
+/// The times of a drill's failures, in seconds. Every variant of the cluster has the same, so that their figures can be compared.
+#[derive(Clone, Copy)]
+pub(crate) struct Pace {
     start: u64,
     /// A fault outlasts the timeouts that could end its outage, so that an outage which lasts as long has another cause.
     failover: u64,
@@ -85,6 +91,34 @@ struct Times<'s> {
     restart: u64,
     /// What a process needs to start.
     loading: u64,
+    session: u64,
+    replica_lag: u64,
+}
+
+impl Pace {
+    /// The times that suit both the user's cluster and the sound one.
+    pub(crate) fn of(both: [&Scenario; 2], has_real_brokers: bool) -> Pace {
+        let longest = |span: fn(&Scenario) -> Span| whole(span(both[0]).max(span(both[1]))).min(LONGEST_TIMEOUT);
+        let failover = longest(|Scenario { cluster, .. }| {
+            cluster.session_timeout.times(2) + cluster.fetch_timeout + cluster.election_timeout.times(4)
+        });
+        let replica_lag = longest(|one| one.cluster.replica_lag);
+        Pace {
+            // A JVM needs time to warm up.
+            start: load::start(both[0]) + if has_real_brokers { 12 } else { 4 },
+            failover,
+            silence: failover + longest(request_timeout).max(replica_lag),
+            restart: RESTART.0,
+            loading: if has_real_brokers { REAL_RESTART } else { both[0].cluster.start_time.map_or(0, whole) },
+            session: longest(|one| one.cluster.session_timeout),
+            replica_lag,
+        }
+    }
+}
+
+struct Times<'s> {
+    scenario: &'s Scenario,
+    pace: Pace,
 }
 
 fn whole(span: Span) -> u64 {
@@ -92,47 +126,39 @@ fn whole(span: Span) -> u64 {
 }
 
 impl Failure {
-    /// Its faults, `stretch` times as long as usual, or why it does not apply.
-    pub(super) fn schedule(
-        &self,
-        scenario: &Scenario,
-        has_real_brokers: bool,
-        stretch: u64,
-    ) -> Result<Schedule, String> {
-        let cluster = &scenario.cluster;
-        let failover =
-            whole(cluster.session_timeout.times(2) + cluster.fetch_timeout + cluster.election_timeout.times(4));
-        let times = Times {
-            scenario,
-            // A JVM needs time to warm up.
-            start: load::start(scenario) + if has_real_brokers { 12 } else { 4 },
-            failover: failover * stretch,
-            silence: (failover + whole(request_timeout(scenario).max(cluster.replica_lag))) * stretch,
-            restart: RESTART.0 * stretch,
-            loading: if has_real_brokers { REAL_RESTART } else { cluster.start_time.map_or(0, whole) },
-        };
+    /// Its faults, or why it does not apply.
+    pub(crate) fn schedule(&self, scenario: &Scenario, pace: Pace) -> Result<Schedule, String> {
+        let [failover, silence, restart] =
+            [pace.failover, pace.silence, pace.restart].map(|usual| usual * self.stretch);
+        let times = Times { scenario, pace: Pace { failover, silence, restart, ..pace } };
         let mut schedule = self.refusal.clone().map_or_else(|| times.of(self).map_err(str::to_owned), Err)?;
         // A wait for a transaction coordinator is measured only if a record is written after it.
         if self.kind == Kind::TransactionCoordinatorCrash || has_transactions(scenario) {
-            schedule.rest += times.loading + RECOVERY;
+            schedule.rest += pace.loading + RECOVERY;
         }
         Ok(schedule)
     }
 
     /// The failure's scenario file.
-    pub(super) fn draft(&self, schedule: &Schedule, base: &Base, seeds: Seeds) -> Draft {
+    pub(crate) fn draft(
+        &self,
+        schedule: &Schedule,
+        drill: &str,
+        (cluster, scenario): (&Draft, &Scenario),
+        seeds: Seeds,
+    ) -> Draft {
         let head = table! {
             "name" => &self.name,
-            "about" => format!("Drill of {}: {}.", base.name, self.title),
+            "about" => format!("Drill of {drill}: {}.", self.title),
             "seeds" => seeds.to_string(),
-            "duration" => seconds(schedule.end + schedule.rest + RECOVERY),
+            "duration" => seconds(schedule.duration()),
         };
-        let mut draft = Draft { head, faults: schedule.faults.clone(), ..base.draft.clone() };
+        let mut draft = Draft { head, faults: schedule.faults.clone(), ..cluster.clone() };
         if self.kind.hits_several() {
             draft.expect.retain(|key, _| !OBJECTIVES.contains(&key));
         }
         if matches!(&self.target, Target::Coordinator(id) if id == ADDED_TRANSACTIONS) {
-            load::add_transactions(&mut draft, &base.scenario);
+            load::add_transactions(&mut draft, scenario);
         }
         draft
     }
@@ -140,7 +166,7 @@ impl Failure {
 
 impl Times<'_> {
     fn of(&self, failure: &Failure) -> Result<Schedule, &'static str> {
-        let Times { scenario, start, failover, silence, .. } = *self;
+        let Times { scenario, pace: Pace { start, failover, silence, .. } } = *self;
         let broker = &match &failure.target {
             Target::NoZone => return Err("the brokers have no racks (broker.rack)"),
             Target::Broker(id) => format!("broker {id}"),
@@ -194,7 +220,7 @@ impl Times<'_> {
             Kind::BrokerMaintenance => self.maintenance(&follower()?, broker),
             Kind::LaggingFollower => {
                 // A leader looks for lagging followers twice within the limit.
-                let lag = whole(scenario.cluster.replica_lag) * 3 / 2 + 5;
+                let lag = self.pace.replica_lag * 3 / 2 + 5;
                 let sides = Array::from_iter([broker, &follower()?].map(|side| Array::from_iter([side])));
                 // Only a topic's longest outage is known, so a stop must outlast the wait for the follower.
                 Schedule::once(start, "partition", table! { "groups" => sides }, lag + 1).then(Schedule::of_broker(
@@ -209,14 +235,10 @@ impl Times<'_> {
 
     /// The follower returns first, so that the cluster must choose between it and waiting for a replica that is in sync.
     fn maintenance(&self, follower: &str, crashing: &str) -> Schedule {
-        let (at, down) = (self.start + MAINTENANCE, self.failover);
-        let rest = whole(self.scenario.cluster.session_timeout) + 6 + self.loading;
-        let both = Schedule::of_broker(self.start, "shutdown", follower, MAINTENANCE + down).then(Schedule::of_broker(
-            at,
-            "crash",
-            crashing,
-            down + rest,
-        ));
+        let (at, down) = (self.pace.start + MAINTENANCE, self.pace.failover);
+        let rest = self.pace.session + 6 + self.pace.loading;
+        let both = Schedule::of_broker(self.pace.start, "shutdown", follower, MAINTENANCE + down)
+            .then(Schedule::of_broker(at, "crash", crashing, down + rest));
         Schedule { down, end: at + down, rest, ..both }
     }
 
@@ -227,7 +249,7 @@ impl Times<'_> {
         if matches!(target, Target::Leader(_)) && cluster.broker_ids().all(|id| ephemeral.contains(&id)) {
             keys.insert("disk", "wiped".into());
         }
-        let mut schedule = Schedule::once(self.start, "crash", keys, self.silence);
+        let mut schedule = Schedule::once(self.pace.start, "crash", keys, self.pace.silence);
         for &id in ephemeral {
             if *target == Target::Broker(id)
                 || matches!(target, Target::Zone(zone) if cluster.rack_of(id) == Some(zone))
@@ -241,22 +263,22 @@ impl Times<'_> {
     fn restart_brokers(&self) -> Schedule {
         let (cluster, ephemeral) = (&self.scenario.cluster, self.scenario.cluster.ephemeral_brokers());
         let (down, mut every, mut faults) =
-            (self.restart, self.restart + RESTART.1 - RESTART.0 + self.loading, Vec::new());
+            (self.pace.restart, self.pace.restart + RESTART.1 - RESTART.0 + self.pace.loading, Vec::new());
         if ephemeral.is_empty() {
             let keys = table! { "every" => seconds(every), "down" => seconds(down) };
-            faults.push(table! { "at" => seconds(self.start), "rolling_restart" => keys });
+            faults.push(table! { "at" => seconds(self.pace.start), "rolling_restart" => keys });
         } else {
             // An operator waits until the empty broker has registered and copied its partitions.
-            every += whole(cluster.session_timeout);
+            every += self.pace.session;
             for id in cluster.broker_ids() {
-                let (at, broker) = (self.start + every * u64::from(id - 1), format!("broker {id}"));
+                let (at, broker) = (self.pace.start + every * u64::from(id - 1), format!("broker {id}"));
                 faults.extend(Schedule::of_broker(at, "shutdown", &broker, down).faults);
                 if ephemeral.contains(&id) {
                     faults.extend(Schedule::wipe(at + down - 1, &broker, 1).faults);
                 }
             }
         }
-        Schedule { faults, down, end: self.start + every * u64::from(cluster.brokers - 1) + down, rest: 0 }
+        Schedule { faults, down, end: self.pace.start + every * u64::from(cluster.brokers - 1) + down, rest: 0 }
     }
 
     fn restart_members(&self) -> Option<Schedule> {
@@ -265,15 +287,15 @@ impl Times<'_> {
             let (of, count) = (format!("members:{}", group.group), group.members.min(RESTARTED_MEMBERS));
             let keys =
                 table! { "of" => of, "count" => i64::from(count), "every" => seconds(every), "down" => seconds(down) };
-            faults.push(table! { "at" => seconds(self.start), "rolling_restart" => keys });
-            end = end.max(Some(self.start + every * u64::from(count - 1) + down));
+            faults.push(table! { "at" => seconds(self.pace.start), "rolling_restart" => keys });
+            end = end.max(Some(self.pace.start + every * u64::from(count - 1) + down));
         }
         Some(Schedule { faults, down, end: end?, rest: 0 })
     }
 
     /// The faults with which a cause is most likely to lose records.
     fn loss(&self, cause: Cause, topic: &str) -> Schedule {
-        let Times { start, failover, .. } = *self;
+        let Pace { start, failover, .. } = self.pace;
         let [leader, follower, followers, isr] =
             ["leader", "follower", "followers", "isr"].map(|role| format!("{role}:{topic}/0"));
         match cause {

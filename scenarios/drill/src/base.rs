@@ -2,37 +2,39 @@
 
 use std::path::Path;
 
-use tribunal_language::internal::{Diagnostics, Scenario, Source, Topic};
+use tribunal_language::internal::{Aspect, Diagnostics, Scenario, Source, Topic, Workload};
+use tribunal_reports::words::list;
+use tribunal_world::internal::Place;
 
-use super::draft::Draft;
-use super::schedule::OBJECTIVES;
-use super::{load, reduce};
+use crate::draft::Draft;
+use crate::risks::distinct;
+use crate::schedule::OBJECTIVES;
+use crate::{load, reduce};
 
 /// Where a scenario's workloads and faults come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Origin {
+#[non_exhaustive]
+pub enum Origin {
+    /// The user has written them.
     Written,
     /// They are examples, and only their client settings are the user's.
     Imported,
 }
 
-#[derive(Clone)]
-pub(super) struct Base {
-    pub(super) name: String,
-    pub(super) draft: Draft,
+pub(crate) struct Base {
+    pub(crate) name: String,
+    pub(crate) draft: Draft,
     /// The draft with its settings resolved. Topics and workloads have the same order in both.
-    pub(super) scenario: Scenario,
+    pub(crate) scenario: Scenario,
     /// The topics, with those that a large cluster leaves out.
-    pub(super) all_topics: Vec<Topic>,
+    pub(crate) all_topics: Vec<Topic>,
     /// Whatever differs from the user's input.
-    pub(super) notes: Vec<String>,
-    /// What the import has understood, assumed and left out.
-    pub(super) imported: Vec<String>,
+    pub(crate) notes: Vec<String>,
 }
 
 impl Base {
     /// With `is_whole`, a large cluster or load is not reduced.
-    pub(super) fn of(source: Source, origin: Origin, is_whole: bool) -> Result<Base, Diagnostics> {
+    pub(crate) fn of(source: Source, origin: Origin, is_whole: bool) -> Result<Base, Diagnostics> {
         // A drill brings its own load, so the file needs no workload.
         let scenario = Scenario::parse_for_apps(source.clone())?;
         let mut base = Base {
@@ -41,7 +43,6 @@ impl Base {
             all_topics: scenario.topics.clone(),
             scenario,
             notes: Vec::new(),
-            imported: Vec::new(),
         };
         if origin == Origin::Written {
             base.remove_own_faults();
@@ -55,7 +56,53 @@ impl Base {
         base.replicate_transaction_log();
         base.use_kafka_timeouts()?;
         load::start_after_groups(&mut base);
+        base.scenario = base.draft.parse(&base.scenario.path)?;
         Ok(base)
+    }
+
+    pub(crate) fn has_zookeeper(&self) -> bool {
+        self.scenario.cluster.deployment.iter().any(|known| known.zookeeper == Some(true))
+    }
+
+    /// What the user calls a member of the quorum.
+    pub(crate) fn voter(&self) -> &'static str {
+        if self.has_zookeeper() { "ZooKeeper server" } else { "controller" }
+    }
+
+    /// Whether the only topic is the import's example, which the user's cluster does not have.
+    pub(crate) fn has_example_topic(&self) -> bool {
+        self.all_topics.len() == 1
+            && self.scenario.cluster.deployment.iter().any(|known| known.assumed.contains(&Aspect::Topics))
+    }
+
+    /// Where the user sets a setting that these tables have, such as "for producers".
+    pub(crate) fn whose(&self, name: &str, places: &[Place]) -> String {
+        let is_of_controllers = name.starts_with("controller.") || name.starts_with("broker.session.");
+        let is_of_both = name.starts_with("unclean.") && self.scenario.cluster.dedicated() > 0 && !self.has_zookeeper();
+        let names = list(distinct(places.iter().map(|place| match *place {
+            Place::Cluster if is_of_controllers => "the controllers",
+            Place::Cluster if is_of_both && self.may_change(Aspect::Controllers) => "the brokers and controllers",
+            Place::Cluster => "the brokers",
+            Place::Topic(_) if self.has_example_topic() => "your topics",
+            Place::Topic(at) => &self.scenario.topics[at].name,
+            Place::Workload(at) => match self.scenario.workloads[at] {
+                Workload::Producer(_) => "producers",
+                Workload::Group(_) => "groups",
+                Workload::Consumer(_) | Workload::Registry(_) => "consumers",
+            },
+        })));
+        match places[0] {
+            Place::Cluster => format!("on {names}"),
+            Place::Topic(_) if self.all_topics.len() > self.scenario.topics.len() => {
+                format!("for {names} and the topics of that kind")
+            }
+            _ => format!("for {names}"),
+        }
+    }
+
+    /// Whether the user's platform lets a remedy change this part.
+    pub(crate) fn may_change(&self, aspect: Aspect) -> bool {
+        self.scenario.cluster.deployment.iter().all(|known| !known.unchangeable.contains(&aspect))
     }
 
     fn remove_own_faults(&mut self) {

@@ -1,0 +1,173 @@
+//! `tribunal drill`: its flags and its output. The crate `tribunal-drill` does the work.
+
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use clap::Args;
+use tribunal_drill::{Drill, Kind, Options, Origin, Outcome, Stops};
+use tribunal_language::files::{FileError, LoadError};
+use tribunal_language::{Seeds, Source, parse_seeds};
+use tribunal_reports::ReportError;
+use tribunal_reports::cases::{Case, Suite};
+use tribunal_reports::words::count;
+use tribunal_world::internal::{RunError, RunRequest, Subject};
+
+use super::args::{DEFAULT_OUT, MessageFormat, OutputArgs, parse_count};
+use super::hunt_args::MachineArgs;
+use super::select::{self, Wrong};
+use super::worlds::{Chosen, WorldArgs};
+use super::{Exit, ci, import, json, note, one_line, print, progress, say_error};
+
+/// The outcomes of all runs are in memory.
+const MAX_SEEDS: u64 = 1_000;
+
+#[derive(Debug, Args)]
+pub(crate) struct DrillArgs {
+    /// A scenario file with your cluster, topics, clients and objectives; its own faults are left out
+    #[arg(required_unless_present = "from", conflicts_with_all = ["from", "chart_version", "strimzi_version"])]
+    scenario: Option<PathBuf>,
+    /// The files that describe your cluster, or their folder, as for `new --from`
+    #[arg(long, value_name = "PATH", num_args = 1.., help_heading = "Selection")]
+    from: Vec<PathBuf>,
+    /// The cluster to take, if the files describe several
+    #[arg(long, value_name = "NAME", conflicts_with = "scenario", help_heading = "Selection")]
+    cluster: Option<String>,
+    /// Only these failures, separated by commas
+    #[arg(long, value_enum, value_name = "FAILURE", value_delimiter = ',', help_heading = "Selection")]
+    only: Vec<Kind>,
+    /// These seeds for each failure, the end not included [default: 0..3; 0..1 on Apache Kafka and other brokers in child processes]
+    #[arg(long, value_name = "A..B", value_parser = parse_seeds, help_heading = "Selection")]
+    seeds: Option<Seeds>,
+    /// Keep every topic, partition and rate, however long that takes
+    #[arg(long, help_heading = "Running")]
+    whole: bool,
+    /// Find the risks and their causes, but try no remedy
+    #[arg(long, help_heading = "Running")]
+    no_remedies: bool,
+    /// Exit with 100 if writes or consumers stop because of a risk; with `=any`, also if they stop by Kafka's design
+    #[arg(long, value_enum, value_name = "STOPS", num_args = 0..=1, require_equals = true, default_missing_value = "risk", help_heading = "Running")]
+    fail_on_stop: Option<Stops>,
+    /// Number of runs at a time [default: one for each core; at most 4 on Apache Kafka; 1 in real time]
+    #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
+    pub(super) jobs: Option<NonZeroUsize>,
+    /// Folder for the page, the scenario files and their runs [default: target/tribunal/drill/NAME]
+    #[arg(long, value_name = "DIR", help_heading = "Output")]
+    out: Option<PathBuf>,
+    #[command(flatten)]
+    versions: import::Versions,
+    #[command(flatten)]
+    output: OutputArgs,
+    #[command(flatten)]
+    machines: MachineArgs,
+    #[command(flatten)]
+    pub(super) world: WorldArgs,
+}
+
+pub(super) fn drill(args: &DrillArgs, chosen: &Chosen<'_>) -> Exit {
+    let seeds = args.seeds.unwrap_or(Seeds { start: 0, end: if chosen.brokers().is_some() { 1 } else { 3 } });
+    match prepare(args, seeds, chosen) {
+        Ok((drill, remarks)) => run(args, &drill, &remarks, seeds, chosen).unwrap_or_else(|error| {
+            say_error(error, args.output);
+            args.machines.finish("drill", Vec::new(), Exit::Failed, args.output)
+        }),
+        Err(wrong) => args.machines.refuse("drill", &wrong, args.output),
+    }
+}
+
+/// The drill that the flags select, and the remarks of its import.
+fn prepare(args: &DrillArgs, seeds: Seeds, chosen: &Chosen<'_>) -> Result<(Drill, String), Wrong> {
+    let (source, origin, remarks) = match &args.scenario {
+        Some(path) if path.is_dir() || path.extension().is_some_and(|ending| ending != "toml") => {
+            let advice = "is no scenario file; give the files or the folder of a deployment with --from";
+            return Err(Wrong::Usage(format!("{} {advice}", path.display())));
+        }
+        Some(path) => (select::files(std::slice::from_ref(path))?.remove(0), Origin::Written, String::new()),
+        None => {
+            let imported = import::scenario("cluster", &args.from, args.cluster.as_deref(), args.versions);
+            let (text, remarks) = imported.map_err(|why| FileError { path: "--from".to_owned(), why })?;
+            (Source::new("the imported scenario", text), Origin::Imported, remarks)
+        }
+    };
+    if seeds.count() > MAX_SEEDS {
+        return Err(Wrong::Usage(format!("a drill takes at most {MAX_SEEDS} seeds: narrow --seeds")));
+    }
+    let mut drill = Drill::new(source, origin, args.whole, chosen.brokers().is_some()).map_err(LoadError::from)?;
+    if !args.only.is_empty() {
+        drill.select(&args.only);
+    }
+    drill.admit(seeds, |scenario| {
+        let subject = Subject::Seed(Arc::new(scenario.map_err(LoadError::from)?), seeds.start);
+        match chosen.supported(vec![RunRequest { subject, recorded: None, required: false }], false) {
+            Err(Wrong::Record(ReportError::Corrupt { why, .. })) => Ok(Some(why)),
+            other => other.map(|_| None),
+        }
+    })?;
+    drill.durations().map_err(|why| Wrong::Nothing(format!("no selected failure can run: {why}")))?;
+    Ok((drill, remarks))
+}
+
+fn run(args: &DrillArgs, drill: &Drill, remarks: &str, seeds: Seeds, chosen: &Chosen<'_>) -> Result<Exit, RunError> {
+    let out = args.out.clone().unwrap_or_else(|| Path::new(DEFAULT_OUT).join("drill").join(drill.name()));
+    let bar = progress::spinner();
+    let show = |stage: &str| bar.set_message(stage.to_owned());
+    let mut options = Options::new(seeds, &out);
+    options.world =
+        chosen.world().ok_or_else(|| RunError::new("this build has no world to run plans in".to_owned()))?;
+    options.jobs = args.jobs.or(std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
+    (options.world_name, options.tries_remedies, options.fail_on_stop) =
+        (chosen.name(), !args.no_remedies, args.fail_on_stop);
+    options.progress = &show;
+    if chosen.brokers().is_some() {
+        note(estimate(drill, &options));
+    }
+    bar.enable_steady_tick(std::time::Duration::from_millis(500));
+    let mut report = drill.run(&options)?;
+    report.advice = drill.release().map(|release| import::drill_advice(release, chosen.name()));
+    report.imported = remarks.lines().map(str::to_owned).collect();
+    report.write()?;
+    bar.finish_and_clear();
+    let text = Vec::from_iter(report.lines().iter().map(one_line)).join("\n");
+    match args.output.message_format {
+        MessageFormat::Human => print(&format!("{text}\n")),
+        MessageFormat::Json => report.json(|outcome| exit(outcome) as u8).iter().for_each(json::print),
+    }
+    // Markdown interprets nothing in an indented block.
+    let summary = format!("### tribunal drill\n\n    {}\n", text.replace('\n', "\n    "));
+    let (cases, outputs): (Vec<_>, Vec<_>) = report.cases().into_iter().map(case).unzip();
+    args.machines.write_with(&Suite { name: "drill", cases }, &outputs, &summary).map_err(RunError::new)?;
+    Ok(exit(report.outcome()))
+}
+
+/// About how long a drill takes on brokers in child processes.
+fn estimate(drill: &Drill, options: &Options<'_>) -> String {
+    /// The seconds in which a JVM starts and stops, and those that it needs for a simulated second.
+    const OF_NODE: [f64; 2] = [10.0, 0.15];
+    let (durations, nodes) = (drill.durations().unwrap_or_default(), f64::from(drill.nodes()));
+    let pace = if options.world.runs_in_real_time() { 1.0 } else { nodes * OF_NODE[1] };
+    let seconds: f64 = durations.iter().map(|length| nodes * OF_NODE[0] + *length as f64 * pace).sum();
+    let minutes = |passes: u64| {
+        count((seconds * passes as f64 / options.jobs.min(durations.len()) as f64 / 60.0).ceil() as u64, "minute")
+    };
+    let passes = options.seeds.count() + u64::from(!drill.is_sound());
+    let remedies =
+        if options.tries_remedies { format!(", and {} more for each remedy", minutes(1)) } else { String::new() };
+    let runs = count(durations.len() as u64 * passes, "run");
+    format!("this drill will take about {} for {runs}{remedies}; --only selects fewer failures", minutes(passes))
+}
+
+fn exit(outcome: Outcome) -> Exit {
+    match outcome {
+        Outcome::Held => Exit::AllHeld,
+        Outcome::Inconclusive => Exit::Inconclusive,
+        _ => Exit::Violation,
+    }
+}
+
+/// A test case, and its output.
+fn case((name, outcome, lines): (&str, Outcome, Vec<String>)) -> (Case, String) {
+    let mut case = ci::case(name, exit(outcome), &lines.join("\n"));
+    case.failure.iter_mut().zip(&lines).for_each(|(failure, first)| failure.message.clone_from(first));
+    let output = if case.failure.is_none() { lines.join("\n") } else { String::new() };
+    (case, output)
+}

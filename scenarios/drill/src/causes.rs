@@ -1,0 +1,188 @@
+//! The words for a cause that an experiment has found. A setting without words of its own is named with its value.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+use tribunal_language::internal::Topic;
+use tribunal_reports::words::count;
+use tribunal_world::internal::Remedy;
+
+use crate::base::Base;
+use crate::changes::Edit;
+use crate::settings::{
+    BROKER_SESSION, MIN_INSYNC, OFFSETS_REPLICAS, Stated, TRANSACTION_MIN_INSYNC, TRANSACTION_REPLICAS,
+};
+
+/// Of two risks with the same harm, the earlier cause ranks first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Cause {
+    EphemeralStorage,
+    OneBroker,
+    OneReplica,
+    WeakAcks,
+    UncleanElections,
+    MinInsyncOne,
+    NoSpareReplica,
+    FewControllers,
+    QuorumInOneZone,
+    ReplicasInOneZone,
+    OffsetsTopic,
+    TransactionLog,
+    EarlyCommit,
+    LatestReset,
+    FewRetries,
+    NoIdempotence,
+    LongBrokerSession,
+    LongRequestTimeout,
+    /// Any other setting.
+    Setting,
+    /// A failover takes longer than an objective allows, even in the sound cluster.
+    Timeouts,
+    Unknown,
+    NotSimulated,
+    IsolatedLeader,
+    TwoBrokersAway,
+}
+
+impl Cause {
+    /// Whether the sound cluster stops in the same way.
+    pub(crate) fn is_by_design(self) -> bool {
+        matches!(self, Cause::IsolatedLeader | Cause::TwoBrokersAway)
+    }
+
+    /// The words for a harm that no difference from the sound cluster explains.
+    pub(crate) fn shared_text(self) -> &'static str {
+        match self {
+            Cause::LatestReset => "a group without a valid offset goes to the end (auto.offset.reset=latest)",
+            Cause::Timeouts => "clients wait for longer than your objective allows",
+            Cause::IsolatedLeader => Remedy::MetadataAge.cause(),
+            Cause::TwoBrokersAway => "without two brokers, too few replicas or controllers are left",
+            _ => "no setting explains it; the row's report has the events",
+        }
+    }
+}
+
+/// What the user's cluster has where an edit would change it. `topics` are those that the edit concerns.
+pub(crate) fn describe(base: &Base, edit: &Edit, topics: &BTreeSet<String>) -> (Cause, String) {
+    let (cluster, voter) = (&base.scenario.cluster, base.voter());
+    let topics = Vec::from_iter(base.scenario.topics.iter().filter(|topic| topics.contains(&topic.name)));
+    let is_minimum = matches!(edit, Edit::Setting(stated) if stated.name == MIN_INSYNC);
+    let zone = cluster.racks_that_hold_the_quorum().into_iter().next().filter(|_| cluster.voters() > 2);
+    match (edit, zone) {
+        _ if cluster.brokers == 1
+            && (edit.adds_brokers(cluster) || is_minimum || matches!(edit, Edit::Controllers)) =>
+        {
+            (Cause::OneBroker, "the cluster has one broker".to_owned())
+        }
+        (Edit::Setting(stated), _) => of_setting(base, stated, &topics),
+        (Edit::Replicas(_), _) => {
+            let setting = if base.has_example_topic() { "default.replication.factor=" } else { "replication factor " };
+            match (topics[0].replication, topics[0].min_insync) {
+                (1, _) => (Cause::OneReplica, format!("a partition has one replica ({setting}1)")),
+                (_, 1) => (Cause::Setting, format!("a partition has only two replicas ({setting}2)")),
+                _ => no_spare(topics[0]),
+            }
+        }
+        (Edit::OffsetsTopic, _) => offsets_topic(base),
+        (Edit::TransactionLog, _) => {
+            let names = [TRANSACTION_REPLICAS, TRANSACTION_MIN_INSYNC];
+            (Cause::TransactionLog, internal("__transaction_state", names, cluster.transaction_replicas()))
+        }
+        (Edit::SpreadBrokers, _) if zone.is_none() || cluster.controllers == 0 => {
+            (Cause::ReplicasInOneZone, "one zone holds too many replicas or controllers (broker.rack)".to_owned())
+        }
+        (Edit::Controllers | Edit::SpreadBrokers | Edit::SpreadControllers, Some((zone, held))) => {
+            (Cause::QuorumInOneZone, format!("{held} of {} controllers are in zone {zone}", cluster.voters()))
+        }
+        (Edit::Controllers | Edit::SpreadBrokers | Edit::SpreadControllers, None) => match cluster.voters() {
+            1 => (Cause::FewControllers, format!("no leader is elected while the only {voter} is away")),
+            voters => (
+                Cause::FewControllers,
+                format!("a quorum of {} elects no leader while one is away", count(voters.into(), voter)),
+            ),
+        },
+        (Edit::Volumes, _) => {
+            (Cause::EphemeralStorage, "the brokers' storage is ephemeral, so a replaced pod starts empty".to_owned())
+        }
+        (Edit::CommitAfter(_), _) => (Cause::EarlyCommit, Remedy::CommitAfterProcessing.cause().to_owned()),
+        (Edit::Tuning(remedy), _) => (Cause::Timeouts, remedy.cause().to_owned()),
+    }
+}
+
+fn of_setting(base: &Base, stated: &Stated, topics: &[&Topic]) -> (Cause, String) {
+    let (name, is_above) = (stated.shown_name(base), stated.is_above_sound());
+    let (cause, words) = match (stated.name.as_str(), stated.value.as_str()) {
+        ("acks", "0") => return (Cause::WeakAcks, Remedy::AcksAllForNone.cause().to_owned()),
+        ("acks", "1") => return (Cause::WeakAcks, Remedy::AcksAllForLeader.cause().to_owned()),
+        (MIN_INSYNC, _) if topics.is_empty() => return offsets_topic(base),
+        (MIN_INSYNC, "1") => (Cause::MinInsyncOne, "a leader may acknowledge alone"),
+        (MIN_INSYNC, _)
+            if let Some(topic) = topics.iter().find(|own| (2..=own.min_insync).contains(&own.replication)) =>
+        {
+            return no_spare(topic);
+        }
+        ("unclean.leader.election.enable", _) => (Cause::UncleanElections, "a replica that is out of sync may lead"),
+        ("retries" | "delivery.timeout.ms", _) if !is_above => {
+            (Cause::FewRetries, "the producer gives up before a failover ends")
+        }
+        ("enable.idempotence", _) => (Cause::NoIdempotence, Remedy::Idempotence.cause()),
+        ("max.in.flight.requests.per.connection", _) if is_above => (Cause::NoIdempotence, Remedy::Idempotence.cause()),
+        (BROKER_SESSION, _) if is_above => (Cause::LongBrokerSession, Remedy::BrokerSession.cause()),
+        ("request.timeout.ms", _) if is_above => (Cause::LongRequestTimeout, Remedy::RequestTimeout.cause()),
+        (_, value) => {
+            let sound = stated.sound.map_or(String::new(), |sound| format!(", instead of {sound}"));
+            return (Cause::Setting, format!("{name}={value} {}{sound}", base.whose(name, &stated.places)));
+        }
+    };
+    (cause, format!("{words} ({name}={})", stated.value))
+}
+
+fn no_spare(Topic { replication, min_insync, .. }: &Topic) -> (Cause, String) {
+    let left = replication - 1;
+    (
+        Cause::NoSpareReplica,
+        format!("a partition keeps {left} of {replication} replicas, below {MIN_INSYNC}={min_insync}"),
+    )
+}
+
+fn offsets_topic(base: &Base) -> (Cause, String) {
+    (
+        Cause::OffsetsTopic,
+        internal("__consumer_offsets", [OFFSETS_REPLICAS, MIN_INSYNC], base.scenario.cluster.offsets_replicas()),
+    )
+}
+
+fn internal(topic: &str, [factor, minimum]: [&str; 2], [replicas, least]: [u32; 2]) -> String {
+    match replicas {
+        1 => format!("{topic} has 1 replica ({factor}=1)"),
+        _ => format!("{topic} has {replicas} replicas and needs {least} ({factor}={replicas}, {minimum}={least})"),
+    }
+}
+
+/// What an edit costs, whether or not a run shows that.
+pub(crate) fn cost(base: &Base, edit: &Edit) -> Option<&'static str> {
+    let remedy = match edit {
+        Edit::Setting(stated) => match (stated.name.as_str(), stated.is_above_sound()) {
+            ("acks", _) => Remedy::AcksAllForLeader,
+            ("unclean.leader.election.enable", _) => Remedy::CleanElections,
+            (MIN_INSYNC, false) => Remedy::RaiseMinInsync,
+            (MIN_INSYNC, true) => Remedy::LowerMinInsync,
+            (BROKER_SESSION, true) => Remedy::BrokerSession,
+            ("replica.lag.time.max.ms", true) => Remedy::ReplicaLag,
+            ("request.timeout.ms", true) => Remedy::RequestTimeout,
+            _ => return None,
+        },
+        Edit::Replicas(_) => Remedy::ThreeReplicas,
+        Edit::OffsetsTopic => Remedy::OffsetsReplicas,
+        Edit::TransactionLog => Remedy::TransactionReplicas,
+        Edit::Controllers if base.has_zookeeper() => return None,
+        Edit::Controllers => Remedy::ThreeControllers,
+        Edit::SpreadBrokers => Remedy::SpreadBrokers,
+        Edit::SpreadControllers => Remedy::SpreadControllers,
+        Edit::Volumes => Remedy::PersistentStorage,
+        Edit::CommitAfter(_) => Remedy::CommitAfterProcessing,
+        Edit::Tuning(remedy) => *remedy,
+    };
+    remedy.cost()
+}

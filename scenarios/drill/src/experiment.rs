@@ -1,0 +1,243 @@
+//! Finds the causes of each harm by resetting the user's settings.
+//!
+//! A *cause* is a smallest set of the user's settings that still does the harm when all others are reset. One cause can hide
+//! another, so the search goes on without it until the harm is gone.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use tribunal_contract::StableSort;
+use tribunal_world::internal::RunError;
+
+use crate::changes::Set;
+use crate::failures::Failure;
+use crate::harm::Harm;
+use crate::risks::distinct;
+use crate::row::{Effect, Row};
+use crate::runner::Runner;
+use crate::runs::{Run, Runs};
+
+/// The seeds of an experiment, if some seeds lack the harm.
+const SEEDS: usize = 3;
+/// The seeds with which each setting of a cause must prove necessary.
+const THOROUGH_SEEDS: usize = 6;
+
+/// A step in telling a harm from chance.
+struct Round {
+    /// The seeds of the suspected cluster, and of the sound one.
+    seeds: [usize; 2],
+    /// With fewer runs that are clearly worse than all sound ones, it was chance.
+    least: usize,
+    /// With this many, it is confirmed.
+    enough: usize,
+}
+
+const ROUNDS: &[Round] = &[
+    Round { seeds: [4, 4], least: 1, enough: 4 },
+    Round { seeds: [9, 9], least: 3, enough: 7 },
+    Round { seeds: [9, 20], least: 3, enough: 3 },
+];
+const SLOW_ROUNDS: &[Round] = &[Round { seeds: [3, 3], least: 2, enough: 2 }];
+
+/// A subset for which `holds` is still true, and from which no single item can go. It drops halves, then quarters and so on, and
+/// keeps early items rather than late ones. `holds` must be true of `all`, and is not asked about the empty set.
+pub(crate) fn minimize(all: &Set, holds: impl Fn(&Set) -> Result<bool, RunError>) -> Result<Set, RunError> {
+    let (mut kept, mut size) = (all.clone(), all.len());
+    while kept.len() > 1 {
+        size = size.min(kept.len()).div_ceil(2);
+        let before = Vec::from_iter(kept.iter().copied());
+        for part in before.rchunks(size) {
+            let rest = Set::from_iter(kept.iter().copied().filter(|at| !part.contains(at)));
+            if !rest.is_empty() && holds(&rest)? {
+                kept = rest;
+            }
+        }
+        if size == 1 && kept.len() == before.len() {
+            break;
+        }
+    }
+    Ok(kept)
+}
+
+/// Gives the rows their effects. `known` has the causes that were found so far, which are tried first.
+pub(crate) fn explain(runner: &Runner<'_>, rows: &mut [Row], known: &mut Vec<Set>) -> Result<(), RunError> {
+    let mut open = Vec::from_iter((0..rows.len()).flat_map(|at| Harm::MEASURED.map(|harm| (at, harm))));
+    open.retain(|(at, harm)| !rows[*at].with(*harm).0.is_empty());
+    // A cause is found with the fewest runs where every seed shows its harm.
+    open.stable_sort_by_key(|(at, harm)| {
+        let row = &rows[*at];
+        (harm.is_relative(row.failure.kind), row.with(*harm).0.len() < row.own.0.len(), Reverse(*harm))
+    });
+    for (number, &(at, harm)) in (1..).zip(&open) {
+        runner.begin(format!("finding the cause of harm {number} of {}", open.len()));
+        let (row, kind) = (&rows[at], rows[at].failure.kind);
+        let (causes, sound) = causes(runner, row, harm, known)?;
+        let row = &mut rows[at];
+        row.sound = sound;
+        let Some(run) = row.with(harm).worst().cloned() else { continue };
+        let (what, is_alone) = (harm.shown(kind, &run, &row.sound).unwrap_or_default(), causes.len() == 1);
+        if causes.is_empty() && !harm.is_stop() {
+            row.unconfirmed.push(what.clone());
+        }
+        row.effects.extend(causes.into_iter().map(|(differences, alone)| {
+            let what = alone
+                .filter(|alone| !is_alone && *alone != what)
+                .map_or(what.clone(), |alone| format!("{alone}, with all else sound"));
+            Effect { harm, differences, is_by_design: false, is_alone, what, run: run.clone() }
+        }));
+    }
+    Ok(())
+}
+
+/// Each cause, with the harm that it does by itself.
+type Causes = Vec<(Set, Option<String>)>;
+
+/// Also returns the sound cluster's runs, of which there may now be more.
+fn causes(runner: &Runner<'_>, row: &Row, harm: Harm, known: &mut Vec<Set>) -> Result<(Causes, Runs), RunError> {
+    if let Some(mut quick) = Experiment::quick(runner, row, harm)? {
+        let causes = quick.causes(known)?;
+        if !causes.is_empty() {
+            // The figures of other brokers are not reported as this world's.
+            return Ok((causes.into_iter().map(|(cause, _)| (cause, None)).collect(), row.sound.clone()));
+        }
+    }
+    let mut experiment = Experiment::of(runner, row, harm);
+    Ok((experiment.causes(known)?, experiment.sound))
+}
+
+/// Asks whether variants of the cluster have one harm in one failure.
+pub(crate) struct Experiment<'e> {
+    runner: &'e Runner<'e>,
+    failure: &'e Failure,
+    harm: Harm,
+    own: Runs,
+    sound: Runs,
+}
+
+impl<'e> Experiment<'e> {
+    pub(crate) fn of(runner: &'e Runner<'e>, row: &'e Row, harm: Harm) -> Experiment<'e> {
+        Experiment { runner, failure: &row.failure, harm, own: row.own.clone(), sound: row.sound.clone() }
+    }
+
+    /// The same on Tribunal's brokers, if the row's are slow and both show the harm.
+    pub(crate) fn quick(runner: &'e Runner<'e>, row: &'e Row, harm: Harm) -> Result<Option<Experiment<'e>>, RunError> {
+        let (Some(runner), failure) = (runner.quick.as_deref(), &row.failure) else { return Ok(None) };
+        let [own, sound] = [Set::new(), runner.drill.changes.resets()]
+            .map(|changes| runner.runs(&changes, failure, &runner.seeds(SEEDS)));
+        let quick = Experiment { runner, failure, harm, own: own?, sound: sound? };
+        Ok((!quick.hits(&quick.own).is_empty()).then_some(quick))
+    }
+
+    /// The seeds of the runs that show the harm.
+    fn hits(&self, runs: &Runs) -> Vec<u64> {
+        runs.with(self.harm, self.failure.kind, &self.sound).seeds()
+    }
+
+    /// The seeds that are likely to show the harm again: one, if every run has shown it.
+    fn telling_seeds(&self, runs: &Runs) -> Vec<u64> {
+        let hits = self.hits(runs);
+        let count = if hits.len() == runs.0.len() { 1 } else { SEEDS };
+        distinct(hits.into_iter().chain(runs.seeds())).into_iter().take(count).collect()
+    }
+
+    fn find<T>(
+        &self,
+        changes: &Set,
+        seeds: &[u64],
+        test: impl Fn(Option<Arc<Run>>) -> Option<T>,
+    ) -> Result<Option<T>, RunError> {
+        seeds.iter().find_map(|seed| self.runner.run(changes, self.failure, *seed).map(&test).transpose()).transpose()
+    }
+
+    fn shown(&self, changes: &Set, seeds: &[u64]) -> Result<Option<String>, RunError> {
+        self.find(changes, seeds, |run| self.harm.shown(self.failure.kind, &*run?, &self.sound))
+    }
+
+    /// The harm of a cluster that is sound except for these settings.
+    fn shown_by(&self, kept: &Set, seeds: &[u64]) -> Result<Option<String>, RunError> {
+        self.shown(&(&self.runner.drill.changes.resets() - kept), seeds)
+    }
+
+    /// Whether these changes remove the harm at every seed, and not by putting a loss in its place.
+    pub(crate) fn is_cured_by(&self, changes: &Set) -> Result<bool, RunError> {
+        let kind = self.failure.kind;
+        let mut harms = vec![self.harm, Harm::Unknown];
+        harms.extend(
+            [Harm::Loss, Harm::Skipped]
+                .into_iter()
+                .filter(|harm| *harm > self.harm && !self.own.has(*harm, kind, &self.sound)),
+        );
+        let fails = |run: Arc<Run>| harms.iter().any(|harm| harm.shown(kind, &run, &self.sound).is_some());
+        let more = self.runner.seeds(if self.runner.is_slow || self.harm.is_relative(kind) { 0 } else { SEEDS });
+        let seeds = distinct([self.hits(&self.own), self.own.seeds(), more].concat());
+        Ok(self.find(changes, &seeds, |run| run.is_none_or(fails).then_some(()))?.is_none())
+    }
+
+    /// Empty if the harm may be chance.
+    fn causes(&mut self, known: &mut Vec<Set>) -> Result<Causes, RunError> {
+        let (all, seeds) = (self.runner.drill.changes.resets(), self.telling_seeds(&self.own));
+        let is_relative = self.harm.is_relative(self.failure.kind);
+        if self.hits(&self.own).is_empty() {
+            return Ok(Vec::new());
+        } else if !is_relative && self.shown(&all, &seeds)?.is_some() {
+            return Ok(vec![(Set::new(), None)]);
+        }
+        let (mut found, mut reset) = (Causes::new(), Set::new());
+        known.stable_sort_by_key(Set::len);
+        for (cause, what) in known.iter().zip(self.runner.each(known, |_, cause| self.shown_by(cause, &seeds))?) {
+            if what.is_some() && cause.is_disjoint(&reset) {
+                reset.extend(cause);
+                found.push((cause.clone(), what));
+            }
+        }
+        loop {
+            // A default may be valid only beside that of another setting.
+            if self.runner.variant(&reset).is_none() {
+                let more = minimize(&(&all - &reset), |more| Ok(self.runner.variant(&(&reset | more)).is_some()))?;
+                reset.extend(more);
+            }
+            if reset == all || self.shown(&reset, &seeds)?.is_none() {
+                break;
+            }
+            let Some(mut seeds) = self.confirm(&reset, &seeds)? else { break };
+            let cause = minimize(&(&all - &reset), |kept| Ok(self.shown_by(kept, &seeds)?.is_some()))?;
+            // A setting may seem necessary only because it shifts the timing of one seed.
+            seeds.extend(self.runner.seeds(if self.runner.is_slow { 0 } else { THOROUGH_SEEDS }));
+            let cause = minimize(&cause, |kept| Ok(self.shown_by(kept, &seeds)?.is_some()))?;
+            reset.extend(&cause);
+            known.extend((!known.contains(&cause)).then(|| cause.clone()));
+            found.push((cause.clone(), self.shown_by(&cause, &seeds)?));
+        }
+        // Such a harm counts whether or not a setting explains it.
+        found.extend((found.is_empty() && !is_relative).then(|| (Set::new(), None)));
+        Ok(found)
+    }
+
+    /// Tells from chance a harm that a variant shows at one of `seeds`. Returns the seeds with which to search for its cause.
+    fn confirm(&mut self, changes: &Set, seeds: &[u64]) -> Result<Option<Vec<u64>>, RunError> {
+        let (runner, failure, sound) = (self.runner, self.failure, self.runner.drill.changes.resets());
+        let runs = |count| runner.runs(changes, failure, &distinct([seeds, &runner.seeds(count)].concat()));
+        if !self.harm.is_relative(failure.kind) {
+            let own = runs(if runner.is_slow { 0 } else { SEEDS })?;
+            let is_rare = !runner.is_slow && self.hits(&own).len() < own.0.len();
+            let is_shared = is_rare && self.shown(&sound, &runner.seeds(THOROUGH_SEEDS))?.is_some();
+            return Ok((!is_shared).then(|| self.telling_seeds(&own)));
+        }
+        let mut own = runs(0)?;
+        for round in if runner.is_slow { SLOW_ROUNDS } else { ROUNDS } {
+            for seed in runner.seeds(round.seeds[1]).into_iter().skip(self.sound.0.len()) {
+                self.sound.0.extend(runner.run(&sound, failure, seed)?);
+                if self.hits(&own).is_empty() {
+                    return Ok(None);
+                }
+            }
+            own = runs(round.seeds[0])?;
+            match self.hits(&own).len() {
+                hits if hits >= round.enough => return Ok(Some(self.telling_seeds(&own))),
+                hits if hits < round.least => break,
+                _ => {}
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,191 @@
+//! Finds the smallest change that removes a risk, and tries it against every failure.
+
+use std::collections::BTreeMap;
+
+use tribunal_world::internal::{Remedy, RunError};
+
+use crate::causes;
+use crate::changes::{Edit, Set};
+use crate::experiment::{Experiment, minimize};
+use crate::failures::{Failure, Kind};
+use crate::harm::Harm;
+use crate::risks::{Risk, distinct};
+use crate::row::{Row, Rows};
+use crate::runner::Runner;
+use crate::runs::Runs;
+
+/// A shorter wait needs no remedy, in seconds.
+const TOLERABLE_WAIT: f64 = 5.0;
+/// Shorter timeouts are worth printing if they leave at most this share of a wait.
+const REMAINING_WAIT: f64 = 0.75;
+
+/// Changes that have helped.
+pub(crate) struct Confirmed {
+    /// The name of its scenario file.
+    pub(crate) name: String,
+    pub(crate) changes: Set,
+    pub(crate) steps: Vec<String>,
+    /// The indexes of the rows in which they help, each with its reruns.
+    pub(crate) helps: Vec<(usize, Runs)>,
+    /// The failures in which a harm of the risk remains, although it had no other cause.
+    pub(crate) remains: Vec<String>,
+    /// The number of failures that were rerun.
+    pub(crate) tried: usize,
+    /// What the reruns show to be worse.
+    pub(crate) worse: Vec<String>,
+    pub(crate) costs: Vec<&'static str>,
+}
+
+pub(crate) struct Trials<'t> {
+    runner: &'t Runner<'t>,
+    rows: &'t Rows,
+    /// The failures that a remedy must face, each with its row unless it was not selected.
+    failures: Vec<(&'t Failure, Option<&'t Row>)>,
+}
+
+impl<'t> Trials<'t> {
+    pub(crate) fn new(runner: &'t Runner<'t>, rows: &'t Rows, failures: &'t [Failure]) -> Trials<'t> {
+        let failures = failures.iter().filter_map(|one| match rows.tried().find(|row| row.failure.name == one.name) {
+            Some(row) => Some((&row.failure, Some(row))),
+            None => (one.kind != Kind::LossSearch).then_some((one, None)),
+        });
+        Trials { runner, rows, failures: failures.collect() }
+    }
+
+    pub(crate) fn of_risk(&self, risk: &Risk, rank: usize) -> Result<Option<Confirmed>, RunError> {
+        let Some((lead, effect)) = risk.effects.first() else { return Ok(None) };
+        let (runner, row) = (self.runner, &self.rows.all[*lead]);
+        let own = Experiment::of(runner, row, effect.harm);
+        let guess =
+            Experiment::quick(runner, row, effect.harm)?.map(|quick| self.smallest(risk, &quick)).transpose()?;
+        let changes = match guess.flatten() {
+            Some(changes) if own.is_cured_by(&changes)? => Some(changes),
+            _ => self.smallest(risk, &own)?,
+        };
+        let Some(changes) = changes else { return Ok(None) };
+        let mut remedy = self.confirm(changes, format!("remedy-{rank}"))?;
+        for at in risk.rows() {
+            let row = &self.rows.all[at];
+            let after = runner.runs(
+                &remedy.changes,
+                &row.failure,
+                &if at == *lead { row.own.seeds() } else { vec![row.worst().seed()] },
+            )?;
+            let Some((_, gravest)) = risk.effects.iter().find(|(own, _)| *own == at) else { continue };
+            if !after.has(gravest.harm, row.failure.kind, &row.sound) {
+                remedy.helps.push((at, after));
+            } else if gravest.is_alone
+                && !self.has_other_cause(gravest.harm, &(&remedy.changes | &risk.differences))
+                && !gravest.harm.is_relative(row.failure.kind)
+            {
+                remedy.remains.push(row.failure.title.clone());
+            }
+        }
+        Ok(Some(remedy))
+    }
+
+    /// The fewest possible changes that remove the harm: of the risk's own settings, and of others only if those are not enough.
+    fn smallest(&self, risk: &Risk, experiment: &Experiment<'_>) -> Result<Option<Set>, RunError> {
+        let (changes, base) = (&self.runner.drill.changes, &self.runner.drill.base);
+        let mut possible = changes.matching(|change| change.is_possible(base));
+        if !risk.differences.is_empty() {
+            possible = &possible & &changes.resets();
+        } else if matches!(risk.harm, Harm::Unknown | Harm::Violation | Harm::Loss) {
+            // Other timeouts could only hide these by chance.
+            return Ok(None);
+        }
+        let (own, mut others) = (&possible & &risk.differences, Set::new());
+        if own.is_empty() || !experiment.is_cured_by(&own)? {
+            if !experiment.is_cured_by(&possible)? {
+                return Ok(None);
+            }
+            others = minimize(&(&possible - &own), |others| experiment.is_cured_by(&(&own | others)))?;
+        }
+        Ok(Some(&minimize(&own, |own| experiment.is_cured_by(&(own | &others)))? | &others))
+    }
+
+    /// For a cluster without a risk: the timeouts that shorten its waits, tried together.
+    pub(crate) fn of_waits(&self) -> Result<Option<Confirmed>, RunError> {
+        let timeout = |row: &Row| match row.failure.kind {
+            kind if kind.hits_several() || row.own.longest_wait() < TOLERABLE_WAIT => None,
+            Kind::BrokerRollingRestart | Kind::SlowLink => None,
+            Kind::BrokerIsolated => Some(Remedy::MetadataAge),
+            Kind::ConsumerRollingRestart => Some(Remedy::GroupHeartbeat),
+            kind if kind.is_silent() => Some(Remedy::RequestTimeout),
+            _ => Some(Remedy::BrokerSession),
+        };
+        let (runner, timeouts) = (self.runner, Vec::from_iter(self.rows.tried().filter_map(timeout)));
+        let mut changes = runner
+            .drill
+            .changes
+            .matching(|one| matches!(&one.edits[..], [Edit::Tuning(own)] if timeouts.contains(own)));
+        changes.retain(|at| runner.variant(&Set::from([*at])).is_some_and(|variant| !variant.steps.is_empty()));
+        let slow = Vec::from_iter(self.rows.all.iter().enumerate().filter(|(_, row)| timeout(row).is_some()));
+        let mut helps = runner
+            .each(&slow, |_, (at, row)| Ok((*at, runner.runs(&changes, &row.failure, &[row.worst().seed()])?)))?;
+        helps.retain(|(at, after)| {
+            after.0.iter().any(|run| run.stops.is_empty() && run.no_result().is_none())
+                && after.longest_wait() <= self.rows.all[*at].own.longest_wait() * REMAINING_WAIT
+        });
+        if helps.is_empty() || changes.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(Confirmed { helps, ..self.confirm(changes, "shorter-waits".to_owned())? }))
+    }
+
+    /// Runs every failure once with the changes, and compares it with the unchanged cluster.
+    fn confirm(&self, changes: Set, name: String) -> Result<Confirmed, RunError> {
+        let (runner, drill) = (self.runner, self.runner.drill);
+        let reruns = runner.each(&self.failures, |_, (failure, row)| {
+            let seeds = [row.map_or(runner.options.seeds.start, |row| row.worst().seed())];
+            let before = row.map_or_else(|| runner.runs(&Set::new(), failure, &seeds), |row| Ok(row.own.clone()))?;
+            Ok((*failure, before, runner.runs(&changes, failure, &seeds)?))
+        })?;
+        let mut worse = BTreeMap::<_, Vec<&str>>::new();
+        for (failure, before, after) in &reruns {
+            for harm in self.worse(&changes, failure.kind, before, after) {
+                worse.entry(harm).or_default().push(&failure.title);
+            }
+        }
+        let edits = drill.changes.of_set(&changes).flat_map(|change| &change.edits);
+        Ok(Confirmed {
+            name,
+            steps: distinct(runner.variant(&changes).iter().flat_map(|variant| variant.steps.clone())),
+            helps: Vec::new(),
+            remains: Vec::new(),
+            tried: reruns.iter().filter(|(_, _, after)| !after.0.is_empty()).count(),
+            worse: worse
+                .into_iter()
+                .rev()
+                .map(|((_, harm), titles)| format!("{harm} ({})", titles.join("; ")))
+                .collect(),
+            costs: distinct(edits.filter_map(|edit| causes::cost(&drill.base, edit))),
+            changes,
+        })
+    }
+
+    /// Each harm that is new or clearly greater.
+    fn worse(&self, changes: &Set, kind: Kind, before: &Runs, after: &Runs) -> Vec<(Harm, String)> {
+        let Some(run) = after.0.first().filter(|_| !before.0.is_empty()) else { return Vec::new() };
+        let mut all = Vec::<(Harm, String)>::new();
+        for harm in Harm::MEASURED {
+            let Some(what) = harm.shown(kind, run, before) else { continue };
+            let is_new =
+                !before.has(harm, kind, before) || harm == Harm::Duplicates && harm.worse_figure(run, before).is_some();
+            if is_new && !all.iter().any(|(graver, _)| harm.follows_from(*graver)) {
+                all.push((harm, if harm == Harm::LongWait { what } else { harm.text().to_owned() }));
+            }
+        }
+        // Which row meets another risk depends on where leaders and coordinators happen to be.
+        all.retain(|(harm, _)| {
+            !(self.has_other_cause(*harm, changes) || *harm == Harm::ConsumersStop && kind.hits_several())
+        });
+        all
+    }
+
+    /// Whether a row has this harm from settings that these changes leave.
+    fn has_other_cause(&self, harm: Harm, changes: &Set) -> bool {
+        let mut effects = self.rows.tried().flat_map(|row| &row.effects);
+        effects.any(|one| one.harm == harm && !one.differences.is_empty() && one.differences.is_disjoint(changes))
+    }
+}

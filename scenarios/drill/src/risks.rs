@@ -1,0 +1,237 @@
+//! Groups the effects of all rows by their causes, and ranks them.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use tribunal_contract::StableSort;
+use tribunal_language::internal::{Aspect, Cluster, From, Topic};
+use tribunal_reports::words::{count, list};
+
+use crate::Drill;
+use crate::causes::Cause;
+use crate::changes::{Change, Set};
+use crate::failures::{Failure, Kind, Target, has_no_spare, has_transactions, is_same_kind, is_transactional};
+use crate::harm::Harm;
+use crate::load::groups;
+use crate::remedies::Confirmed;
+use crate::row::{Effect, Rows};
+use crate::runs::longest_wait;
+
+/// A wait of this many seconds ranks with the stops.
+const LONG_WAIT: f64 = 60.0;
+
+/// One cause, with all that it does.
+pub(crate) struct Risk {
+    pub(crate) cause: Cause,
+    /// The gravest of its harms.
+    pub(crate) harm: Harm,
+    pub(crate) differences: Set,
+    /// The cause with its values.
+    pub(crate) why: String,
+    /// Each with the index of its row, the gravest first. Empty if the risk is not simulated.
+    pub(crate) effects: Vec<(usize, Effect)>,
+    pub(crate) topics: Vec<String>,
+    /// The guesses from which it follows.
+    pub(crate) assumes: Vec<&'static str>,
+    pub(crate) remedy: Option<Confirmed>,
+}
+
+impl Risk {
+    fn of(drill: &Drill, cause: Cause, differences: Set, effects: Vec<(usize, Effect)>) -> Risk {
+        let (scenario, changes) = (&drill.base.scenario, Vec::from_iter(drill.changes.of_set(&differences)));
+        let mut aspects = Vec::from_iter(
+            changes.iter().flat_map(|change| &change.edits).flat_map(|edit| edit.aspects(&scenario.cluster)),
+        );
+        aspects.extend(changes.iter().any(|change| !change.topics.is_empty()).then_some(Aspect::Topics));
+        match cause {
+            Cause::OneBroker => aspects = vec![Aspect::Brokers],
+            Cause::QuorumInOneZone => aspects.extend([Aspect::Controllers, Aspect::Racks]),
+            Cause::Timeouts => aspects.extend([Aspect::BrokerSession, Aspect::Producers]),
+            _ => {}
+        }
+        let mut assumes = assumptions(&scenario.cluster, |aspect| aspects.contains(&aspect));
+        let mut topics = topics(drill, &changes);
+        if changes.iter().any(|change| change.cause == Cause::TransactionLog) {
+            topics.retain(|topic| is_transactional(scenario, topic));
+            assumes.extend((!has_transactions(scenario)).then_some("a client uses transactions"));
+        }
+        let why = match changes.is_empty() {
+            true => cause.shared_text().to_owned(),
+            false => distinct(changes.iter().map(|change| change.why.as_str())).join(", and "),
+        };
+        let harm = effects.first().map_or(Harm::NotSimulated, |(_, effect)| effect.harm);
+        Risk { cause, harm, differences, why, effects, topics, assumes, remedy: None }
+    }
+
+    /// The indexes of its rows.
+    pub(crate) fn rows(&self) -> Vec<usize> {
+        distinct(self.effects.iter().map(|(at, _)| *at))
+    }
+
+    /// The cause with its values, and the guesses on the same line.
+    pub(crate) fn reason(&self) -> String {
+        if self.assumes.is_empty() {
+            self.why.clone()
+        } else {
+            format!("{} (assumed: {})", self.why, self.assumes.join("; "))
+        }
+    }
+
+    /// Grave harm in an ordinary failure comes first. A loss that only a search finds needs many faults.
+    fn rank(&self, rows: &Rows) -> impl Ord + use<> {
+        let is_pressing = self.effects.iter().any(|(at, effect)| {
+            let is_long = effect.harm == Harm::LongWait && longest_wait(&effect.run.measured.figures) >= LONG_WAIT;
+            rows.all[*at].failure.kind != Kind::LossSearch && (effect.harm >= Harm::ConsumersStop || is_long)
+        });
+        (self.topics.is_empty(), !is_pressing, Reverse(self.harm), self.differences.len().max(1), self.cause)
+    }
+}
+
+/// The items in their order, each once.
+pub(crate) fn distinct<T: Ord + Clone>(items: impl IntoIterator<Item = T>) -> Vec<T> {
+    let mut seen = BTreeSet::new();
+    items.into_iter().filter(|item| seen.insert(item.clone())).collect()
+}
+
+/// The gravest risk first. The stops that are by design are among them.
+pub(crate) fn ranked(drill: &Drill, rows: &Rows) -> Vec<Risk> {
+    let mut by_cause = BTreeMap::<_, Vec<_>>::new();
+    for (at, row) in rows.all.iter().enumerate() {
+        for effect in &row.effects {
+            let cause = cause_of(drill, row.failure.kind, effect);
+            // Unexplained harms need not have a common cause.
+            let key = (cause, effect.differences.clone(), (cause == Cause::Unknown).then_some(effect.harm));
+            by_cause.entry(key).or_default().push((at, effect.clone()));
+        }
+    }
+    let mut all = Vec::from_iter(by_cause.into_iter().map(|((cause, differences, _), mut effects)| {
+        effects.stable_sort_by_key(|(at, effect)| {
+            let row = &rows.all[*at];
+            (
+                Reverse(effect.harm),
+                !effect.is_alone,
+                row.own.0.len() - row.with(effect.harm).0.len(),
+                row.failure.kind.may_stop(),
+            )
+        });
+        Risk::of(drill, cause, differences, effects)
+    }));
+    all.extend(unmeasured(drill, &all));
+    all.stable_sort_by_key(|risk| risk.rank(rows));
+    // Settings that do a harm together are no further risk if one of them does it alone in another row.
+    let mut kept = Vec::<Risk>::new();
+    for risk in all {
+        let covers = |graver: &&mut Risk| {
+            !graver.differences.is_empty()
+                && graver.differences.is_subset(&risk.differences)
+                && graver.effects.iter().any(|(_, own)| own.harm == risk.harm || risk.harm.follows_from(own.harm))
+        };
+        match kept.iter_mut().find(covers) {
+            Some(graver) => graver.effects.extend(risk.effects),
+            None => kept.push(risk),
+        }
+    }
+    kept
+}
+
+fn cause_of(drill: &Drill, kind: Kind, effect: &Effect) -> Cause {
+    match (drill.changes.of_set(&effect.differences).next(), effect.harm) {
+        (Some(first), _) => first.cause,
+        _ if effect.is_by_design && kind == Kind::BrokerIsolated => Cause::IsolatedLeader,
+        _ if effect.is_by_design => Cause::TwoBrokersAway,
+        (_, Harm::Objective) => Cause::Timeouts,
+        (_, Harm::Skipped) if groups(&drill.base.scenario).any(|(_, group)| group.from != From::Earliest) => {
+            Cause::LatestReset
+        }
+        _ => Cause::Unknown,
+    }
+}
+
+/// The risks of the deployment that no row can show.
+fn unmeasured(drill: &Drill, measured: &[Risk]) -> Vec<Risk> {
+    let stated = drill.base.scenario.cluster.deployment.iter().flat_map(|known| known.risks.iter().flatten());
+    let mut all = Vec::from_iter(
+        stated.map(|why| Risk { why: why.clone(), ..Risk::of(drill, Cause::NotSimulated, Set::new(), Vec::new()) }),
+    );
+    let ensemble = drill.changes.matching(|change| change.cause == Cause::FewControllers && drill.base.has_zookeeper());
+    if !ensemble.is_empty() && measured.iter().all(|risk| risk.differences != ensemble) {
+        all.push(Risk::of(drill, Cause::FewControllers, ensemble, Vec::new()));
+    }
+    all
+}
+
+/// The other ways in which the deployment differs from what has run.
+pub(crate) fn not_simulated(drill: &Drill) -> Vec<String> {
+    let cluster = &drill.base.scenario.cluster;
+    let zookeeper = drill
+        .base
+        .has_zookeeper()
+        .then(|| format!("ZooKeeper ({}, replaced by KRaft)", count(cluster.voters().into(), "server")));
+    zookeeper
+        .into_iter()
+        .chain(cluster.deployment.iter().flat_map(|known| known.not_simulated.iter().flatten().cloned()))
+        .collect()
+}
+
+/// The user's topics that these changes concern, with those that a large cluster leaves out.
+fn topics(drill: &Drill, changes: &[&Change]) -> Vec<String> {
+    let scenario = &drill.base.scenario;
+    let is_named = |topic: &Topic| changes.iter().any(|change| change.topics.contains(&topic.name));
+    let is_affected = |topic: &&Topic| match scenario.topics.iter().any(|kept| kept.name == topic.name) {
+        _ if changes.iter().all(|change| change.topics.is_empty()) => true,
+        true => is_named(topic),
+        false => scenario.topics.iter().any(|kept| is_named(kept) && is_same_kind(scenario, topic, kept)),
+    };
+    Vec::from_iter(BTreeSet::from_iter(
+        drill.base.all_topics.iter().filter(is_affected).map(|topic| topic.name.clone()),
+    ))
+}
+
+/// The guesses about the parts of a deployment that matter.
+pub(crate) fn assumptions(cluster: &Cluster, matters: impl Fn(Aspect) -> bool) -> Vec<&'static str> {
+    let assumed = Vec::from_iter(cluster.deployment.iter().flat_map(|known| known.assumed.clone()));
+    let mut all = Vec::from_iter(assumed.iter().filter(|aspect| matters(**aspect)).map(|aspect| match aspect {
+        Aspect::Brokers => "the number of brokers",
+        Aspect::BrokerSession => "the time in which a crash is detected",
+        Aspect::Controllers => "the number and place of the controllers",
+        Aspect::Producers => "producers with Kafka's defaults",
+        Aspect::Racks => "the brokers' zones",
+        Aspect::Topics => "an example topic",
+    }));
+    let has_no_racks = cluster.dedicated() > 0 && cluster.controller_racks.is_none() && !cluster.racks.is_empty();
+    if has_no_racks && !assumed.contains(&Aspect::Controllers) && matters(Aspect::Controllers) && matters(Aspect::Racks)
+    {
+        all.push("the controllers are spread over the brokers' zones");
+    }
+    all
+}
+
+/// The weak settings whose harm no row has shown, a sentence each. `failures` includes those that were not selected.
+pub(crate) fn not_shown(drill: &Drill, failures: &[Failure], rows: &Rows, risks: &[Risk]) -> Vec<String> {
+    let (cluster, changes, mut all) = (&drill.base.scenario.cluster, &drill.changes, Vec::new());
+    for search in failures.iter().filter(|search| !rows.show_loss(search, changes)) {
+        let Target::Loss(cause, topic) = &search.target else { continue };
+        let Some(change) = changes.all.iter().find(|change| change.is(*cause, topic)) else { continue };
+        let result = match rows.fruitless.iter().find(|row| row.failure.name == search.name) {
+            Some(row) if row.own.0.iter().all(|run| run.measured.figures.lost.is_none()) => {
+                "its search did not finish".to_owned()
+            }
+            Some(row) => format!("a search of {} found none ({})", count(row.own.0.len() as u64, "run"), search.title),
+            None => "--only loss-search looks for one".to_owned(),
+        };
+        all.push(format!("{}, which allows a loss from {}; {result}", change.why, list(topics(drill, &[change]))));
+    }
+    for change in &changes.all {
+        let harm = match change.cause {
+            _ if risks.iter().any(|risk| changes.of_set(&risk.differences).any(|own| own.cause == change.cause)) => {
+                continue;
+            }
+            Cause::OffsetsTopic if has_no_spare(cluster.offsets_replicas()) => "commits",
+            Cause::TransactionLog if has_no_spare(cluster.transaction_replicas()) => "transactions",
+            Cause::FewControllers | Cause::OneBroker => "writes",
+            _ => continue,
+        };
+        all.push(format!("{}, which can stop {harm}", change.why));
+    }
+    distinct(all)
+}

@@ -1,0 +1,158 @@
+//! The rows of a drill: each failure in the user's cluster and in the sound one.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use tribunal_contract::StableSort;
+use tribunal_world::internal::RunError;
+
+use crate::causes::Cause;
+use crate::changes::{Changes, Set};
+use crate::experiment;
+use crate::failures::{Failure, Kind, Target};
+use crate::harm::Harm;
+use crate::runner::Runner;
+use crate::runs::{Run, Runs};
+
+/// A simulated search for a loss tries at least this many seeds.
+const SEARCH_SEEDS: usize = 5;
+
+pub(crate) struct Row {
+    pub(crate) failure: Failure,
+    /// Why it does not apply. It then has no runs.
+    pub(crate) not_run: Option<String>,
+    pub(crate) own: Runs,
+    /// The sound cluster's runs: one, and more for as long as the user's cluster looks worse.
+    pub(crate) sound: Runs,
+    /// The gravest first.
+    pub(crate) effects: Vec<Effect>,
+    /// What was worse in too few seeds to tell it from chance.
+    pub(crate) unconfirmed: Vec<String>,
+}
+
+/// One harm with one of its causes.
+#[derive(Clone)]
+pub(crate) struct Effect {
+    pub(crate) harm: Harm,
+    /// The differences that do it together; empty if the sound cluster has it too.
+    pub(crate) differences: Set,
+    pub(crate) is_by_design: bool,
+    /// Whether the row has no other cause of this harm.
+    pub(crate) is_alone: bool,
+    /// The harm with its figures.
+    pub(crate) what: String,
+    /// A run of the user's cluster that shows it.
+    pub(crate) run: Arc<Run>,
+}
+
+impl Row {
+    fn of(runner: &Runner<'_>, failure: &Failure) -> Result<Row, RunError> {
+        let (drill, kind) = (runner.drill, failure.kind);
+        let (mut own, mut sound) = (Runs::default(), Runs::default());
+        let least = if kind == Kind::LossSearch && !runner.is_slow { SEARCH_SEEDS } else { 1 };
+        for seed in runner.seeds(least.max(runner.options.seeds.count() as usize)) {
+            if kind != Kind::LossSearch || !own.has(Harm::Loss, kind, &sound) {
+                own.0.extend(runner.run(&Set::new(), failure, seed)?);
+            }
+        }
+        for seed in own.seeds() {
+            let is_open = |harm: &Harm| harm.is_relative(kind) && own.has(*harm, kind, &sound);
+            if sound.0.is_empty() || drill.is_sound() || Harm::MEASURED.iter().any(is_open) {
+                sound.0.extend(runner.run(&drill.changes.resets(), failure, seed)?);
+            }
+        }
+        // A client may only have waited for two silent brokers in turn.
+        let stops = |runs: &Runs| runs.0.iter().any(|run| !run.stops.is_empty());
+        let is_in_doubt = stops(&sound) || kind == Kind::ZoneLoss && own.stops(Harm::WritesStop) < own.0.len();
+        if failure.stretch == 1 && !kind.may_stop() && stops(&own) && is_in_doubt {
+            return Row::of(runner, &Failure { stretch: 2, ..failure.clone() });
+        }
+        let not_run = failure.schedule(&drill.base.scenario, drill.pace).err();
+        Ok(Row { failure: failure.clone(), not_run, own, sound, effects: Vec::new(), unconfirmed: Vec::new() })
+    }
+
+    /// The user's runs that show a harm.
+    pub(crate) fn with(&self, harm: Harm) -> Runs {
+        self.own.with(harm, self.failure.kind, &self.sound)
+    }
+
+    pub(crate) fn has(&self, harm: Harm) -> bool {
+        self.effects.iter().any(|effect| effect.harm == harm)
+    }
+
+    /// The run that gets a report.
+    pub(crate) fn worst(&self) -> &Arc<Run> {
+        self.effects.first().map(|effect| &effect.run).or(self.own.worst()).expect("the row has run")
+    }
+
+    /// Adds the stops that have no cause in the user's settings, and drops the effects that follow from others.
+    fn finish(&mut self) {
+        for harm in [Harm::WritesStop, Harm::ConsumersStop] {
+            let stopped = self.own.with(harm, self.failure.kind, &Runs::default());
+            if let Some(run) = stopped.worst().filter(|_| !self.has(harm) && !self.has(Harm::WritesStop)).cloned() {
+                let what = format!("{} until it returns", harm.text());
+                self.effects.push(Effect {
+                    harm,
+                    differences: Set::new(),
+                    is_by_design: true,
+                    is_alone: true,
+                    what,
+                    run,
+                });
+            }
+        }
+        let all = self.effects.clone();
+        self.effects.retain(|own| {
+            !all.iter().any(|other| other.differences == own.differences && own.harm.follows_from(other.harm))
+        });
+        self.effects.stable_sort_by_key(|effect| (effect.is_by_design, Reverse(effect.harm)));
+    }
+}
+
+pub(crate) struct Rows {
+    pub(crate) all: Vec<Row>,
+    /// The searches that have found no loss.
+    pub(crate) fruitless: Vec<Row>,
+}
+
+impl Rows {
+    pub(crate) fn of(runner: &Runner<'_>) -> Result<Rows, RunError> {
+        let (searches, standard): (Vec<_>, Vec<_>) =
+            runner.drill.failures.iter().partition(|one| one.kind == Kind::LossSearch);
+        let all = runner.each(&standard, |number, failure| {
+            runner.begin(format!("failure {number} of {}", standard.len()));
+            Row::of(runner, failure)
+        })?;
+        let (mut rows, mut causes) = (Rows { all, fruitless: Vec::new() }, Vec::new());
+        experiment::explain(runner, &mut rows.all, &mut causes)?;
+        for search in searches {
+            if !rows.show_loss(search, &runner.drill.changes) {
+                runner.begin("searching for a loss".to_owned());
+                let mut row = Row::of(runner, search)?;
+                if row.not_run.is_none() && row.with(Harm::Loss).0.is_empty() {
+                    rows.fruitless.push(row);
+                } else {
+                    experiment::explain(runner, std::slice::from_mut(&mut row), &mut causes)?;
+                    rows.all.push(row);
+                }
+            }
+        }
+        rows.all.iter_mut().for_each(Row::finish);
+        Ok(rows)
+    }
+
+    pub(crate) fn tried(&self) -> impl Iterator<Item = &Row> {
+        self.all.iter().filter(|row| row.not_run.is_none())
+    }
+
+    /// Whether a row shows the loss that a search looks for.
+    pub(crate) fn show_loss(&self, search: &Failure, changes: &Changes) -> bool {
+        let Target::Loss(cause, topic) = &search.target else { return false };
+        let sought = changes.matching(|change| {
+            change.is(*cause, topic) || (change.cause, *cause) == (Cause::OneBroker, Cause::OneReplica)
+        });
+        let is_sought =
+            |one: &Effect| one.harm == Harm::Loss && !one.differences.is_empty() && one.differences.is_subset(&sought);
+        self.tried().any(|row| row.failure.name == search.name || row.effects.iter().any(is_sought))
+    }
+}

@@ -1,0 +1,198 @@
+//! The user's cluster with some changes applied, each where its setting is set.
+
+use std::collections::BTreeSet;
+
+use toml_edit::{Array, Value};
+use tribunal_language::internal::{Aspect, Scenario};
+use tribunal_language::settings::Settings;
+use tribunal_world::internal::{Place, Remedy, Setup, Shorten};
+
+use crate::base::Base;
+use crate::changes::{Change, Edit};
+use crate::draft::Draft;
+use crate::settings::{
+    BROKER_SESSION, MIN_INSYNC, OFFSETS_REPLICAS, TRANSACTION_MIN_INSYNC, TRANSACTION_REPLICAS, ZOOKEEPER_SESSION,
+};
+
+pub(crate) struct Variant {
+    pub(crate) draft: Draft,
+    pub(crate) scenario: Scenario,
+    /// Each change in Kafka's terms.
+    pub(crate) steps: Vec<String>,
+}
+
+struct Editor<'b> {
+    base: &'b Base,
+    draft: Draft,
+    brokers: u32,
+    steps: Vec<String>,
+}
+
+impl Variant {
+    /// None if Kafka would refuse these settings together.
+    pub(crate) fn of<'c>(base: &Base, changes: impl Iterator<Item = &'c Change>) -> Option<Variant> {
+        let (cluster, edits) = (&base.scenario.cluster, Vec::from_iter(changes.flat_map(|change| &change.edits)));
+        let mut editor = Editor { base, draft: base.draft.clone(), brokers: cluster.brokers, steps: Vec::new() };
+        if edits.iter().any(|edit| !matches!(edit, Edit::Setting(_) | Edit::Tuning(_))) {
+            editor.state_topology();
+        }
+        if edits.iter().any(|edit| edit.adds_brokers(cluster)) {
+            editor.add_brokers();
+        }
+        edits.iter().try_for_each(|edit| editor.apply(edit))?;
+        editor.keep_spare_replicas()?;
+        Some(Variant { scenario: editor.draft.parse("").ok()?, draft: editor.draft, steps: editor.steps })
+    }
+}
+
+impl Editor<'_> {
+    fn set(&mut self, key: &str, number: u32) {
+        self.draft.cluster.insert(key, i64::from(number).into());
+    }
+
+    fn set_on_brokers(&mut self, name: &str, [present, sound]: [u32; 2]) {
+        self.draft.of_cluster("settings").insert(name, i64::from(sound).into());
+        self.steps.extend((present != sound).then(|| format!("{name}={sound} on the brokers")));
+    }
+
+    /// Writes down what follows from the brokers and their racks, so that it does not change with them.
+    fn state_topology(&mut self) {
+        let cluster = &self.base.scenario.cluster;
+        self.set("controllers", cluster.controllers);
+        self.draft.cluster.remove("internal_replication");
+        self.set_on_brokers(OFFSETS_REPLICAS, [cluster.offsets_replicas()[0]; 2]);
+        self.set_on_brokers(TRANSACTION_REPLICAS, [cluster.transaction_replicas()[0]; 2]);
+        self.set_on_brokers(TRANSACTION_MIN_INSYNC, [cluster.transaction_replicas()[1]; 2]);
+        let racks = Array::from_iter(cluster.dedicated_ids().filter_map(|id| cluster.rack_of(id)));
+        if !racks.is_empty() {
+            self.draft.cluster.insert("controller_racks", racks.into());
+        }
+    }
+
+    fn add_brokers(&mut self) {
+        let cluster = &self.base.scenario.cluster;
+        // Amazon MSK has equally many brokers in each zone. If the zones are unknown, each broker may have its own.
+        let zones =
+            if cluster.racks.is_empty() { cluster.brokers } else { BTreeSet::from_iter(&cluster.racks).len() as u32 };
+        self.brokers = if self.base.may_change(Aspect::Racks) { 3 } else { 3u32.next_multiple_of(zones) };
+        self.set("brokers", self.brokers);
+        if cluster.ephemeral_brokers().len() == cluster.brokers as usize {
+            let all = Array::from_iter(1..=i64::from(self.brokers));
+            self.draft.of_cluster("deployment").insert("ephemeral_brokers", all.into());
+        }
+        self.steps.push(format!("{} brokers", self.brokers));
+    }
+
+    fn apply(&mut self, edit: &Edit) -> Option<()> {
+        let (base, cluster) = (self.base, &self.base.scenario.cluster);
+        match edit {
+            Edit::Setting(stated) => {
+                stated.reset(&mut self.draft, &base.scenario);
+                let name = stated.shown_name(base);
+                let step = stated.sound.map_or(format!("the default of {name}"), |sound| format!("{name}={sound}"));
+                self.steps.push(format!("{step} {}", base.whose(name, &stated.places)));
+            }
+            Edit::Replicas(topics) => {
+                let whose = self.set_in(topics.iter().copied().map(Place::Topic), "replication", 3.into());
+                self.steps.push(match base.has_example_topic() {
+                    true => "default.replication.factor=3 on the brokers".to_owned(),
+                    false => format!("replication factor 3 {whose}"),
+                });
+            }
+            Edit::OffsetsTopic => {
+                let [replicas, least] = cluster.offsets_replicas();
+                self.set_on_brokers(OFFSETS_REPLICAS, [replicas, replicas.max(3)]);
+                if least != 2 && base.draft.cluster.contains_key("offsets_min_insync") {
+                    self.set("offsets_min_insync", 2);
+                    self.steps.push(format!("{MIN_INSYNC}=2 for __consumer_offsets"));
+                }
+            }
+            Edit::TransactionLog => {
+                let [replicas, least] = cluster.transaction_replicas();
+                self.set_on_brokers(TRANSACTION_REPLICAS, [replicas, replicas.max(3)]);
+                self.set_on_brokers(TRANSACTION_MIN_INSYNC, [least, 2]);
+            }
+            Edit::Controllers => {
+                let combined = if cluster.dedicated() == 0 { 3 } else { cluster.controllers.min(2) };
+                self.set("controllers", combined);
+                let mut step = format!("3 {}s", base.voter());
+                if combined < 3 {
+                    self.set("dedicated_controllers", 3 - combined);
+                    step += &self.spread("controller_racks", combined..3);
+                }
+                self.steps.push(step);
+            }
+            Edit::SpreadBrokers => {
+                let who = if cluster.controllers > 0 { "brokers and controllers" } else { "brokers" };
+                let how = self.spread("racks", 0..self.brokers);
+                self.steps.push(format!("{who}{how}"));
+            }
+            Edit::SpreadControllers => {
+                let how = self.spread("controller_racks", cluster.controllers..cluster.voters());
+                self.steps.push(format!("{}s{how}", base.voter()));
+            }
+            Edit::Volumes => {
+                self.draft.of_cluster("deployment").insert("ephemeral_brokers", Array::new().into());
+                self.steps.push("persistent volumes for the brokers".to_owned());
+            }
+            Edit::CommitAfter(groups) => {
+                let whose = self.set_in(groups.iter().copied().map(Place::Workload), "commit", "after".into());
+                self.steps.push(format!("commits after processing {whose}"));
+            }
+            Edit::Tuning(remedy) => self.tune(*remedy)?,
+        }
+        Some(())
+    }
+
+    /// Returns the words for these places.
+    fn set_in(&mut self, places: impl Iterator<Item = Place>, key: &str, value: Value) -> String {
+        let places = Vec::from_iter(places);
+        places.iter().for_each(|place| _ = self.draft.table_mut(*place).insert(key, value.clone()));
+        self.base.whose(key, &places)
+    }
+
+    /// Gives the nodes at these positions the zones in turn, if there are any. Returns the words for that.
+    fn spread(&mut self, key: &str, positions: std::ops::Range<u32>) -> String {
+        let mut zones = self.base.scenario.cluster.rack_names();
+        if zones.is_empty() {
+            return String::new();
+        }
+        let added = ["added-1", "added-2", "added-3"].into_iter().filter(|zone| !zones.contains(zone));
+        zones.extend(Vec::from_iter(added.take(3usize.saturating_sub(zones.len()))));
+        let racks = Array::from_iter(positions.clone().map(|at| zones[at as usize % zones.len()]));
+        self.draft.cluster.insert(key, racks.into());
+        format!(" spread over {} zones", zones.len().min(positions.end as usize))
+    }
+
+    fn tune(&mut self, remedy: Remedy) -> Option<()> {
+        let Scenario { cluster, topics, workloads, .. } = &self.draft.parse("").ok()?;
+        for change in (Setup { cluster, topics, workloads }).changes(remedy, Shorten::ToUsual) {
+            let whose = self.set_in(change.places.into_iter(), change.key, change.value.parse().ok()?);
+            self.steps.push(match remedy {
+                Remedy::BrokerSession if !self.base.has_zookeeper() => format!("{} on the controllers", change.text),
+                _ => format!("{} {whose}", change.text.replace(BROKER_SESSION, ZOOKEEPER_SESSION)),
+            });
+        }
+        Some(())
+    }
+
+    /// A higher `min.insync.replicas` would stop a topic with few replicas, which is a harm that the user's cluster lacks.
+    fn keep_spare_replicas(&mut self) -> Option<()> {
+        let (before, after) = (&self.base.scenario, self.draft.parse("").ok()?);
+        let asked = |settings: &Settings, capped: u32| settings.get(MIN_INSYNC).unwrap_or(capped);
+        let mut is_kept = false;
+        for ((old, new), table) in before.topics.iter().zip(&after.topics).zip(&mut self.draft.topics) {
+            if new.replication < 3 && asked(&old.settings, old.min_insync) < asked(&new.settings, new.min_insync) {
+                table.insert("min_insync", 1.into());
+                is_kept = true;
+            }
+        }
+        let [old, new] = [before, &after].map(|one| asked(&one.cluster.settings, one.cluster.offsets_min_insync));
+        self.steps.extend(is_kept.then(|| format!("{MIN_INSYNC}=1 for topics with fewer than 3 replicas")));
+        if after.cluster.offsets_replicas()[0] < 3 && old < new {
+            self.set("offsets_min_insync", 1);
+            self.steps.push(format!("{MIN_INSYNC}=1 for __consumer_offsets while it has fewer than 3 replicas"));
+        }
+        Some(())
+    }
+}
