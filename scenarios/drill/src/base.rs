@@ -50,6 +50,7 @@ impl Base {
         base.draft.cluster.insert("fault_atlas", false.into());
         base.resolve_paths(Path::new(source.name()).parent().unwrap_or(Path::new("")));
         if !is_whole {
+            base.spread_example_topic();
             reduce::topics(&mut base, origin);
         }
         load::add(&mut base, origin, is_whole);
@@ -103,6 +104,18 @@ impl Base {
     /// Whether the user's platform lets a remedy change this part.
     pub(crate) fn may_change(&self, aspect: Aspect) -> bool {
         self.scenario.cluster.deployment.iter().all(|known| !known.unchangeable.contains(&aspect))
+    }
+
+    /// The example stands for all of the user's topics, so no broker may fail without touching it.
+    fn spread_example_topic(&mut self) {
+        let brokers = self.scenario.cluster.brokers;
+        if self.has_example_topic() && self.scenario.topics[0].partitions < brokers {
+            self.scenario.topics[0].partitions = brokers;
+            self.draft.topics[0].insert("partitions", i64::from(brokers).into());
+            self.notes.push(
+                "the example topic stands for all your topics, so it gets a partition for each broker".to_owned(),
+            );
+        }
     }
 
     fn remove_own_faults(&mut self) {

@@ -74,7 +74,7 @@ pub(crate) fn explain(runner: &Runner<'_>, rows: &mut [Row], known: &mut Vec<Set
         let (causes, sound) = causes(runner, row, harm, known)?;
         let row = &mut rows[at];
         row.sound = sound;
-        let Some(run) = row.with(harm).worst().cloned() else { continue };
+        let Some(run) = row.with(harm).worst_in(harm).cloned() else { continue };
         let (what, is_alone) = (harm.shown(kind, &run, &row.sound).unwrap_or_default(), causes.len() == 1);
         if causes.is_empty() && !harm.is_stop() {
             row.unconfirmed.push(what.clone());
@@ -158,6 +158,11 @@ impl<'e> Experiment<'e> {
         self.shown(&(&self.runner.drill.changes.resets() - kept), seeds)
     }
 
+    /// The fewest of these settings that do the harm.
+    fn smallest(&self, settings: &Set, seeds: &[u64]) -> Result<Set, RunError> {
+        minimize(settings, |kept| Ok(self.shown_by(kept, seeds)?.is_some()))
+    }
+
     /// Whether these changes remove the harm at every seed, and not by putting a loss in its place.
     pub(crate) fn is_cured_by(&self, changes: &Set) -> Result<bool, RunError> {
         let kind = self.failure.kind;
@@ -184,10 +189,15 @@ impl<'e> Experiment<'e> {
         }
         let (mut found, mut reset) = (Causes::new(), Set::new());
         known.stable_sort_by_key(Set::len);
-        for (cause, what) in known.iter().zip(self.runner.each(known, |_, cause| self.shown_by(cause, &seeds))?) {
-            if what.is_some() && cause.is_disjoint(&reset) {
-                reset.extend(cause);
-                found.push((cause.clone(), what));
+        // These runs do not depend on each other, and the runner keeps them for the loop below.
+        self.runner
+            .each(&known[..known.partition_point(|cause| cause.len() == 1)], |_, cause| self.shown_by(cause, &seeds))?;
+        for cause in known.clone() {
+            if cause.is_disjoint(&reset) && self.shown_by(&cause, &seeds)?.is_some() {
+                // In this row, a part of it may be enough.
+                let cause = self.smallest(&cause, &seeds)?;
+                reset.extend(&cause);
+                found.push((cause.clone(), self.shown_by(&cause, &seeds)?));
             }
         }
         loop {
@@ -200,14 +210,14 @@ impl<'e> Experiment<'e> {
                 break;
             }
             let Some(mut seeds) = self.confirm(&reset, &seeds)? else { break };
-            let cause = minimize(&(&all - &reset), |kept| Ok(self.shown_by(kept, &seeds)?.is_some()))?;
+            let cause = self.smallest(&(&all - &reset), &seeds)?;
             // A setting may seem necessary only because it shifts the timing of one seed.
             seeds.extend(self.runner.seeds(if self.runner.is_slow { 0 } else { THOROUGH_SEEDS }));
-            let cause = minimize(&cause, |kept| Ok(self.shown_by(kept, &seeds)?.is_some()))?;
+            let cause = self.smallest(&cause, &seeds)?;
             reset.extend(&cause);
-            known.extend((!known.contains(&cause)).then(|| cause.clone()));
             found.push((cause.clone(), self.shown_by(&cause, &seeds)?));
         }
+        *known = distinct(known.iter().chain(found.iter().map(|(cause, _)| cause)).cloned());
         // Such a harm counts whether or not a setting explains it.
         found.extend((found.is_empty() && !is_relative).then(|| (Set::new(), None)));
         Ok(found)

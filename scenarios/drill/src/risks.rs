@@ -219,7 +219,9 @@ pub(crate) fn not_shown(drill: &Drill, failures: &[Failure], rows: &Rows, risks:
             Some(row) => format!("a search of {} found none ({})", count(row.own.0.len() as u64, "run"), search.title),
             None => "--only loss-search looks for one".to_owned(),
         };
-        all.push(format!("{}, which allows a loss from {}; {result}", change.why, list(topics(drill, &[change]))));
+        let topics =
+            if drill.base.has_example_topic() { "your topics".to_owned() } else { list(topics(drill, &[change])) };
+        all.push(format!("{}, which allows a loss from {topics}; {result}", change.why));
     }
     for change in &changes.all {
         let harm = match change.cause {

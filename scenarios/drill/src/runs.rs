@@ -7,7 +7,7 @@ use tribunal_reports::KeyFigures;
 use tribunal_world::run::Fate;
 
 use crate::failures::Kind;
-use crate::figures::Figure;
+use crate::figures::{FIGURES, Figure};
 use crate::harm::Harm;
 use crate::load::{self, producers};
 use crate::measure::Measured;
@@ -101,6 +101,14 @@ impl Runs {
     /// The run with the most lost records, and then with the longest wait.
     pub(crate) fn worst(&self) -> Option<&Arc<Run>> {
         self.0.iter().max_by_key(|run| (run.measured.figures.lost, (longest_wait(&run.measured.figures) * 1e6) as u64))
+    }
+
+    /// The run with the most of a harm.
+    pub(crate) fn worst_in(&self, harm: Harm) -> Option<&Arc<Run>> {
+        match FIGURES.iter().find(|figure| figure.harm == harm && harm != Harm::LongWait) {
+            Some(figure) => self.0.iter().max_by_key(|run| figure.value(run) as u64),
+            None => self.worst(),
+        }
     }
 
     /// Whether another run's figure is clearly worse than that of each of these runs.

@@ -38,6 +38,7 @@ fn known_answers() -> serde_json::Map<String, Value> {
 }
 
 #[test]
+#[ignore = "long; `.ci/run` runs it"]
 fn the_deciding_failure_of_each_cluster_shows_its_risk_or_none() {
     for (name, known) in known_answers() {
         let folder =
@@ -133,4 +134,78 @@ fn one_offsets_replica_is_a_risk_even_if_its_broker_leads_nothing() {
                 topic = [{ name = 'o', replication = 3 }]\nworkload = [{ kind = 'producer', topic = 'o', rate = '2/s' }]";
     let found = answer(&folder_with("rejoin", "c.toml", text), "c.toml --only group-coordinator-crash --no-remedies");
     assert!(found["risks"][0]["cause"] == "offsets-topic" && says(&found["risks"][0]["rows"], "crash-2"), "{found}");
+}
+
+#[test]
+#[ignore = "long; `.ci/run` runs it"]
+fn erased_offsets_are_a_risk_of_two_settings_and_either_is_its_remedy() {
+    let text = "name = 's'\ncluster = { dedicated_controllers = 3, offsets_partitions = 1, deployment = { ephemeral_brokers = [1, 2, 3] }, \
+                settings = { 'offsets.topic.replication.factor' = 1, 'log.retention.hours' = 24 } }\n\
+                topic = [{ name = 'o', replication = 3, min_insync = 2 }]\n\
+                workload = [{ kind = 'producer', topic = 'o', rate = '3/s' }, { kind = 'group', group = 'g', topics = ['o'], commit = 'auto' }]";
+    let folder = folder_with("erased", "c.toml", text);
+    let first = &answer(&folder, "c.toml --only broker-rolling-restart")["risks"][0];
+    assert_eq!(
+        json!([first["harm"], first["cause"], first["settings"], first["remedy"]["changes"]]),
+        json!([
+            "redelivery",
+            "ephemeral-storage",
+            ["offsets.topic.replication.factor"],
+            ["persistent volumes for the brokers"]
+        ])
+    );
+    let (page, report) =
+        (fs::read_to_string(folder.join("out/drill.html")).unwrap(), first["report"].as_str().unwrap());
+    let (table, risks) = page.split_once("id=\"risks\"").unwrap();
+    assert!(
+        table.contains("<td>sound cluster</td>")
+            && risks.contains(&report["out/".len()..])
+            && folder.join(report).is_file()
+    );
+}
+
+#[test]
+fn a_cause_that_a_stop_hides_is_found_in_a_settings_file() {
+    let text = "name = 's'\ncluster = { offsets_partitions = 1, settings = { min.insync.replicas = 2 } }\ntopic = [{ name = 'o' }]\n\
+                workload = [{ kind = 'producer', topic = 'o', rate = '2/s', settings_file = 'p.properties' }]";
+    let folder = folder_with("hidden", "c.toml", text);
+    fs::write(folder.join("p.properties"), "acks=-1\nbatch.size=32768\nlinger.ms=30000\nssl.key.password=hunter2")
+        .unwrap();
+    let found = answer(&folder, "c.toml --only broker-crash --no-remedies");
+    let named = Vec::from_iter(found["risks"].as_array().unwrap().iter().map(|risk| &risk["settings"]));
+    assert_eq!(json!(named), json!([["default.replication.factor"], ["linger.ms"]]), "{found}");
+    assert!(!fs::read_to_string(folder.join("out/broker-crash-sound.toml")).unwrap().contains("hunter2"));
+}
+
+#[test]
+#[ignore = "long; `.ci/run` runs it"]
+fn a_remedy_on_msk_fills_both_zones_and_names_no_example_topic() {
+    let text = r#"{"NumberOfBrokerNodes": 2, "BrokerNodeGroupInfo": {"ZoneIds": ["z1", "z2"]}, "KafkaVersion": "3.7.x.kraft"}"#;
+    let folder = folder_with("msk", "msk.json", text);
+    let revision = json!({ "ServerProperties": "default.replication.factor=1\noffsets.topic.num.partitions=1" });
+    fs::write(folder.join("revision.json"), revision.to_string()).unwrap();
+    let first = &answer(&folder, "--from msk.json revision.json --only broker-crash")["risks"][0];
+    assert_eq!(first["remedy"]["changes"], json!(["4 brokers", "default.replication.factor=3 on the brokers"]));
+}
+
+#[test]
+fn what_is_not_simulated_is_among_the_risks() {
+    let text = "{kind: Kafka, metadata: {name: c}, spec: {zookeeper: {replicas: 1, storage: {type: ephemeral}}, kafka: {replicas: 3, \
+                config: {default.replication.factor: 3, min.insync.replicas: 2, offsets.topic.num.partitions: 1, num.io.threads: 1}}}}";
+    let folder = folder_with("zookeeper", "k.yaml", text);
+    assert!(tribunal(&folder, &["new", "--from", ".", "c"]).status.success());
+    let found = answer(&folder, "c.toml --only controller-loss");
+    assert!(
+        says(&found["risks"][0], "the only ZooKeeper server") && says(&found["risks"][1], "ephemeral storage"),
+        "{found}"
+    );
+    assert!(found["verdict"] == "AT RISK" && says(&found["not_simulated"], "num.io.threads"), "{found}");
+}
+
+#[test]
+fn a_cluster_with_a_long_election_timeout_starts() {
+    let text = "name = 's'\ncluster = { election_timeout = '70s', fetch_timeout = '90s' }\ntopic = [{ name = 'o' }]\n\
+                workload = [{ kind = 'producer', topic = 'o', rate = '2/s', for = '1s' }]";
+    let output = tribunal(&folder_with("election", "c.toml", text), &["run", "c.toml", "--seed", "0", "--no-report"]);
+    assert!(output.status.success(), "{}", out(&output));
 }

@@ -12,6 +12,7 @@ mod cycles;
 mod deterministic;
 mod drill;
 mod drill_risks;
+mod drill_settings;
 mod drivers;
 mod every_action;
 mod explanations;

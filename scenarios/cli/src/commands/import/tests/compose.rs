@@ -38,7 +38,7 @@ fn one_of_several_clusters_is_chosen() {
   d: *alone";
     refused("c.yml", text, "4 clusters: a1 (2 brokers), b (1 broker), c (1 broker), d (1 broker)");
     let chosen = |name| try_import(&[("c.yml", text)], &[], Some(name));
-    chosen("a2").unwrap().shape(2, 3, "").topics("orders:3:2:1").says("left out: b, c, d");
+    chosen("a2").unwrap().shape(2, 1, "").topics("orders:1:1:1").says("left out: b, c, d");
     chosen("b").unwrap().shape(1, 3, "").topics("logs:4:1:1");
     assert!(chosen("z1").is_err_and(|why| why.contains("no such cluster")));
 }

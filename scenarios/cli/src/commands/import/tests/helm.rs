@@ -17,9 +17,9 @@ fn helm_values_follow_their_chart_version() {
     import(&[("v.yaml", new)]).shape(5, 3, "").topics("t:5:2:2").says("since version 24: replicaCount");
     import(&[("v.yaml", new), ("w.yaml", "controller: {controllerOnly: true}")]).shape(2, 3, "").says("3 dedicated");
     let misplaced = "kraftVersion: 1\nenv: [{name: KAFKA_CFG_NUM_PARTITIONS, value: 9}]";
-    import(&[("v.yaml", misplaced)]).topics("orders:3:3:1").says("no settings from there: env");
+    import(&[("v.yaml", misplaced)]).topics("orders:1:1:1").says("no settings from there: env");
     let old = "kafka: {replicaCount: 4, numPartitions: 6, logRetentionBytes: _2048, zookeeper: {replicaCount: 5}}";
-    import(&[("v.yaml", old)]).shape(4, 3, "").topics("orders:6:3:1").writes("bytes\" = 2048").says("ZooKeeper");
+    import(&[("v.yaml", old)]).shape(4, 5, "").topics("orders:6:1:1").writes("bytes\" = 2048").says("ZooKeeper");
 }
 
 #[test]
@@ -28,7 +28,7 @@ fn the_version_is_asked_for_if_it_decides_the_nodes() {
     for text in [neutral, "replicaCount: 3", "kraft: {enabled: true}", "zookeeper: {replicaCount: 3}"] {
         refused("kafka.yaml", text, "Give it with --chart-version");
     }
-    with_chart("20.1.1", neutral).shape(1, 3, "").says("controllers: ZooKeeper").says("Kafka 3.3,");
+    with_chart("20.1.1", neutral).shape(1, 1, "").says("controllers: ZooKeeper").says("Kafka 3.3,");
     with_chart("23", neutral).shape(1, 1, "");
     with_chart("26.4.0", neutral).shape(3, 3, "").says("controllers: 3, on brokers");
     with_chart("26.4.0", "replicaCount: 5").shape(3, 3, "").says("since version 24: replicaCount");
@@ -82,7 +82,7 @@ fn settings_have_the_charts_precedence() {
         assert_eq!(imported.says(said).scenario.topics[0].partitions, partitions, "{text}");
     }
     let upgraded = "overrideConfiguration: {num.partitions: 4}\nextraConfig: min.insync.replicas=2";
-    values(upgraded).topics("orders:4:3:1").says("does not read them: extraConfig").says("may differ from 4.1");
+    values(upgraded).topics("orders:4:1:1").says("does not read them: extraConfig").says("may differ from 4.1");
 }
 
 #[test]

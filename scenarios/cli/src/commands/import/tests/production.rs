@@ -7,9 +7,9 @@ fn msk_has_zones_and_its_own_defaults() {
     let nodes = r#""NumberOfBrokerNodes": 4, "BrokerNodeGroupInfo": {"ClientSubnets": ["s1", "s2"]}"#;
     for info in [nodes.to_owned(), format!("\"Provisioned\": {{{nodes}}}")] {
         let cluster = ("msk.txt", &*format!("{{\n\t\"ClusterInfo\": {{\"ClusterName\": \"m\", {info}}}\n}}"));
-        assert!(import(&[cluster]).topics("orders:3:2:1").scenario.topics[0].unclean_election);
+        assert!(import(&[cluster]).topics("orders:1:2:1").scenario.topics[0].unclean_election);
         let revision = ("r.json", r#"{"ServerProperties": "bWluLmluc3luYy5yZXBsaWNhcz0y"}"#);
-        import(&[revision, cluster]).shape(4, 3, "zone-1 zone-2 zone-1 zone-2").topics("orders:3:2:2");
+        import(&[revision, cluster]).shape(4, 3, "zone-1 zone-2 zone-1 zone-2").topics("orders:1:2:2");
     }
 }
 
@@ -34,8 +34,8 @@ fn an_msk_cluster_takes_only_the_revision_that_it_runs() {
     let cluster = ("c.json", cluster);
     let all = import(&[foreign, running, newer, cluster]);
     all.topics("orders:5:3:2").says("revision: foreign.json, newer.json").says("Kafka 3.7,").omits("is missing");
-    import(&[cluster, newer]).topics("orders:3:3:3").says("does not run this revision: newer.json");
-    import(&[cluster, foreign]).topics("orders:3:3:2").says("custom configuration is missing");
+    import(&[cluster, newer]).topics("orders:1:3:3").says("does not run this revision: newer.json");
+    import(&[cluster, foreign]).topics("orders:1:3:2").says("custom configuration is missing");
 }
 
 #[test]
@@ -101,4 +101,41 @@ fn pasted_text_keeps_its_meaning() {
     let configs = "\x1b[1mDynamic configs for topic a are:\x1b[0m\r\n\u{a0}min.insync.replicas=2\r\nOthers:\r\nmin.insync.replicas=3";
     let imported = import(&[("c", configs), ("s.properties", "default.replication.factor=\"3\"")]);
     imported.topics("a:1:3:2").says("not read: c:3, c:4").says("quotes are removed");
+}
+
+#[test]
+fn nodes_that_disagree_give_the_least_durable_value_and_a_controller_decides_on_elections() {
+    let node = |id, more| {
+        format!(
+            "  k{id}: {{image: apache/kafka, environment: {{KAFKA_NODE_ID: {id}, KAFKA_CONTROLLER_QUORUM_VOTERS: '9@k9:1', {more}}}}}\n"
+        )
+    };
+    let compose = [
+        "services:\n".to_owned(),
+        node(1, "KAFKA_DEFAULT_REPLICATION_FACTOR: 2, KAFKA_MIN_INSYNC_REPLICAS: 2"),
+        node(2, "KAFKA_DEFAULT_REPLICATION_FACTOR: 2"),
+        node(9, "KAFKA_PROCESS_ROLES: controller, KAFKA_UNCLEAN_LEADER_ELECTION_ENABLE: 'true'"),
+    ];
+    let reported = "All configs for broker 1 are:\n  unclean.leader.election.enable=false sensitive=false";
+    let imported = import(&[("compose.yml", &compose.concat()), ("configs.txt", reported)]);
+    assert!(
+        imported.topics("orders:1:2:1").writes("risks = [\"no consumer group can work").scenario.topics[0]
+            .unclean_election
+    );
+}
+
+#[test]
+fn a_folder_gives_the_files_that_describe_a_cluster() {
+    let folder = tempfile::tempdir().unwrap();
+    let with = |name: &str, text: &str| {
+        std::fs::write(folder.path().join(name), text).unwrap();
+        super::super::scenario("s", &[folder.path().to_owned()], None, super::Versions::default()).map(|(_, said)| said)
+    };
+    let compose = "services: {k: {image: apache/kafka}}";
+    assert!(with("README.md", "acks=1").unwrap_err().contains("no file describes a cluster"));
+    assert!(with("dev.yml", compose).unwrap().contains("not taken from the folder: README.md"));
+    assert!(with("test.yml", compose).unwrap_err().contains("several compose files"));
+    assert!(with("compose.yml", compose).unwrap().contains("README.md, dev.yml, test.yml"));
+    assert!(with("compose.override.yml", "services: {k: {scale: 2}}").unwrap().contains("brokers: 2"));
+    assert!(with("topic.yaml", "kind: KafkaTopic\nspec: [").unwrap_err().contains("topic.yaml"));
 }
