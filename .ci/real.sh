@@ -44,6 +44,7 @@ drills() {
         out=$work/drills/$(basename "$cluster" .toml)
         rm -rf "$out"
         "$release" drill "$cluster" --no-remedies --out "$out" || [[ $? -eq 100 ]]
+        rm -f "$out"/*-sound.toml
         "$release" compare "$out" --world kafka:4.1.1 --deterministic --tolerance 50 --out "$out/compare" || status=1
     done
     return "$status"

@@ -19,5 +19,9 @@ def test_rows_fit_the_window_and_lead_to_their_reports(chromium, tmp_path):
     assert [cell.text for cell in lost.find_elements(By.CSS_SELECTOR, ".bad")] == ["stops", "stops"]
     assert not survived.find_elements(By.CSS_SELECTOR, ".bad")
     assert len(lost.find_elements(By.CSS_SELECTOR, "svg polyline")) == 2
-    lost.find_element(By.LINK_TEXT, "report").click()
+    assert "stops" not in lost.find_element(By.CSS_SELECTOR, ".sound").text
+    run = chromium.find_element(By.LINK_TEXT, "the run that shows it")
+    assert run.location["y"] > survived.location["y"]
+    assert run.get_attribute("href") == lost.find_element(By.LINK_TEXT, "report").get_attribute("href")
+    run.click()
     assert "zone-loss-1" in chromium.find_element(By.TAG_NAME, "h1").text

@@ -6,10 +6,12 @@ use tribunal_language::internal::{Aspect, Diagnostics, Scenario, Source, Topic, 
 use tribunal_reports::words::list;
 use tribunal_world::internal::Place;
 
-use crate::draft::Draft;
+use crate::draft::{Draft, table};
 use crate::risks::distinct;
 use crate::schedule::OBJECTIVES;
 use crate::{load, reduce};
+
+const REPLICATED_EXAMPLE: &str = "replicated-example";
 
 /// Where a scenario's workloads and faults come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -50,7 +52,9 @@ impl Base {
         base.draft.cluster.insert("fault_atlas", false.into());
         base.resolve_paths(Path::new(source.name()).parent().unwrap_or(Path::new("")));
         if !is_whole {
-            base.spread_example_topic();
+            if base.has_example_topic() {
+                base.widen_example_topic();
+            }
             reduce::topics(&mut base, origin);
         }
         load::add(&mut base, origin, is_whole);
@@ -106,15 +110,28 @@ impl Base {
         self.scenario.cluster.deployment.iter().all(|known| !known.unchangeable.contains(&aspect))
     }
 
-    /// The example stands for all of the user's topics, so no broker may fail without touching it.
-    fn spread_example_topic(&mut self) {
-        let brokers = self.scenario.cluster.brokers;
-        if self.has_example_topic() && self.scenario.topics[0].partitions < brokers {
-            self.scenario.topics[0].partitions = brokers;
-            self.draft.topics[0].insert("partitions", i64::from(brokers).into());
-            self.notes.push(
+    /// The example stands for all of the user's topics. So no broker may fail without touching it, and a default of one replica
+    /// must not hide what the other settings do to topics that are created with more.
+    fn widen_example_topic(&mut self) {
+        let Base { draft, scenario, notes, .. } = self;
+        let brokers = scenario.cluster.brokers;
+        if scenario.topics[0].partitions < brokers {
+            scenario.topics[0].partitions = brokers;
+            draft.topics[0].insert("partitions", i64::from(brokers).into());
+            notes.push(
                 "the example topic stands for all your topics, so it gets a partition for each broker".to_owned(),
             );
+        }
+        if scenario.topics[0].replication == 1 && brokers >= 3 {
+            let name = REPLICATED_EXAMPLE;
+            scenario.topics.push(Topic {
+                name: name.to_owned(),
+                partitions: brokers,
+                replication: 3,
+                ..Topic::default()
+            });
+            draft.topics.push(table! { "name" => name, "partitions" => i64::from(brokers), "replication" => 3 });
+            notes.push(format!("the topic {name} is added, and stands for those that you create with three replicas"));
         }
     }
 

@@ -76,7 +76,7 @@ pub(crate) fn explain(runner: &Runner<'_>, rows: &mut [Row], known: &mut Vec<Set
         row.sound = sound;
         let Some(run) = row.with(harm).worst_in(harm).cloned() else { continue };
         let (what, is_alone) = (harm.shown(kind, &run, &row.sound).unwrap_or_default(), causes.len() == 1);
-        if causes.is_empty() && !harm.is_stop() {
+        if causes.is_empty() {
             row.unconfirmed.push(what.clone());
         }
         row.effects.extend(causes.into_iter().map(|(differences, alone)| {

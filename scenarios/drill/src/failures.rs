@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use tribunal_contract::StableSort;
-use tribunal_language::internal::{Commit, Scenario, Topic};
+use tribunal_language::internal::{Aspect, Commit, Scenario, Topic};
 
 use crate::causes::Cause;
 use crate::load::{groups, producers, weak_acks};
@@ -124,7 +124,8 @@ fn targets(kind: Kind, scenario: &Scenario) -> Vec<(Target, String)> {
     } else if matches!(kind, Kind::BrokerMaintenance | Kind::LaggingFollower) {
         topics.stable_sort_by_key(|topic| topic.replication == 1);
     }
-    let leader = |topic: &&Topic| (Target::Leader(topic.name.clone()), format!("a leader of {}", topic.name));
+    let leader =
+        |topic: &&Topic| (Target::Leader(topic.name.clone()), format!("a leader of {}", called(scenario, topic)));
     let mut all = vec![(topics.first().map_or(Target::Broker(1), |topic| leader(topic).0), "a broker".to_owned())];
     let others = topics.iter().skip(1);
     match kind {
@@ -149,12 +150,23 @@ fn targets(kind: Kind, scenario: &Scenario) -> Vec<(Target, String)> {
         Kind::LossSearch => {
             let allowed = topics.iter().flat_map(|topic| losses(scenario, topic).map(move |cause| (cause, topic)));
             return allowed
-                .map(|(cause, topic)| (Target::Loss(cause, topic.name.clone()), search_title(cause, &topic.name)))
+                .map(|(cause, topic)| {
+                    (Target::Loss(cause, topic.name.clone()), search_title(cause, called(scenario, topic)))
+                })
                 .collect();
         }
         _ => {}
     }
     all
+}
+
+/// A topic in a title. The name of an example would mean nothing to the user.
+fn called<'t>(scenario: &Scenario, topic: &'t Topic) -> &'t str {
+    match scenario.cluster.deployment.iter().any(|known| known.assumed.contains(&Aspect::Topics)) {
+        true if topic.replication > 1 => "a replicated topic",
+        true => "a topic",
+        false => &topic.name,
+    }
 }
 
 /// The losses that a topic's settings allow, each of which needs its own sequence of faults.

@@ -193,7 +193,7 @@ impl Report<'_> {
     /// The line after the ranked risks.
     pub(crate) fn not_simulated(&self, [names, _]: [usize; 2]) -> Option<String> {
         let all = first_of(risks::not_simulated(self.runner.drill).iter().map(String::as_str), names, ", ");
-        (!all.is_empty()).then(|| format!("not simulated, so their risks are unknown: {all}"))
+        (!all.is_empty()).then(|| format!("not simulated, and so of unknown risk: {all}"))
     }
 
     /// The results that are no risks.

@@ -177,8 +177,10 @@ impl<'t> Trials<'t> {
             }
         }
         // Which row meets another risk depends on where leaders and coordinators happen to be.
-        all.retain(|(harm, _)| {
-            !(self.has_other_cause(*harm, changes) || *harm == Harm::ConsumersStop && kind.hits_several())
+        all.retain(|(harm, _)| match harm {
+            Harm::ConsumersStop if kind.hits_several() => false,
+            Harm::WritesStop if kind.may_stop() => true,
+            _ => *harm == Harm::LongWait || !self.has_other_cause(*harm, changes),
         });
         all
     }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use tribunal_contract::StableSort;
 use tribunal_language::internal::{Aspect, Cluster, From, Topic};
+use tribunal_language::settings::Scope;
 use tribunal_reports::words::{count, list};
 
 use crate::Drill;
@@ -163,14 +164,25 @@ fn unmeasured(drill: &Drill, measured: &[Risk]) -> Vec<Risk> {
 /// The other ways in which the deployment differs from what has run.
 pub(crate) fn not_simulated(drill: &Drill) -> Vec<String> {
     let cluster = &drill.base.scenario.cluster;
-    let zookeeper = drill
-        .base
-        .has_zookeeper()
-        .then(|| format!("ZooKeeper ({}, replaced by KRaft)", count(cluster.voters().into(), "server")));
-    zookeeper
-        .into_iter()
-        .chain(cluster.deployment.iter().flat_map(|known| known.not_simulated.iter().flatten().cloned()))
-        .collect()
+    let servers = count(cluster.voters().into(), "server");
+    let mut all =
+        Vec::from_iter(drill.base.has_zookeeper().then(|| format!("ZooKeeper ({servers}, replaced by KRaft)")));
+    if !drill.has_real_brokers {
+        let release = drill.release().filter(|release| release.split('.').take(2).ne(["4", "1"]));
+        all.extend(release.map(|release| format!("how Kafka {release} differs from 4.1")));
+        let topics = drill.base.all_topics.iter().map(|topic| (Scope::Topic, &topic.settings));
+        for (scope, settings) in topics.chain([(Scope::Broker, &cluster.settings)]) {
+            all.extend(
+                settings
+                    .0
+                    .iter()
+                    .filter(|(name, value)| scope.uses(name, value) == Ok(false))
+                    .map(|(name, _)| name.clone()),
+            );
+        }
+    }
+    all.extend(cluster.deployment.iter().flat_map(|known| known.not_simulated.iter().flatten().cloned()));
+    distinct(all)
 }
 
 /// The user's topics that these changes concern, with those that a large cluster leaves out.
@@ -178,7 +190,7 @@ fn topics(drill: &Drill, changes: &[&Change]) -> Vec<String> {
     let scenario = &drill.base.scenario;
     let is_named = |topic: &Topic| changes.iter().any(|change| change.topics.contains(&topic.name));
     let is_affected = |topic: &&Topic| match scenario.topics.iter().any(|kept| kept.name == topic.name) {
-        _ if changes.iter().all(|change| change.topics.is_empty()) => true,
+        _ if drill.base.has_example_topic() || changes.iter().all(|change| change.topics.is_empty()) => true,
         true => is_named(topic),
         false => scenario.topics.iter().any(|kept| is_named(kept) && is_same_kind(scenario, topic, kept)),
     };
@@ -223,17 +235,21 @@ pub(crate) fn not_shown(drill: &Drill, failures: &[Failure], rows: &Rows, risks:
             if drill.base.has_example_topic() { "your topics".to_owned() } else { list(topics(drill, &[change])) };
         all.push(format!("{}, which allows a loss from {topics}; {result}", change.why));
     }
+    let is_replicated = drill.base.scenario.topics.iter().any(|topic| topic.replication > 1);
     for change in &changes.all {
         let harm = match change.cause {
             _ if risks.iter().any(|risk| changes.of_set(&risk.differences).any(|own| own.cause == change.cause)) => {
                 continue;
             }
-            Cause::OffsetsTopic if has_no_spare(cluster.offsets_replicas()) => "commits",
-            Cause::TransactionLog if has_no_spare(cluster.transaction_replicas()) => "transactions",
-            Cause::FewControllers | Cause::OneBroker => "writes",
+            Cause::OffsetsTopic if has_no_spare(cluster.offsets_replicas()) => "stop commits",
+            Cause::TransactionLog if has_no_spare(cluster.transaction_replicas()) => "stop transactions",
+            Cause::FewControllers | Cause::OneBroker => "stop writes",
+            Cause::UncleanElections | Cause::WeakAcks if !is_replicated => {
+                "lose records once a topic has more replicas"
+            }
             _ => continue,
         };
-        all.push(format!("{}, which can stop {harm}", change.why));
+        all.push(format!("{}, which can {harm}", change.why));
     }
     distinct(all)
 }

@@ -11,6 +11,7 @@ use crate::changes::{Changes, Set};
 use crate::experiment;
 use crate::failures::{Failure, Kind, Target};
 use crate::harm::Harm;
+use crate::measure::Measured;
 use crate::runner::Runner;
 use crate::runs::{Run, Runs};
 
@@ -51,7 +52,7 @@ impl Row {
         let (mut own, mut sound) = (Runs::default(), Runs::default());
         let least = if kind == Kind::LossSearch && !runner.is_slow { SEARCH_SEEDS } else { 1 };
         for seed in runner.seeds(least.max(runner.options.seeds.count() as usize)) {
-            if kind != Kind::LossSearch || !own.has(Harm::Loss, kind, &sound) {
+            if !own.0.last().is_some_and(|run| ends_search(failure, run)) {
                 own.0.extend(runner.run(&Set::new(), failure, seed)?);
             }
         }
@@ -107,6 +108,14 @@ impl Row {
         });
         self.effects.stable_sort_by_key(|effect| (effect.is_by_design, Reverse(effect.harm)));
     }
+}
+
+/// Whether a search has found its loss. That of a record with `acks=0` counts for no topic.
+fn ends_search(failure: &Failure, run: &Run) -> bool {
+    let (Target::Loss(_, topic), Measured { figures, topics, .. }) = (&failure.target, &run.measured) else {
+        return false;
+    };
+    figures.lost > Some(topics.iter().filter(|(name, _)| *name != topic).map(|(_, other)| other.lost).sum())
 }
 
 pub(crate) struct Rows {

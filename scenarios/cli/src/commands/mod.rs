@@ -95,19 +95,16 @@ fn dispatch(worlds: Worlds<'_>) -> ExitCode {
             return Exit::Usage.into();
         }
     };
-    // A server has its own bounds, and a benchmark must not be disturbed.
+    // A server has its own bounds and waits for its clients, and the memory guard would disturb a benchmark.
     match command {
-        Command::Bench(_) | Command::Serve(_) => {}
+        Command::Bench(_) => progress::start(),
+        Command::Serve(_) => {}
         #[cfg(feature = "registry")]
         Command::Registry(_) => {}
-        _ => tribunal_world::run::guard_memory(crate::allocator::out_of_memory),
-    }
-    // A server waits for its clients, which is no work.
-    match &command {
-        Command::Serve(_) if chosen.deterministic().is_none() => {}
-        #[cfg(feature = "registry")]
-        Command::Registry(_) => {}
-        _ => progress::start(),
+        _ => {
+            tribunal_world::run::guard_memory(crate::allocator::out_of_memory);
+            progress::start();
+        }
     }
     let world = chosen.world();
     let exit = match command {

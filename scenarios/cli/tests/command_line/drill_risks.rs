@@ -166,7 +166,7 @@ fn erased_offsets_are_a_risk_of_two_settings_and_either_is_its_remedy() {
 
 #[test]
 fn a_cause_that_a_stop_hides_is_found_in_a_settings_file() {
-    let text = "name = 's'\ncluster = { offsets_partitions = 1, settings = { min.insync.replicas = 2 } }\ntopic = [{ name = 'o' }]\n\
+    let text = "name = 's'\ncluster = { defaults = 'kafka', offsets_partitions = 1, settings = { min.insync.replicas = 2 } }\ntopic = [{ name = 'o' }]\n\
                 workload = [{ kind = 'producer', topic = 'o', rate = '2/s', settings_file = 'p.properties' }]";
     let folder = folder_with("hidden", "c.toml", text);
     fs::write(folder.join("p.properties"), "acks=-1\nbatch.size=32768\nlinger.ms=30000\nssl.key.password=hunter2")
@@ -208,4 +208,16 @@ fn a_cluster_with_a_long_election_timeout_starts() {
                 workload = [{ kind = 'producer', topic = 'o', rate = '2/s', for = '1s' }]";
     let output = tribunal(&folder_with("election", "c.toml", text), &["run", "c.toml", "--seed", "0", "--no-report"]);
     assert!(output.status.success(), "{}", out(&output));
+}
+
+#[test]
+#[ignore = "long; `.ci/run` runs it"]
+fn the_default_of_one_replica_hides_no_risk_of_replicated_topics() {
+    let text = "node.id=1\noffsets.topic.replication.factor=3\noffsets.topic.num.partitions=1\nunclean.leader.election.enable=true";
+    let found = answer(
+        &folder_with("default", "server.properties", text),
+        "--from server.properties --only loss-search --no-remedies",
+    );
+    let causes = Vec::from_iter(found["risks"].as_array().unwrap().iter().map(|risk| &risk["cause"]));
+    assert_eq!(json!(causes), json!(["one-replica", "unclean-elections", "min-insync-one"]), "{found}");
 }

@@ -136,8 +136,9 @@ fn walk(all: &[(Scope, &str)]) -> usize {
             let risks = answer["risks"].as_array().unwrap();
             let names_it = |risk: &Value| {
                 let named = risk["settings"].as_array().unwrap();
-                // The two settings of `__transaction_state` change together.
-                named.contains(&name.into()) && (named.len() == 1 || risk["cause"] == "transaction-log")
+                // The settings of `__transaction_state` change together, and some settings need the consumer protocol.
+                let is_one = named.iter().all(|one| one == name || one == "group.protocol");
+                named.contains(&name.into()) && (is_one || risk["cause"] == "transaction-log")
             };
             let texts = Vec::from_iter(risks.iter().filter_map(|risk| risk["text"].as_str()));
             let line = format!("{scope:?} {name}={value}: worse {worse:?}, risks {texts:?}");
