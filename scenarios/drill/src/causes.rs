@@ -71,7 +71,9 @@ pub(crate) fn describe(base: &Base, edit: &Edit, topics: &BTreeSet<String>) -> (
     let zone = cluster.racks_that_hold_the_quorum().into_iter().next().filter(|_| cluster.voters() > 2);
     match (edit, zone) {
         _ if cluster.brokers == 1
-            && (edit.adds_brokers(cluster) || is_minimum || matches!(edit, Edit::Controllers)) =>
+            && (edit.adds_brokers(cluster)
+                || is_minimum
+                || matches!(edit, Edit::Controllers) && !base.has_zookeeper()) =>
         {
             (Cause::OneBroker, "the cluster has one broker".to_owned())
         }

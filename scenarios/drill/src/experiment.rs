@@ -10,7 +10,7 @@ use tribunal_contract::StableSort;
 use tribunal_world::internal::RunError;
 
 use crate::changes::Set;
-use crate::failures::Failure;
+use crate::failures::{Failure, Target};
 use crate::harm::Harm;
 use crate::risks::distinct;
 use crate::row::{Effect, Row};
@@ -59,14 +59,18 @@ pub(crate) fn minimize(all: &Set, holds: impl Fn(&Set) -> Result<bool, RunError>
     Ok(kept)
 }
 
-/// Gives the rows their effects. `known` has the causes that were found so far, which are tried first.
-pub(crate) fn explain(runner: &Runner<'_>, rows: &mut [Row], known: &mut Vec<Set>) -> Result<(), RunError> {
+/// The causes that were found so far, each with a harm that it does. They are tried first.
+pub(crate) type Known = Vec<(Set, Harm)>;
+
+/// Gives the rows their effects.
+pub(crate) fn explain(runner: &Runner<'_>, rows: &mut [Row], known: &mut Known) -> Result<(), RunError> {
     let mut open = Vec::from_iter((0..rows.len()).flat_map(|at| Harm::MEASURED.map(|harm| (at, harm))));
     open.retain(|(at, harm)| !rows[*at].with(*harm).0.is_empty());
     // A cause is found with the fewest runs where every seed shows its harm.
     open.stable_sort_by_key(|(at, harm)| {
         let row = &rows[*at];
-        (harm.is_relative(row.failure.kind), row.with(*harm).0.len() < row.own.0.len(), Reverse(*harm))
+        let is_aimed = matches!(row.failure.target, Target::CoordinatorAndMembers(_));
+        (harm.is_relative(row.failure.kind), row.with(*harm).0.len() < row.own.0.len(), Reverse(*harm), !is_aimed)
     });
     for (number, &(at, harm)) in (1..).zip(&open) {
         runner.begin(format!("finding the cause of harm {number} of {}", open.len()));
@@ -93,16 +97,18 @@ pub(crate) fn explain(runner: &Runner<'_>, rows: &mut [Row], known: &mut Vec<Set
 type Causes = Vec<(Set, Option<String>)>;
 
 /// Also returns the sound cluster's runs, of which there may now be more.
-fn causes(runner: &Runner<'_>, row: &Row, harm: Harm, known: &mut Vec<Set>) -> Result<(Causes, Runs), RunError> {
+fn causes(runner: &Runner<'_>, row: &Row, harm: Harm, known: &mut Known) -> Result<(Causes, Runs), RunError> {
+    let graver = row.effects.iter().filter(|effect| harm.follows_from(effect.harm) && !effect.differences.is_empty());
+    let implied = distinct(graver.map(|effect| effect.differences.clone()));
     if let Some(mut quick) = Experiment::quick(runner, row, harm)? {
-        let causes = quick.causes(known)?;
+        let causes = quick.causes(&implied, known)?;
         if !causes.is_empty() {
             // The figures of other brokers are not reported as this world's.
             return Ok((causes.into_iter().map(|(cause, _)| (cause, None)).collect(), row.sound.clone()));
         }
     }
     let mut experiment = Experiment::of(runner, row, harm);
-    Ok((experiment.causes(known)?, experiment.sound))
+    Ok((experiment.causes(&implied, known)?, experiment.sound))
 }
 
 /// Asks whether variants of the cluster have one harm in one failure.
@@ -178,8 +184,8 @@ impl<'e> Experiment<'e> {
         Ok(self.find(changes, &seeds, |run| run.is_none_or(fails).then_some(()))?.is_none())
     }
 
-    /// Empty if the harm may be chance.
-    fn causes(&mut self, known: &mut Vec<Set>) -> Result<Causes, RunError> {
+    /// Empty if the harm may be chance. `implied` are the causes of a graver harm from which it follows.
+    fn causes(&mut self, implied: &[Set], known: &mut Known) -> Result<Causes, RunError> {
         let (all, seeds) = (self.runner.drill.changes.resets(), self.telling_seeds(&self.own));
         let is_relative = self.harm.is_relative(self.failure.kind);
         if self.hits(&self.own).is_empty() {
@@ -187,12 +193,14 @@ impl<'e> Experiment<'e> {
         } else if !is_relative && self.shown(&all, &seeds)?.is_some() {
             return Ok(vec![(Set::new(), None)]);
         }
-        let (mut found, mut reset) = (Causes::new(), Set::new());
-        known.stable_sort_by_key(Set::len);
+        let (mut found, mut reset) = (Causes::new(), Set::from_iter(implied.iter().flatten().copied()));
+        let mut suspects =
+            distinct(known.iter().map(|(cause, _)| cause.clone()).filter(|cause| cause.is_disjoint(&reset)));
+        suspects.stable_sort_by_key(Set::len);
         // These runs do not depend on each other, and the runner keeps them for the loop below.
-        self.runner
-            .each(&known[..known.partition_point(|cause| cause.len() == 1)], |_, cause| self.shown_by(cause, &seeds))?;
-        for cause in known.clone() {
+        let single = &suspects[..suspects.partition_point(|cause| cause.len() == 1)];
+        self.runner.each(single, |_, cause| self.shown_by(cause, &seeds))?;
+        for cause in suspects {
             if cause.is_disjoint(&reset) && self.shown_by(&cause, &seeds)?.is_some() {
                 // In this row, a part of it may be enough.
                 let cause = self.smallest(&cause, &seeds)?;
@@ -209,6 +217,10 @@ impl<'e> Experiment<'e> {
             if reset == all || self.shown(&reset, &seeds)?.is_none() {
                 break;
             }
+            if let Some(cause) = self.known_stop(known, &reset, &seeds)? {
+                found.push((cause, None));
+                break;
+            }
             let Some(mut seeds) = self.confirm(&reset, &seeds)? else { break };
             let cause = self.smallest(&(&all - &reset), &seeds)?;
             // A setting may seem necessary only because it shifts the timing of one seed.
@@ -217,10 +229,24 @@ impl<'e> Experiment<'e> {
             reset.extend(&cause);
             found.push((cause.clone(), self.shown_by(&cause, &seeds)?));
         }
-        *known = distinct(known.iter().chain(found.iter().map(|(cause, _)| cause)).cloned());
+        known.extend(found.iter().map(|(cause, _)| (cause.clone(), self.harm)));
+        found.extend(implied.iter().map(|cause| (cause.clone(), None)));
         // Such a harm counts whether or not a setting explains it.
         found.extend((found.is_empty() && !is_relative).then(|| (Set::new(), None)));
         Ok(found)
+    }
+
+    /// A cause of the same stop in another row, without which this one is gone. By itself it may stop nothing here, because
+    /// the coordinator or controller is then on another broker.
+    fn known_stop(&self, known: &Known, reset: &Set, seeds: &[u64]) -> Result<Option<Set>, RunError> {
+        let seeds = [seeds, &self.runner.seeds(if self.runner.is_slow { 0 } else { SEEDS })].concat();
+        for (cause, _) in known.iter().filter(|(_, harm)| *harm == self.harm && harm.is_stop()) {
+            let without = reset | cause;
+            if self.runner.variant(&without).is_some() && self.shown(&without, &seeds)?.is_none() {
+                return Ok(Some(cause.clone()));
+            }
+        }
+        Ok(None)
     }
 
     /// Tells from chance a harm that a variant shows at one of `seeds`. Returns the seeds with which to search for its cause.

@@ -78,13 +78,18 @@ impl Risk {
         }
     }
 
-    /// Grave harm in an ordinary failure comes first. A loss that only a search finds needs many faults.
-    fn rank(&self, rows: &Rows) -> impl Ord + use<> {
-        let is_pressing = self.effects.iter().any(|(at, effect)| {
-            let is_long = effect.harm == Harm::LongWait && longest_wait(&effect.run.measured.figures) >= LONG_WAIT;
-            rows.all[*at].failure.kind != Kind::LossSearch && (effect.harm >= Harm::ConsumersStop || is_long)
+    /// Grave harm in an ordinary failure comes first. A loss that only a search finds needs many faults, and a stop without two
+    /// replicas is no surprise.
+    fn rank(&self, drill: &Drill, rows: &Rows) -> impl Ord + use<> {
+        let pressing = self.effects.iter().filter(|(at, effect)| match rows.all[*at].failure.kind {
+            Kind::LossSearch => false,
+            kind if kind.hits_several() => effect.harm > Harm::WritesStop,
+            _ => effect.harm >= Harm::ConsumersStop || longest_wait(&effect.run.measured.figures) >= LONG_WAIT,
         });
-        (self.topics.is_empty(), !is_pressing, Reverse(self.harm), self.differences.len().max(1), self.cause)
+        // Nobody may use transactions, and a provider may have placed its controllers better than is assumed.
+        let is_doubtful = self.topics.is_empty()
+            || self.cause == Cause::QuorumInOneZone && !drill.base.may_change(Aspect::Controllers);
+        (is_doubtful, Reverse(pressing.map(|(_, effect)| effect.harm).max()), Reverse(self.harm), self.cause)
     }
 }
 
@@ -118,20 +123,28 @@ pub(crate) fn ranked(drill: &Drill, rows: &Rows) -> Vec<Risk> {
         Risk::of(drill, cause, differences, effects)
     }));
     all.extend(unmeasured(drill, &all));
-    all.stable_sort_by_key(|risk| risk.rank(rows));
+    all.stable_sort_by_key(|risk| risk.differences.len());
     // Settings that do a harm together are no further risk if one of them does it alone in another row.
     let mut kept = Vec::<Risk>::new();
     for risk in all {
-        let covers = |graver: &&mut Risk| {
-            !graver.differences.is_empty()
-                && graver.differences.is_subset(&risk.differences)
-                && graver.effects.iter().any(|(_, own)| own.harm == risk.harm || risk.harm.follows_from(own.harm))
+        let covers = |part: &&mut Risk| {
+            !part.differences.is_empty()
+                && part.differences.is_subset(&risk.differences)
+                && part.effects.iter().any(|(_, own)| own.harm == risk.harm || risk.harm.follows_from(own.harm))
         };
         match kept.iter_mut().find(covers) {
-            Some(graver) => graver.effects.extend(risk.effects),
+            Some(part) => {
+                let others = &risk.differences - &part.differences;
+                let others = list(drill.changes.of_set(&others).map(|change| &change.why));
+                let with_others = |(at, effect): (usize, Effect)| {
+                    (at, Effect { what: format!("{}, given that {others}", effect.what), ..effect })
+                };
+                part.effects.extend(risk.effects.into_iter().map(with_others));
+            }
             None => kept.push(risk),
         }
     }
+    kept.stable_sort_by_key(|risk| risk.rank(drill, rows));
     kept
 }
 

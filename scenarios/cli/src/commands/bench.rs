@@ -55,6 +55,7 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
             BenchError::Violated(_) => Exit::Violation,
         }
     };
+    super::progress::stage(format!("measuring {:?}", args.what));
     // The standard scenario runs first, because later the peak memory of the process would include other benches.
     let benches: &[Bench] = match args.what {
         Benched::Check if !bugs.is_empty() => {
