@@ -141,11 +141,10 @@ fn run(args: &DrillArgs, drill: &Drill, remarks: &str, seeds: Seeds, chosen: &Ch
 
 /// About how long a drill takes on brokers in child processes.
 fn estimate(drill: &Drill, options: &Options<'_>) -> String {
-    /// The seconds in which a JVM starts and stops, and those that it needs for a simulated second.
-    const OF_NODE: [f64; 2] = [10.0, 0.15];
     let (durations, nodes) = (drill.durations().unwrap_or_default(), f64::from(drill.nodes()));
-    let pace = if options.world.runs_in_real_time() { 1.0 } else { nodes * OF_NODE[1] };
-    let seconds: f64 = durations.iter().map(|length| nodes * OF_NODE[0] + *length as f64 * pace).sum();
+    // The seconds in which a JVM starts and stops, and those that the cluster needs for a second of the scenario.
+    let (start, pace) = if options.world.runs_in_real_time() { (15.0, 1.0) } else { (4.0, nodes * 0.08) };
+    let seconds: f64 = durations.iter().map(|length| nodes * start + *length as f64 * pace).sum();
     let minutes = |passes: u64| {
         count((seconds * passes as f64 / options.jobs.min(durations.len()) as f64 / 60.0).ceil() as u64, "minute")
     };

@@ -156,7 +156,11 @@ impl Writer {
             let remarks = &mut self.filter.remarks;
             // A managed service creates its internal topics to fit.
             if !remarks.assumed.contains(&Aspect::Brokers) && !remarks.unchangeable.contains(&Aspect::Racks) {
-                remarks.risk("no consumer group can work, because Kafka cannot create __consumer_offsets with fewer brokers than its default", format!("{}=3", FACTORS[1]));
+                remarks.risk(
+                    "no consumer group can work unless this default is lowered outside these files, because \
+                     __consumer_offsets needs as many brokers",
+                    format!("{}=3", FACTORS[1]),
+                );
             }
         }
         let least = self.min_insync("__consumer_offsets", offsets_min_insync, replicas.unwrap_or(brokers.min(3)));

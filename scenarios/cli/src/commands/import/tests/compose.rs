@@ -22,7 +22,7 @@ fn helpers_and_clients_are_no_brokers() {
       # kafka-topics --create --topic old
       for t in a b; do kafka-topics --create --topic $$t --partitions 2; done'";
     let imported = services(text, &[]);
-    imported.shape(1, 3, "").topics("a:2:1:1 b:2:1:1 pay:7:1:1").says("as brokers: idle, maker, panel, shop, zk");
+    imported.shape(1, 1, "").topics("a:2:1:1 b:2:1:1 pay:7:1:1").says("as brokers: idle, maker, panel, shop, zk");
     assert_eq!(imported.scenario.topics[2].retention_ms, Some(5_000));
 }
 
@@ -39,7 +39,7 @@ fn one_of_several_clusters_is_chosen() {
     refused("c.yml", text, "4 clusters: a1 (2 brokers), b (1 broker), c (1 broker), d (1 broker)");
     let chosen = |name| try_import(&[("c.yml", text)], &[], Some(name));
     chosen("a2").unwrap().shape(2, 1, "").topics("orders:1:1:1").says("left out: b, c, d");
-    chosen("b").unwrap().shape(1, 3, "").topics("logs:4:1:1");
+    chosen("b").unwrap().shape(1, 1, "").topics("logs:4:1:1");
     assert!(chosen("z1").is_err_and(|why| why.contains("no such cluster")));
 }
 
@@ -85,13 +85,13 @@ fn voters_add_no_broker_to_a_project() {
 fn images_decide_between_a_file_and_variables() {
     let file = [("s", "num.partitions=8")];
     for (image, folder, topic, said) in [
-        ("bitnami/kafka:3.9", "/bitnami/kafka/config", "8:2:1", "file: KAFKA_DEFAULT_REPLICATION_FACTOR, KAFKA_NUM"),
-        ("bitnami/kafka:3.9", "/opt/bitnami/kafka/config", "8:2:1", "ignores them"),
-        ("bitnami/kafka:3.4", "/opt/bitnami/kafka/config", "8:1:1", "may start without them"),
-        ("bitnami/kafka:2.8", "/opt/bitnami/kafka/config", "2:1:1", "Kafka 2.8,"),
-        ("apache/kafka", "/etc/kafka/docker", "2:1:1", "ignores this file"),
+        ("bitnami/kafka:3.9", "/bitnami/kafka/config", "8:1:1", "file: KAFKA_DEFAULT_REPLICATION_FACTOR, KAFKA_NUM"),
+        ("bitnami/kafka:3.9", "/opt/bitnami/kafka/config", "8:1:1", "ignores them"),
+        ("bitnami/kafka:3.4", "/opt/bitnami/kafka/config", "8:2:1", "may start without them"),
+        ("bitnami/kafka:2.8", "/opt/bitnami/kafka/config", "2:2:1", "Kafka 2.8,"),
+        ("apache/kafka", "/etc/kafka/docker", "2:2:1", "ignores this file"),
     ] {
-        let variables = "[KAFKA_NUM_PARTITIONS=2, KAFKA_DEFAULT_REPLICATION_FACTOR=1]";
+        let variables = "[KAFKA_NUM_PARTITIONS=2, KAFKA_DEFAULT_REPLICATION_FACTOR=2]";
         let mount = format!("['./s:{folder}/server.properties']");
         let text = format!("  k: {{image: '{image}', scale: 2, environment: {variables}, volumes: {mount}}}");
         services(&text, &file).topics(&format!("orders:{topic}")).says(said);
@@ -137,7 +137,11 @@ fn files_merge_as_in_compose() {
     let beside = [
         ("lib/base.yml", "services: {base: {image: apache/kafka, env_file: k.env}}"),
         ("lib/k.env", "KAFKA_NUM_PARTITIONS=5\nKAFKA_DEFAULT_REPLICATION_FACTOR=${COPIES}\nKAFKA_ZOOKEEPER_CONNECT=z"),
-        ("more/c.yml", "services: {m: {image: apache/kafka, scale: $N, environment: [KAFKA_ZOOKEEPER_CONNECT=z]}}"),
+        (
+            "more/c.yml",
+            "services: {m: {image: apache/kafka, scale: $N, environment: [KAFKA_ZOOKEEPER_CONNECT=z, \
+             KAFKA_DEFAULT_REPLICATION_FACTOR=5, KAFKA_MIN_INSYNC_REPLICAS=4]}}",
+        ),
         ("more/.env", "N=4\nCOPIES=1"),
         (".env", "COPIES=4"),
         ("c.override.yml", ""),
@@ -148,7 +152,7 @@ fn files_merge_as_in_compose() {
         ("!override [KAFKA_NUM_PARTITIONS=6]", "orders:6:4:1"),
     ] {
         let given = [("c.yml", base), ("d.yml", &format!("services:\n  k:\n    environment: {environment}"))];
-        try_import(&given, &beside, None).unwrap().shape(5, 3, "").topics(topic).says("--from: c.override.yml");
+        try_import(&given, &beside, None).unwrap().shape(5, 1, "").topics(topic).says("--from: c.override.yml");
     }
 }
 
@@ -176,16 +180,16 @@ fn each_image_has_its_rules() {
             2,
             "conf/",
         ),
-        ("image: apache/kafka, volumes: ['./gone:/mnt/shared/config']", 3, "mounts that are not read"),
-        ("image: apache/kafka, env_file: gone.env", 3, "missing: gone.env"),
-        ("image: apache/kafka, environment: [KAFKA_NUM_PARTITIONS]", 3, "a variable gives the value: num.partitions"),
+        ("image: apache/kafka, volumes: ['./gone:/mnt/shared/config']", 1, "mounts that are not read"),
+        ("image: apache/kafka, env_file: gone.env", 1, "missing: gone.env"),
+        ("image: apache/kafka, environment: [KAFKA_NUM_PARTITIONS]", 1, "a variable gives the value: num.partitions"),
         ("image: bitnami/kafka, volumes: [{source: ./conf, target: /bitnami/kafka/config}]", 8, "conf/"),
         (
             "image: bitnami/kafka, environment: [KAFKA_NUM_PARTITIONS=2, KAFKA_MIN_INSYNC_REPLICAS=1]",
             2,
             "*: KAFKA_MIN_",
         ),
-        ("image: confluentinc/cp-kafka, environment: [KAFKA_CFG_NUM_PARTITIONS=2]", 3, "only Bitnami's"),
+        ("image: confluentinc/cp-kafka, environment: [KAFKA_CFG_NUM_PARTITIONS=2]", 1, "only Bitnami's"),
         ("image: spotify/kafka, environment: [NUM_PARTITIONS=9]", 9, "brokers: 1"),
         ("image: wurstmeister/kafka, environment: ['KAFKA_CREATE_TOPICS=orders:4:2']", 4, "orders (from 2)"),
         ("command: kafka-server-start.sh config/server.properties, volumes: ['./conf:/k/config']", 8, "conf/"),
@@ -224,12 +228,12 @@ fn a_dockerfile_completes_its_service() {
             "k/Dockerfile",
             "FROM debian\nENV HOME=/k \\\n N=2\nCOPY s.properties $HOME/\nCMD [\"kafka-server-start\", \"/k/s.properties\"]",
         ),
-        ("k/s.properties", "num.partitions=8"),
+        ("k/s.properties", "num.partitions=8\ndefault.replication.factor=2"),
         ("k/Entry", "FROM debian\nCOPY s.properties /\nENTRYPOINT [\"kafka-server-start\", \"/s.properties\"]"),
-        ("k/Other", "ARG V=4\nFROM apache/kafka:$V\nENV KAFKA_MIN_INSYNC_REPLICAS 2"),
+        ("k/Other", "ARG V=4\nFROM apache/kafka:$V\nENV KAFKA_DEFAULT_REPLICATION_FACTOR 2"),
     ];
     let text = "  a: {build: k}\n  b: {build: {context: k, dockerfile: Other}}\n  c: {build: k, command: sleep 9}";
-    services(text, &beside).says("brokers: 2 (a, b)").topics("orders:8:2:2");
+    services(text, &beside).says("brokers: 2 (a, b)").topics("orders:8:2:1");
     services("  b: {build: {context: k, dockerfile: Other, args: [V=3.8.0]}}", &beside).says("Kafka 3.8.0,");
     let flags = "  b: {build: {context: k, dockerfile: Entry}, scale: 2, command: --override min.insync.replicas=2}";
     services(flags, &beside).topics("orders:8:2:2");

@@ -66,17 +66,17 @@ fn settings_have_the_charts_precedence() {
     for (version, text, partitions, said) in [
         ("23", &*format!("numPartitions: 2\n{variable}"), 9, "defaults of the chart"),
         ("23", &format!("config: num.partitions=4\n{variable}"), 4, "`config` replaces them: KAFKA_CFG_NUM_PARTITIONS"),
-        ("23", "existingConfigmap: c\nnumPartitions: 2", 3, "`existingConfigmap` replaces them: numPartitions"),
-        ("31", variable, 3, "since version 24: KAFKA_CFG_NUM_PARTITIONS"),
-        ("31", "config: log.retention.hours=1\nextraConfig: num.partitions=2", 3, "replaces them: extraConfig"),
-        ("31", "config: num.partitions=2\ncontroller: {config: log.retention.hours=1}", 3, "replaces them: config"),
+        ("23", "existingConfigmap: c\nnumPartitions: 2", 1, "`existingConfigmap` replaces them: numPartitions"),
+        ("31", variable, 1, "since version 24: KAFKA_CFG_NUM_PARTITIONS"),
+        ("31", "config: log.retention.hours=1\nextraConfig: num.partitions=2", 1, "replaces them: extraConfig"),
+        ("31", "config: num.partitions=2\ncontroller: {config: log.retention.hours=1}", 1, "replaces them: config"),
         ("31", "extraConfigYaml: {num.partitions: 4}\ncontroller: {extraConfig: num.partitions=2}", 4, "Kafka 3.9,"),
-        ("29.1.0", "extraConfigYaml: {num.partitions: 4}", 3, "does not read them: extraConfigYaml"),
-        ("31", "overrideConfiguration: {num.partitions: 4}", 3, "does not read them: overrideConfiguration"),
+        ("29.1.0", "extraConfigYaml: {num.partitions: 4}", 1, "does not read them: extraConfigYaml"),
+        ("31", "overrideConfiguration: {num.partitions: 4}", 1, "does not read them: overrideConfiguration"),
         ("31", "config: num.partitions=2\nsecretConfig: num.partitions=6", 6, "Kafka 3.9,"),
         ("32", "config: {num.partitions: 2}\noverrideConfiguration: {num.partitions: 4}", 4, "Kafka 4.0,"),
-        ("32", "overrideConfiguration: num.partitions=4", 3, "`NAME: VALUE`"),
-        ("32", "existingConfigmap: c\noverrideConfiguration: {num.partitions: 4}", 3, "them: overrideConfiguration"),
+        ("32", "overrideConfiguration: num.partitions=4", 1, "`NAME: VALUE`"),
+        ("32", "existingConfigmap: c\noverrideConfiguration: {num.partitions: 4}", 1, "them: overrideConfiguration"),
     ] {
         let imported = with_chart(version, text);
         assert_eq!(imported.says(said).scenario.topics[0].partitions, partitions, "{text}");

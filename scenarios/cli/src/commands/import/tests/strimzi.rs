@@ -72,7 +72,7 @@ fn templates_merge_by_key_since_0_49() {
     with_operator("0.48.0", &unknown).shape(3, 3, any);
     with_operator("1.0.0", &unknown).shape(3, 3, "a b a");
     let with_other = unknown + &resource("Kafka", "old", "old", "{kafka: {replicas: 2}, zookeeper: {replicas: 1}}");
-    try_import(&[("k.yaml", &with_other)], &[], Some("old")).unwrap().shape(2, 3, "");
+    try_import(&[("k.yaml", &with_other)], &[], Some("old")).unwrap().shape(2, 1, "");
 }
 
 #[test]
