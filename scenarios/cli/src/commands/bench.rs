@@ -55,6 +55,7 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
             BenchError::Violated(_) => Exit::Violation,
         }
     };
+    super::progress::stage(format!("measuring {:?}", args.what));
     // The standard scenario runs first, because later the peak memory of the process would include other benches.
     let benches: &[Bench] = match args.what {
         Benched::Check if !bugs.is_empty() => {
@@ -95,6 +96,7 @@ pub(super) fn bench(args: &BenchArgs, worlds: Worlds<'_>) -> Exit {
     };
     let options = BenchOptions { rounds: args.rounds, references: !args.no_references, bugs: &[] };
     for &bench in benches {
+        super::progress::stage(format!("measuring {bench:?}"));
         if std::io::stderr().is_terminal() {
             eprintln!("measuring: {bench:?}, {} rounds …", args.rounds);
         }

@@ -2,37 +2,41 @@
 
 use std::path::Path;
 
-use tribunal_language::internal::{Diagnostics, Scenario, Source, Topic};
+use tribunal_language::internal::{Aspect, Diagnostics, Scenario, Source, Topic, Workload};
+use tribunal_reports::words::list;
+use tribunal_world::internal::Place;
 
-use super::draft::Draft;
-use super::schedule::OBJECTIVES;
-use super::{load, reduce};
+use crate::draft::{Draft, table};
+use crate::risks::distinct;
+use crate::schedule::OBJECTIVES;
+use crate::{load, reduce};
+
+const REPLICATED_EXAMPLE: &str = "replicated-example";
 
 /// Where a scenario's workloads and faults come from.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Origin {
+#[non_exhaustive]
+pub enum Origin {
+    /// The user has written them.
     Written,
     /// They are examples, and only their client settings are the user's.
     Imported,
 }
 
-#[derive(Clone)]
-pub(super) struct Base {
-    pub(super) name: String,
-    pub(super) draft: Draft,
+pub(crate) struct Base {
+    pub(crate) name: String,
+    pub(crate) draft: Draft,
     /// The draft with its settings resolved. Topics and workloads have the same order in both.
-    pub(super) scenario: Scenario,
+    pub(crate) scenario: Scenario,
     /// The topics, with those that a large cluster leaves out.
-    pub(super) all_topics: Vec<Topic>,
+    pub(crate) all_topics: Vec<Topic>,
     /// Whatever differs from the user's input.
-    pub(super) notes: Vec<String>,
-    /// What the import has understood, assumed and left out.
-    pub(super) imported: Vec<String>,
+    pub(crate) notes: Vec<String>,
 }
 
 impl Base {
     /// With `is_whole`, a large cluster or load is not reduced.
-    pub(super) fn of(source: Source, origin: Origin, is_whole: bool) -> Result<Base, Diagnostics> {
+    pub(crate) fn of(source: Source, origin: Origin, is_whole: bool) -> Result<Base, Diagnostics> {
         // A drill brings its own load, so the file needs no workload.
         let scenario = Scenario::parse_for_apps(source.clone())?;
         let mut base = Base {
@@ -41,7 +45,6 @@ impl Base {
             all_topics: scenario.topics.clone(),
             scenario,
             notes: Vec::new(),
-            imported: Vec::new(),
         };
         if origin == Origin::Written {
             base.remove_own_faults();
@@ -49,13 +52,87 @@ impl Base {
         base.draft.cluster.insert("fault_atlas", false.into());
         base.resolve_paths(Path::new(source.name()).parent().unwrap_or(Path::new("")));
         if !is_whole {
+            if base.has_example_topic() {
+                base.widen_example_topic();
+            }
             reduce::topics(&mut base, origin);
         }
         load::add(&mut base, origin, is_whole);
         base.replicate_transaction_log();
         base.use_kafka_timeouts()?;
         load::start_after_groups(&mut base);
+        base.scenario = base.draft.parse(&base.scenario.path)?;
         Ok(base)
+    }
+
+    pub(crate) fn has_zookeeper(&self) -> bool {
+        self.scenario.cluster.deployment.iter().any(|known| known.zookeeper == Some(true))
+    }
+
+    /// What the user calls a member of the quorum.
+    pub(crate) fn voter(&self) -> &'static str {
+        if self.has_zookeeper() { "ZooKeeper server" } else { "controller" }
+    }
+
+    /// Whether the only topic is the import's example, which the user's cluster does not have.
+    pub(crate) fn has_example_topic(&self) -> bool {
+        self.all_topics.len() == 1
+            && self.scenario.cluster.deployment.iter().any(|known| known.assumed.contains(&Aspect::Topics))
+    }
+
+    /// Where the user sets a setting that these tables have, such as "for producers".
+    pub(crate) fn whose(&self, name: &str, places: &[Place]) -> String {
+        let is_of_controllers = name.starts_with("controller.") || name.starts_with("broker.session.");
+        let is_of_both = name.starts_with("unclean.") && self.scenario.cluster.dedicated() > 0 && !self.has_zookeeper();
+        let names = list(distinct(places.iter().map(|place| match *place {
+            Place::Cluster if is_of_controllers => "the controllers",
+            Place::Cluster if is_of_both && self.may_change(Aspect::Controllers) => "the brokers and controllers",
+            Place::Cluster => "the brokers",
+            Place::Topic(_) if self.has_example_topic() => "your topics",
+            Place::Topic(at) => &self.scenario.topics[at].name,
+            Place::Workload(at) => match self.scenario.workloads[at] {
+                Workload::Producer(_) => "producers",
+                Workload::Group(_) => "groups",
+                Workload::Consumer(_) | Workload::Registry(_) => "consumers",
+            },
+        })));
+        match places[0] {
+            Place::Cluster => format!("on {names}"),
+            Place::Topic(_) if self.all_topics.len() > self.scenario.topics.len() => {
+                format!("for {names} and the topics of that kind")
+            }
+            _ => format!("for {names}"),
+        }
+    }
+
+    /// Whether the user's platform lets a remedy change this part.
+    pub(crate) fn may_change(&self, aspect: Aspect) -> bool {
+        self.scenario.cluster.deployment.iter().all(|known| !known.unchangeable.contains(&aspect))
+    }
+
+    /// The example stands for all of the user's topics. So no broker may fail without touching it, and a default of one replica
+    /// must not hide what the other settings do to topics that are created with more.
+    fn widen_example_topic(&mut self) {
+        let Base { draft, scenario, notes, .. } = self;
+        let brokers = scenario.cluster.brokers;
+        if scenario.topics[0].partitions < brokers {
+            scenario.topics[0].partitions = brokers;
+            draft.topics[0].insert("partitions", i64::from(brokers).into());
+            notes.push(
+                "the example topic stands for all your topics, so it gets a partition for each broker".to_owned(),
+            );
+        }
+        if scenario.topics[0].replication == 1 && brokers >= 3 {
+            let name = REPLICATED_EXAMPLE;
+            scenario.topics.push(Topic {
+                name: name.to_owned(),
+                partitions: brokers,
+                replication: 3,
+                ..Topic::default()
+            });
+            draft.topics.push(table! { "name" => name, "partitions" => i64::from(brokers), "replication" => 3 });
+            notes.push(format!("the topic {name} is added, and stands for those that you create with three replicas"));
+        }
     }
 
     fn remove_own_faults(&mut self) {
