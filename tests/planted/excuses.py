@@ -143,6 +143,8 @@ ROWS: dict[str, list[Cause] | str] = {
 }
 # This plan has an unclean election in the bug's own partition, after which Kafka's replicas may differ too.
 NOT_HARMLESS = {"KAFKA-7164": accepted("unclean-election")}
+# With DeleteRecords in its topic, a run polls the log start, and so can tell that the lost records were deleted.
+ALSO_REPORTED_AS = {"kafka-17584": "retained-as-set"}
 
 
 @dataclass
@@ -156,7 +158,7 @@ class Bug:
         return "kafka" if "--world" in self.flags else "tribunal"
 
     def is_in(self, result: Table) -> bool:
-        return any(one["property"] == self.violates for one in result["violations"])
+        return any(one["property"] in (self.violates, ALSO_REPORTED_AS.get(self.file.stem)) for one in result["violations"])
 
 
 def planted() -> Iterator[Bug]:

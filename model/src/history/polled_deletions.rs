@@ -43,7 +43,7 @@ pub(super) fn check(
         let rule = match (age, bytes) {
             (Some(age), _) => format!("retention.ms keeps it for {age:?}"),
             (None, Some(bytes)) => format!("the log is smaller than retention.bytes, {bytes}"),
-            (None, None) => continue,
+            (None, None) => "its topic has no retention limit".to_owned(),
         };
         let first_kept = acks.iter().find(|ack| starts.last().is_none_or(|(.., start)| *start <= ack.offset));
         excused.extend(first_kept.and_then(|ack| excuse_old_record(&called, last.at.since(ack.at), kept)));

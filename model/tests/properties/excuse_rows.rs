@@ -503,8 +503,10 @@ fn a_timer_is_wrong_only_by_what_its_clock_did_while_it_ran() {
 
 #[test]
 fn delete_records_covers_only_what_it_has_asked_for() {
-    for (end, inside) in [(1, true), (0, false)] {
-        let (mut run, promises) = deleted(Excuse::AskedDeletion, 60, None);
+    let minute = Some(Span::from_secs(60));
+    for (end, age, inside) in [(1, minute, true), (0, minute, false), (1, None, true), (0, None, false)] {
+        let (mut run, mut promises) = deleted(Excuse::AskedDeletion, 60, None);
+        promises.kept.values_mut().for_each(|kept| kept.age = age);
         run.0.invariants.note(Time(0), RunEvent::AskedDeletionBefore(ORDERS, end));
         finish(run, inside, &promises, Property::RetainedAsSet);
     }

@@ -146,8 +146,8 @@ pub(super) struct Faults {
     pub(super) clocks: SortedMap<NodeId, i64>,
     /// The timestamps for which each clock that a fault has touched matters.
     clock_uses: SortedMap<NodeId, tribunal_model::ClockUse>,
-    /// Each DeleteRecords: its time, its partition and its offset, which is `None` for the high watermark.
-    pub(crate) deletions: Vec<(Time, tribunal_language::internal::Partition, Option<i64>)>,
+    /// Each DeleteRecords: its time, its partition by name and by id, and its offset, which is `None` for the high watermark.
+    pub(crate) deletions: Vec<(Time, Partition, TopicIdPartition, Option<i64>)>,
     /// The nodes of the apps that are servers, and so no clients.
     pub(super) servers: Vec<NodeId>,
     /// Brokers that stay down by the plan, also in the liveness phase.

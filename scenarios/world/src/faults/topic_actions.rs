@@ -24,7 +24,12 @@ impl Faults {
                 start + (i128::from(records) * i128::from(percent) / 100) as i64
             }
         };
-        self.deletions.push((kernel.now(), delete.partition.clone(), (before != HIGH_WATERMARK).then_some(before)));
+        self.deletions.push((
+            kernel.now(),
+            delete.partition.clone(),
+            partition,
+            (before != HIGH_WATERMARK).then_some(before),
+        ));
         let topic = Str::from(delete.partition.topic.as_str());
         let input = AdminInput::DeleteRecords { topic, partition: partition.partition, before };
         kernel.input(ADMIN, NodeInput::Admin(input));

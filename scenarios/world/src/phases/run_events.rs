@@ -59,10 +59,10 @@ impl Run<'_> {
                 );
             }
         }
-        // The request names no topic id, so it may have reached the last topic of its name.
-        for (at, partition, before) in self.faults.deletions.iter().filter(|_| !observer.checks.has_truth) {
-            let Some(id) = self.faults.partition(partition) else { continue };
-            all.push((*at, before.map_or(RunEvent::AskedDeletion(id), |end| RunEvent::AskedDeletionBefore(id, end))));
+        // The request names no topic id, so it may also have reached the last topic of its name.
+        for (at, partition, first, before) in self.faults.deletions.iter().filter(|_| !observer.checks.has_truth) {
+            let asked = |id| before.map_or(RunEvent::AskedDeletion(id), |end| RunEvent::AskedDeletionBefore(id, end));
+            all.extend(self.faults.partition(partition).into_iter().chain([*first]).map(|id| (*at, asked(id))));
         }
         self.note(all);
     }
