@@ -312,9 +312,10 @@ impl Writer {
                 .for_each(|own| settings::merge(own, &all_clients, Scope::Group, &mut self.filter.remarks));
         }
         self.text += "\n# The load and the fault are examples. Each workload takes `settings` or a `settings_file`.";
+        // The load starts once the groups have formed, because by default they skip what was written before.
         for producer in &producers {
             self.workload(Scope::Producer, producer, topic, |topic| {
-                format!("kind = \"producer\"\ntopic = \"{topic}\"\nrate = \"100/s\"\nkeys = 100")
+                format!("kind = \"producer\"\ntopic = \"{topic}\"\nrate = \"100/s\"\nkeys = 100\nstart = \"8s\"")
             });
         }
         let mut groups = SortedSet::new();
