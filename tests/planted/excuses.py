@@ -4,7 +4,7 @@
 A cause is harmless if it is tiny, comes at the end of the run, or concerns another topic. A bug is first run with all
 causes. They change the run from its start, so a bug that needs a rare order of events may not occur. Such a miss fails the walk if
 
-- an excuse was used for the bug's property,
+- an excuse whose cause the walk adds was used for the bug's property,
 - the bug is also missed with only the causes at the end, which leave its run as it was until then, or
 - too many bugs are missed.
 """
@@ -254,7 +254,7 @@ def walk(args: argparse.Namespace, bugs: list[Bug]) -> Iterator[str]:
             continue
         absent.append(name)
         for one in result.get("excused", []):
-            if one["property"] == bug.violates and "spare" not in one["event"]:
+            if one["property"] == bug.violates and "spare" not in one["event"] and isinstance(ROWS[one["excuse"]], list):
                 yield f"{name} is missed, and {one['excuse']} has covered {bug.violates}: {one['event']}"
         late = [cause for cause in causes if cause.keeps_the_run]
         if bug.is_in(run(args, bug, late)):
