@@ -1,7 +1,7 @@
 //! The rounds of a hunt.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
 use tribunal_common::ObsKind;
@@ -181,26 +181,31 @@ impl<'h> Hunter<'h> {
         halt: &(dyn Fn() -> bool + Sync),
         reporter: &mut dyn HuntReporter,
     ) -> Result<usize, RunError> {
-        let (next, ran) = (AtomicUsize::new(0), Mutex::new(SortedMap::new()));
+        let (next, mut ran) = (AtomicUsize::new(0), SortedMap::new());
         std::thread::scope(|scope| {
-            for _ in 0..self.options.jobs.get().min(seeds.len()) {
-                scope.spawn(|| {
+            let (sender, results) = mpsc::channel();
+            for sender in std::iter::repeat_n(sender, self.options.jobs.get().min(seeds.len())) {
+                let (hunter, next) = (&*self, &next);
+                scope.spawn(move || {
                     loop {
                         let index = next.fetch_add(1, Ordering::Relaxed);
                         if index >= seeds.len() || halt() {
                             break;
                         }
-                        let turn = self.shard.runs + index as u64;
-                        let one = self.one(seeds[index], turn);
-                        if self.options.fail_fast && one.as_ref().is_ok_and(|one| one.failure.is_some()) {
+                        let turn = hunter.shard.runs + index as u64;
+                        let one = hunter.one(seeds[index], turn);
+                        if hunter.options.fail_fast && one.as_ref().is_ok_and(|one| one.failure.is_some()) {
                             next.store(seeds.len(), Ordering::Relaxed);
                         }
-                        ran.lock().unwrap_or_else(PoisonError::into_inner).insert(index, one);
+                        _ = sender.send((index, one));
                     }
                 });
             }
+            for (index, one) in results {
+                ran.insert(index, one);
+                reporter.run_ended(ran.len(), seeds.len());
+            }
         });
-        let ran = ran.into_inner().unwrap_or_else(PoisonError::into_inner);
         let mut taken = 0;
         for (index, one) in ran {
             if index != taken || self.options.fail_fast && !self.failures.is_empty() {

@@ -77,6 +77,8 @@ pub struct HuntOptions {
 pub trait HuntReporter {
     /// Called after each round. `seeds_done` of `seeds` have been run; `seeds` is none without a number of seeds.
     fn round(&mut self, record: &HuntRecord, seeds_done: u64, seeds: Option<u64>);
+    /// Called after each run, with the number of the round's runs that have ended and of all its runs.
+    fn run_ended(&mut self, _ended: usize, _runs: usize) {}
     /// Called for each failure with a new signature.
     fn failure(&mut self, failure: &FailureRecord);
     /// Whether the folder of a failure gets a page and charts.

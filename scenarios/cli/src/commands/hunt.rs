@@ -269,6 +269,8 @@ fn beside(path: &Path, seed: u64) -> PathBuf {
 struct Progress {
     output: OutputArgs,
     bar: ProgressBar,
+    /// What the completed rounds have done.
+    of_rounds: String,
     wants_reports: bool,
 }
 
@@ -285,8 +287,8 @@ impl Progress {
                 budget_s: options.budget.map(|budget| budget.as_secs_f64()),
             }),
         }
-        let bar = super::progress::spinner();
-        Progress { output, bar, wants_reports }
+        let bar = super::progress::spinner().with_message("the first runs are under way");
+        Progress { output, bar, of_rounds: String::new(), wants_reports }
     }
 }
 
@@ -297,7 +299,8 @@ impl HuntReporter for Progress {
 
     fn round(&mut self, record: &HuntRecord, seeds_done: u64, seeds: Option<u64>) {
         self.bar.tick();
-        self.bar.set_message(hunt_text::progress(record, seeds_done, seeds, self.bar.elapsed()));
+        self.of_rounds = hunt_text::progress(record, seeds_done, seeds, self.bar.elapsed());
+        self.bar.set_message(self.of_rounds.clone());
         if self.output.message_format == MessageFormat::Json {
             json::print(&hunt_text::Progress {
                 r#type: "progress",
@@ -306,6 +309,11 @@ impl HuntReporter for Progress {
                 failures: record.failures.len(),
             });
         }
+    }
+
+    fn run_ended(&mut self, ended: usize, runs: usize) {
+        let separator = if self.of_rounds.is_empty() { "" } else { " · " };
+        self.bar.set_message(format!("{}{separator}{ended} of {runs} runs in this round", self.of_rounds));
     }
 
     fn failure(&mut self, failure: &FailureRecord) {
