@@ -212,7 +212,6 @@ impl<'p> Run<'p> {
     fn look(&mut self) {
         self.name_internal_topics();
         self.note_disturbances();
-        self.disturbed_processes().into_iter().for_each(|node| self.kernel.disturb(node));
         self.look_externally();
         self.describe_outage();
         self.take_findings();

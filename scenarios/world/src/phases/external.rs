@@ -12,6 +12,7 @@ use crate::faults::fault_log::Happened;
 impl Run<'_> {
     /// Checks the bounds that are due.
     pub(super) fn look_externally(&mut self) {
+        self.disturbed_processes().into_iter().for_each(|node| self.kernel.disturb(node));
         let Some(checks) = self.kernel.observer().outside.external.clone() else { return };
         if let (observer, Some(real)) = (self.kernel.observer(), self.real())
             && observer.checks.has_truth
@@ -35,6 +36,17 @@ impl Run<'_> {
         }
         events.into_iter().for_each(|(at, event)| checks.borrow_mut().results.events.note(at, event));
         checks.borrow_mut().look(self.kernel.now(), &self.names, &|nodes| self.kernel.calm_since(nodes));
+    }
+
+    /// Checks the bounds while the run waits for a broker that shuts down. A fault may have suspended that bound until just now,
+    /// and the broker would be killed if nothing began it again.
+    pub(super) fn follow_shutdowns(&mut self) {
+        let observer = self.kernel.observer();
+        if observer.open
+            && observer.outside.external.as_ref().is_some_and(|checks| checks.borrow().has_stopping_broker())
+        {
+            self.look_externally();
+        }
     }
 
     /// The simulated processes that faults still disturb, although the kernel does not know of it.

@@ -37,6 +37,7 @@ impl Run<'_> {
         let (Some(real), limit) = (self.real(), self.kernel.now() + STARTS_WITHIN) else { return };
         while self.run_until(self.kernel.now() + STEP).await != Ran::Stopped {
             self.consult_program();
+            self.follow_shutdowns();
             if real.facts().borrow().cannot_start.is_some() {
                 self.take_findings();
             }

@@ -156,6 +156,10 @@ impl ExternalChecks {
         }
     }
 
+    pub(crate) fn has_stopping_broker(&self) -> bool {
+        self.bounds.brokers.values().any(|broker| broker.state == ProcessState::Stopping)
+    }
+
     /// Whether the bound of a broker's shutdown is running.
     pub fn awaits_shutdown(&self, node: NodeId) -> bool {
         self.bounds.brokers.get(&node).is_some_and(|broker| broker.shutdown.is_awaited(self.now))
