@@ -57,6 +57,7 @@ impl Connection {
         let own =
             Connection::at(with(|hosts| hosts.attempt((from, Arc::new(0)), hosts.streams.address(broker), port))?);
         std::future::poll_fn(|cx| own.poll_while(StreamState::Opening, cx)).await?;
+        with(|hosts| hosts.streams.set_timeouts(own.end, hosts.with_keep_alive(Default::default())))?;
         Ok(own)
     }
 

@@ -4,16 +4,18 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::task::Waker;
 
-use tribunal_contract::{NodeId, SortedMap, SortedSet};
+use tribunal_contract::{NodeId, SortedMap, SortedSet, Span};
 use tribunal_language::internal::ProcessFault;
 use tribunal_process::{Host, Processes, Socket, Tree};
-use tribunal_sim::streams::{NodeAddress, StreamEnd, Streams};
+use tribunal_sim::streams::{NodeAddress, StreamEnd, Streams, TcpTimeouts};
 use tribunal_sim::{Fault, Seed};
 
 use crate::sockets::{Attempt, Carried};
 
 /// Addresses are given out from here on, in the range that RFC 2544 keeps for tests.
 const FIRST_ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 19, 0, 1);
+/// Linux's `tcp_keepalive_probes`.
+const PROBES: u32 = 9;
 
 /// The hosts of a run, each on a node of the kernel, and their connections.
 pub struct Hosts {
@@ -25,6 +27,8 @@ pub struct Hosts {
     addresses: SortedMap<Ipv4Addr, NodeAddress>,
     local_ports: SortedMap<u16, NodeId>,
     has_disks: bool,
+    /// The idle time after which brokers and Tribunal's own clients probe a peer.
+    keep_alive: Span,
     /// The `process` faults that last, by their index in the plan, each with its nodes.
     faults: SortedMap<usize, (Vec<NodeId>, ProcessFault)>,
     pub(crate) sockets: SortedMap<Socket, Carried>,
@@ -50,7 +54,7 @@ pub(crate) struct Node {
 
 impl Hosts {
     /// Following the files of programs costs time, so their disks can fail only with `has_disks`.
-    pub fn new(seed: Seed, has_disks: bool) -> Hosts {
+    pub fn new(seed: Seed, has_disks: bool, keep_alive: Span) -> Hosts {
         let (client_nodes, nodes, addresses, local_ports, faults, sockets, socket_of, attempts, arrived, news, wakers) =
             Default::default();
         Hosts {
@@ -60,6 +64,7 @@ impl Hosts {
             addresses,
             local_ports,
             has_disks,
+            keep_alive,
             faults,
             sockets,
             socket_of,
@@ -68,6 +73,15 @@ impl Hosts {
             news,
             wakers,
         }
+    }
+
+    /// The options of a socket of a broker or of Tribunal's own clients. A scenario with short timeouts also has an early
+    /// keep-alive. Without it, a request to a host that loses power would outlast the scenario's time bounds.
+    pub(crate) fn with_keep_alive(&self, mut timeouts: TcpTimeouts) -> TcpTimeouts {
+        if timeouts.keep_alive.is_none_or(|(idle, ..)| self.keep_alive < idle) {
+            timeouts.keep_alive = Some((self.keep_alive, self.keep_alive, PROBES));
+        }
+        timeouts
     }
 
     /// Adds a broker, which programs also reach at these ports of `localhost`.

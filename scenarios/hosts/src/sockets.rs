@@ -96,7 +96,8 @@ impl Hosts {
     pub fn serve(&mut self, socket: Socket, processes: &mut Processes) {
         let Some(&Carried { end, is_blocked: was_blocked, .. }) = self.sockets.get(&socket) else { return };
         let (Some(state), node) = (processes.watch_socket(socket), self.streams.node(end)) else { return };
-        self.streams.set_timeouts(end, state.timeouts);
+        let is_broker = self.nodes.get(&node).is_some_and(|one| one.is_broker);
+        self.streams.set_timeouts(end, if is_broker { self.with_keep_alive(state.timeouts) } else { state.timeouts });
         let is_blocked = self.faults_of(node).any(|fault| fault.full_send_buffer);
         if is_blocked != was_blocked {
             self.sockets.entry(socket).and_modify(|carried| carried.is_blocked = is_blocked);

@@ -251,7 +251,9 @@ impl DeterministicWorld {
             .remote
             .extend(brokers.clone().flat_map(ports).map(|port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)));
         let mut processes = Processes::new(settings).map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
-        let mut hosts = Hosts::new(Seed(plan.seed), plan.faults.iter().any(|fault| needs_disk_of_app(&fault.action)));
+        let has_disks = plan.faults.iter().any(|fault| needs_disk_of_app(&fault.action));
+        let keep_alive = tribunal_world::real::kernel_config(plan).net.keepalive.max;
+        let mut hosts = Hosts::new(Seed(plan.seed), has_disks, keep_alive);
         brokers.for_each(|node| hosts.add_broker(node, *address_of(node).ip(), &ports(node), &mut processes));
         Ok((processes, hosts))
     }
