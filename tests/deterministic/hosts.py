@@ -153,7 +153,7 @@ def schemas(args):
     shutil.copy(HERE / "typed_relay.py", args.work)
     fields = [{"name": name, "type": kind} for name, (kind, _) in FIELDS.items()]
     (args.work / "order.avsc").write_text(json.dumps({"type": "record", "name": "Order", "fields": fields}))
-    (args.work / "text.proto").write_text('syntax = "proto3"; message Other {} message Text { string id = 1; }')
+    (args.work / "text.proto").write_text('syntax = "proto3"; message Other {} message Text { string id = 1; }', encoding="utf-8-sig")
     orders = [{**{name: value for name, (_, value) in FIELDS.items()}, "id": f"o{n}", "amount": 5 * n} for n in range(4)]
     with open(args.work / "orders.csv", "w", newline="") as file:
         csv.writer(file).writerows([["key", "value", "timestamp"], *(["", json.dumps(order), "2025-01-01T00:00:00Z"] for order in orders)])
