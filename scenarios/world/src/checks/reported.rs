@@ -119,10 +119,10 @@ impl Observer {
         self.hears_brokers() && self.outside.processes.is_none()
     }
 
-    /// Whether an observation of a real broker enters the trace.
+    /// Whether an observation of a real broker enters the trace. In simulated time that must not depend on whether the run has a folder.
     pub(crate) fn keeps(&self, obs: &Obs) -> bool {
         self.outside.reported.is_none()
-            || self.outside.processes.is_some()
+            || self.process_control().is_some()
             || self.records.record.is_some()
                 && (self.tallies.observed < KEPT_IN_FULL || self.tallies.reached.count(obs.kind()) < RARE)
     }
