@@ -1,9 +1,10 @@
 # shellcheck shell=bash
-# Keeps simulations from getting slower. Unlike time, a count of instructions does not depend on the machine's load.
+# Keeps simulations from getting slower. A count of instructions varies far less than a time. It includes the memory guard, which
+# wakes every 50 ms of real time, so this step must not wait for a processor.
 
 # Instructions per event of the standard scenario, in the test profile for x86-64 Linux. Lower it after a gain.
 # `run` is counted, so about 4% of them compute the key figures, which a hunt does not.
-readonly INSTRUCTIONS=18400
+readonly INSTRUCTIONS=18800
 
 instruction_count() {
     local line
