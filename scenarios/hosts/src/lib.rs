@@ -5,21 +5,62 @@
 //!
 //! | for | open |
 //! |---|---|
-//! | hosts, their names and their faults | `hosts.rs` |
+//! | the loop of a run, its clock and its tasks | `run_loop.rs`, `clock.rs` |
+//! | the description of a program | `program.rs` |
+//! | started programs, their output, and the hosts that they get | `programs.rs`, `supervisor.rs`, `cluster.rs` |
+//! | hosts, their names and their faults | `hosts.rs`, `addresses.rs` |
 //! | from the sockets of programs to byte streams | `sockets.rs` |
-//! | an end of a stream for Tribunal's own tasks | `connection.rs` |
-//! | how PostgreSQL, MariaDB and Redis start | `servers.rs` |
+//! | from bytes to the messages of our brokers | `machine_brokers.rs`, `decoder.rs`, `host_machine.rs` |
+//! | connections for Tribunal's own tasks | `connection.rs`, `local_streams.rs` |
+//! | the log lines and the retries of brokers that are processes | `broker_logs.rs`, `retries.rs` |
+//! | how PostgreSQL, MariaDB, Redis and the schema registry start | `servers.rs`, `registry.rs` |
 //! | a command that prepares files for later runs | `preparation.rs` |
+//! | why two runs of a plan differ | `differences.rs` |
 #![doc(hidden)]
 
+mod addresses;
+pub mod broker_logs;
+pub mod clock;
+mod cluster;
 mod connection;
+mod decoder;
+pub mod differences;
+mod host_machine;
 mod hosts;
+mod local_streams;
+mod machine_brokers;
 mod preparation;
+mod program;
+mod programs;
+mod registry;
+mod retries;
+mod run_loop;
 mod servers;
 mod sockets;
+mod supervisor;
 
+pub use addresses::{address_of, broker_at, local_address_of};
+pub use broker_logs::parts_of_log_line;
+pub use cluster::DrivenCluster;
 pub use connection::Connection;
+pub use decoder::Callers;
 pub use hosts::Hosts;
+pub use local_streams::Stream;
+pub use machine_brokers::MachineBrokers;
 pub use preparation::run_alone;
+pub use program::{Launch, Role};
+pub use programs::{Echo, Programs, SimulatedProcess};
+pub use registry::{RegistryOrders, registry_requests};
+pub use retries::Retries;
+pub use run_loop::{Notice, RunLoop};
 pub use servers::InstalledServer;
 pub use sockets::Attempt;
+pub use supervisor::Supervisor;
+
+/// What a message says when a program cannot be simulated.
+pub const LEAVE_OUT: &str = "leave out --deterministic to run it in real time";
+
+/// Names the file of an I/O error.
+pub fn at(path: &std::path::Path) -> impl Fn(std::io::Error) -> String {
+    move |error| format!("{}: {error}", path.display())
+}

@@ -9,7 +9,7 @@
 //! | a run that serves a program, and its result | `serve/mod.rs`, `verdict.rs` |
 //! | our brokers in threads | `in_process/mod.rs` |
 //! | Apache Kafka and other brokers in child processes | `real/mod.rs` |
-//! | programs and libraries as simulated processes, and their clock | `simulated/mod.rs`, `clock.rs` |
+//! | a run on simulated hosts, and our brokers as machines of the kernel | `deterministic.rs`, `on_kernel/mod.rs` |
 //! | real client libraries as workloads | `drivers/mod.rs` |
 //! | downloads of brokers and libraries | `cache.rs` |
 //! | the user's processes, their input and their output | `service/mod.rs`, `process.rs` |
@@ -24,13 +24,14 @@
 //! of the file, and a seed draws the random ones.
 
 mod cache;
-mod clock;
 mod compat;
 mod console;
+mod deterministic;
 mod drivers;
 mod excerpt;
 pub mod hunt;
 mod in_process;
+mod on_kernel;
 mod process;
 pub mod real;
 mod regression;
@@ -38,12 +39,12 @@ mod relay;
 mod scenario;
 mod serve;
 mod service;
-mod simulated;
 mod transcript;
 mod verdict;
 
 pub use compat::{Dock, Judges, Script};
 pub use console::Console;
+pub use deterministic::DeterministicWorld;
 pub use drivers::library_has_refused;
 pub use in_process::Reports;
 pub use process::{Process, Reaper};
@@ -54,8 +55,10 @@ pub use service::Service;
 pub use service::apps::Environment;
 pub use service::fixture::Fixture;
 pub use service::verify::Settled;
-pub use simulated::{DeterministicWorld, RegistryOrders};
 pub use transcript::{Origin, ReplayChecks};
+#[doc(hidden)]
+pub use tribunal_hosts::RegistryOrders;
+use tribunal_hosts::clock;
 pub use verdict::Verdict;
 
 /// A time of a file as one of the clock.

@@ -1,7 +1,6 @@
 //! The supervision of child processes. They leave nothing behind.
 
 use std::ffi::OsStr;
-use std::fmt;
 use std::fs;
 use std::io;
 use std::os::unix::process::CommandExt;
@@ -11,12 +10,11 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, waitpid};
 use tempfile::TempDir;
 use tokio::signal::unix::{SignalKind, signal};
-use tribunal_contract::NodeId;
 use tribunal_host::restore_file_limit;
+use tribunal_hosts::{Launch, Programs, Role, SimulatedProcess};
 
 use crate::clock;
 use crate::relay::Relay;
-use crate::simulated::{Programs, SimulatedProcess};
 
 /// The time between two looks at a process that somebody waits for.
 const POLL: Duration = Duration::from_millis(5);
@@ -41,37 +39,12 @@ enum Kind {
     Simulated(SimulatedProcess),
 }
 
-/// What a process is for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Role {
-    /// The command after `--`.
-    Command,
-    /// An instance of an app, such as `billing/0`.
-    App(String),
-    /// A command beside the program, with the key that has it.
-    Check(String),
-    /// The driver of the client with this node and name.
-    Driver(NodeId, String),
-    /// A broker or a dedicated controller.
-    Broker(NodeId),
-}
-
-impl fmt::Display for Role {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Role::Command => f.write_str("the command"),
-            Role::App(instance) => write!(f, "app {instance}"),
-            Role::Broker(node) => write!(f, "broker {}", node.0),
-            Role::Check(name) | Role::Driver(_, name) => f.write_str(name),
-        }
-    }
-}
-
 impl Process {
     /// Starts a user's command or a driver. If this thread has a simulated run, that gets it, with all its streams.
-    pub(crate) fn start(role: Role, command: &mut Command) -> io::Result<Process> {
-        match (Programs::current(), role) {
-            (Some(all), role) => all.spawn(role, command).map(Process::of_simulated),
+    pub(crate) fn start(launch: &mut Launch) -> io::Result<Process> {
+        let command = &mut launch.command;
+        match (Programs::current(), &launch.role) {
+            (Some(all), _) => all.spawn(launch, None).map(Process::of_simulated),
             (None, Role::Command) => Process::spawn_in_foreground(command),
             (None, Role::App(_)) => {
                 Ok(Process { kind: Kind::Tree(leader(command)?, Vec::new()), deadline: None, relay: None })
@@ -82,15 +55,15 @@ impl Process {
 
     /// Like [`Process::start`], for a program whose output is ours. With `one_stream` all of it goes to standard output, which a
     /// hunt reads and masks.
-    pub(crate) fn start_program(role: Role, command: &mut Command, one_stream: bool) -> io::Result<Process> {
+    pub(crate) fn start_program(launch: &mut Launch, one_stream: bool) -> io::Result<Process> {
+        let is_relayed = !one_stream && Relay::is_wanted();
         if one_stream {
-            return Process::start(role, command.stderr(io::stdout()));
+            launch.command.stderr(io::stdout());
+        } else if is_relayed {
+            launch.command.stdout(Stdio::piped()).stderr(Stdio::piped());
         }
-        if !Relay::is_wanted() {
-            return Process::start(role, command);
-        }
-        let mut process = Process::start(role, command.stdout(Stdio::piped()).stderr(Stdio::piped()))?;
-        process.relay = process.child().map(Relay::start);
+        let mut process = Process::start(launch)?;
+        process.relay = process.child().filter(|_| is_relayed).map(Relay::start);
         Ok(process)
     }
 

@@ -159,7 +159,7 @@ impl<'p> Run<'p> {
                 self.reaches_limit_of_processes();
                 ran
             }
-            None if let Some(processes) = self.processes() => self.run_with_processes(&*processes, limit),
+            None if let Some(processes) = self.processes() => self.run_with_processes(&*processes, limit).await,
             None if self.output.has_spilled && self.ending.healed.is_some() => self.run_in_slices(limit),
             None => self.kernel.run_until(limit),
         }

@@ -20,6 +20,15 @@ impl<M: Machine<Msg: Wire, Obs: Digest>, J: Judge<M>> Kernel<M, J> {
         self.world.net.decoded.insert(node);
     }
 
+    /// Until this time, the typed messages from and to a node are lost with this probability, and sent again as TCP would.
+    pub fn lose_packets(&mut self, node: NodeId, percent: u32, until: Time) {
+        self.world.net.links.add_loss(node, percent, until.0);
+    }
+
+    pub fn end_packet_loss(&mut self) {
+        self.world.net.links.losses.clear();
+    }
+
     /// The faults since the last call. They are kept only from the first call on.
     pub fn take_faults_of_hosts(&mut self) -> Vec<Fault> {
         self.world.net.faults_of_hosts.replace(Vec::new()).unwrap_or_default()

@@ -6,6 +6,16 @@ use super::saturation::Saturations;
 use crate::MachineCosts;
 use crate::{Latency, NetConfig, Seed};
 
+/// The lane of byte streams, which decide at a segment's arrival whether it is lost.
+pub(super) const OF_STREAMS: Lane = Lane(u8::MAX);
+/// Linux's least and greatest retransmission timeout.
+pub(super) const RETRANSMISSION: (u64, u64) = (Span::from_millis(200).0, Span::from_secs(120).0);
+
+/// The time after which a packet is sent again that was already lost so often before.
+pub(super) fn retransmission_timeout(first: u64, losses: u32) -> u64 {
+    (first << losses.min(10)).min(RETRANSMISSION.1)
+}
+
 #[derive(Debug)]
 struct Link {
     ends: [NodeId; 2],
@@ -32,7 +42,7 @@ struct LaneOf {
 
 /// The links of the world. A link exists once its nodes were connected or a fault affected it.
 #[derive(Debug)]
-pub(super) struct Links {
+pub(crate) struct Links {
     seed: Seed,
     /// The index of a new link's first draw.
     first_draw: u64,
@@ -46,6 +56,8 @@ pub(super) struct Links {
     /// The place in `links` plus one, by start and end of the link; 0 is none. Rows grow on demand.
     places: Vec<Vec<u32>>,
     pub(super) saturations: Saturations,
+    /// The nodes that lose packets, each with the percentage and the end of that.
+    pub(crate) losses: Vec<(NodeId, u32, u64)>,
 }
 
 impl Links {
@@ -61,6 +73,7 @@ impl Links {
             busy_until: Vec::new(),
             places: Vec::new(),
             saturations: Saturations::default(),
+            losses: Vec::new(),
         }
     }
 
@@ -89,6 +102,24 @@ impl Links {
             }
         }
         sent_at.saturating_add(latency + delay)
+    }
+
+    pub(crate) fn add_loss(&mut self, node: NodeId, percent: u32, until: u64) {
+        self.machines.get_or_insert_default();
+        self.losses.push((node, percent, until));
+    }
+
+    /// The time that the next message of a link loses to retransmissions.
+    fn retransmitting(&self, link: &Link, now: u64) -> u64 {
+        let (mut delay, mut losses) = (0, 0);
+        while self.losses.iter().any(|&(node, percent, until)| {
+            link.ends.contains(&node)
+                && now + delay < until
+                && link.seed.fork("loss").index(link.sent).below(u64::from(losses), 100) < percent.into()
+        }) {
+            (delay, losses) = (delay + retransmission_timeout(RETRANSMISSION.0, losses), losses + 1);
+        }
+        delay
     }
 
     /// When a message has passed the queues of both machines, and the delay that they add to its latency.
@@ -120,7 +151,8 @@ impl Links {
             machines.between_zones.filter(|_| is_far),
             slow,
         ];
-        (passed, (0..).zip(delays).filter_map(|(n, delay)| Some(delay?.draw(link.seed.index(n), link.sent))).sum())
+        let delays = (0..).zip(delays).filter_map(|(n, delay)| Some(delay?.draw(link.seed.index(n), link.sent)));
+        (passed, delays.chain((conn.lane != OF_STREAMS).then(|| self.retransmitting(link, passed))).sum())
     }
 
     /// Begins a connection over `link` on `lane`. Returns the number of the attempt.

@@ -140,7 +140,7 @@ struct Direction<M> {
 pub(crate) struct Net<M> {
     seed: Seed,
     config: NetConfig,
-    links: Links,
+    pub(crate) links: Links,
     directions: Vec<Direction<M>>,
     /// The connections whose directions may be reused.
     free: Vec<u32>,

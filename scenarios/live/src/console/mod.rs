@@ -21,6 +21,7 @@
 
 mod answers;
 pub(crate) mod attach;
+pub(crate) mod attach_on_host;
 mod guard;
 mod http;
 mod metrics;

@@ -32,26 +32,25 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Context;
 
 use rustix::process::Signal;
-use tribunal_common::{Obs, TopicIdPartition};
+use tribunal_common::TopicIdPartition;
 use tribunal_contract::{NodeId, SortedMap, SortedSet, Time, TimerId};
+pub(crate) use tribunal_hosts::DrivenCluster;
+use tribunal_hosts::Role;
 use tribunal_language::internal::{Action, Client, Fault, Plan};
 use tribunal_model::Property;
 use tribunal_model::libraries::{Handovers, OutageProgress};
-use tribunal_protocol::{Str, Uuid};
+use tribunal_protocol::Str;
 use tribunal_reports::words::count;
 use tribunal_world::Duty;
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::internal::{HuntScope, HuntedLibrary};
-use tribunal_world::real::{
-    Attachment, ClientCall, DrivenClient, LibraryEvidence, News, Work, driven_clients, driver_refusal,
-};
+use tribunal_world::real::{ClientCall, DrivenClient, LibraryEvidence, Work, driven_clients, driver_refusal};
 
 use self::install::Installed;
 use self::install::installed;
 use self::pipe::Pipe;
 use self::wire::Wire;
 pub(crate) use self::workload::Workload;
-use crate::process::Role;
 
 /// A client that never opens, and fails so often without a fault, does not fit its driver.
 const FAILED_OPENS: u32 = 3;
@@ -63,26 +62,6 @@ static HAS_REFUSED: AtomicBool = AtomicBool::new(false);
 #[doc(hidden)]
 pub fn library_has_refused() -> bool {
     HAS_REFUSED.load(Ordering::Relaxed)
-}
-
-/// What drivers need of their run.
-pub(crate) trait DrivenCluster: Attachment {
-    fn plan(&self) -> &Plan;
-    /// Ends the run for a reason that says nothing about the brokers' guarantees.
-    fn fail(&self, why: String);
-    fn bootstrap_servers(&self) -> String;
-
-    fn partition(&self, name: &Str, id: Uuid, partition: i32) -> Option<TopicIdPartition> {
-        self.facts().borrow().partition(name, id, partition)
-    }
-
-    fn topic_name(&self, id: Uuid) -> Option<Str> {
-        self.facts().borrow().topic_name(id)
-    }
-
-    fn observe(&self, node: NodeId, obs: Obs) {
-        self.facts().borrow_mut().tell(node, News::Observed(obs));
-    }
 }
 
 /// What a hunt may draw. It installs the driver of the hunted library.

@@ -10,13 +10,14 @@ use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use tokio::sync::mpsc;
+use tribunal_hosts::{Launch, Role};
 use tribunal_process::Output;
 
 use super::install::Installed;
 use super::protocol::{Hello, Message, VERSION};
 use crate::excerpt::{excerpt_of, excerpt_of_text};
 use crate::hunt::quoted;
-use crate::process::{Process, Role, Watchdog};
+use crate::process::{Process, Watchdog};
 
 const MAX_LINE: u64 = 256 << 20;
 const STARTS_WITHIN: Duration = Duration::from_secs(30);
@@ -67,7 +68,7 @@ impl Pipe {
         if !crate::clock::is_simulated() {
             return Pipe::spawn(&driver.command, log);
         }
-        let process = Process::start(role, &mut driver.simulated_command()).map_err(cannot_run)?;
+        let process = Process::start(&mut Launch::new(role, driver.simulated_command())).map_err(cannot_run)?;
         let lines = Lines::Simulated { unread: VecDeque::new(), count: Some(0) };
         Ok(Pipe { lines, process, received: None, log: log.to_owned() })
     }

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use serde::{Deserialize, Serialize};
 use tribunal_common::Bug;
+use tribunal_hosts::{Launch, Role};
 use tribunal_server::ClusterConfig;
 use tribunal_world::capabilities::{Capabilities, Feature, OF_KAFKA};
 
@@ -151,12 +152,12 @@ impl Cluster {
     }
 
     /// Writes a broker's configuration, and returns the command that starts it.
-    pub(super) fn command(&self, node: &Node) -> Result<super::Launch, String> {
+    pub(super) fn command(&self, node: &Node) -> Result<Launch, String> {
         if let Some(release) = self.release() {
             return release.command(self, node);
         }
         if let Kind::Adapter(adapter) = &self.brokers.kind {
-            return adapter.command(self, node).map(super::Launch::of);
+            return adapter.command(self, node).map(|command| Launch::new(Role::Broker(node.id), command));
         }
         let cluster = &self.plan.cluster;
         let child = ChildConfig {
@@ -186,6 +187,6 @@ impl Cluster {
             .args(["--child", &serde_json::to_string(&child).expect("it has plain values"), "--data"])
             .arg(node.visible(&node.data()));
         command.arg("--config-file").arg(node.write_config(&settings::properties(self, node, Vec::new()))?);
-        Ok(super::Launch::of(command))
+        Ok(Launch::new(Role::Broker(node.id), command))
     }
 }

@@ -15,6 +15,7 @@ use tokio::sync::Notify;
 use tokio::task::LocalSet;
 use tribunal_common::{Bug, SaferPath};
 use tribunal_contract::{NodeId, Time, TimerId};
+use tribunal_hosts::{RunLoop, Supervisor};
 use tribunal_language::internal::{Plan, Trigger};
 use tribunal_model::Property;
 use tribunal_protocol::{RequestBody, Str};
@@ -31,12 +32,11 @@ use super::brokers::{Brokers, Kind};
 use super::links::Links;
 use super::monitor::View;
 use super::node::{Listener, Node, Running};
-use super::simulated::{FILE_LIST, Hosts};
+use super::on_hosts::{FILE_LIST, Hosts};
 use super::{Access, at, log_dirs, settings, wall};
 use crate::clock;
 use crate::drivers::{DrivenCluster, Drivers};
 use crate::process::{Process, Watchdog, scratch};
-use crate::simulated::{EventLoop, Supervisor};
 
 /// The time for a broker's first start.
 pub(super) const READY_WITHIN: Duration = Duration::from_secs(120);
@@ -86,12 +86,12 @@ impl Cluster {
         bugs: &[Bug],
         program: Option<Access>,
     ) -> Result<Rc<Cluster>, String> {
-        Cluster::in_event_loop(None, brokers, plan, bugs, program)
+        Cluster::in_run_loop(None, brokers, plan, bugs, program)
     }
 
     /// The same, perhaps for simulated processes.
-    pub(crate) fn in_event_loop(
-        event_loop: Option<Rc<EventLoop>>,
+    pub(crate) fn in_run_loop(
+        run_loop: Option<Rc<RunLoop>>,
         brokers: &Brokers,
         plan: &Plan,
         bugs: &[Bug],
@@ -102,12 +102,12 @@ impl Cluster {
         let port =
             |id: u32| if first == 0 || id > plan.cluster.brokers { 0 } else { first.saturating_add(id as u16 - 1) };
         let mounts = || brokers.releases().flat_map(|release| release.mounts()).collect();
-        let nodes = (1..=plan.cluster.nodes()).map(|id| match event_loop {
+        let nodes = (1..=plan.cluster.nodes()).map(|id| match run_loop {
             Some(_) => Node::simulated(NodeId(id), folder.path(), mounts(), (brokers.are_ours(), brokers.is_adapter())),
             None => Node::new(id, folder.path(), port(id), brokers.are_ours()),
         });
         let nodes = nodes.collect::<Result<Vec<_>, _>>()?;
-        let hosts = event_loop.map(|event_loop| Hosts::new(event_loop, &nodes)).transpose()?;
+        let hosts = run_loop.map(|run_loop| Hosts::new(run_loop, &nodes)).transpose()?;
         let notes = vec![match hosts {
             Some(_) => format!("ran on {}", tribunal_reports::words::describe_world(brokers.name(), true)),
             None => format!("{REAL_BROKERS}{}", brokers.name()),
@@ -211,7 +211,7 @@ impl Cluster {
     }
 
     pub(super) fn supervisor(&self) -> Option<&Rc<Supervisor>> {
-        self.hosts.as_ref().map(|hosts| &hosts.event_loop.supervisor)
+        self.hosts.as_ref().map(|hosts| &hosts.run_loop.supervisor)
     }
 
     /// Whether our clients can talk to a broker. They need its API versions.
@@ -331,7 +331,8 @@ impl Cluster {
             if !self.brokers.is_adapter() {
                 launch.command.current_dir(node.visible(&node.folder));
             }
-            let spawned = hosts.event_loop.supervisor.programs.spawn_broker(node.id, hosts.of(node), &launch, log);
+            launch.host = Some(hosts.of(node));
+            let spawned = hosts.run_loop.supervisor.programs.spawn(&launch, Some(log));
             spawned.map(|process| (None, Process::of_simulated(process)))
         } else {
             launch.command.stdin(Stdio::null()).stdout(log.try_clone().map_err(at(&path))?).stderr(log);

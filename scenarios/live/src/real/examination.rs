@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use tribunal_contract::SortedMap;
+use tribunal_hosts::RunLoop;
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::{Bytes, Frames, RequestBody, ResponseBody, decode_response, encode_request};
 use tribunal_server::faults::INTERNAL_CLIENT;
@@ -19,7 +20,6 @@ use super::logs::entries;
 use super::monitor::Caller;
 use super::node::{Listener, Node};
 use crate::drivers::DrivenCluster;
-use crate::simulated::EventLoop;
 
 /// The most replicas of a broker that are examined, and the most bytes of one.
 const MAX_REPLICAS: usize = 32;
@@ -36,22 +36,22 @@ struct Replica<'a> {
 
 enum Connection {
     Real(TcpStream),
-    Simulated(Caller, Rc<EventLoop>),
+    Simulated(Caller, Rc<RunLoop>),
 }
 
 impl Connection {
     fn open(cluster: &Cluster, address: SocketAddr) -> Option<Connection> {
-        let Some(event_loop) = cluster.hosts.as_ref().map(|hosts| hosts.event_loop.clone()) else {
+        let Some(run_loop) = cluster.hosts.as_ref().map(|hosts| hosts.run_loop.clone()) else {
             return TcpStream::connect(address).ok().map(Connection::Real);
         };
-        Some(Connection::Simulated(event_loop.without_tasks(RESPONDS_WITHIN, Caller::connect(address))??, event_loop))
+        Some(Connection::Simulated(run_loop.without_tasks(RESPONDS_WITHIN, Caller::connect(address))??, run_loop))
     }
 
     fn call(&mut self, version: i16, body: RequestBody) -> Option<ResponseBody> {
         let stream = match self {
             Connection::Real(stream) => stream,
-            Connection::Simulated(caller, event_loop) => {
-                return event_loop.without_tasks(RESPONDS_WITHIN, caller.call(version, body))?;
+            Connection::Simulated(caller, run_loop) => {
+                return run_loop.without_tasks(RESPONDS_WITHIN, caller.call(version, body))?;
             }
         };
         let (mut frames, mut chunk) = (Frames::new(MAX_FRAME), [0; 4096]);
@@ -106,8 +106,8 @@ impl RunningReplica for Replica<'_> {
 
     fn wait(&mut self) {
         match self.stream {
-            Some(Connection::Simulated(_, event_loop)) => {
-                _ = event_loop.without_tasks(SETTLES_WITHIN, std::future::pending::<()>())
+            Some(Connection::Simulated(_, run_loop)) => {
+                _ = run_loop.without_tasks(SETTLES_WITHIN, std::future::pending::<()>())
             }
             _ => std::thread::sleep(SETTLES_WITHIN),
         }

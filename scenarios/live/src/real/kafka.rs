@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use tribunal_contract::{NodeId, SortedSet};
+use tribunal_hosts::{Launch, Role};
 use tribunal_process::Processes;
 use tribunal_protocol::Uuid;
 use tribunal_sim::stable_hash;
@@ -14,7 +15,7 @@ use super::cluster::Cluster;
 use super::jvm::Jvm;
 use super::logs::copy_tree;
 use super::node::{LOG_CONFIG, Listener, Node};
-use super::simulated::{Launch, WARM_UP, run_tool, save_warm_jvm};
+use super::warm_jvm::{WARM_UP, run_tool, save_warm_jvm};
 use super::{at, settings};
 use crate::cache::{self, Maven, publish};
 
@@ -195,7 +196,9 @@ impl Release {
         let snapshot = suits.then(|| self.snapshot()).filter(|entry| !entry.join(NO_SNAPSHOT).exists());
         let mut command = self.java(node, options)?;
         command.arg("-cp").arg(node.visible(&self.libs.join("*")));
-        Ok(Launch { command, snapshot })
+        let mut launch = Launch::new(Role::Check(Role::KAFKA_TOOL.to_owned()), command);
+        launch.snapshot = snapshot;
+        Ok(launch)
     }
 
     fn java(&self, node: &Node, mut options: Vec<String>) -> Result<Command, String> {
@@ -220,7 +223,7 @@ impl Release {
     /// Runs one of Kafka's or Java's tools. The inner error has its output if it fails.
     fn run_tool(&self, tool: Launch, node: &Node) -> Result<Result<(), String>, String> {
         match self.is_simulated {
-            true => run_tool(&tool, node, None),
+            true => run_tool(tool, node, None),
             false => cache::run(tool.command, &node.folder).map_err(|error| format!("cannot run Java: {error}")),
         }
     }
@@ -272,15 +275,16 @@ impl Release {
         // The cleaner allocates its buffer at the start, in the old generation, which is two thirds of the heap.
         let heap =
             number("log.cleaner.dedupe.buffer.size").map(|bytes| format!("-Xmx{}m", 384 + (bytes >> 20) * 3 / 2));
-        let Launch { mut command, snapshot } = self.main(node, classes.into_iter().chain(heap).collect())?;
-        command.arg("kafka.Kafka").arg(config);
+        let mut launch = self.main(node, classes.into_iter().chain(heap).collect())?;
+        launch.role = Role::Broker(node.id);
+        launch.command.arg("kafka.Kafka").arg(config);
         let dirs = cluster.plan.cluster.log_dirs.filter(|_| !cluster.is_dedicated(node.id));
         if dirs.is_some() {
             let settings = cluster.changed_disk(node, super::log_dirs::prepare(&node.data(), dirs))?;
             let [real, visible] = [node.data(), node.visible(&node.data())].map(|path| path.display().to_string());
-            command.args(settings.iter().map(|setting| setting.replace(&real, &visible)));
+            launch.command.args(settings.iter().map(|setting| setting.replace(&real, &visible)));
         }
-        Ok(Launch { command, snapshot })
+        Ok(launch)
     }
 
     /// Caches the classes that a broker has loaded, which shortens later starts. A JVM that cannot make or use them does without.

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 
 use tribunal_contract::{NodeId, SortedMap, SortedSet};
+use tribunal_hosts::parts_of_log_line;
 use tribunal_model::Property;
 use tribunal_sim::stable_hash;
 use tribunal_world::internal::{Mark, MarkClass, Trial};
@@ -17,14 +18,6 @@ const WORDS: usize = 4;
 const UNCAUGHT: [&str; 3] = ["Exception in thread ", "Uncaught exception in ", "]: Error due to"];
 /// The exceptions with which a fault of the disk reaches a thread.
 const OF_DISKS: [&str; 3] = ["IOException", "KafkaStorageException", "CorruptRecordException"];
-
-/// The level, the class and the message of a log line.
-pub(crate) fn parts_of_log_line(line: &str) -> Option<(&str, &str, &str)> {
-    let (head, message) = line.split_once(" - ")?;
-    let mut words = head.split_whitespace().rev();
-    let (logger, level) = (words.next()?, words.next()?);
-    Some((level, logger.rsplit('.').next()?, message))
-}
 
 /// A hash that the lines of one statement share. Names and numbers differ between them, and so does a prefix in brackets.
 fn statement(line: &str) -> Option<u64> {

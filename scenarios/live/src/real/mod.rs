@@ -11,7 +11,7 @@
 //! | coverage and uncaught exceptions, from Kafka's log lines | `log_lines.rs` |
 //! | lost tails, and the comparison of replicas | `logs.rs` |
 //! | the final requests to running brokers | `examination.rs` |
-//! | brokers as simulated processes | `simulated/mod.rs` |
+//! | brokers on simulated hosts: their files, their ports and the saved JVM | `on_hosts.rs`, `host_ports.rs`, `warm_jvm.rs` |
 //! | the time that the proxy adds | `overhead.rs` |
 
 mod adapter;
@@ -19,6 +19,7 @@ mod brokers;
 mod cluster;
 mod examination;
 mod frames;
+mod host_ports;
 mod jvm;
 mod kafka;
 mod kept_runs;
@@ -28,31 +29,28 @@ mod log_lines;
 mod logs;
 mod monitor;
 mod node;
+mod on_hosts;
 mod overhead;
 mod proxy;
 mod served;
 mod settings;
-mod simulated;
 mod views;
 pub(crate) mod wall;
+mod warm_jvm;
 mod world;
+
+pub(crate) use tribunal_hosts::at;
 
 pub use self::brokers::{Brokers, ChildConfig};
 pub(crate) use self::cluster::{Cluster, block_on};
 pub(crate) use self::frames::produce_results;
+pub(crate) use self::host_ports::local_ports;
 pub(crate) use self::kept_runs::KeptRuns;
-pub(crate) use self::log_lines::parts_of_log_line;
 pub(crate) use self::logs::copy_tree;
 pub(crate) use self::monitor::Caller;
 pub use self::overhead::proxy_overhead;
 pub use self::served::Access;
 pub(crate) use self::settings::use_segment_bytes;
-pub(crate) use self::simulated::{Launch, SPIN_LIMIT, local_ports};
+pub(crate) use self::warm_jvm::SPIN_LIMIT;
 pub use self::world::RealWorld;
-pub(crate) use self::world::set_signatures;
 pub use crate::compat::{Ready, Served, Session};
-
-/// Names the file of an I/O error.
-pub(crate) fn at(path: &std::path::Path) -> impl Fn(std::io::Error) -> String {
-    move |error| format!("{}: {error}", path.display())
-}

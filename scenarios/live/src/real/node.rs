@@ -12,7 +12,7 @@ use tribunal_contract::{NodeId, SortedMap};
 use tribunal_host::Versions;
 
 use super::at;
-use super::simulated::{own_address, proxy_address};
+use super::host_ports::{own_address, proxy_address};
 use crate::process::{Process, Watchdog};
 
 const CONFIG: &str = "config";

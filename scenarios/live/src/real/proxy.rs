@@ -12,6 +12,7 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tribunal_contract::{NodeId, Time};
 use tribunal_faults::{Instead, Request, Session};
+use tribunal_hosts::Retries;
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::messages::{ApiVersionsRequest, RequestHeader};
 use tribunal_protocol::{
@@ -26,7 +27,6 @@ use tribunal_world::requests::{Hit, Wait};
 use super::cluster::{Cluster, TICK};
 use super::monitor::Caller;
 use super::node::Listener;
-use super::simulated::Retries;
 use super::wall;
 use crate::clock::{self, sleep, timeout};
 use crate::drivers::{DrivenCluster, Driver};

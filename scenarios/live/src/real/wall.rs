@@ -18,7 +18,7 @@ pub(crate) fn now() -> Duration {
 /// A plain connection to a port of a broker, which may be a simulated process.
 pub(super) async fn open(address: SocketAddr) -> Option<Box<dyn Io>> {
     if crate::clock::is_simulated() {
-        return Some(Box::new(super::simulated::connect(address)?));
+        return Some(Box::new(super::host_ports::connect(address)?));
     }
     let stream = tokio::net::TcpStream::connect(address).await.ok()?;
     stream.set_nodelay(true).ok()?;

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
+use tribunal_hosts::{Programs, broker_at};
 use tribunal_protocol::{RequestBody, ResponseBody};
 use tribunal_server::admin::call_as;
 use tribunal_server::faults::INTERNAL_CLIENT;
@@ -12,7 +13,6 @@ use tribunal_world::real::Control;
 use super::context::Context;
 use crate::clock;
 use crate::real::Caller;
-use crate::simulated::{Programs, broker_at};
 
 pub(crate) type Job = Box<dyn FnOnce(&Context, &mut Control<'_, '_>) + Send>;
 

@@ -14,6 +14,7 @@
 //! | the verdict and the folder | `conclusion.rs` |
 
 mod conclusion;
+pub(crate) mod conductor;
 pub(crate) mod context;
 pub(crate) mod handle;
 mod program;

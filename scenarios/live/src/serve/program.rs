@@ -5,10 +5,10 @@ use std::future::pending;
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
+use tribunal_hosts::{Launch, Role};
 use tribunal_language::internal::Live;
 
 use crate::hunt::Ending;
-use crate::process::Role;
 use crate::service::commands;
 use crate::{Environment, LiveRun, Process, Service, Settled};
 
@@ -60,11 +60,12 @@ impl Program {
 
     fn of(command: Option<Command>, service: Option<Service>, one_stream: bool) -> Result<Program, String> {
         service.iter().filter(|_| command.is_some()).for_each(Service::note_command);
-        let start = |mut command: Command| {
-            Process::start_program(Role::Command, &mut command, one_stream).map_err(|error| {
+        let start = |command: Command| {
+            let mut launch = Launch::new(Role::Command, command);
+            Process::start_program(&mut launch, one_stream).map_err(|error| {
                 format!(
                     "cannot run {}: {error}; check the command after `--`, and PATH",
-                    command.get_program().display()
+                    launch.command.get_program().display()
                 )
             })
         };

@@ -1,15 +1,15 @@
 //! The processes of `[[app]]`.
 
 use std::cell::Cell;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
+use tribunal_hosts::{Launch, Role};
 use tribunal_language::live::App;
 use tribunal_world::real;
 
 use crate::clock;
-use crate::process::{Process, Role};
+use crate::process::Process;
 
 /// The shortest time between the end of a process and its next start.
 const RESTART_AFTER: Duration = Duration::from_millis(200);
@@ -34,7 +34,7 @@ pub(super) struct Instance {
     pub(super) name: String,
     pub(super) app: App,
     pub(super) environment: Environment,
-    command: Command,
+    launch: Launch,
     one_stream: bool,
     process: Option<Process>,
     state: State,
@@ -98,12 +98,14 @@ impl Apps {
             ours.push(("TRIBUNAL_INSTANCE", number.to_string()));
             let command = super::commands::command(&app.command, &app.env, &ours);
             let (name, state) = (format!("{}/{number}", app.name), State::Down { until: Some(clock::now()) });
+            let mut launch = Launch::new(Role::App(name.clone()), command);
+            launch.refuses_root = app.server.is_some();
             let (process, starts, is_ready, exit) = Default::default();
             Instance {
                 name,
                 app: app.clone(),
                 environment: ours,
-                command,
+                launch,
                 one_stream,
                 process,
                 state,
@@ -142,11 +144,10 @@ impl Apps {
             match (instance.state, &mut instance.process) {
                 (State::Down { until: Some(until) }, _) if until <= now => {
                     let process =
-                        Process::start_program(Role::App(name.clone()), &mut instance.command, instance.one_stream)
-                            .map_err(|error| {
-                                let program = instance.command.get_program().display();
-                                format!("cannot run {program} for app {name}: {error}; check its `command`")
-                            })?;
+                        Process::start_program(&mut instance.launch, instance.one_stream).map_err(|error| {
+                            let program = instance.launch.command.get_program().display();
+                            format!("cannot run {program} for app {name}: {error}; check its `command`")
+                        })?;
                     (instance.process, instance.state, instance.runs_since) = (Some(process), State::Running, now);
                     instance.starts += 1;
                     instance.is_ready.set(false);

@@ -6,13 +6,14 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use tempfile::NamedTempFile;
+use tribunal_hosts::{Launch, Role};
 use tribunal_process::Output;
 
 use super::apps::Environment;
 use crate::clock;
 use crate::excerpt::excerpt_of;
 use crate::hunt::quoted;
-use crate::process::{Process, Role};
+use crate::process::Process;
 
 /// The most bytes that a command may print.
 const MAX_OUTPUT: u64 = 256 << 20;
@@ -67,7 +68,7 @@ pub(crate) async fn run(
         let (data, messages, started) = (NamedTempFile::new()?, NamedTempFile::new()?, clock::now());
         let output = if prints == Prints::Data { &data } else { &messages };
         command.stdout(output.as_file().try_clone()?).stderr(messages.as_file().try_clone()?);
-        let mut process = Process::start(Role::Check(key.to_owned()), &mut command)?;
+        let mut process = Process::start(&mut Launch::new(Role::Check(key.to_owned()), command))?;
         let why = loop {
             if let Some(simulated) = process.simulated() {
                 output.as_file().write_all(&simulated.take_printed(Output::Standard))?;

@@ -14,6 +14,7 @@ mod reader;
 mod readiness;
 mod schemas;
 pub(crate) mod sequence;
+pub(crate) mod servers;
 pub(crate) mod verify;
 
 use std::time::{Duration, Instant};

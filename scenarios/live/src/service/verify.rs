@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 use tribunal_contract::SortedSet;
+use tribunal_hosts::Programs;
 use tribunal_language::internal::Action;
 use tribunal_language::live::App;
 use tribunal_model::{ProgramCheck, ProgramProperty};
@@ -24,7 +25,6 @@ use super::reader::Reader;
 use super::{Service, has_committed_all, topics_of};
 use crate::clock;
 use crate::excerpt::headline;
-use crate::simulated::Programs;
 
 /// The file of input records in a simulated run, whose name must be the same each time.
 const INPUT: &str = "tribunal-input.jsonl";

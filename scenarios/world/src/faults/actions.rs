@@ -188,6 +188,9 @@ impl Faults {
             Action::Process { what, lasts } => {
                 let nodes = scene(self, &what.of);
                 nodes.iter().for_each(|node| kernel.disturb(*node));
+                for node in nodes.iter().filter(|_| what.packet_loss > 0) {
+                    kernel.lose_packets(*node, what.packet_loss, now + *lasts);
+                }
                 if let Some(processes) = kernel.observer().process_control() {
                     processes.begin_fault(index, nodes, what, now + *lasts);
                 }

@@ -30,6 +30,7 @@ impl Faults {
     pub(crate) fn restore(&mut self, kernel: &mut SimKernel) {
         self.release(kernel, None);
         kernel.observer().process_control().iter().for_each(|processes| processes.end_fault(None));
+        kernel.end_packet_loss();
         self.cuts.clear();
         // The loops below restore only the links of brokers.
         if kernel.observer().process_control().is_some() {

@@ -23,6 +23,14 @@ impl Lent {
     pub(crate) fn new(kernel: SimKernel) -> Lent {
         Lent(Some(Box::new(kernel)))
     }
+
+    /// Waits once, with the kernel in the slot.
+    pub(crate) async fn lend_for_a_turn(&mut self, slot: &KernelSlot) {
+        slot.replace(self.0.take());
+        let mut polled = Poll::Pending;
+        std::future::poll_fn(|_| std::mem::replace(&mut polled, Poll::Ready(()))).await;
+        self.0 = slot.take();
+    }
 }
 
 impl Deref for Lent {
@@ -39,6 +47,9 @@ impl DerefMut for Lent {
     }
 }
 
+/// Where the kernel is while the phases wait.
+pub(crate) type KernelSlot = RefCell<Option<Box<SimKernel>>>;
+
 pub(crate) struct Hub {
     pub(super) simulator: Box<dyn Deref<Target = dyn Simulator>>,
     pub(crate) program: Option<Rc<dyn Program>>,
@@ -46,7 +57,7 @@ pub(crate) struct Hub {
     pub(crate) real: Option<Rc<dyn RealCluster>>,
     /// The host of each of the plan's nodes.
     pub(super) hosts: Vec<String>,
-    pub(crate) kernel: RefCell<Option<Box<SimKernel>>>,
+    pub(crate) kernel: Rc<KernelSlot>,
     /// Whether the cluster is part of a user's simulation, whose faults the kernel does not see.
     pub(crate) is_embedded: bool,
     /// The user's clients. The first stands for all foreign ones, and is added when the cluster is ready.
@@ -89,7 +100,7 @@ impl Hub {
             real: None,
             program: None,
             hosts,
-            kernel: RefCell::default(),
+            kernel: Rc::default(),
             is_embedded: false,
             guests: RefCell::default(),
             is_ending: Cell::new(false),

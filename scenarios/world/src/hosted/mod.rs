@@ -26,7 +26,7 @@ pub use self::builder::Builder;
 pub use self::clients::{Admin, Client, Consumer, Producer, Reader};
 pub use self::embedded::{Checked, Failure, Kafka};
 pub(crate) use self::host::Host;
-pub(crate) use self::hub::{Hub, Lent};
+pub(crate) use self::hub::{Hub, KernelSlot, Lent};
 use crate::Extras;
 pub use crate::compat::unsupported;
 use crate::internal::{How, Trial};

@@ -22,10 +22,14 @@ impl Run<'_> {
     }
 
     /// Like `Kernel::run_until`, with the processes taking their turns on the way.
-    pub(super) fn run_with_processes(&mut self, processes: &dyn Processes, limit: Time) -> Ran {
+    pub(super) async fn run_with_processes(&mut self, processes: &dyn Processes, limit: Time) -> Ran {
         processes.follow(&Nodes(&mut self.kernel));
         loop {
             self.name_topics_of_programs(processes);
+            if let Some(slot) = processes.ask_for_turn(&mut Nodes(&mut self.kernel)).and_then(|links| links.0.upgrade())
+            {
+                self.kernel.lend_for_a_turn(&slot).await;
+            }
             let due = processes.run(&mut Nodes(&mut self.kernel));
             take_news(processes, &mut self.kernel);
             if self.reaches_limit_of_processes() {

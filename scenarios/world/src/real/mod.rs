@@ -28,7 +28,7 @@ use tribunal_reports::{Answer, ReportError};
 use tribunal_sim::Fault;
 
 pub use self::drivers::{DrivenClient, LibraryEvidence, LibraryIncident, Work, driven_clients, driver_refusal};
-pub use self::processes::{HostChange, Nodes, ProcessControl, Processes, SharedLinks, simulate};
+pub use self::processes::{HostChange, Nodes, ProcessControl, Processes, SharedLinks, simulate, simulate_in_turns};
 pub use self::program::{Program, Serving, Signal, aimed_at_app};
 pub use self::schemas::LoadedSchema;
 pub(crate) use self::support::{is_checked, is_observed, notes};
@@ -353,7 +353,7 @@ pub async fn answer(
     wants_answer: bool,
 ) -> Result<(Trial, Answer), ReportError> {
     let hub = Hub::of_cluster(cluster.clone(), program, plan);
-    cluster.process_control().iter().for_each(|control| control.use_links(SharedLinks(Rc::downgrade(&hub))));
+    cluster.process_control().iter().for_each(|control| control.use_links(SharedLinks(Rc::downgrade(&hub.kernel))));
     let mut hosts: Vec<Host> = hub.nodes().map(|node| Host::new(hub.clone(), node, None)).collect();
     let mut folder = |_: &[_]| Ok(how.folder.cloned());
     let (mut run, answer) = (Run::new(plan, how, &Extras::default(), Some(hub.clone())), Rc::default());

@@ -14,7 +14,7 @@ use tribunal_sim::{Fault, Mode};
 
 use super::{Attachment, Program};
 use crate::faults::SimKernel;
-use crate::hosted::Hub;
+use crate::hosted::KernelSlot;
 use crate::internal::{How, Trial};
 use crate::phases::Run;
 use crate::{App, Extras, Node};
@@ -29,6 +29,11 @@ pub trait Processes: Attachment {
     fn follow(&self, nodes: &Nodes<'_>);
     /// Takes note of what brokers have got in the event at this time.
     fn see(&self, now: Time);
+    /// Comes before each [`Processes::run`]. With links, the run lends them and waits once, which needs `simulate_in_turns`.
+    #[doc(hidden)]
+    fn ask_for_turn(&self, _nodes: &mut Nodes<'_>) -> Option<&SharedLinks> {
+        None
+    }
     /// Lets the processes do what is due now. Returns when they must run again, unless a node gets something for them before.
     fn run(&self, nodes: &mut Nodes<'_>) -> Option<Time>;
     /// Whether [`Processes::run`] must be called before the kernel's next event.
@@ -68,7 +73,7 @@ pub trait ProcessControl {
     fn change_host(&self, _node: NodeId, _change: HostChange) -> bool {
         false
     }
-    /// Gets the links of a run whose brokers are processes.
+    /// Gets the links of the run.
     #[doc(hidden)]
     fn use_links(&self, _links: SharedLinks) {}
 }
@@ -86,18 +91,18 @@ pub enum HostChange {
 
 /// The kernel's links, which others may use while the run waits.
 #[doc(hidden)]
-pub struct SharedLinks(pub(crate) Weak<Hub>);
+pub struct SharedLinks(pub(crate) Weak<KernelSlot>);
 
 impl SharedLinks {
     /// Whether the run waits.
     pub fn are_free(&self) -> bool {
-        self.0.upgrade().is_some_and(|hub| hub.kernel.borrow().is_some())
+        self.0.upgrade().is_some_and(|slot| slot.borrow().is_some())
     }
 
     /// Moves byte streams as far as they get by this time, if the links are free.
     pub fn carry(&self, streams: &mut Streams, now: Time) {
-        if let Some(hub) = self.0.upgrade() {
-            hub.kernel.borrow_mut().iter_mut().for_each(|kernel| kernel.carry(streams, now));
+        if let Some(slot) = self.0.upgrade() {
+            slot.borrow_mut().iter_mut().for_each(|kernel| kernel.carry(streams, now));
         }
     }
 }
@@ -148,10 +153,6 @@ impl Nodes<'_> {
         self.0.mode(node) != Mode::Off
     }
 
-    pub fn carry(&mut self, streams: &mut Streams) {
-        self.0.carry(streams, self.0.now());
-    }
-
     pub fn set_decoded(&mut self, node: NodeId) {
         self.0.set_decoded(node);
     }
@@ -172,10 +173,24 @@ pub fn simulate(
     how: &How<'_>,
     wants_answer: bool,
 ) -> Result<(Trial, Answer), ReportError> {
+    crate::complete(simulate_in_turns(processes, program, plan, how, wants_answer))
+}
+
+/// The same as the main task of a loop that gives the processes their turns.
+#[doc(hidden)]
+pub async fn simulate_in_turns(
+    processes: Rc<dyn Processes>,
+    program: Option<Rc<dyn Program>>,
+    plan: &Plan,
+    how: &How<'_>,
+    wants_answer: bool,
+) -> Result<(Trial, Answer), ReportError> {
+    let slot = Rc::default();
+    processes.process_control().iter().for_each(|control| control.use_links(SharedLinks(Rc::downgrade(&slot))));
     let (mut run, answer) =
         (Run::with_processes(plan, how, &Extras::default(), None, Some((processes, program))), Rc::default());
     if wants_answer || how.folder.is_some() {
         run.answer_into(&answer);
     }
-    Ok((crate::complete(run.finish(&mut |_| Ok(how.folder.cloned())))?, answer.take()))
+    Ok((Box::pin(run.finish(&mut |_| Ok(how.folder.cloned()))).await?, answer.take()))
 }

@@ -4,17 +4,16 @@
 
 use std::collections::VecDeque;
 
-use tribunal_contract::{ConnId, Lane, NodeId, SortedMap, Span};
+use tribunal_contract::{ConnId, NodeId, SortedMap, Span};
 
 use super::{Card, NodeAddress, StreamState, TcpTimeouts};
-use crate::net::link::Links;
+use crate::net::link::{Links, OF_STREAMS, RETRANSMISSION, retransmission_timeout};
 use crate::{NetConfig, Seed};
 
 /// A SYN is sent again after a second, and then twice as long each time, until the attempt is given up.
 const FIRST_SYN_TIMEOUT: u64 = Span::from_secs(1).0;
 const CONNECTS_WITHIN: u64 = Span::from_secs(127).0;
-/// The least and the greatest retransmission timeout, and the time of all retransmissions with `tcp_retries2` = 15.
-const RETRANSMISSION: (u64, u64) = (Span::from_millis(200).0, Span::from_secs(120).0);
+/// The time of all retransmissions with `tcp_retries2` = 15.
 const RETRANSMITS_FOR: u64 = Span::from_millis(924_600).0;
 /// A program may connect again at once, so an attempt takes this long even on a link without latency.
 const SHORTEST_HANDSHAKE: u64 = 100_000;
@@ -80,7 +79,7 @@ impl Surroundings<'_> {
     }
 
     fn arrival(&mut self, from: NodeAddress, to: NodeAddress, bytes: usize) -> u64 {
-        let conn = ConnId { initiator: from.node, acceptor: to.node, lane: Lane(u8::MAX), attempt: 0 };
+        let conn = ConnId { initiator: from.node, acceptor: to.node, lane: OF_STREAMS, attempt: 0 };
         let link = self.links.between(from.node, to.node);
         self.links.arrival(link, &conn, self.now, || bytes)
     }
@@ -204,7 +203,7 @@ impl Connection {
                 end.is_stalled = true;
             } else if !passes || is_lost {
                 let first = if is_handshake { FIRST_SYN_TIMEOUT } else { RETRANSMISSION.0 };
-                end.arrivals[0] = now + (first << end.losses.min(10)).min(RETRANSMISSION.1);
+                end.arrivals[0] = now + retransmission_timeout(first, end.losses);
                 end.losses += 1;
             } else if let Some((segment, _)) = end.segments.pop_front().zip(end.arrivals.pop_front()) {
                 (end.losses, end.in_flight) = (0, end.in_flight - segment.len());

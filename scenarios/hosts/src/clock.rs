@@ -24,29 +24,29 @@ fn simulated() -> Option<Rc<Tasks>> {
     SIMULATED.with_borrow(Clone::clone)
 }
 
-pub(crate) fn is_simulated() -> bool {
+pub fn is_simulated() -> bool {
     simulated().is_some()
 }
 
-pub(crate) fn now() -> Instant {
+pub fn now() -> Instant {
     simulated().map_or_else(Instant::now, |tasks| tasks.origin + Duration::from_nanos(tasks.now.get().0))
 }
 
-pub(crate) fn since(earlier: Instant) -> Duration {
+pub fn since(earlier: Instant) -> Duration {
     now().saturating_duration_since(earlier)
 }
 
 /// The time of the simulated run at an instant. `None` without such a run.
-pub(crate) fn time_of(at: Instant) -> Option<Time> {
+pub fn time_of(at: Instant) -> Option<Time> {
     Some(Time((at - simulated()?.origin).as_nanos() as u64))
 }
 
 /// Sets the simulated clock.
-pub(crate) fn set_time(now: Time) {
+pub fn set_time(now: Time) {
     simulated().iter().for_each(|tasks| tasks.now.set(now));
 }
 
-pub(crate) async fn sleep(duration: Duration) {
+pub async fn sleep(duration: Duration) {
     let Some(now) = simulated().map(|tasks| tasks.now.get()) else { return tokio::time::sleep(duration).await };
     let until = now + Span::from_nanos(duration.as_nanos().min(u128::from(u64::MAX / 4)) as u64);
     let is_over = |_: &mut Context<'_>| {
@@ -61,7 +61,7 @@ pub(crate) async fn sleep(duration: Duration) {
 }
 
 /// `None` if the future has not ended within the time.
-pub(crate) async fn timeout<T>(within: Duration, future: impl Future<Output = T>) -> Option<T> {
+pub async fn timeout<T>(within: Duration, future: impl Future<Output = T>) -> Option<T> {
     tokio::select! {
         biased;
         result = future => Some(result),
@@ -71,11 +71,11 @@ pub(crate) async fn timeout<T>(within: Duration, future: impl Future<Output = T>
 
 /// The time until the next look at something that has not changed since `changed`. In a simulated run looks are all that a
 /// wait costs, so they become rarer there.
-pub(crate) fn interval(usual: Duration, changed: Instant) -> Duration {
+pub fn interval(usual: Duration, changed: Instant) -> Duration {
     if is_simulated() { (since(changed) / 4).clamp(usual, LONGEST_INTERVAL) } else { usual }
 }
 
-pub(crate) fn spawn(task: impl Future + 'static) {
+pub fn spawn(task: impl Future + 'static) {
     let task = async { _ = task.await };
     let Some(tasks) = simulated() else { return drop(tokio::task::spawn_local(task)) };
     tasks.spawned.update(|count| count + 1);
@@ -84,7 +84,7 @@ pub(crate) fn spawn(task: impl Future + 'static) {
 }
 
 /// The tasks of a simulated run. They run in the order of their start, so `select!` must be `biased` in them.
-pub(crate) struct Tasks {
+pub struct Tasks {
     /// Stands for time zero. Only differences of instants are used.
     origin: Instant,
     now: Cell<Time>,
@@ -104,17 +104,17 @@ impl Wake for TaskWaker {
 }
 
 /// While it lasts, this thread has the simulated clock.
-pub(crate) struct SimulatedClock(Rc<Tasks>);
+pub struct SimulatedClock(Rc<Tasks>);
 
 impl SimulatedClock {
-    pub(crate) fn install() -> SimulatedClock {
+    pub fn install() -> SimulatedClock {
         let (now, spawned, current, waiting, ready, timers) = Default::default();
         let tasks = Rc::new(Tasks { origin: Instant::now(), now, spawned, current, waiting, ready, timers });
         SIMULATED.set(Some(tasks.clone()));
         SimulatedClock(tasks)
     }
 
-    pub(crate) fn tasks(&self) -> Rc<Tasks> {
+    pub fn tasks(&self) -> Rc<Tasks> {
         self.0.clone()
     }
 }
@@ -127,30 +127,30 @@ impl Drop for SimulatedClock {
 }
 
 impl Tasks {
-    pub(crate) fn are_ready(&self) -> bool {
+    pub fn are_ready(&self) -> bool {
         !lock(&self.ready).is_empty()
     }
 
     /// The time at which the next sleep ends.
-    pub(crate) fn due(&self) -> Option<Time> {
+    pub fn due(&self) -> Option<Time> {
         self.timers.borrow().first().map(|(at, _)| *at)
     }
 
-    pub(crate) fn now(&self) -> Time {
+    pub fn now(&self) -> Time {
         self.now.get()
     }
 
-    pub(crate) fn wake_main(&self) {
+    pub fn wake_main(&self) {
         lock(&self.ready).insert(MAIN);
     }
 
     /// Runs tasks until all of them wait.
-    pub(crate) fn run(&self) {
+    pub fn run(&self) {
         _ = self.run_with_main(Pin::new(&mut std::future::pending::<()>()));
     }
 
     /// The same with a further future, which may borrow, or until that ends.
-    pub(crate) fn run_with_main<T>(&self, mut main: Pin<&mut impl Future<Output = T>>) -> Poll<T> {
+    pub fn run_with_main<T>(&self, mut main: Pin<&mut impl Future<Output = T>>) -> Poll<T> {
         while self.due().is_some_and(|due| due <= self.now.get()) {
             lock(&self.ready).extend(self.timers.borrow_mut().pop_first().map(|(_, task)| task));
         }

@@ -3,12 +3,10 @@
 //! The messages use a connection of the kernel that takes no time, so that checks and request faults see them like any other.
 
 use std::collections::{BTreeSet, VecDeque};
-use std::net::{Ipv4Addr, SocketAddrV4};
 use std::sync::Arc;
 
 use tribunal_common::lanes;
 use tribunal_contract::{ConnId, Event, Lane, NodeId, SortedMap, SortedSet, Span, Time};
-use tribunal_hosts::Attempt;
 use tribunal_protocol::frame::MAX_FRAME;
 use tribunal_protocol::{
     Bytes, Frames, Message, ResponseBody, Str, decode_request, encode_response, encode_unsupported_api_versions,
@@ -16,51 +14,39 @@ use tribunal_protocol::{
 use tribunal_security::refuse_sasl;
 use tribunal_sim::streams::{StreamEnd, StreamState, Streams};
 
-use super::host::{Mail, Order};
-use super::requests::Requests;
+use crate::Attempt;
+use crate::host_machine::{Mail, Order};
 
-const PORT: u16 = 9092;
-
-/// The address of a broker's name, in the range that RFC 2544 keeps for tests.
-pub(crate) fn address_of(broker: NodeId) -> SocketAddrV4 {
-    SocketAddrV4::new(Ipv4Addr::from_bits(Ipv4Addr::new(198, 18, 0, 0).to_bits() + broker.0), PORT)
-}
-
-/// The address that a broker has under `tribunal serve`, for programs that do not read the variables.
-pub(crate) fn local_address_of(broker: NodeId) -> SocketAddrV4 {
-    SocketAddrV4::new(Ipv4Addr::LOCALHOST, PORT - 1 + broker.0 as u16)
-}
-
-/// The broker at one of those addresses.
-pub(crate) fn broker_at(address: SocketAddrV4) -> NodeId {
-    NodeId(if address.ip().is_loopback() {
-        u32::from(address.port() + 1 - PORT)
-    } else {
-        address.ip().to_bits() & 0xffff
-    })
+/// Whoever keeps track of the programs' connections to our brokers.
+pub trait Callers {
+    fn connected(&self, conn: ConnId, port: &Arc<u16>);
+    fn name(&self, conn: ConnId, client_id: Option<&Str>);
+    /// The program gets a response.
+    fn received(&self, conn: ConnId, response: &ResponseBody);
+    fn closed(&self, conn: ConnId);
 }
 
 /// What the decoder uses while the programs stand still.
-pub(super) struct Ends<'e> {
-    pub(super) now: Time,
-    pub(super) streams: &'e mut Streams,
-    pub(super) mail: &'e mut Mail,
-    pub(super) requests: &'e Requests,
+pub(crate) struct Ends<'e> {
+    pub(crate) now: Time,
+    pub(crate) streams: &'e mut Streams,
+    pub(crate) mail: &'e mut Mail,
+    pub(crate) requests: &'e dyn Callers,
 }
 
 #[derive(Default)]
-pub(super) struct Decoder {
+pub(crate) struct Decoder {
     /// By their ends at the brokers.
     connections: SortedMap<StreamEnd, Box<Connection>>,
     /// The end of each lane in use, by host and broker.
     lanes: SortedMap<(NodeId, NodeId, Lane), StreamEnd>,
     /// The connections that have something to do.
-    pub(super) busy: SortedSet<StreamEnd>,
+    pub(crate) busy: SortedSet<StreamEnd>,
     attempts: u64,
     /// `connections.max.idle.ms`, and a time before which no connection reaches it.
-    pub(super) max_idle: Option<Span>,
-    pub(super) due: Option<Time>,
-    pub(super) notes: BTreeSet<&'static str>,
+    pub(crate) max_idle: Option<Span>,
+    pub(crate) due: Option<Time>,
+    pub(crate) notes: BTreeSet<&'static str>,
 }
 
 struct Connection {
@@ -108,7 +94,7 @@ impl Connection {
 }
 
 impl Decoder {
-    pub(super) fn accept(&mut self, Attempt { end, from, to, from_port, .. }: Attempt, ends: &mut Ends<'_>) {
+    pub(crate) fn accept(&mut self, Attempt { end, from, to, from_port, .. }: Attempt, ends: &mut Ends<'_>) {
         let (client_id, owed, written, under_way) = Default::default();
         let mut connection = Connection {
             host: from,
@@ -212,7 +198,7 @@ impl Decoder {
     }
 
     /// Moves what has come from either side.
-    pub(super) fn advance(&mut self, ends: &mut Ends<'_>) {
+    pub(crate) fn advance(&mut self, ends: &mut Ends<'_>) {
         for (host, event) in std::mem::take(&mut ends.mail.events) {
             match event {
                 Some(event) => self.receive(host, event, ends),

@@ -1,17 +1,6 @@
 //! `--world` with `--deterministic`: the brokers are simulated processes, each on a host with its own disk.
 //!
 //! The proxy, the polls and the checks are those of a run in real time. Only their clock and their sockets differ.
-//!
-//! | for | open |
-//! |---|---|
-//! | the brokers' disks | this file |
-//! | addresses, and accepting connections | `connections.rs` |
-//! | brokers that retry without a pause | `retries.rs` |
-//! | Kafka's tools, and the saved JVM from which brokers start | `preparation.rs`, `WarmUp.java` |
-
-mod connections;
-mod preparation;
-mod retries;
 
 use std::cell::RefCell;
 use std::fmt::Write as _;
@@ -21,20 +10,18 @@ use std::time::Duration;
 
 use rustix::process::Signal;
 use tribunal_contract::{NodeId, StableSort};
+use tribunal_hosts::{Notice, RunLoop};
 use tribunal_process::{Host, Processes};
+use tribunal_reports::Answer;
 use tribunal_reports::words::count;
 use tribunal_sim::Config;
+use tribunal_world::internal::{How, Trial};
+use tribunal_world::real::Program;
 
-pub(crate) use self::connections::{connect, local_ports};
-pub(super) use self::connections::{own_address, proxy_address};
-pub(crate) use self::preparation::{Launch, SPIN_LIMIT};
-pub(super) use self::preparation::{WARM_UP, run_tool, save_warm_jvm};
-pub(super) use self::retries::Retries;
 use super::at;
 use super::cluster::Cluster;
 use super::node::Node;
 use crate::clock;
-use crate::simulated::{EventLoop, Notice};
 
 /// The file of a run's folder that lists the brokers' files at the end.
 pub(super) const FILE_LIST: &str = "broker-files.txt";
@@ -45,7 +32,7 @@ const PRINTS_WITHIN: Duration = Duration::from_millis(100);
 
 /// The machines of a cluster's brokers.
 pub(super) struct Hosts {
-    pub(super) event_loop: Rc<EventLoop>,
+    pub(super) run_loop: Rc<RunLoop>,
     /// The settings of the network, the disks and the clock, as a run with our simulated brokers has them.
     pub(super) config: Config,
     /// In the order of the nodes.
@@ -55,11 +42,9 @@ pub(super) struct Hosts {
 }
 
 impl Hosts {
-    pub(super) fn new(event_loop: Rc<EventLoop>, nodes: &[Node]) -> Result<Hosts, String> {
-        let (config, programs) = (
-            tribunal_world::real::kernel_config(&event_loop.supervisor.scenario.plan),
-            &event_loop.supervisor.programs,
-        );
+    pub(super) fn new(run_loop: Rc<RunLoop>, nodes: &[Node]) -> Result<Hosts, String> {
+        let (config, programs) =
+            (tribunal_world::real::kernel_config(&run_loop.supervisor.plan), &run_loop.supervisor.programs);
         let add = |node: &Node| {
             programs
                 .change(|all| all.add_host(&node.disk(), config.disk.clone(), &node.mounts))
@@ -67,7 +52,7 @@ impl Hosts {
                 .map_err(at(&node.folder))
         };
         let all = nodes.iter().map(add).collect::<Result<_, _>>()?;
-        Ok(Hosts { event_loop, config, all, file_list: RefCell::default() })
+        Ok(Hosts { run_loop, config, all, file_list: RefCell::default() })
     }
 
     pub(super) fn of(&self, node: &Node) -> Host {
@@ -75,15 +60,30 @@ impl Hosts {
     }
 
     pub(super) fn with<T>(&self, node: &Node, act: impl FnOnce(&mut Processes, Host) -> T) -> T {
-        self.event_loop.supervisor.programs.change(|processes| act(processes, self.of(node)))
+        self.run_loop.supervisor.programs.change(|processes| act(processes, self.of(node)))
     }
 }
 
 impl Cluster {
+    /// Runs the plan. If `stacks` has a text, it gets the stacks of the brokers' threads.
+    pub(crate) async fn answer_on_hosts(
+        self: Rc<Self>,
+        program: Option<Rc<dyn Program>>,
+        (how, wants_answer): (&How<'_>, bool),
+        stacks: &mut Option<String>,
+    ) -> Result<(Trial, Answer), String> {
+        self.stacks.replace(stacks.take());
+        let (mut trial, answer) = self.answer(program, how, wants_answer).await?;
+        *stacks = self.stacks.take();
+        super::world::set_signatures(&self.plan, &mut trial);
+        self.name_exceptions(&mut trial);
+        Ok((trial, answer))
+    }
+
     /// Acts on what the processes do.
     pub(super) async fn take_notices(self: Rc<Self>) -> Option<()> {
         let hosts = self.hosts.as_ref()?;
-        let mut notices = hosts.event_loop.notices.take()?;
+        let mut notices = hosts.run_loop.notices.take()?;
         loop {
             match notices.recv().await? {
                 Notice::Connecting(connection, attempt) => {
@@ -141,7 +141,7 @@ impl Cluster {
         for node in &self.nodes {
             [Signal::CONT, Signal::QUIT].into_iter().for_each(|signal| self.signal(node, signal));
         }
-        hosts.event_loop.without_tasks(PRINTS_WITHIN, std::future::pending::<()>());
+        hosts.run_loop.without_tasks(PRINTS_WITHIN, std::future::pending::<()>());
         for (node, before) in self.nodes.iter().zip(lengths) {
             let printed = String::from_utf8_lossy(&log(node)[before..]).into_owned();
             text += &match printed.find("Full thread dump") {

@@ -6,16 +6,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use tribunal_hosts::{InstalledServer, run_alone};
+use tribunal_hosts::{InstalledServer, Launch, RegistryOrders, Role, Supervisor, run_alone};
 use tribunal_language::internal::{Live, Plan};
 use tribunal_language::live::Server;
 use tribunal_process::{BEFORE_RUNS, Processes, Settings, inherited_variables};
 use tribunal_sim::{Config, Seed, stable_hash};
 
-use super::{RegistryOrders, Supervisor};
 use crate::excerpt::excerpt_of_text;
 use crate::hunt::quoted;
-use crate::process::Role;
 use crate::real::at;
 use crate::serve::context::Context;
 use crate::service::apps::STARTS_WITHIN;
@@ -24,12 +22,12 @@ use crate::{Environment, cache, clock, duration};
 
 const POLL: Duration = Duration::from_millis(250);
 
-pub(super) fn installed(live: &Live) -> Result<Vec<InstalledServer>, String> {
+pub(crate) fn installed(live: &Live) -> Result<Vec<InstalledServer>, String> {
     live.servers().iter().filter_map(|app| InstalledServer::of(app).transpose()).collect()
 }
 
 /// Gives each server its data folder.
-pub(super) fn prepare(plan: &Plan, temporary: &Path) -> Result<(), String> {
+pub(crate) fn prepare(plan: &Plan, temporary: &Path) -> Result<(), String> {
     for server in installed(&plan.live)? {
         let data = temporary.join(server.name());
         formatted(&server)?
@@ -57,11 +55,9 @@ fn formatted(server: &InstalledServer) -> Result<Option<PathBuf>, String> {
             .args(&words[1..])
             .current_dir("/")
             .env("PATH", format!("{}:/usr/bin:/bin", program.with_file_name("").display()));
-        let tree = processes.spawn(&words[0], &format).map_err(|error| format!("cannot run {}: {error}", words[0]))?;
-        processes.hide_root(tree);
-        processes.close_input(tree);
-        processes.set_clock(tree, Config::new(0).epoch.0 - BEFORE_RUNS.0);
-        let ran = run_alone(&mut processes, |_, _| false).map_err(|why| why.to_string())?;
+        let mut launch = Launch::new(Role::Check(words[0].clone()), format);
+        launch.refuses_root = true;
+        let ran = run_alone(&mut processes, &launch, Config::new(0).epoch.0 - BEFORE_RUNS.0, |_, _, _| false)?;
         ran.map_err(|said| {
             format!("{} has failed for app {}{}", words[0], server.name(), quoted(&excerpt_of_text(&said)))
         })?;
@@ -74,7 +70,7 @@ fn formatted(server: &InstalledServer) -> Result<Option<PathBuf>, String> {
 }
 
 /// The variables of all servers, of which the first decides a name that several have.
-pub(super) fn variables(servers: &[InstalledServer]) -> Environment {
+pub(crate) fn variables(servers: &[InstalledServer]) -> Environment {
     let (mut all, mut path) = (Environment::new(), std::env::var("PATH").unwrap_or_default());
     for (name, value) in servers.iter().flat_map(InstalledServer::variables) {
         if all.iter().all(|(known, _)| *known != name) {
@@ -96,7 +92,7 @@ pub(super) fn variables(servers: &[InstalledServer]) -> Environment {
 }
 
 /// Starts the servers, waits until they are ready, and runs their `init`.
-pub(super) async fn start(
+pub(crate) async fn start(
     servers: &[InstalledServer],
     supervisor: &Supervisor,
     context: &Context,

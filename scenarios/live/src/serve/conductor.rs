@@ -6,52 +6,56 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, watch};
 use tribunal_contract::Time;
+use tribunal_hosts::{Role, Supervisor, registry_requests};
 use tribunal_language::internal::{After, RequestFault};
 use tribunal_process::TEMPORARY;
 use tribunal_world::real::{self, Control, Serving, Signal};
 
-use super::{Supervisor, servers};
 use crate::clock::{self, Tasks};
+use crate::console::attach_on_host;
 use crate::excerpt::{excerpt_of_text, headline};
 use crate::hunt::{Ending, Observed};
-use crate::process::Role;
 use crate::regression::untested;
 use crate::serve::context::{Context, ServedCluster};
 use crate::serve::handle::{Handle, Job};
 use crate::serve::waiting::planned_time;
 use crate::service::sequence::Steps;
-use crate::{Environment, Output, Program, duration};
+use crate::service::servers;
+use crate::{Environment, LiveScenario, Output, Program, duration};
 
 const POLL: Duration = Duration::from_millis(1);
 /// The simulated time after which a program without a `timeout` is given up, beyond what its scenario plans.
 const LONGEST_RUN: Duration = Duration::from_secs(3_600);
 
 /// A user's program as the client of a simulated run.
-pub(super) struct Conductor {
-    context: Rc<Context>,
+pub(crate) struct Conductor {
+    pub(crate) context: Rc<Context>,
     tasks: Rc<Tasks>,
     jobs: RefCell<mpsc::UnboundedReceiver<Job>>,
     /// What the program has done, once it has ended.
-    pub(super) observed: Rc<RefCell<Option<Observed>>>,
+    pub(crate) observed: Rc<RefCell<Option<Observed>>>,
 }
 
 impl Conductor {
     /// With `tells`, faults and results are said on standard error as they happen.
-    pub(super) fn start(
+    pub(crate) fn start(
         supervisor: &Rc<Supervisor>,
+        scenario: LiveScenario,
         cluster: Rc<dyn ServedCluster>,
         tasks: Rc<Tasks>,
         sequence: Option<Steps>,
         tells: bool,
     ) -> Conductor {
         let (sender, jobs) = mpsc::unbounded_channel();
-        let handle = supervisor.handle.get_or_init(|| Handle(sender)).clone();
+        let (handle, attaching) = (Handle(sender.clone()), Handle(sender));
+        let accept = move |stream| clock::spawn(attach_on_host::serve(stream, attaching.clone()));
+        supervisor.own_server.get_or_init(|| (attach_on_host::ADDRESS, Box::new(accept)));
         let output = Output::new(move |line| {
             if tells {
                 eprintln!("{}", tribunal_reports::secrets::mask_document(&tribunal_language::text::one_line(line)));
             }
         });
-        let (scenario, observed) = (supervisor.scenario.clone(), Rc::<RefCell<Option<Observed>>>::default());
+        let observed = Rc::<RefCell<Option<Observed>>>::default();
         let context = Context::new(cluster, scenario, output, handle.clone(), watch::channel(None).0, true);
         let (own, supervisor, result) = (context.clone(), supervisor.clone(), observed.clone());
         clock::spawn(async move {
@@ -64,8 +68,7 @@ impl Conductor {
             let ending = async { run_program(&supervisor, &own, environment?, sequence).await }
                 .await
                 .unwrap_or_else(Ending::NotStarted);
-            own.registry_requests
-                .set(super::registry::requests(supervisor.scenario.live(), &supervisor.programs.temporary));
+            own.registry_requests.set(registry_requests(&supervisor.plan.live, &supervisor.programs.temporary));
             let of_run = ending.clone();
             result.replace(Some(handle.with(move |context, run| context.observed(run, began, of_run)).await));
             let ending = note_results(&supervisor, &own, ending);
@@ -74,18 +77,18 @@ impl Conductor {
         Conductor { context, tasks, jobs: jobs.into(), observed }
     }
 
-    /// The program for a run whose event loop runs the tasks itself.
-    pub(super) fn in_event_loop(self) -> Rc<dyn real::Program> {
+    /// The program for a run whose brokers are processes. A task wakes the phases for its jobs.
+    pub(crate) fn beside_processes(self) -> Rc<dyn real::Program> {
         clock::spawn(self.context.clone().take_jobs(self.jobs.into_inner()));
         self.context
     }
 }
 
 fn environment(supervisor: &Supervisor) -> Environment {
-    let more = supervisor.scenario.live().serve.bootstrap_env.iter().flatten().map(|name| &*name.clone().leak());
+    let more = supervisor.plan.live.serve.bootstrap_env.iter().flatten().map(|name| &*name.clone().leak());
     let names = ["KAFKA_BOOTSTRAP_SERVERS", "TRIBUNAL_BOOTSTRAP"].into_iter().chain(more);
-    let attaches = supervisor.scenario.live().serve.attach == Some(true);
-    let console = attaches.then(|| ("TRIBUNAL_CONSOLE", format!("http://{}/", super::attach::ADDRESS)));
+    let attaches = supervisor.plan.live.serve.attach == Some(true);
+    let console = attaches.then(|| ("TRIBUNAL_CONSOLE", format!("http://{}/", attach_on_host::ADDRESS)));
     names
         .map(|name| (name, supervisor.cluster().bootstrap_servers()))
         .chain([("TMPDIR", TEMPORARY.to_owned())])
@@ -95,7 +98,7 @@ fn environment(supervisor: &Supervisor) -> Environment {
 
 /// Starts the databases before the times of faults begin. Returns the variables of all programs.
 async fn start_servers(supervisor: &Supervisor, context: &Context) -> Result<Environment, String> {
-    let servers = servers::installed(supervisor.scenario.live())?;
+    let servers = servers::installed(&supervisor.plan.live)?;
     while !servers.is_empty() && !context.handle.with(|_, run| run.is_up()).await {
         clock::sleep(POLL).await;
     }
@@ -113,7 +116,7 @@ async fn run_program(
     if let Some(steps) = sequence {
         handle.with(|context, run| context.follow(run, steps)).await?;
     }
-    let plan = &supervisor.scenario.plan;
+    let plan = &supervisor.plan;
     let of_service = environment.clone();
     let service = handle.with(move |context, run| context.start_service(run, of_service, false)).await?;
     let mut program = Program::of_file(&plan.live, service, &environment, false)?;

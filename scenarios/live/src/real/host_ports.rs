@@ -5,23 +5,22 @@ use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::rc::Rc;
 
 use tribunal_contract::NodeId;
-use tribunal_hosts::{Attempt, Connection};
+use tribunal_hosts::{Attempt, Connection, Stream, address_of, broker_at, local_address_of};
 use tribunal_world::hosted::Socket;
 
+use super::cluster::{Cluster, TICK};
+use super::node::Listener;
+use super::proxy::Origin;
 use crate::clock;
-use crate::real::cluster::{Cluster, TICK};
-use crate::real::node::Listener;
-use crate::real::proxy::Origin;
-use crate::simulated::{Stream, address_of, broker_at, local_address_of};
 
 /// The brokers themselves listen from here on, at ten ports each.
 const OWN_PORTS: u16 = 31_000;
 
-pub(in crate::real) fn own_address(node: NodeId, listener: Listener) -> SocketAddrV4 {
+pub(super) fn own_address(node: NodeId, listener: Listener) -> SocketAddrV4 {
     SocketAddrV4::new(Ipv4Addr::LOCALHOST, OWN_PORTS + 10 * node.0 as u16 + listener as u16)
 }
 
-pub(in crate::real) fn proxy_address(node: NodeId, listener: Listener, is_adapter: bool) -> SocketAddrV4 {
+pub(super) fn proxy_address(node: NodeId, listener: Listener, is_adapter: bool) -> SocketAddrV4 {
     let port =
         if is_adapter { local_ports(node)[listener as usize] } else { address_of(node).port() + listener as u16 };
     SocketAddrV4::new(*address_of(node).ip(), port)
@@ -60,11 +59,7 @@ impl Cluster {
     }
 
     /// Connects one of our clients, which has its own timeout.
-    pub(in crate::real) async fn connect_client(
-        self: Rc<Self>,
-        client: NodeId,
-        broker: NodeId,
-    ) -> io::Result<Box<dyn Socket>> {
+    pub(super) async fn connect_client(self: Rc<Self>, client: NodeId, broker: NodeId) -> io::Result<Box<dyn Socket>> {
         if let Some(node) = self.node(broker)
             && let Ok(connection) = Connection::open(client, broker, node.proxy(Listener::Client).port()).await
             && self.is_reachable(broker)

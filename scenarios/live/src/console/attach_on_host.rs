@@ -1,60 +1,40 @@
 //! The one route of the console that simulated programs have: `POST /attach`, with which a test helper asks for its topics.
 
-use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
 use serde_json::json;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tribunal_contract::NodeId;
-use tribunal_process::{Disconnect, Socket};
+use tribunal_hosts::{LEAVE_OUT, Stream};
 use tribunal_protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use tribunal_protocol::{ErrorCode, RequestBody};
 use tribunal_world::real::Control;
 
-use super::{LEAVE_OUT, Programs};
 use crate::clock;
 use crate::console::attach::{WITHIN, deletion};
 use crate::serve::handle::Handle;
 
-pub(super) const ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 19_089);
+pub(crate) const ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 19_089);
 const POLL: Duration = Duration::from_millis(50);
 /// A longer request is refused.
 const MAX_REQUEST: usize = 1 << 20;
 
-/// The connections whose request is not complete, each with its bytes so far.
-#[derive(Default)]
-pub(super) struct Attachments(BTreeMap<Socket, Vec<u8>>);
-
-impl Attachments {
-    pub(super) fn accept(&mut self, socket: Socket, programs: &Programs) {
-        programs.change(|processes| processes.connected(socket));
-        self.0.insert(socket, Vec::new());
-    }
-
-    pub(super) fn has(&self, socket: Socket) -> bool {
-        self.0.contains_key(&socket)
-    }
-
-    /// Takes what a connection has sent, and serves its request once that is complete.
-    pub(super) fn read(&mut self, socket: Socket, programs: &Programs, run: Handle) {
-        let Some(bytes) = self.0.get_mut(&socket) else { return };
-        bytes.extend(programs.change(|processes| processes.take_sent(socket)));
-        let Some(flags) = flags_in(bytes) else { return };
-        self.0.remove(&socket);
-        clock::spawn(async move {
-            let (status, body) = match async { attach(&run, flags?).await }.await {
-                Ok(()) => ("200 OK", json!({ "done": "attached" }).to_string()),
-                Err(why) => ("400 Bad Request", json!({ "error": why }).to_string()),
-            };
-            let head = format!("HTTP/1.1 {status}\r\nContent-Type: application/json\r\nConnection: close");
-            let response = format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-            let Some(programs) = Programs::current() else { return };
-            programs.have_news.set(true);
-            let processes = &mut *programs.processes.borrow_mut();
-            processes.receive(socket, response.as_bytes());
-            processes.disconnected(socket, Disconnect::ByPeer);
-        });
-    }
+/// Serves the one request of a connection.
+pub(crate) async fn serve(mut stream: Stream, run: Handle) -> Option<()> {
+    let mut bytes = Vec::new();
+    let flags = loop {
+        stream.read_buf(&mut bytes).await.ok().filter(|read| *read > 0)?;
+        if let Some(flags) = flags_in(&bytes) {
+            break flags;
+        }
+    };
+    let (status, body) = match async { attach(&run, flags?).await }.await {
+        Ok(()) => ("200 OK", json!({ "done": "attached" }).to_string()),
+        Err(why) => ("400 Bad Request", json!({ "error": why }).to_string()),
+    };
+    let head = format!("HTTP/1.1 {status}\r\nContent-Type: application/json\r\nConnection: close");
+    stream.write_all(format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).as_bytes()).await.ok()
 }
 
 /// The flags of `serve` that a request has. `None` while it is incomplete.

@@ -6,6 +6,7 @@ use std::sync::{Arc, Weak};
 
 use tribunal_contract::{ConnId, SortedMap};
 use tribunal_faults::{Request, Session};
+use tribunal_hosts::Callers;
 use tribunal_protocol::{RequestBody, ResponseBody, Str};
 use tribunal_server::faults::{Entry, Logged, RequestLog};
 use tribunal_world::real::{Facts, News};
@@ -47,21 +48,6 @@ impl Requests {
     pub(super) fn new() -> Requests {
         let (callers, arrived, affected) = Default::default();
         Requests { log: Arc::new(RequestLog::with_clock(clock::now)), callers, arrived, affected }
-    }
-
-    pub(super) fn connected(&self, conn: ConnId, port: &Arc<u16>) {
-        self.callers.borrow_mut().insert(conn, Caller { port: Arc::downgrade(port), ..Caller::default() });
-    }
-
-    pub(super) fn name(&self, conn: ConnId, client_id: Option<&Str>) {
-        self.callers.borrow_mut().entry(conn).and_modify(|caller| caller.client_id = client_id.cloned());
-    }
-
-    pub(super) fn closed(&self, conn: ConnId) {
-        self.callers
-            .borrow_mut()
-            .entry(conn)
-            .and_modify(|caller| (caller.is_closed, caller.entries) = (true, VecDeque::new()));
     }
 
     pub(super) fn client_id(&self, conn: ConnId) -> Option<Str> {
@@ -110,12 +96,6 @@ impl Requests {
         }
     }
 
-    /// The program gets a response.
-    pub(super) fn received(&self, conn: ConnId, response: &ResponseBody) {
-        let entry = self.callers.borrow_mut().get_mut(&conn).and_then(|caller| caller.entries.pop_front());
-        entry.flatten().iter().for_each(|entry| entry.responded(response));
-    }
-
     pub(super) fn served(&self, conn: ConnId, request: &RequestBody, drivers: &Drivers) {
         let (mut callers, driver) = (self.callers.borrow_mut(), drivers.get(conn.initiator));
         let caller = callers.get_mut(&conn);
@@ -144,5 +124,27 @@ impl Requests {
                 }
             }
         }
+    }
+}
+
+impl Callers for Requests {
+    fn connected(&self, conn: ConnId, port: &Arc<u16>) {
+        self.callers.borrow_mut().insert(conn, Caller { port: Arc::downgrade(port), ..Caller::default() });
+    }
+
+    fn name(&self, conn: ConnId, client_id: Option<&Str>) {
+        self.callers.borrow_mut().entry(conn).and_modify(|caller| caller.client_id = client_id.cloned());
+    }
+
+    fn closed(&self, conn: ConnId) {
+        self.callers
+            .borrow_mut()
+            .entry(conn)
+            .and_modify(|caller| (caller.is_closed, caller.entries) = (true, VecDeque::new()));
+    }
+
+    fn received(&self, conn: ConnId, response: &ResponseBody) {
+        let entry = self.callers.borrow_mut().get_mut(&conn).and_then(|caller| caller.entries.pop_front());
+        entry.flatten().iter().for_each(|entry| entry.responded(response));
     }
 }

@@ -5,22 +5,21 @@ use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::PathBuf;
-use std::process::{Command, ExitStatus};
+use std::process::ExitStatus;
 use std::rc::Rc;
 use std::sync::{Arc, Weak};
 
 use rustix::process::Signal;
 use tribunal_contract::{NodeId, SortedMap, Time};
-use tribunal_hosts::Hosts;
-use tribunal_process::{Host, Output, Processes, Tree};
+use tribunal_process::{Output, Processes, Tree};
 use tribunal_reports::OutputLine;
 use tribunal_reports::secrets::MaskedStream;
 
-use super::streams::Streams;
-use crate::process::Role;
+use crate::local_streams::Streams;
+use crate::{Hosts, Launch, Role};
 
 /// The bytes of output that a run keeps. Beyond them, the oldest lines are dropped.
-pub(super) const KEPT_OUTPUT: usize = 32 << 20;
+pub(crate) const KEPT_OUTPUT: usize = 32 << 20;
 /// A longer line is split.
 const LONGEST_LINE: usize = 64 << 10;
 /// What a line takes in memory besides its text.
@@ -32,7 +31,7 @@ thread_local! {
 
 /// Where the output of programs goes while they run, besides the run's folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Echo {
+pub enum Echo {
     Nowhere,
     /// To the same streams of this process.
     Streams,
@@ -40,36 +39,36 @@ pub(super) enum Echo {
     OneStream,
 }
 
-pub(crate) struct Programs {
-    pub(super) processes: RefCell<Processes>,
-    pub(crate) hosts: Rc<RefCell<Hosts>>,
-    pub(super) started: RefCell<SortedMap<Tree, Started>>,
+pub struct Programs {
+    pub processes: RefCell<Processes>,
+    pub hosts: Rc<RefCell<Hosts>>,
+    pub(crate) started: RefCell<SortedMap<Tree, Started>>,
     /// The folder that programs see as their temporary one.
-    pub(crate) temporary: PathBuf,
+    pub temporary: PathBuf,
     /// Whether a process has got something since the processes last ran.
-    pub(super) have_news: Cell<bool>,
+    pub have_news: Cell<bool>,
     /// Whether a command has started since then.
-    pub(super) have_started: Cell<bool>,
+    pub(crate) have_started: Cell<bool>,
     /// Whether a driver has written or a command has ended, since the run last looked.
-    pub(super) have_messages: Cell<bool>,
-    pub(super) streams: RefCell<Streams>,
+    pub(crate) have_messages: Cell<bool>,
+    pub(crate) streams: RefCell<Streams>,
     /// Whether a process has been started as a broker.
-    pub(crate) has_brokers: Cell<bool>,
+    pub has_brokers: Cell<bool>,
     output: RefCell<Lines>,
     echo: Echo,
 }
 
-pub(super) struct Started {
-    pub(super) role: Role,
+pub(crate) struct Started {
+    pub(crate) role: Role,
     source: Rc<Role>,
     /// The file that gets all that a broker prints.
     log: Option<File>,
     /// Whether a fault may have made its disk return an error or wrong bytes.
-    pub(super) has_faulty_disk: bool,
+    pub(crate) has_faulty_disk: bool,
     /// The node whose clock it reads and whose links it uses. `None` until the processes next run.
-    pub(super) node: Option<NodeId>,
-    pub(super) status: Option<ExitStatus>,
-    pub(super) ports: Vec<Weak<u16>>,
+    pub(crate) node: Option<NodeId>,
+    pub(crate) status: Option<ExitStatus>,
+    pub(crate) ports: Vec<Weak<u16>>,
     /// For each stream, what is not yet a line, or what its reader has not yet taken.
     unread: [Vec<u8>; 2],
     masks: [MaskedStream; 2],
@@ -83,7 +82,7 @@ struct Lines {
 }
 
 /// While it lasts, the commands that this thread starts are simulated.
-pub(super) struct Installed(pub(super) Rc<Programs>);
+pub struct Installed(pub Rc<Programs>);
 
 impl Drop for Installed {
     fn drop(&mut self) {
@@ -92,7 +91,7 @@ impl Drop for Installed {
 }
 
 impl Programs {
-    pub(super) fn install(processes: Processes, hosts: Hosts, temporary: PathBuf, echo: Echo) -> Installed {
+    pub fn install(processes: Processes, hosts: Hosts, temporary: PathBuf, echo: Echo) -> Installed {
         let (started, have_news, have_started, have_messages, streams, has_brokers, output) = Default::default();
         let programs = Rc::new(Programs {
             processes: processes.into(),
@@ -112,38 +111,20 @@ impl Programs {
     }
 
     /// Those of the simulated run on this thread.
-    pub(crate) fn current() -> Option<Rc<Programs>> {
+    pub fn current() -> Option<Rc<Programs>> {
         CURRENT.with_borrow(Clone::clone)
     }
 
     /// Does something after which the processes may have work.
-    pub(crate) fn change<T>(&self, act: impl FnOnce(&mut Processes) -> T) -> T {
+    pub fn change<T>(&self, act: impl FnOnce(&mut Processes) -> T) -> T {
         self.have_news.set(true);
         act(&mut self.processes.borrow_mut())
     }
 
-    pub(crate) fn spawn(&self, role: Role, command: &Command) -> io::Result<SimulatedProcess> {
-        let tree = self.change(|processes| processes.spawn(&role.to_string(), command))?;
-        Ok(self.add(tree, role, None))
-    }
-
-    pub(crate) fn spawn_broker(
-        &self,
-        node: NodeId,
-        host: Host,
-        launch: &crate::real::Launch,
-        log: File,
-    ) -> io::Result<SimulatedProcess> {
-        let role = Role::Broker(node);
-        let tree = self.change(|processes| launch.spawn(processes, host, &role.to_string()))?;
-        self.has_brokers.set(true);
-        Ok(self.add(tree, role, Some(log)))
-    }
-
-    fn add(&self, tree: Tree, role: Role, log: Option<File>) -> SimulatedProcess {
-        if !matches!(role, Role::Driver(..)) {
-            self.processes.borrow_mut().close_input(tree);
-        }
+    /// Starts a program. All that a broker prints also goes to `log`.
+    pub fn spawn(&self, launch: &Launch, log: Option<File>) -> io::Result<SimulatedProcess> {
+        let (tree, role) = (self.change(|processes| launch.spawn(processes))?, launch.role.clone());
+        self.has_brokers.update(|has| has || matches!(role, Role::Broker(_)));
         let started = Started {
             source: Rc::new(role.clone()),
             role,
@@ -157,10 +138,10 @@ impl Programs {
         };
         self.started.borrow_mut().insert(tree, started);
         self.have_started.set(true);
-        SimulatedProcess { tree }
+        Ok(SimulatedProcess { tree })
     }
 
-    pub(super) fn printed(&self, tree: Tree, output: Output, at: Time, bytes: &[u8]) {
+    pub(crate) fn printed(&self, tree: Tree, output: Output, at: Time, bytes: &[u8]) {
         let mut all = self.started.borrow_mut();
         let Some(started) = all.get_mut(&tree) else { return };
         if matches!((&started.role, output), (Role::Check(_), _) | (Role::Driver(..), Output::Standard)) {
@@ -190,7 +171,7 @@ impl Programs {
     }
 
     /// Ends the last lines of a command that prints no more.
-    pub(super) fn end_lines(&self, started: &mut Started, at: Time) {
+    pub(crate) fn end_lines(&self, started: &mut Started, at: Time) {
         for output in [Output::Standard, Output::Error] {
             let rest = started.masks[output as usize].finish();
             self.keep(started, output, at, &rest);
@@ -203,19 +184,19 @@ impl Programs {
     }
 
     /// The lines that are kept, with times since `zero`.
-    pub(super) fn lines(&self, zero: Time) -> Vec<OutputLine> {
+    pub fn lines(&self, zero: Time) -> Vec<OutputLine> {
         let line = |(at, name, output, text): (Time, Rc<Role>, Output, String)| {
             OutputLine::new((at.0 as f64 - zero.0 as f64) / 1e9, name.to_string(), output == Output::Error, text)
         };
         std::mem::take(&mut self.output.borrow_mut().kept).into_iter().map(line).collect()
     }
 
-    pub(super) fn dropped_lines(&self) -> u64 {
+    pub(crate) fn dropped_lines(&self) -> u64 {
         self.output.borrow().dropped
     }
 
     /// The last lines of the commands whose role `is_wanted`.
-    pub(super) fn last_output(&self, is_wanted: impl Fn(&Role) -> bool) -> String {
+    pub fn last_output(&self, is_wanted: impl Fn(&Role) -> bool) -> String {
         let output = self.output.borrow();
         let own = output.kept.iter().rev().filter(|(_, name, ..)| is_wanted(name));
         let mut lines = Vec::from_iter(own.take(2_000).map(|(.., text)| text.as_str()));
@@ -239,11 +220,11 @@ impl Lines {
 
 /// A command of a simulated run, with all its descendants. Dropping it kills them.
 #[derive(Debug)]
-pub(crate) struct SimulatedProcess {
+pub struct SimulatedProcess {
     tree: Tree,
 }
 
-pub(super) fn programs() -> Rc<Programs> {
+pub(crate) fn programs() -> Rc<Programs> {
     Programs::current().expect("a simulated process is used only during its run")
 }
 
@@ -252,7 +233,7 @@ impl SimulatedProcess {
         look(programs().started.borrow_mut().get_mut(&self.tree).expect("it stays until it is dropped"))
     }
 
-    pub(crate) fn signal(&self, signal: Signal) {
+    pub fn signal(&self, signal: Signal) {
         let programs = programs();
         let processes = &mut *programs.processes.borrow_mut();
         match signal {
@@ -264,33 +245,33 @@ impl SimulatedProcess {
         programs.have_news.set(true);
     }
 
-    pub(crate) fn status(&self) -> Option<ExitStatus> {
+    pub fn status(&self) -> Option<ExitStatus> {
         let (status, is_app) = self.with(|started| (started.status, matches!(started.role, Role::App(_))));
         // An app may put itself in the background, as `setsid` does.
         status.filter(|status| !(is_app && status.success() && programs().processes.borrow().has_processes(self.tree)))
     }
 
-    pub(crate) fn has_faulty_disk(&self) -> bool {
+    pub fn has_faulty_disk(&self) -> bool {
         self.with(|started| started.has_faulty_disk)
     }
 
     /// The local ports of its connections to brokers.
-    pub(crate) fn ports(&self) -> Vec<u16> {
+    pub fn ports(&self) -> Vec<u16> {
         self.with(|started| started.ports.iter().filter_map(Weak::upgrade).map(Arc::unwrap_or_clone).collect())
     }
 
-    pub(crate) fn write_input(&self, bytes: &[u8]) {
+    pub fn write_input(&self, bytes: &[u8]) {
         programs().processes.borrow_mut().write_input(self.tree, bytes);
         programs().have_news.set(true);
     }
 
     /// What a check or a driver has printed since the last call.
-    pub(crate) fn take_printed(&self, output: Output) -> Vec<u8> {
+    pub fn take_printed(&self, output: Output) -> Vec<u8> {
         self.with(|started| std::mem::take(&mut started.unread[output as usize]))
     }
 
     /// Its last lines.
-    pub(crate) fn last_output(&self) -> String {
+    pub fn last_output(&self) -> String {
         let name = self.with(|started| started.source.clone());
         programs().last_output(|other| *other == *name)
     }

@@ -6,7 +6,7 @@ use tribunal_contract::{NodeId, SortedSet, Span, StableSort};
 use tribunal_language::text::one_line;
 use tribunal_reports::{Finding, OutputLine, Step};
 
-use crate::process::Role;
+use crate::Role;
 
 /// The most lines that a finding gets as steps, and the most characters of each.
 const MOST_LINES: usize = 4;
@@ -19,15 +19,23 @@ fn lines_of(lines: &[OutputLine], brokers: impl Iterator<Item = u32>) -> impl It
     lines.iter().filter(move |line| names.contains(&line.process))
 }
 
+/// The level, the class and the message of a log line.
+pub fn parts_of_log_line(line: &str) -> Option<(&str, &str, &str)> {
+    let (head, message) = line.split_once(" - ")?;
+    let mut words = head.split_whitespace().rev();
+    let (logger, level) = (words.next()?, words.next()?);
+    Some((level, logger.rsplit('.').next()?, message))
+}
+
 /// The class and the message of a line that reports an error, or that Kafka removes records from a log.
 fn notable(line: &str) -> Option<(&str, &str)> {
-    let (level, class, message) = crate::real::parts_of_log_line(line)?;
+    let (level, class, message) = parts_of_log_line(line)?;
     let removes_records = ["Truncating to offset", "invalid bytes"].iter().any(|text| message.contains(text));
     (level == "ERROR" || removes_records).then_some((class, message))
 }
 
 /// Adds the first such line of each class and broker to the steps during which it was logged.
-pub(super) fn add_steps(finding: &mut Finding, lines: &[OutputLine], brokers: u32) {
+pub fn add_steps(finding: &mut Finding, lines: &[OutputLine], brokers: u32) {
     let Some((first, last)) = finding.steps.first().zip(finding.steps.last()) else { return };
     let (period, mut seen) = (first.time_s..=last.time_s + AFTERMATH, SortedSet::new());
     let steps = lines_of(lines, 1..=brokers).filter(|line| period.contains(&line.time_s)).filter_map(|line| {
@@ -40,7 +48,7 @@ pub(super) fn add_steps(finding: &mut Finding, lines: &[OutputLine], brokers: u3
 }
 
 /// Prints the lines of some brokers up to the run's early end, and then the stacks.
-pub(super) fn print(lines: &[OutputLine], brokers: &[u32], until: Option<Span>, stacks: &str) {
+pub fn print(lines: &[OutputLine], brokers: &[u32], until: Option<Span>, stacks: &str) {
     let end = until.map_or(f64::MAX, Span::as_secs_f64);
     let chosen = lines_of(lines, brokers.iter().copied()).filter(|line| line.time_s <= end);
     let chosen = chosen.map(|line| format!("{:>9.3} s  {}  {}", line.time_s, line.process, line.text));

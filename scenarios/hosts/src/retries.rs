@@ -18,7 +18,7 @@ const MOST_BYTES: usize = 4_096;
 
 /// The last exchanges of one connection.
 #[derive(Default)]
-pub(in crate::real) struct Retries {
+pub struct Retries {
     hashes: VecDeque<u64>,
     last: Option<Instant>,
     repeats: usize,
@@ -26,7 +26,7 @@ pub(in crate::real) struct Retries {
 
 impl Retries {
     /// The delay of a response. It grows while the same requests get the same responses.
-    pub(in crate::real) fn delay(&mut self, request: &[u8], response: &[u8], now: Instant) -> Option<Duration> {
+    pub fn delay(&mut self, request: &[u8], response: &[u8], now: Instant) -> Option<Duration> {
         let is_prompt = self.last.replace(now).is_some_and(|last| now - last < PAUSE);
         // The correlation id ends at these positions.
         let bodies = (request.len() + response.len() <= MOST_BYTES).then(|| (request.get(8..), response.get(4..)));

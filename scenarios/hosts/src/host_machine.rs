@@ -8,10 +8,10 @@ use tribunal_contract::{ConnId, Disk, Effects, Event, Lane, Machine, NodeId, Sor
 use tribunal_protocol::Message;
 
 /// The timer at which a host performs its orders.
-pub(super) const ORDERED: TimerId = TimerId { class: timers::WORKLOAD, index: u32::MAX };
+pub(crate) const ORDERED: TimerId = TimerId { class: timers::WORKLOAD, index: u32::MAX };
 
 #[derive(Debug)]
-pub(super) enum Order {
+pub(crate) enum Order {
     Connect(NodeId, Lane),
     Send(ConnId, Box<Message>),
     Close(ConnId),
@@ -19,18 +19,18 @@ pub(super) enum Order {
 
 /// What lies between the hosts and the programs' sockets.
 #[derive(Debug, Default)]
-pub(super) struct Mail {
-    pub(super) orders: SortedMap<NodeId, Vec<Order>>,
+pub(crate) struct Mail {
+    pub(crate) orders: SortedMap<NodeId, Vec<Order>>,
     /// What each host has got from the network. `None` is the end of the host.
-    pub(super) events: Vec<(NodeId, Option<Event<Message, ()>>)>,
+    pub(crate) events: Vec<(NodeId, Option<Event<Message, ()>>)>,
 }
 
 /// A host, with the application of a driver if it has one.
 #[derive(Debug)]
-pub(super) struct Host<M> {
-    pub(super) node: NodeId,
-    pub(super) mail: Rc<RefCell<Mail>>,
-    pub(super) application: Option<M>,
+pub(crate) struct Host<M> {
+    pub(crate) node: NodeId,
+    pub(crate) mail: Rc<RefCell<Mail>>,
+    pub(crate) application: Option<M>,
 }
 
 impl<M: Machine<Msg = Message, Input = (), Obs = Obs>> Machine for Host<M> {

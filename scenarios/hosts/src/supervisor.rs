@@ -6,21 +6,15 @@ use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
 use tribunal_contract::{NodeId, SortedMap, StableSort, Time};
-use tribunal_hosts::Hosts;
-use tribunal_language::internal::{ProcessFault, Target};
+use tribunal_language::internal::{Plan, ProcessFault, Target};
 use tribunal_process::{Event, Processes, Socket, Tree};
 use tribunal_protocol::messages::create_topics_request::CreatableTopic;
 use tribunal_reports::words::count;
 use tribunal_sim::Fault;
-use tribunal_sim::streams::Streams;
 use tribunal_world::real::{FOREIGN, Facts, HostChange, Nodes, ProcessControl, SharedLinks};
 
-use super::programs::{KEPT_OUTPUT, Programs};
-use super::{LEAVE_OUT, attach};
-use crate::drivers::DrivenCluster;
-use crate::process::Role;
-use crate::serve::handle::Handle;
-use crate::{LiveScenario, clock};
+use crate::programs::{KEPT_OUTPUT, Programs};
+use crate::{DrivenCluster, Hosts, Role, Stream, clock};
 
 /// The first port of Linux's range for clients.
 const FIRST_PORT: u16 = 32_768;
@@ -29,20 +23,20 @@ const UNDISTURBED: NodeId = NodeId(0);
 /// The number of files that a note on a power loss names.
 const NAMED_FILES: usize = 3;
 
-pub(crate) struct Supervisor {
-    pub(crate) scenario: LiveScenario,
-    pub(crate) programs: Rc<Programs>,
-    /// Set if the brokers are processes.
-    pub(super) links: OnceCell<SharedLinks>,
-    /// When the processes must run next, unless they get something before.
-    pub(super) processes_due: Cell<Option<Time>>,
-    pub(crate) cluster: OnceCell<Weak<dyn DrivenCluster>>,
-    /// `None` without a user's program.
-    pub(super) handle: OnceCell<Handle>,
-    pub(super) ending: RefCell<Outcome>,
+type Accept = Box<dyn Fn(Stream)>;
+
+pub struct Supervisor {
+    pub plan: Plan,
+    /// The topics to create besides those of the plan.
+    topics: Vec<CreatableTopic>,
+    pub programs: Rc<Programs>,
+    pub(crate) links: OnceCell<SharedLinks>,
+    pub cluster: OnceCell<Weak<dyn DrivenCluster>>,
+    pub ending: RefCell<Outcome>,
     /// The start of the workload, once the run has ended.
-    pub(super) zero: Cell<Time>,
-    attachments: RefCell<attach::Attachments>,
+    pub zero: Cell<Time>,
+    /// The address of a server of Tribunal itself, and what serves a connection to it.
+    pub own_server: OnceCell<(SocketAddrV4, Accept)>,
     /// The number of connections that processes have begun.
     connections: Cell<u64>,
     /// The commands whose thread is yet to be delayed, each with the note for the case that none is.
@@ -51,40 +45,27 @@ pub(crate) struct Supervisor {
 
 /// What has become of the programs.
 #[derive(Default)]
-pub(super) struct Outcome {
+pub struct Outcome {
     /// Why they cannot be simulated further.
-    pub(super) limit: Option<String>,
+    pub limit: Option<String>,
     /// A mistake in a command or a driver. The run then has no result.
-    pub(super) error: Option<String>,
+    pub error: Option<String>,
     /// Why a saved finding was not tested, although its faults have met their requests.
-    pub(super) untested: Option<String>,
+    pub untested: Option<String>,
     /// Whether the command or an app has tried to connect to a broker.
-    pub(super) has_connected: bool,
+    pub has_connected: bool,
 }
 
 /// The files that a power loss has taken bytes from, each with their number.
-pub(crate) type LostFiles = Vec<(String, u64)>;
+pub type LostFiles = Vec<(String, u64)>;
 
 impl Supervisor {
-    pub(super) fn new(scenario: LiveScenario, programs: Rc<Programs>) -> Rc<Supervisor> {
-        let (links, processes_due, cluster, handle, ending, zero, attachments, connections, undelayed) =
-            Default::default();
-        Rc::new(Supervisor {
-            scenario,
-            programs,
-            links,
-            processes_due,
-            cluster,
-            handle,
-            ending,
-            zero,
-            attachments,
-            connections,
-            undelayed,
-        })
+    pub fn new(plan: Plan, topics: Vec<CreatableTopic>, programs: Rc<Programs>) -> Rc<Supervisor> {
+        let (links, cluster, ending, zero, own_server, connections, undelayed) = Default::default();
+        Rc::new(Supervisor { plan, topics, programs, links, cluster, ending, zero, own_server, connections, undelayed })
     }
 
-    pub(super) fn cluster(&self) -> Rc<dyn DrivenCluster> {
+    pub fn cluster(&self) -> Rc<dyn DrivenCluster> {
         self.cluster.get().and_then(Weak::upgrade).expect("the cluster outlasts its run")
     }
 
@@ -97,35 +78,24 @@ impl Supervisor {
     }
 
     /// Passes a fault on to the connections and the host of its node.
-    pub(crate) fn apply(&self, fault: Fault) {
+    pub fn apply(&self, fault: Fault) {
         if let Err(error) = self.change(|hosts, processes| hosts.apply(fault, processes)) {
             self.cluster().fail(format!("the fault `{}` cannot change its file: {error}", fault.label()));
         }
     }
 
-    /// Lets the network and the processes do what is due now. Returns when they must run again, and the brokers that have lost power.
-    pub(super) fn run(
-        &self,
-        now: Time,
-        carry: &mut dyn FnMut(&mut Streams),
-    ) -> (Option<Time>, Vec<(NodeId, LostFiles)>) {
-        let (Programs { hosts, processes, have_news, .. }, mut losses) = (&*self.programs, Vec::new());
-        let mut exchange = || hosts.borrow_mut().exchange(&mut processes.borrow_mut(), carry);
-        if exchange() | have_news.take() || self.processes_due.get().is_some_and(|due| due <= now) {
-            self.processes_due.set(processes.borrow_mut().run(now).unwrap_or_else(|why| {
-                self.ending.borrow_mut().limit = Some(format!("{why}; {LEAVE_OUT}"));
-                None
-            }));
-            let mut events = processes.borrow_mut().take_events();
-            events.stable_sort_by_key(|event| !matches!(event, Event::PowerLost(..)));
-            losses.extend(events.into_iter().filter_map(|event| self.take(event, now)));
-            have_news.set(exchange() || have_news.get());
+    /// Holds the drivers whose node a fault has paused.
+    pub fn follow_pauses(&self, nodes: &Nodes<'_>) {
+        self.programs.have_news.set(true);
+        for (&tree, started) in &*self.programs.started.borrow() {
+            if let Role::Driver(node, _) = started.role {
+                self.programs.processes.borrow_mut().set_paused(tree, nodes.is_paused(node));
+            }
         }
-        (self.processes_due.get().into_iter().chain(hosts.borrow().streams.due()).min(), losses)
     }
 
     fn is_server(&self, role: &Role) -> bool {
-        self.scenario.live().servers().iter().any(|app| *role == Role::App(format!("{}/0", app.name)))
+        self.plan.live.servers().iter().any(|app| *role == Role::App(format!("{}/0", app.name)))
     }
 
     fn connect(&self, tree: Tree, socket: Socket, to: SocketAddrV4) -> Option<()> {
@@ -164,19 +134,16 @@ impl Supervisor {
             Role::Broker(node) | Role::Driver(node, _) => (*node, Vec::new()),
             Role::App(instance) => {
                 let app = instance.split('/').next().unwrap_or_default();
-                if self.is_server(role) {
-                    self.programs.change(|processes| processes.hide_root(tree));
-                }
                 (
                     *facts.guests.get(instance).unwrap_or_else(|| &facts.guests[app]),
                     vec![app.to_owned(), instance.replace('/', "-")],
                 )
             }
-            Role::Check(_) | Role::Command => (facts.guests[FOREIGN], Vec::new()),
+            Role::Check(_) | Role::Command | Role::WarmUp => (facts.guests[FOREIGN], Vec::new()),
         };
         self.change(|hosts, processes| hosts.place(tree, node, names, processes));
         // For a fault of links, `app:NAME` also means the clients with that id in other programs.
-        let named = self.scenario.plan.faults.iter().flat_map(|fault| fault.action.targets()).filter_map(Target::app);
+        let named = self.plan.faults.iter().flat_map(|fault| fault.action.targets()).filter_map(Target::app);
         let client_nodes = named.filter_map(|id| {
             let others = facts.guests.iter().filter(|(name, _)| name.split('/').next() != Some(id));
             Some((id.to_owned(), (*facts.guests.get(id)?, others.map(|(_, node)| *node).collect())))
@@ -186,13 +153,14 @@ impl Supervisor {
     }
 
     /// Returns the power loss of a broker.
-    fn take(&self, event: Event, now: Time) -> Option<(NodeId, LostFiles)> {
-        let (attachments, is_carried) =
-            (&mut *self.attachments.borrow_mut(), |socket| self.programs.hosts.borrow().carries(socket));
+    pub(crate) fn take(&self, event: Event, now: Time) -> Option<(NodeId, LostFiles)> {
+        let is_carried = |socket| self.programs.hosts.borrow().carries(socket);
         match event {
-            Event::Connecting(_, socket, attach::ADDRESS) => attachments.accept(socket, &self.programs),
-            Event::Sent(socket) if let Some(run) = self.handle.get().filter(|_| attachments.has(socket)) => {
-                attachments.read(socket, &self.programs, run.clone())
+            Event::Connecting(_, socket, to)
+                if let Some((_, accept)) = self.own_server.get().filter(|(own, _)| *own == to) =>
+            {
+                self.programs.change(|processes| processes.connected(socket));
+                accept(Stream::new(socket, UNDISTURBED));
             }
             Event::Connecting(tree, socket, to) => self.connect(tree, socket, to)?,
             Event::Sent(socket) if is_carried(socket) => self.change(|hosts, processes| hosts.serve(socket, processes)),
@@ -203,7 +171,7 @@ impl Supervisor {
             Event::Closed(socket, rest) => self.programs.streams.borrow_mut().sent(socket, Some(rest)),
             Event::PowerLost(host, lost) => {
                 let node = self.programs.hosts.borrow_mut().see_power_loss(host)?;
-                if node.0 <= self.scenario.plan.cluster.nodes() {
+                if node.0 <= self.plan.cluster.nodes() {
                     return Some((node, lost));
                 }
                 self.note_power_loss(node, lost)?
@@ -227,7 +195,7 @@ impl Supervisor {
 
 impl ProcessControl for Supervisor {
     fn topics(&self) -> Vec<CreatableTopic> {
-        self.scenario.created_in_simulation()
+        self.topics.clone()
     }
 
     /// Gives each command the host, the clock and the name server of its node.
@@ -267,9 +235,10 @@ impl ProcessControl for Supervisor {
             self.undelayed.borrow_mut().insert(*tree, note).into_iter().for_each(|earlier| self.note(earlier));
         }
         let is_of_guest = self.cluster().facts().borrow().guests.values().any(|guest| nodes.contains(guest));
-        if affected.is_empty() && !is_of_guest {
+        if affected.is_empty() && !is_of_guest && what.needs_process() {
             self.note(format!(
-                "a `process` fault had no effect, because `{}` is no program and has no library, or is down",
+                "a `process` fault had no effect{}, because `{}` is no program and has no library, or is down",
+                if what.packet_loss > 0 { " besides its packet loss" } else { "" },
                 what.of
             ));
         }

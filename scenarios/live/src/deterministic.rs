@@ -1,8 +1,9 @@
-//! Runs plans with simulated processes.
+//! `--deterministic`: runs a plan with its programs, and perhaps its brokers, on the hosts of `tribunal-hosts`.
 
 use std::cell::RefCell;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
+use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
@@ -10,7 +11,10 @@ use std::sync::{Mutex, OnceLock};
 use tribunal_common::Bug;
 use tribunal_contract::{NodeId, SortedMap};
 use tribunal_host::lock;
-use tribunal_hosts::Hosts;
+use tribunal_hosts::differences::{self, Record};
+use tribunal_hosts::{
+    Echo, Hosts, LEAVE_OUT, Programs, RunLoop, Supervisor, address_of, broker_logs, local_address_of,
+};
 use tribunal_language::internal::{Action, Client, Plan, Power, Stop, parse_seed};
 use tribunal_model::ProgramProperty;
 use tribunal_process::{Processes, Settings};
@@ -19,19 +23,18 @@ use tribunal_sim::{Seed, stable_hash};
 use tribunal_world::capabilities::Capabilities;
 use tribunal_world::hosted::WORLD_FILE;
 use tribunal_world::internal::{EndsAt, How, HuntScope, RunOutcome, Signature, Trial, World};
-use tribunal_world::real::{self, simulate};
+use tribunal_world::real;
 
-use super::conductor::Conductor;
-use super::differences::Record;
-use super::programs::{Echo, Programs};
-use super::{EventLoop, LEAVE_OUT, Simulation, Supervisor, address_of, broker_logs, local_address_of, servers};
-use crate::clock::{SimulatedClock, Tasks};
-use crate::drivers::{self, Drivers};
+use crate::clock::SimulatedClock;
+use crate::drivers;
 use crate::hunt::Observed;
+use crate::on_kernel::Simulation;
 use crate::process::scratch;
-use crate::real::{Access, Brokers, Cluster, KeptRuns, SPIN_LIMIT, block_on, local_ports, set_signatures};
+use crate::real::{Access, Brokers, Cluster, KeptRuns, SPIN_LIMIT, block_on, local_ports};
+use crate::serve::conductor::Conductor;
 use crate::serve::context::ServedCluster;
 use crate::service::sequence::Steps;
+use crate::service::servers;
 use crate::{Fixture, LiveScenario, Verdict};
 
 /// Kafka Streams keeps its state in this folder of `/tmp`, where the next run would find it.
@@ -149,7 +152,7 @@ impl DeterministicWorld {
 
     /// Whether a run on this machine has written the folder, so that the user has already chosen to run its commands.
     pub fn has_written(folder: &Path) -> bool {
-        super::differences::is_original(folder)
+        differences::is_original(folder)
     }
 
     /// Whether the last run has failed only because its program has.
@@ -165,14 +168,22 @@ impl DeterministicWorld {
         if !has_program(plan) && !plan.live.deliveries.is_empty() {
             return Ok(Some("a [[delivery]] needs a program: add an [[app]], or `command` in [serve]".to_owned()));
         }
-        let is_of_broker = |action: &Action| matches!(action, Action::Process { what, .. } if !what.of.is_client() && what.of.app().is_none());
+        let is_of_broker = |action: &Action| matches!(action, Action::Process { what, .. } if what.needs_process() && !what.of.is_client() && what.of.app().is_none());
         if self.brokers.is_none() && plan.faults.iter().any(|fault| is_of_broker(&fault.action)) {
-            return Ok(Some("a `process` fault of a broker needs its process: add --world kafka:4.1.1".to_owned()));
+            return Ok(Some(
+                "except for `packet_loss`, a `process` fault of a broker needs its process: add --world kafka:4.1.1"
+                    .to_owned(),
+            ));
         }
         let has_processes = self.brokers.is_some()
             || has_program(plan)
             || plan.workloads.iter().any(|workload| workload.driver().is_some());
-        if !has_processes && plan.faults.iter().any(|fault| matches!(fault.action, Action::Process { .. })) {
+        if !has_processes
+            && plan
+                .faults
+                .iter()
+                .any(|fault| matches!(&fault.action, Action::Process { what, .. } if what.needs_process()))
+        {
             return Ok(Some(
                 "a `process` fault needs a program or a client library: add one, or give --client".to_owned(),
             ));
@@ -225,7 +236,9 @@ impl DeterministicWorld {
             let mut settings = Settings::new(Seed(plan.seed).fork("processes"), temporary.unwrap_or_default());
             settings.is_unlisted = is_our_output;
             settings.private_names.push(STREAMS_STATE.to_owned());
-            settings.remote.extend((plan.live.serve.attach == Some(true)).then_some(super::attach::ADDRESS));
+            settings
+                .remote
+                .extend((plan.live.serve.attach == Some(true)).then_some(crate::console::attach_on_host::ADDRESS));
             if self.brokers.is_some() {
                 settings.spin_limit = SPIN_LIMIT;
             }
@@ -251,7 +264,7 @@ impl DeterministicWorld {
             .remote
             .extend(brokers.clone().flat_map(ports).map(|port| SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)));
         let mut processes = Processes::new(settings).map_err(|why| format!("{why}; {LEAVE_OUT}"))?;
-        let has_disks = plan.faults.iter().any(|fault| needs_disk_of_app(&fault.action));
+        let has_disks = plan.faults.iter().any(|fault| needs_disk_of_program(&fault.action));
         let keep_alive = tribunal_world::real::kernel_config(plan).net.keepalive.max;
         let mut hosts = Hosts::new(Seed(plan.seed), has_disks, keep_alive);
         brokers.for_each(|node| hosts.add_broker(node, *address_of(node).ip(), &ports(node), &mut processes));
@@ -270,19 +283,36 @@ impl DeterministicWorld {
         let (processes, hosts) = self.hosts(&plan, settings)?;
         let installed = Programs::install(processes, hosts, temporary, echo);
         let (clock, programs) = (SimulatedClock::install(), &installed.0);
-        let (supervisor, shown) =
-            (Supervisor::new(scenario, programs.clone()), std::mem::take(&mut *lock(&self.shown)));
+        let (supervisor, shown) = (
+            Supervisor::new(plan.clone(), scenario.created_in_simulation(), programs.clone()),
+            std::mem::take(&mut *lock(&self.shown)),
+        );
         let (mut observed, mut stacks) = (None, shown.has_stacks.then(String::new));
-        let conductor = |cluster| {
-            let start = || Conductor::start(&supervisor, cluster, clock.tasks(), steps, echo == Echo::Streams);
+        let conductor = |cluster: Rc<dyn ServedCluster>| {
+            let start = || {
+                Conductor::start(&supervisor, scenario.clone(), cluster, clock.tasks(), steps, echo == Echo::Streams)
+            };
             has_program(&plan).then(start).inspect(|conductor| observed = Some(conductor.observed.clone()))
         };
-        let (mut trial, mut answer) = match &self.brokers {
+        let run_loop = RunLoop::new(supervisor.clone(), clock.tasks());
+        let phases: Pin<Box<dyn Future<Output = Result<(Trial, Answer), String>>>> = match &self.brokers {
             Some(brokers) => {
-                on_processes(brokers, (&supervisor, clock.tasks()), conductor, (how, wants_answer), &mut stacks)?
+                let access = has_program(&plan).then(|| Access::simulated(&scenario));
+                let cluster = Cluster::in_run_loop(Some(run_loop.clone()), brokers, &plan, how.bugs, access)?;
+                let program = conductor(cluster.clone()).map(Conductor::beside_processes);
+                Box::pin(cluster.answer_on_hosts(program, (how, wants_answer), &mut stacks))
             }
-            None => on_kernel(&supervisor, conductor, (how, wants_answer))?,
+            None => {
+                let cluster = Simulation::new(run_loop.clone(), scenario.clone())?;
+                let program = conductor(cluster.clone()).map(|conductor| {
+                    cluster.handle.get_or_init(|| conductor.context.handle.clone());
+                    Rc::new(conductor) as Rc<dyn real::Program>
+                });
+                let phases = real::simulate_in_turns(cluster, program, &plan, how, wants_answer);
+                Box::pin(async { phases.await.map_err(|error| error.to_string()) })
+            }
         };
+        let (mut trial, mut answer) = run_loop.block_on(phases)?;
         let (outcome, lines) = (supervisor.ending.take(), programs.lines(supervisor.zero.get()));
         broker_logs::print(&lines, &shown.logs, how.until, &stacks.unwrap_or_default());
         answer.findings.iter_mut().for_each(|finding| broker_logs::add_steps(finding, &lines, plan.cluster.nodes()));
@@ -337,39 +367,6 @@ impl DeterministicWorld {
     }
 }
 
-/// Runs a plan with our brokers as machines of the kernel. `conductor` starts the user's program, if there is one.
-fn on_kernel(
-    supervisor: &Rc<Supervisor>,
-    conductor: impl FnOnce(Rc<dyn ServedCluster>) -> Option<Conductor>,
-    (how, wants_answer): (&How<'_>, bool),
-) -> Result<(Trial, Answer), String> {
-    let plan = &supervisor.scenario.plan;
-    let drivers = Drivers::start(plan, &supervisor.programs.temporary, Capabilities::DETERMINISTIC)?;
-    let simulation = Simulation::new(supervisor.clone(), drivers);
-    let program = conductor(simulation.clone()).map(|conductor| Rc::new(conductor) as Rc<dyn real::Program>);
-    simulate(simulation.clone(), program, plan, how, wants_answer).map_err(|error| error.to_string())
-}
-
-/// The same with brokers that are processes. If `stacks` has a text, it gets the stacks of their threads.
-fn on_processes(
-    brokers: &Brokers,
-    (supervisor, tasks): (&Rc<Supervisor>, Rc<Tasks>),
-    conductor: impl FnOnce(Rc<dyn ServedCluster>) -> Option<Conductor>,
-    (how, wants_answer): (&How<'_>, bool),
-    stacks: &mut Option<String>,
-) -> Result<(Trial, Answer), String> {
-    let (scenario, event_loop) = (&supervisor.scenario, EventLoop::new(supervisor.clone(), tasks));
-    let access = has_program(&scenario.plan).then(|| Access::simulated(scenario));
-    let cluster = Cluster::in_event_loop(Some(event_loop.clone()), brokers, &scenario.plan, how.bugs, access)?;
-    cluster.stacks.replace(stacks.take());
-    let program = conductor(cluster.clone()).map(Conductor::in_event_loop);
-    let (mut trial, answer) = event_loop.block_on(cluster.answer(program, how, wants_answer))?;
-    *stacks = cluster.stacks.take();
-    set_signatures(&scenario.plan, &mut trial);
-    cluster.name_exceptions(&mut trial);
-    Ok((trial, answer))
-}
-
 /// Whether an entry of the working folder has only what Tribunal writes. Python lists that folder, so a new entry would move the
 /// addresses of its objects, and OpenSSL mixes an address into its random numbers.
 fn is_our_output(entry: &Path) -> bool {
@@ -388,8 +385,8 @@ fn error_of(plan: &Plan) -> impl Fn(String) -> ReportError {
     |why| ReportError::Corrupt { path: plan.path.clone().into(), why }
 }
 
-fn needs_disk_of_app(action: &Action) -> bool {
-    action.targets().iter().any(|target| target.app().is_some())
+fn needs_disk_of_program(action: &Action) -> bool {
+    action.targets().iter().any(|target| target.app().is_some() || target.is_client())
         && match action {
             Action::Crash { what, .. } => what.power == Power::Lost,
             Action::RollingRestart(rolling) => rolling.stop == Stop::PowerLoss,
@@ -425,7 +422,7 @@ impl World for DeterministicWorld {
         match how.folder.and_then(|folder| Some((self.found.get(plan, how)?, folder))) {
             Some((kept, folder)) => {
                 let trial = kept.map_err(error_of(plan))?;
-                super::differences::mark_as_original(folder)?;
+                differences::mark_as_original(folder)?;
                 Ok((trial, folder.read_answer()?))
             }
             None => self.answered(plan, how, true),

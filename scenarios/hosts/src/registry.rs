@@ -10,8 +10,7 @@ use tribunal_language::internal::{Live, Plan};
 use tribunal_language::live::Server;
 use tribunal_world::real::LoadedSchema;
 
-use crate::duration;
-use crate::real::at;
+use crate::at;
 
 const ORDERS: &str = "orders.json";
 
@@ -30,7 +29,7 @@ impl RegistryOrders {
     /// The file with the number of requests so far.
     pub const COUNT: &str = "requests";
 
-    pub(super) fn write(plan: &Plan, folder: &Path) -> Result<(), String> {
+    pub fn write(plan: &Plan, folder: &Path) -> Result<(), String> {
         let schemas = LoadedSchema::of_plan(plan)?.into_iter().filter_map(|one| {
             Some((
                 format!("{}-value", one.topic),
@@ -38,7 +37,8 @@ impl RegistryOrders {
                 json!({ "schemaType": one.kind, "schema": one.text }).to_string(),
             ))
         });
-        let outages = plan.live.outages.iter().map(|outage| (outage.nth, duration(outage.lasts))).collect();
+        let outages =
+            plan.live.outages.iter().map(|outage| (outage.nth, Duration::from_nanos(outage.lasts.0))).collect();
         fs::write(folder.join(ORDERS), json!(RegistryOrders { schemas: schemas.collect(), outages }).to_string())
             .map_err(at(folder))
     }
@@ -51,7 +51,7 @@ impl RegistryOrders {
 }
 
 /// The number of HTTP requests that the run's registry has had.
-pub(super) fn requests(live: &Live, temporary: &Path) -> u32 {
+pub fn registry_requests(live: &Live, temporary: &Path) -> u32 {
     let own = live.servers().into_iter().filter(|app| app.server == Some(Server::Registry));
     own.filter_map(|app| fs::read_to_string(temporary.join(app.name).join(RegistryOrders::COUNT)).ok()?.parse().ok())
         .max()

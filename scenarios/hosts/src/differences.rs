@@ -20,8 +20,8 @@ const HASHED: u64 = 1 << 20;
 const NAMED: usize = 5;
 
 /// What is kept of a run to explain why another one differs.
-pub(super) struct Record {
-    pub(super) calls: CallLog,
+pub struct Record {
+    pub calls: CallLog,
     inputs: Option<Inputs>,
 }
 
@@ -46,17 +46,17 @@ fn origin(folder: &Path) -> Option<String> {
 }
 
 /// Whether a run has written this very folder, and not one that was copied to here.
-pub(super) fn is_original(folder: &Path) -> bool {
+pub fn is_original(folder: &Path) -> bool {
     origin(folder).is_some_and(|own| std::fs::read_to_string(folder.join(ORIGIN)).is_ok_and(|stored| stored == own))
 }
 
-pub(super) fn mark_as_original(folder: &RunFolder) -> Result<(), ReportError> {
+pub fn mark_as_original(folder: &RunFolder) -> Result<(), ReportError> {
     folder.write_text(ORIGIN, &origin(folder.path()).unwrap_or_default())
 }
 
 impl Record {
     /// `files` are those that the programs have read, if the record is for a folder.
-    pub(super) fn new(calls: CallLog, files: Option<Vec<PathBuf>>) -> Record {
+    pub fn new(calls: CallLog, files: Option<Vec<PathBuf>>) -> Record {
         let inputs = files.map(|files| Inputs {
             files: files.iter().filter_map(|path| Some((path.display().to_string(), fingerprint(path)?))).collect(),
             variables: tribunal_process::inherited_variables()
@@ -66,7 +66,7 @@ impl Record {
         Record { calls, inputs }
     }
 
-    pub(super) fn write(&self, folder: &RunFolder) -> Result<(), ReportError> {
+    pub fn write(&self, folder: &RunFolder) -> Result<(), ReportError> {
         let path = folder.path().join(CALLS);
         let written = Sink::create(&path).and_then(|mut file| {
             file.compress()?;
@@ -79,14 +79,14 @@ impl Record {
     }
 
     /// `None` for a folder without such files, or with damaged ones. They only explain a difference.
-    pub(super) fn read(folder: &Path) -> Option<Record> {
+    pub fn read(folder: &Path) -> Option<Record> {
         let calls = CallLog::from_text(str::from_utf8(&stored::read(&folder.join(CALLS)).ok()?).ok()?)?;
         let inputs = std::fs::read(folder.join(INPUTS)).ok().and_then(|text| serde_json::from_slice(&text).ok());
         Some(Record { calls, inputs })
     }
 
     /// A sentence for each way in which a later run differs.
-    pub(super) fn differences(&self, later: &Record) -> Vec<String> {
+    pub fn differences(&self, later: &Record) -> Vec<String> {
         let mut all = Vec::from_iter(self.calls.first_difference(&later.calls));
         if let Some((earlier, later)) = self.inputs.as_ref().zip(later.inputs.as_ref()) {
             let files = earlier.files.iter().filter(|(path, hash)| fingerprint(Path::new(path)) != Some(**hash));

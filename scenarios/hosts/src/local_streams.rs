@@ -1,4 +1,4 @@
-//! Connections to a broker that is a simulated process, past the network. They serve its proxy and the polls.
+//! Connections between Tribunal and a simulated process, past the network: for the proxy and the polls of a broker, and for test helpers.
 
 use std::collections::VecDeque;
 use std::io;
@@ -7,14 +7,14 @@ use std::task::{Context, Poll, Waker};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tribunal_contract::{NodeId, SortedMap};
-use tribunal_hosts::Hosts;
 use tribunal_process::{Disconnect, Processes, Socket};
 
-use super::programs::{Programs, programs};
+use crate::Hosts;
+use crate::programs::{Programs, programs};
 
 /// The state of each [`Stream`].
 #[derive(Default)]
-pub(super) struct Streams {
+pub(crate) struct Streams {
     open: SortedMap<Socket, State>,
     /// The nodes whose bytes stay in their send buffers.
     blocked: Vec<NodeId>,
@@ -30,7 +30,7 @@ struct State {
 
 impl Streams {
     /// A socket has new bytes, or with `rest` its last ones.
-    pub(super) fn sent(&mut self, socket: Socket, rest: Option<Vec<u8>>) {
+    pub(crate) fn sent(&mut self, socket: Socket, rest: Option<Vec<u8>>) {
         let Some(state) = self.open.get_mut(&socket) else { return };
         state.has_closed |= rest.is_some();
         state.unread.extend(rest.unwrap_or_default());
@@ -38,7 +38,7 @@ impl Streams {
     }
 
     /// Takes up a change of the faults.
-    pub(super) fn review(&mut self, hosts: &Hosts, processes: &mut Processes) {
+    pub(crate) fn review(&mut self, hosts: &Hosts, processes: &mut Processes) {
         let full =
             hosts.faulty_nodes().into_iter().filter(|node| hosts.faults_of(*node).any(|fault| fault.full_send_buffer));
         let before = std::mem::replace(&mut self.blocked, full.collect());
@@ -53,10 +53,10 @@ impl Streams {
 }
 
 /// Our end of a connection with a simulated process. Dropping it closes the connection.
-pub(crate) struct Stream(Socket);
+pub struct Stream(Socket);
 
 impl Stream {
-    fn new(socket: Socket, node: NodeId) -> Stream {
+    pub(crate) fn new(socket: Socket, node: NodeId) -> Stream {
         let programs = programs();
         let streams = &mut *programs.streams.borrow_mut();
         streams.open.insert(socket, State { node, unread: VecDeque::new(), has_closed: false, reader: None });
@@ -67,7 +67,7 @@ impl Stream {
     }
 
     /// Connects to the process of a node, if it listens at this port.
-    pub(crate) fn connect(node: NodeId, port: u16) -> Option<Stream> {
+    pub fn connect(node: NodeId, port: u16) -> Option<Stream> {
         Some(Stream::new(programs().change(|processes| processes.connect_to(port))?, node))
     }
 }

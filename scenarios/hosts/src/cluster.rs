@@ -1,0 +1,27 @@
+//! A run as its programs know it, whichever brokers it has.
+
+use tribunal_common::{Obs, TopicIdPartition};
+use tribunal_contract::NodeId;
+use tribunal_language::internal::Plan;
+use tribunal_protocol::{Str, Uuid};
+use tribunal_world::real::{Attachment, News};
+
+/// What drivers and other programs need of their run.
+pub trait DrivenCluster: Attachment {
+    fn plan(&self) -> &Plan;
+    /// Ends the run for a reason that says nothing about the brokers' guarantees.
+    fn fail(&self, why: String);
+    fn bootstrap_servers(&self) -> String;
+
+    fn partition(&self, name: &Str, id: Uuid, partition: i32) -> Option<TopicIdPartition> {
+        self.facts().borrow().partition(name, id, partition)
+    }
+
+    fn topic_name(&self, id: Uuid) -> Option<Str> {
+        self.facts().borrow().topic_name(id)
+    }
+
+    fn observe(&self, node: NodeId, obs: Obs) {
+        self.facts().borrow_mut().tell(node, News::Observed(obs));
+    }
+}
