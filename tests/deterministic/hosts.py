@@ -17,7 +17,8 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 REPO = HERE.parents[1]
 INSTALLED = Path(os.environ.get("INTEROP_HOME", REPO / "target/interop"))
-VIOLATED = 100
+REFUSED, VIOLATED = 96, 100
+DETERMINISTIC = "--deterministic"
 KAFKA = ["--world", "kafka:4.1.1"]
 ENVIRONMENT = {
     **{name: value for name, value in os.environ.items() if not name.lower().endswith("_proxy")},
@@ -27,10 +28,10 @@ ENVIRONMENT = {
 }
 
 
-def run(args, scenario, *flags, codes=(0,), seed=0):
+def run(args, scenario, *flags, codes=(0,), seed=0, world=(DETERMINISTIC,)):
     """Runs the text of a scenario, and returns what Tribunal has printed."""
     (args.work / "s.toml").write_text(scenario)
-    command = [args.tribunal, "run", "s.toml", "--deterministic", "--seed", str(seed), "--no-report", "--out", "runs", *flags]
+    command = [args.tribunal, "run", "s.toml", *world, "--seed", str(seed), "--no-report", "--out", "runs", *flags]
     done = subprocess.run(command, cwd=args.work, env=ENVIRONMENT, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     assert done.returncode in codes, f"exit code {done.returncode} for {args.work}/s.toml {flags}\n{done.stdout[-3000:]}"
     return done.stdout
@@ -42,49 +43,59 @@ def lines(args, name):
 
 # Each fault lasts 3 s, in a time slot of its own. HOST is its target, and PEER the host that talks to it.
 SLOT = 15
-OF_EVERY_HOST = {
-    "partition": 'partition = { groups = [[HOST], [PEER]] }, heal_after = "3s"',
-    "slow link": 'slow_link = { between = [HOST, PEER], latency = "2s" }, for = "3s"',
-    "narrow link": 'slow_link = { between = [HOST, PEER], latency = "1ms", bandwidth = 500 }, for = "1s"',
-    "crash": 'crash = { broker = HOST }, restart_after = "3s"',
-    "power loss": 'crash = { broker = HOST, power = "lost" }, restart_after = "3s"',
-    "new address": 'crash = { broker = HOST, new_address = true }, restart_after = "3s"',
-}
-OF_PROCESSES = {"lossy link": 'process = { of = HOST, packet_loss = 90 }, for = "3s"'}
-OF_DISKS = {
-    "slow processor": 'slow_cpu = { broker = HOST, event = "1s" }, for = "3s"',
-    "stalled disk": 'stall_disk = { broker = HOST }, for = "3s"',
-    "slow disk": 'slow_disk = { broker = HOST, factor = 4000 }, for = "3s"',
-    "full disk": 'full_disk = { broker = HOST, free = 0 }, for = "3s"',
-    "failing disk": 'disk = { broker = HOST, fail = "append", once = false }',
+# With each fault, a part of its row in the table of features. A fault without a row works in every world.
+FAULTS = {
+    "partition": ('partition = { groups = [[HOST], [PEER]] }, heal_after = "3s"', None),
+    "slow link": ('slow_link = { between = [HOST, PEER], latency = "2s" }, for = "3s"', "`slow_link`"),
+    "narrow link": ('slow_link = { between = [HOST, PEER], latency = "1ms", bandwidth = 500 }, for = "1s"', "`slow_link`"),
+    "crash": ('crash = { broker = HOST }, restart_after = "3s"', None),
+    "power loss": ('crash = { broker = HOST, power = "lost" }, restart_after = "3s"', "loses power"),
+    "new address": ('crash = { broker = HOST, new_address = true }, restart_after = "3s"', "`new_address`"),
+    "lossy link": ('process = { of = HOST, packet_loss = 90 }, for = "3s"', "`process`"),
+    "slow processor": ('slow_cpu = { broker = HOST, event = "1s" }, for = "3s"', "`slow_cpu`"),
+    "stalled disk": ('stall_disk = { broker = HOST }, for = "3s"', "`stall_disk`"),
+    "slow disk": ('slow_disk = { broker = HOST, factor = 4000 }, for = "3s"', "`slow_disk`"),
+    "full disk": ('full_disk = { broker = HOST, free = 0 }, for = "3s"', "`full_disk`"),
+    "failing disk": ('disk = { broker = HOST, fail = "append", once = false }', "`disk`"),
 }
 PRODUCER = 'topic = [{ name = "t", partitions = 1 }]\nworkload = [{ kind = "producer", topic = "t", rate = "5/s", value_size = 1000 }]'
 STORE = """app = [{ name = "store", command = ["python3", "store.py", "serve"], ready = ["true"] },
        { name = "user", command = ["python3", "store.py", "ask", "999"], ready = ["true"] }]"""
-# A driver has no files, and our broker is no process: packets are lost on the connections of programs.
+# A library has no files of its own, so this driver stores each report before it passes it on.
+DRIVER = f"driver:python3 store.py report python3 {REPO}/scenarios/live/drivers/python/librdkafka_driver.py"
+OURS = "The same with `--deterministic`"
+# The target, its peer, the scenario's tables, the flags, and the column in the table of features.
 HOSTS = {
-    "ours": ("broker 1", "clients", PRODUCER, [], OF_EVERY_HOST | OF_DISKS),
-    "kafka": ("broker 1", "clients", PRODUCER, KAFKA, OF_EVERY_HOST | OF_PROCESSES | OF_DISKS),
-    "driver": ("producers", "broker 1", PRODUCER, ["--client", "librdkafka"], OF_EVERY_HOST | OF_PROCESSES),
-    "app": ("app:store", "app:user", STORE, [], OF_EVERY_HOST | OF_PROCESSES | OF_DISKS),
+    "simulator": ("broker 1", "clients", PRODUCER, [], "Tribunal's brokers, simulated time"),
+    "ours": ("broker 1", "clients", PRODUCER, [DETERMINISTIC], OURS),
+    "kafka": ("broker 1", "clients", PRODUCER, [DETERMINISTIC, *KAFKA], "Apache Kafka 4, simulated time"),
+    "driver": ("producers", "broker 1", PRODUCER, [DETERMINISTIC, "--client", DRIVER], OURS),
+    "app": ("app:store", "app:user", STORE, [DETERMINISTIC], OURS),
 }
 
 
-def acknowledgements(args, kind, seconds, cluster, listed):
+def is_promised(kind, feature):
+    """Whether the table of features says that the world of this host has it."""
+    head, *rows = (line.strip("| ").split(" | ") for line in (REPO / "docs/reference/worlds.md").read_text().splitlines() if line.startswith("| "))
+    return feature is None or next(row for row in rows if feature in row[0])[head.index(HOSTS[kind][4])] == "yes"
+
+
+def acknowledgements(args, kind, seconds, cluster, listed, code=0):
     """The times at which the host's peer has got an answer."""
     host, peer, tables, flags, _ = HOSTS[kind]
     listed = ",\n".join(listed).replace("HOST", f'"{host}"').replace("PEER", f'"{peer}"')
     cluster = f'cluster = {{ brokers = 1, fault_atlas = false, flush = "every-write", sync_latency = "500us"{cluster} }}'
-    run(args, f'name = "s"\nduration = "{seconds}s"\n{cluster}\n{tables}\nfault = [{listed}]', *flags)
+    run(args, f'name = "s"\nduration = "{seconds}s"\n{cluster}\n{tables}\nfault = [{listed}]', world=flags, codes=[code])
     found = lines(args, "output.jsonl" if kind == "app" else "history.jsonl")
     return [line["time_s"] for line in found if line.get("event", line.get("text")).startswith("acknowledged")]
 
 
 def faults(args):
-    """Every machine fault holds up the peer of every kind of host, which works before it."""
+    """Every machine fault holds up the peer of every kind of host, which works before it. Only what the table denies is refused."""
     shutil.copy(HERE / "store.py", args.work)
     for kind in args.names or HOSTS:
-        slots = {SLOT * number: fault for number, fault in enumerate(HOSTS[kind][4].items(), 1)}
+        promised = {name: text for name, (text, feature) in FAULTS.items() if is_promised(kind, feature)}
+        slots = {SLOT * number: fault for number, fault in enumerate(promised.items(), 1)}
         times = acknowledgements(args, kind, max(slots) + 5, "", [f'{{ at = "{at}s", {text} }}' for at, (_, text) in slots.items()])
         for at, (name, _) in slots.items():
             before, during = (
@@ -95,6 +106,9 @@ def faults(args):
             assert before < 0.5 < 1 <= during, f"{name} of {kind}"
         if kind == "app":
             assert len({line["text"] for line in lines(args, "output.jsonl")}) == 2, "the store has had two addresses"
+        for name in FAULTS.keys() - promised.keys():
+            acknowledgements(args, kind, 8, "", [f'{{ at = "1s", {FAULTS[name][0]} }}'], REFUSED)
+        assert is_promised(kind, "`machine_bandwidth`")
         # Each second, five requests of 1 kB are due.
         count = sum(4 < time < 8 for time in acknowledgements(args, kind, 8, ', machine_bandwidth = "3kB/s"', []))
         print(f"{kind:<7} {'network card':<15} {count} answers in 4 s", flush=True)

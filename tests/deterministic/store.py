@@ -1,10 +1,15 @@
-"""A server that syncs each request before it answers, and a client that prints each answer: store.py serve|ask SECONDS."""
+"""A server that syncs each request before it answers, and a client that prints each answer: store.py serve|ask SECONDS.
+
+`store.py report COMMAND` syncs each line of a command before it prints it.
+"""
 
 import contextlib
 import os
 import socket
 import socketserver
+import subprocess
 import sys
+import tempfile
 import time
 
 SIZE = 1_000
@@ -28,6 +33,21 @@ def ask(until):
         time.sleep(2)
 
 
+def report(command):
+    with subprocess.Popen(command, stdout=subprocess.PIPE) as child, tempfile.NamedTemporaryFile(buffering=0) as file:
+        for line in child.stdout:
+            while True:
+                with contextlib.suppress(OSError):
+                    file.write(line)
+                    os.fsync(file)
+                    break
+                time.sleep(0.1)
+            os.write(1, line)
+
+
 if sys.argv[1] == "serve":
     socketserver.ThreadingTCPServer(("0.0.0.0", 7000), Store).serve_forever()
-ask(time.monotonic() + float(sys.argv[2]))
+elif sys.argv[1] == "report":
+    report(sys.argv[2:])
+else:
+    ask(time.monotonic() + float(sys.argv[2]))

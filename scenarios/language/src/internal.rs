@@ -23,6 +23,7 @@ pub use crate::plan::contents::{Branch, Plan};
 pub use crate::process_action::ProcessFault;
 pub use crate::random::{FaultKind, RandomFaults};
 pub use crate::records::Columns;
+pub use crate::records::StartDate;
 pub use crate::request_action::RequestFault;
 pub use crate::scenario::{Places, Scenario};
 pub use crate::settings::Defaults;

@@ -11,6 +11,7 @@ use crate::action::defaults;
 use crate::filter::Filter;
 use crate::internal::Workload;
 use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
+use crate::records::StartDate;
 use crate::units::{quote, read_str, string_value, word_value};
 
 /// The tables that only a live cluster has.
@@ -129,6 +130,16 @@ pub struct Serve {
     pub final_reads: Option<bool>,
     /// Whether the loss of a record that the program has sent with `acks=1` fails the run.
     pub fails_on_lost_write: Option<bool>,
+    /// The date at the start of a deterministic run.
+    pub date: Option<StartDate>,
+    /// The only environment variables that its programs inherit. `None` for all.
+    pub variables: Option<Vec<String>>,
+    /// The programs whose folders PATH keeps, unless `variables` has PATH.
+    pub programs: Option<Vec<String>>,
+    /// Whether its programs see the same working folder and user on every computer.
+    pub portable: Option<bool>,
+    /// The most runs of a saved finding, with other seeds and with its faults at nearby places.
+    pub tries: Option<u32>,
 }
 
 /// Processes that Tribunal starts and supervises.
@@ -290,6 +301,31 @@ impl Keys for Serve {
             "Whether the loss of a record that the program has sent with acks=1 fails the run; naming `lost-write` in \
              [expect] implies it.",
             &mut self.fails_on_lost_write,
+        );
+        v.key(
+            "date",
+            "With --deterministic: the date at the start. By default 1 January 2025, or that of newer input.",
+            &mut self.date,
+        );
+        v.key(
+            "variables",
+            "With --deterministic: the only environment variables that programs inherit.",
+            &mut self.variables,
+        );
+        v.key(
+            "programs",
+            "With `variables`: the programs whose folders PATH keeps, besides the system's.",
+            &mut self.programs,
+        );
+        v.key(
+            "portable",
+            "With --deterministic: whether programs see the working folder as /tribunal-work, and the user as nobody.",
+            &mut self.portable,
+        );
+        v.key(
+            "tries",
+            "With --deterministic: the most runs, with other seeds and nearby faults, before a saved finding passes.",
+            &mut self.tries,
         );
     }
 }

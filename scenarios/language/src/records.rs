@@ -2,12 +2,14 @@
 
 mod columns;
 mod dialect;
+mod start_date;
 mod times;
 
 use std::sync::Arc;
 
 pub use self::columns::Columns;
 use self::dialect::{Table, is_named};
+pub use self::start_date::StartDate;
 use self::times::Spelling;
 use super::diagnostic::{Diagnostic, Diagnostics};
 use super::nearest::nearest;

@@ -1,6 +1,6 @@
 //! `--deterministic`: runs a plan with its programs, and perhaps its brokers, on the hosts of `tribunal-hosts`.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -46,6 +46,8 @@ static OUTPUT: OnceLock<PathBuf> = OnceLock::new();
 thread_local! {
     /// The last run of this thread: a hash of what was asked, its trace hash, and its record.
     static LAST: RefCell<Option<(u64, u64, Record)>> = const { RefCell::new(None) };
+/// Whether this thread's runs leave what was asked of the next run to a later one.
+static IS_QUIET: Cell<bool> = const { Cell::new(false) };
 }
 
 /// The world of `--deterministic`: programs, client libraries and perhaps the brokers are simulated processes.
@@ -132,6 +134,14 @@ impl DeterministicWorld {
         OUTPUT.get_or_init(|| out.strip_prefix(".").unwrap_or(out).to_owned());
     }
 
+    /// Makes runs that do not count as the next run.
+    pub fn quietly<T>(runs: impl FnOnce() -> T) -> T {
+        let before = IS_QUIET.replace(true);
+        let result = runs();
+        IS_QUIET.set(before);
+        result
+    }
+
     /// Passes the output of the next run's programs on to the streams of this process.
     pub fn echo_next_run(&self) {
         self.echoes.store(true, Ordering::Relaxed);
@@ -186,6 +196,17 @@ impl DeterministicWorld {
         {
             return Ok(Some(
                 "a `process` fault needs a program or a client library: add one, or give --client".to_owned(),
+            ));
+        }
+        let is_of_clients_disk = |action: &Action| {
+            is_of_disk(action) && action.targets().iter().any(|target| target.is_client() && target.app().is_none())
+        };
+        if plan.faults.iter().any(|fault| is_of_clients_disk(&fault.action))
+            && plan.workloads.iter().all(|one| one.driver().is_none())
+        {
+            return Ok(Some(
+                "only a client with a library has a disk: give --client, or aim the fault at a broker or an app"
+                    .to_owned(),
             ));
         }
         servers::installed(&plan.live)?;
@@ -285,7 +306,7 @@ impl DeterministicWorld {
         let (clock, programs) = (SimulatedClock::install(), &installed.0);
         let (supervisor, shown) = (
             Supervisor::new(plan.clone(), scenario.created_in_simulation(), programs.clone()),
-            std::mem::take(&mut *lock(&self.shown)),
+            if IS_QUIET.get() { Shown::default() } else { std::mem::take(&mut *lock(&self.shown)) },
         );
         let (mut observed, mut stacks) = (None, shown.has_stacks.then(String::new));
         let conductor = |cluster: Rc<dyn ServedCluster>| {
@@ -334,7 +355,7 @@ impl DeterministicWorld {
                 .and_then(|()| folder.write_answer(&answer))
                 .map_err(|error| error.to_string())?;
         }
-        if is_whole {
+        if is_whole && !IS_QUIET.get() {
             self.compare(stable_hash(&(plan.to_toml(), format!("{:?}", how.bugs))), record, &mut trial);
         }
         let mut observed = observed.and_then(|observed| observed.take());
@@ -357,7 +378,8 @@ impl DeterministicWorld {
     }
 
     fn answered(&self, plan: &Plan, how: &How<'_>, wants_answer: bool) -> Result<(Trial, Answer), ReportError> {
-        let echo = if self.echoes.swap(false, Ordering::Relaxed) { Echo::Streams } else { Echo::Nowhere };
+        let echo =
+            if !IS_QUIET.get() && self.echoes.swap(false, Ordering::Relaxed) { Echo::Streams } else { Echo::Nowhere };
         let ran = self.once(plan, how, wants_answer, echo, None);
         let ran = ran.map_err(error_of(plan))?;
         let is_own =
@@ -390,9 +412,12 @@ fn needs_disk_of_program(action: &Action) -> bool {
         && match action {
             Action::Crash { what, .. } => what.power == Power::Lost,
             Action::RollingRestart(rolling) => rolling.stop == Stop::PowerLoss,
-            Action::Disk(_) | Action::FullDisk { .. } | Action::SlowDisk { .. } | Action::StallDisk { .. } => true,
-            _ => false,
+            _ => is_of_disk(action),
         }
+}
+
+fn is_of_disk(action: &Action) -> bool {
+    matches!(action, Action::Disk(_) | Action::FullDisk { .. } | Action::SlowDisk { .. } | Action::StallDisk { .. })
 }
 
 fn has_program(plan: &Plan) -> bool {

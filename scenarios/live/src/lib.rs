@@ -48,7 +48,7 @@ pub use deterministic::DeterministicWorld;
 pub use drivers::library_has_refused;
 pub use in_process::Reports;
 pub use process::{Process, Reaper};
-pub use regression::WithRegressions;
+pub use regression::{Variations, WithRegressions};
 pub use scenario::LiveScenario;
 pub use serve::{Conclusion, FAULTS, LiveRun, Output, Program};
 pub use service::Service;

@@ -58,6 +58,7 @@ pub fn producers(plan: &Plan) -> Vec<ProducerAppConfig> {
 pub(crate) fn kernel_config(plan: &Plan, record_trace: bool) -> Config {
     let mut config = Config::new(plan.seed);
     config.record_trace = record_trace;
+    config.epoch = plan.live.serve.date.map_or(config.epoch, |date| date.time());
     config.rare = plan.cluster.rare_paths.iter().fold(0, |sites, path| sites | 1 << *path as u8);
     config.net = SimNet {
         latency: latency(plan.cluster.latency),

@@ -301,7 +301,9 @@ impl Capabilities {
         self.refusal(world, plan).map(|(place, why)| ReportError::Corrupt { path: place.into(), why })
     }
 
-    fn of_fault(self, fault: &Fault) -> Option<Unsupported> {
+    /// What the world lacks for a fault.
+    #[doc(hidden)]
+    pub fn of_fault(self, fault: &Fault) -> Option<Unsupported> {
         let (name, line) = (fault.action.name(), Some(fault.line));
         if let Trigger::When(Condition::Observed { event, .. }) = fault.trigger
             && !self.observes(event)

@@ -47,6 +47,7 @@ mod serving;
 mod shrink;
 mod sweep;
 mod terminal;
+mod variations;
 mod welcome;
 mod worlds;
 
@@ -199,7 +200,8 @@ fn collect(
         tribunal_world::run::show_progress(progress::line);
     }
     let mut reporter = ci::Collector { inner: reporter, cases };
-    match execute(requests, options, world, &mut reporter) {
+    let requests = variations::of_saved_findings(requests, options, world).map_err(Into::into);
+    match requests.and_then(|requests| execute(&requests, options, world, &mut reporter)) {
         Ok(summary) => Exit::of(&summary),
         Err(error) => {
             drop(reporter);

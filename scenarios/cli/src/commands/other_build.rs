@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use tribunal_common::Bug;
+use tribunal_live::Variations;
 use tribunal_reports::{ReportError, RunFolder};
 use tribunal_world::internal::{How, RunRequest, World, judge, run_caught};
 
@@ -56,7 +57,11 @@ pub(super) fn compare(
     let [violations, ..] = judge(&plan.expect, trial.violations);
     // A verdict has the name of a program's property, and a plan's signature has `own-property`.
     let mut names = violations.iter().flat_map(|violation| [violation.name(), violation.property.name()]);
-    let fails_again = names.any(|name| Some(name) == property.as_deref());
+    let mut fails_again = names.any(|name| Some(name) == property.as_deref());
+    if !fails_again && property.is_some() && request.recorded.is_none() && world.starts_programs() {
+        let all = Variations::new(&plan, property.clone());
+        fails_again = super::variations::vary(request, &all, 1, world, &How { bugs, ..How::default() })?;
+    }
     Ok(Some(Comparison { made_by, replayed_by: BUILD, same_trace: request.recorded.is_some(), property, fails_again }))
 }
 

@@ -11,7 +11,7 @@ use clap::Args;
 use tribunal_common::Bug;
 use tribunal_language::command::CommandLine;
 use tribunal_language::files;
-use tribunal_language::internal::{Action, Client, Plan, Scenario, ScenarioFault, Source};
+use tribunal_language::internal::{Client, Plan, Scenario, ScenarioFault, Source};
 use tribunal_live::real::{Brokers, RealWorld};
 use tribunal_live::{DeterministicWorld, WithRegressions};
 use tribunal_reports::ReportError;
@@ -404,12 +404,13 @@ impl Chosen<'_> {
             Chosen::Real(world) => world.brokers().capabilities(),
             Chosen::Deterministic(world) => world.0.capabilities(),
         };
-        // The parser of scenarios refuses all else that the simulator lacks.
-        let is_of_process = |fault: &ScenarioFault| matches!(fault, ScenarioFault::Once(one) if matches!(one.action, Action::Process { .. } | Action::Kafka { .. } | Action::Reassign(_)));
+        // Random faults need nothing that the simulator lacks, so it need not draw their plans.
+        let is_unsupported =
+            |fault: &ScenarioFault| matches!(fault, ScenarioFault::Once(one) if can.of_fault(one).is_some());
         let is_plain = |run: &RunRequest| match &run.subject {
             Subject::Seed(own, _) => {
                 own.workloads.iter().all(|one| one.driver().is_none())
-                    && !own.faults.iter().any(is_of_process)
+                    && !own.faults.iter().any(is_unsupported)
                     && own.cluster.log_dirs.is_none()
             }
             Subject::Plan(..) => false,

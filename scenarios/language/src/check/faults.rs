@@ -203,7 +203,7 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
                 cx.error_at(&at("disk"), "the time of the process's death is not known in advance", label);
             }
         }
-        Action::Disk(disk) => check_broker(cx, setup, &at("broker"), &disk.broker),
+        Action::Disk(disk) => check_disk_owner(cx, setup, &at("broker"), &disk.broker),
         Action::Decommission(leaving) => {
             check_registered(cx, setup, &at("broker"), &leaving.broker);
             positive(cx, &at("look"), leaving.look);
@@ -232,7 +232,7 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
             lasts.iter().for_each(|lasts| positive(cx, &beside("for"), *lasts));
         }
         Action::FullDisk { what, lasts } => {
-            check_broker(cx, setup, &at("broker"), &what.broker);
+            check_disk_owner(cx, setup, &at("broker"), &what.broker);
             positive(cx, &beside("for"), *lasts);
         }
         Action::Partition { what, heal } => {
@@ -291,11 +291,11 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
             positive(cx, &beside("for"), *lasts);
         }
         Action::StallDisk { what, lasts } => {
-            check_broker(cx, setup, &at("broker"), &what.broker);
+            check_disk_owner(cx, setup, &at("broker"), &what.broker);
             positive(cx, &beside("for"), *lasts);
         }
         Action::SlowDisk { what, lasts } => {
-            check_broker(cx, setup, &at("broker"), &what.broker);
+            check_disk_owner(cx, setup, &at("broker"), &what.broker);
             bounds(cx, &at("factor"), what.factor, 2..=1_000_000);
             positive(cx, &beside("for"), *lasts);
         }
@@ -427,6 +427,14 @@ fn check_process(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Targe
             format!("`{target}` is not a broker"),
             "this fault is for brokers, producers and members of groups",
         );
+    }
+}
+
+/// A client has a disk only as the simulated process of a driver.
+fn check_disk_owner(cx: &mut Context, setup: &Setup<'_>, path: &str, target: &Target) {
+    match cx.source.is_for_simulated_processes() {
+        true => check_machine(cx, setup, path, target),
+        false => check_broker(cx, setup, path, target),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use tribunal_common::ObsKind;
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::{Cluster, Plan};
+use tribunal_language::internal::{Action, Cluster, KafkaAction, Plan};
 use tribunal_model::{Property, PropertyKind};
 
 /// Whether clients, the proxy or the brokers' metadata show this kind of observation.
@@ -88,7 +88,25 @@ pub(crate) fn notes(plan: &Plan, can: crate::capabilities::Capabilities) -> impl
         .iter()
         .filter(|bound| bound.error.is_none() && !bound.event.is_some_and(|kind| can.observes(kind)));
     let bounds = bounds.filter_map(|bound| bound.event.map(ObsKind::name).or(bound.request.map(|api| api.name())));
-    let lists: [(_, SortedSet<_>); 2] = [
+    let serve = &plan.live.serve;
+    let of_serve = [
+        ("date", serve.date.is_some()),
+        ("variables", serve.variables.is_some()),
+        ("programs", serve.programs.is_some()),
+        ("portable", serve.portable.is_some()),
+        ("tries", serve.tries.is_some()),
+    ];
+    let is_simulated = can.has(crate::capabilities::Feature::ProcessFaults);
+    let has_request_quota = plan.faults.iter().any(|fault| matches!(&fault.action, Action::Kafka { what: KafkaAction::Quota(quota), .. } if quota.request_percentage.is_some()));
+    let lists: [(_, SortedSet<_>); 4] = [
+        (
+            "keys of [serve] without effect in real time",
+            of_serve.into_iter().filter(|(_, is_set)| *is_set && !is_simulated).map(|(key, _)| key).collect(),
+        ),
+        (
+            "quotas that throttle far less than in real time, because computing takes no simulated time",
+            (has_request_quota && is_simulated).then_some("request_percentage").into_iter().collect(),
+        ),
         (
             "keys of [cluster] without effect here",
             keys.into_iter()
