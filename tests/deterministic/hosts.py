@@ -95,6 +95,9 @@ def faults(args):
     shutil.copy(HERE / "store.py", args.work)
     for kind in args.names or HOSTS:
         promised = {name: text for name, (text, feature) in FAULTS.items() if is_promised(kind, feature)}
+        if kind == "driver":
+            # It would slow the workload that calls the library too, and so is refused.
+            del promised["slow processor"]
         slots = {SLOT * number: fault for number, fault in enumerate(promised.items(), 1)}
         times = acknowledgements(args, kind, max(slots) + 5, "", [f'{{ at = "{at}s", {text} }}' for at, (_, text) in slots.items()])
         for at, (name, _) in slots.items():

@@ -15,7 +15,7 @@ use tribunal_hosts::differences::{self, Record};
 use tribunal_hosts::{
     Echo, Hosts, LEAVE_OUT, Programs, RunLoop, Supervisor, address_of, broker_logs, local_address_of,
 };
-use tribunal_language::internal::{Action, Client, Plan, Power, Stop, parse_seed};
+use tribunal_language::internal::{Action, Client, Plan, Power, StartDate, Stop, Workload, parse_seed};
 use tribunal_model::ProgramProperty;
 use tribunal_process::{Processes, Settings};
 use tribunal_reports::{Answer, ReportError, RunFolder};
@@ -27,7 +27,7 @@ use tribunal_world::real;
 
 use crate::clock::SimulatedClock;
 use crate::drivers;
-use crate::hunt::Observed;
+use crate::hunt::{Ending, Observed};
 use crate::on_kernel::Simulation;
 use crate::process::scratch;
 use crate::real::{Access, Brokers, Cluster, KeptRuns, SPIN_LIMIT, block_on, local_ports};
@@ -39,6 +39,9 @@ use crate::{Fixture, LiveScenario, Verdict};
 
 /// Kafka Streams keeps its state in this folder of `/tmp`, where the next run would find it.
 const STREAMS_STATE: &str = "kafka-streams";
+
+const PASSES_TODAY: &str =
+    "it passes at today's date, but the simulated clock starts at an earlier one: set date = \"now\" in [serve]";
 
 /// The entry of the working folder that this process writes its runs to.
 static OUTPUT: OnceLock<PathBuf> = OnceLock::new();
@@ -65,6 +68,8 @@ pub struct DeterministicWorld {
     echoes: AtomicBool,
     /// The trace hash and the record of the run that is replayed.
     replayed: Mutex<Option<(u64, Record)>>,
+    /// The first property that this run has violated.
+    replayed_violation: Mutex<Option<String>>,
     /// Whether the last run's only failure was that of the program itself.
     has_only_program_failed: AtomicBool,
     /// Runs with a `setup` share what that sets up, so they take turns.
@@ -85,6 +90,8 @@ struct Ran {
     trial: Trial,
     answer: Answer,
     observed: Option<Observed>,
+    /// Whether a thread has polled, printed or computed without end, which takes seconds of real time in each run.
+    has_looped: bool,
 }
 
 impl DeterministicWorld {
@@ -150,6 +157,8 @@ impl DeterministicWorld {
     /// Has the next run say where it leaves the run of this folder, if it does.
     pub fn compare_next_run(&self, folder: &Path) {
         let hash = RunFolder::open(folder).and_then(|folder| folder.read_verdict()).ok();
+        *lock(&self.replayed_violation) =
+            hash.as_ref().and_then(|verdict| Some(verdict.violations.first()?.property.clone()));
         *lock(&self.replayed) = hash.and_then(|verdict| parse_seed(&verdict.trace_hash).ok()).zip(Record::read(folder));
     }
 
@@ -237,7 +246,55 @@ impl DeterministicWorld {
         observed
     }
 
+    /// Runs a plan at its date. If its program fails without faults, a note says whether the default date is the cause.
     fn once(
+        &self,
+        plan: &Plan,
+        how: &How<'_>,
+        wants_answer: bool,
+        echo: Echo,
+        steps: Option<Steps>,
+    ) -> Result<Ran, String> {
+        let at = |date| {
+            let mut plan = plan.clone();
+            plan.live.serve.date = date;
+            plan
+        };
+        let (of_input, is_plain) =
+            (date_of_input(plan), steps.is_none() && plan.faults.is_empty() && plan.live.outages.is_empty());
+        let dated = at(plan.live.serve.date.or(of_input));
+        let mut ran = self.run_as_it_is(&dated, how, wants_answer, echo, steps)?;
+        ran.trial
+            .notes
+            .extend(of_input.map(|date| format!("the clock started at {date}, the time of the newest input record")));
+        let fails = |ran: &Ran| {
+            ran.trial.limit.is_none() && ran.trial.violations.iter().any(|one| one.program_property().is_some())
+        };
+        let again = |plan: &Plan| {
+            DeterministicWorld::quietly(|| {
+                self.run_as_it_is(plan, &How { bugs: how.bugs, ..How::default() }, false, Echo::Nowhere, None)
+            })
+        };
+        let has_hung =
+            ran.observed.as_ref().is_some_and(|observed| matches!(observed.ending, Ending::Hung(_))) && ran.has_looped;
+        let is_read = (how.folder.is_some() || echo == Echo::OneStream) && how.until.is_none();
+        if is_plain && is_read && plan.live.serve.date.is_none() && fails(&ran) && !has_hung
+&& again(&at(Some(StartDate::now()))).is_ok_and(|today| today.trial.violations.is_empty())
+// A program that keeps state, or whose race depends on the time, would pass at any other date too.
+&& again(&at(Some(StartDate::from_millis(start_millis(&dated) + 1_001)))).is_ok_and(|then| fails(&then))
+        {
+            ran.trial.violations.iter_mut().take(1).for_each(|first| first.detail += &format!("; {PASSES_TODAY}"));
+            if let Some(Ending::Failed(why) | Ending::Hung(why)) =
+                ran.observed.as_mut().map(|observed| &mut observed.ending)
+            {
+                *why += &format!("; {PASSES_TODAY}");
+            }
+            ran.trial.notes.push(PASSES_TODAY.to_owned());
+        }
+        Ok(ran)
+    }
+
+    fn run_as_it_is(
         &self,
         plan: &Plan,
         how: &How<'_>,
@@ -256,6 +313,10 @@ impl DeterministicWorld {
         let ran = block_on(fixture.set_up()).and_then(|()| {
             let mut settings = Settings::new(Seed(plan.seed).fork("processes"), temporary.unwrap_or_default());
             settings.is_unlisted = is_our_output;
+            let serve = &plan.live.serve;
+            (settings.variables, settings.programs) =
+                (serve.variables.clone(), serve.programs.clone().unwrap_or_default());
+            settings.is_portable = serve.portable == Some(true);
             settings.private_names.push(STREAMS_STATE.to_owned());
             settings
                 .remote
@@ -344,6 +405,19 @@ impl DeterministicWorld {
         if !outcome.has_connected && !is_trial && is_whole {
             crate::serve::unconnected::mark(&plan, &[], &mut trial);
         }
+        // Without a fault before it, nothing tells an endless computation from a long one.
+        if let Some((at, what)) = programs.processes.borrow().long_computation()
+            && !trial.violations.is_empty()
+            && trial.struck.iter().all(|struck| supervisor.zero.get() + struck.at > at)
+        {
+            let failure = Vec::from_iter(trial.violations.drain(..).map(|one| one.detail)).join("; ");
+            answer.findings.clear();
+            trial.limit =
+                Some(format!("{what} before any fault, so this may come from the simulation: {failure}; {LEAVE_OUT}"));
+        }
+        if !is_trial && !IS_QUIET.get() {
+            trial.notes.extend(programs.processes.borrow().keep_files_in_tmp());
+        }
         let record = {
             let processes = &mut *programs.processes.borrow_mut();
             Record::new(processes.take_log(), how.folder.map(|_| processes.files_read()))
@@ -365,13 +439,23 @@ impl DeterministicWorld {
             // JSON has no other paths.
             observed.files.retain(|path| path.to_str().is_some());
         }
-        Ok(Ran { trial, answer, observed })
+        let has_looped = programs.processes.borrow().has_looped();
+        Ok(Ran { trial, answer, observed, has_looped })
     }
 
     /// Adds to the notes of a run where it leaves an earlier run of the same plan.
     fn compare(&self, asked: u64, record: Record, trial: &mut Trial) {
         let last = LAST.take().filter(|(earlier, ..)| *earlier == asked).map(|(_, hash, record)| (hash, record));
         if let Some((_, earlier)) = lock(&self.replayed).take().or(last).filter(|(hash, _)| *hash != trial.trace_hash) {
+            trial.notes.extend(lock(&self.replayed_violation).take().map(|name| match trial.violations.first() {
+                _ if trial.violations.iter().any(|one| one.name() == name) => {
+                    format!("another trace with the same violation: {name}")
+                }
+                Some(other) => format!("another trace, which violates {} and no longer {name}", other.name()),
+                None => {
+                    format!("no violation any more: {name} holds in this trace, but may still fail with another seed")
+                }
+            }));
             trial.notes.extend(earlier.differences(&record));
         }
         LAST.set(Some((asked, trial.trace_hash, record)));
@@ -418,6 +502,18 @@ fn needs_disk_of_program(action: &Action) -> bool {
 
 fn is_of_disk(action: &Action) -> bool {
     matches!(action, Action::Disk(_) | Action::FullDisk { .. } | Action::SlowDisk { .. } | Action::StallDisk { .. })
+}
+
+fn start_millis(plan: &Plan) -> i64 {
+    (real::kernel_config(plan).epoch.0 / 1_000_000) as i64
+}
+
+/// The time of the newest input record, if the plan has no date and that time is after the default one.
+fn date_of_input(plan: &Plan) -> Option<StartDate> {
+    let producers =
+        plan.workloads.iter().filter_map(|one| if let Workload::Producer(own) = one { Some(own) } else { None });
+    let newest = producers.flat_map(|producer| producer.records.iter().map(|record| record.timestamp_ms)).max()?;
+    (plan.live.serve.date.is_none() && newest > start_millis(plan)).then(|| StartDate::from_millis(newest))
 }
 
 fn has_program(plan: &Plan) -> bool {

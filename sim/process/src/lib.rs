@@ -18,7 +18,8 @@
 //! | hosts, their disks and their faults | `linux/hosts.rs`, `linux/disk.rs`, `linux/calls/storage.rs` |
 //! | saving a process, and starting copies of it | `linux/snapshot.rs` |
 //! | names, addresses, and servers outside the run | `linux/dns.rs`, `linux/routes.rs`, `linux/outside.rs` |
-//! | threads that spin or block | `linux/watchdog.rs` |
+//! | threads that poll, spin or block | `linux/pace.rs`, `linux/spinning.rs`, `linux/watchdog.rs` |
+//! | variables, the working folder and `/tmp` | `linux/environment.rs`, `linux/system_tmp.rs` |
 //! | the first call at which two runs differ | `log.rs` |
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -43,6 +44,9 @@ pub use self::unsupported::Processes;
 
 /// The path at which programs see [`Settings::temporary`]. It is the same in every run, because programs print and hash paths.
 pub const TEMPORARY: &str = "/tribunal-tmp";
+
+/// The path at which programs see the working folder, with [`Settings::is_portable`].
+pub const WORKING: &str = "/tribunal-work";
 
 /// By how much the monotonic clock of a run for a snapshot is behind that of other runs. It must not last longer.
 pub const BEFORE_RUNS: Span = Span::from_secs(100);
@@ -87,10 +91,16 @@ pub struct Settings {
     pub hosts: Vec<(String, Ipv4Addr)>,
     /// The addresses whose connections the caller carries.
     pub remote: Vec<SocketAddrV4>,
-    /// The processor time after which a thread without a system call ends the run.
+    /// The processor time after which a thread that computes without a system call must let others run.
     pub spin_limit: Duration,
     /// Whether a process will be saved. Its copies must then meet neither an earlier time nor its inode numbers again.
     pub is_for_snapshot: bool,
+    /// The only variables that commands inherit. `None` for all.
+    pub variables: Option<Vec<String>>,
+    /// The programs whose folders PATH keeps, if it is not among those.
+    pub programs: Vec<String>,
+    /// Whether programs see the working folder as [`WORKING`], and their user as `nobody`.
+    pub is_portable: bool,
 }
 
 impl Settings {
@@ -107,6 +117,9 @@ impl Settings {
             remote: Vec::new(),
             spin_limit,
             is_for_snapshot: false,
+            variables: None,
+            programs: Vec::new(),
+            is_portable: false,
         }
     }
 }

@@ -48,7 +48,7 @@ impl Ending {
 /// One run of the program.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Observed {
-    pub(super) ending: Ending,
+    pub(crate) ending: Ending,
     /// The violated properties, each with a sentence.
     pub violations: Vec<(String, String)>,
     pub(super) seconds: f64,

@@ -3,22 +3,26 @@
 mod calls;
 mod disk;
 mod dns;
+mod environment;
 mod hosts;
 mod objects;
 mod outside;
+mod pace;
 mod paths;
 mod routes;
 mod schedule;
 mod shared_page;
 mod shortcuts;
 mod snapshot;
+mod spinning;
 mod streams;
+mod system_tmp;
 mod table;
 mod tracee;
 mod watchdog;
 mod x86_64;
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::hash::{Hash, Hasher};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
@@ -73,6 +77,10 @@ pub struct Processes {
     described: SortedMap<(i64, Vec<u8>), u32>,
     notes: SortedSet<String>,
     has_used_outside: bool,
+    has_looped: bool,
+    long_computation: Option<(Time, String)>,
+    /// The names of the programs that were started from a folder of PATH.
+    executed: SortedSet<String>,
 }
 
 struct Thread {
@@ -93,6 +101,16 @@ struct Thread {
     free_calls: u64,
     /// The number of times in a row that its event loop has woken only for a timer, and has then done nothing that we see.
     idle_wakeups: u32,
+    /// The number of all such times.
+    all_idle_wakeups: u32,
+    pace: pace::Pace,
+    spin: spinning::Spin,
+    /// The number of its clock readings that have taken time.
+    timed_readings: u32,
+    /// The end of the delay that a fault has given it.
+    delayed_until: u64,
+    /// The address of the list of its robust mutexes.
+    robust_list: u64,
     /// The simulated processor time that it has used.
     used: u64,
     /// The address that is cleared and woken at its end.
@@ -127,6 +145,11 @@ struct Process {
     used: u64,
     /// The thread that has made it by `vfork`, until it runs another program.
     suspends: Option<Id>,
+    /// What it has set with `PR_SET_PDEATHSIG` and `PR_SET_CHILD_SUBREAPER`.
+    signal_at_parents_end: i32,
+    adopts_orphans: bool,
+    /// The objects that `pidfd_open` has made for it.
+    pidfds: Vec<u64>,
     /// Its wait status, once it has ended.
     status: Option<i32>,
 }
@@ -195,7 +218,7 @@ impl Processes {
             io::Result::Ok(Processes {
                 page: SharedPage::new(settings.is_for_snapshot)?,
                 // Its thread must not inherit the one processor that the scheduler takes.
-                watchdog: Watchdog::start(settings.spin_limit)?,
+                watchdog: Watchdog::start()?,
                 scheduler: Scheduler::new(settings.seed),
                 files: Files::new(&settings)?,
                 settings,
@@ -218,6 +241,9 @@ impl Processes {
                 described: SortedMap::new(),
                 notes: SortedSet::new(),
                 has_used_outside: false,
+                has_looped: false,
+                long_computation: None,
+                executed: SortedSet::new(),
             })
         };
         make().map_err(|error| Unsupported(format!("the simulation of processes cannot be set up ({error})")))
@@ -229,16 +255,7 @@ impl Processes {
     /// # Errors
     /// If it cannot be started.
     pub fn spawn(&mut self, name: &str, command: &Command) -> io::Result<Tree> {
-        let mut variables = SortedMap::<OsString, OsString>::from_iter(crate::inherited_variables());
-        // Otherwise a second run finds the files that the first has compiled or cached.
-        variables.insert("PYTHONDONTWRITEBYTECODE".into(), "1".into());
-        variables.insert("TMPDIR".into(), crate::TEMPORARY.into());
-        let of_pytest = variables.entry("PYTEST_ADDOPTS".into()).or_default();
-        of_pytest.push(format!(" -o cache_dir={}/pytest-cache", crate::TEMPORARY));
-        // npm lists the logs of its earlier runs, and asks a registry for updates once a week.
-        variables.insert("npm_config_logs_dir".into(), format!("{}/npm-logs", crate::TEMPORARY).into());
-        variables.insert("npm_config_update_notifier".into(), "false".into());
-        self.start(None, name, command, variables)
+        self.start(None, name, command, self.inherited_variables())
     }
 
     /// The same on a host. The command gets only its own variables, and names files by the paths of the host.
@@ -254,7 +271,7 @@ impl Processes {
         host: Option<Host>,
         name: &str,
         command: &Command,
-        mut variables: SortedMap<OsString, OsString>,
+        mut variables: environment::Variables,
     ) -> io::Result<Tree> {
         for (name, value) in command.get_envs() {
             match value {
@@ -262,10 +279,14 @@ impl Processes {
                 None => variables.remove(name),
             };
         }
-        let mut real = Command::new(self.path_for_command(host, command.get_program().as_ref()));
-        if host.is_some() {
-            real.arg0(command.get_program());
-        }
+        let program = match host {
+            Some(_) => command.get_program().into(),
+            None => self.settle_variables(command.get_program(), &mut variables),
+        };
+        let relative =
+            self.relative_to_working(program.as_os_str().as_bytes()).filter(|_| command.get_current_dir().is_none());
+        let mut real = Command::new(relative.map_or_else(|| self.path_for_command(host, &program), paths::path));
+        real.arg0(command.get_program());
         real.args(command.get_args()).env_clear().envs(variables);
         if let Some(folder) = command.get_current_dir() {
             real.current_dir(self.path_for_command(host, folder));
@@ -312,6 +333,9 @@ impl Processes {
             unreported: None,
             used: 0,
             suspends: None,
+            signal_at_parents_end: 0,
+            adopts_orphans: false,
+            pidfds: Vec::new(),
             status: None,
         };
         self.processes.insert(id, process);
@@ -366,6 +390,12 @@ impl Processes {
             idle_calls: 0,
             free_calls: 0,
             idle_wakeups: 0,
+            all_idle_wakeups: 0,
+            pace: pace::Pace::default(),
+            spin: spinning::Spin::default(),
+            timed_readings: 0,
+            delayed_until: 0,
+            robust_list: 0,
             used: 0,
             clears: 0,
             signals: Vec::new(),
@@ -465,7 +495,10 @@ impl Processes {
 
     /// Sets the wall clock of a tree to the time of the run plus so many nanoseconds.
     pub fn set_clock(&mut self, tree: Tree, offset: u64) {
-        self.trees[tree.0].wall_offset = offset.next_multiple_of(schedule::CALL);
+        let offset = offset.next_multiple_of(schedule::CALL);
+        if std::mem::replace(&mut self.trees[tree.0].wall_offset, offset) != offset {
+            self.follow_wall_clock(tree);
+        }
     }
 
     /// Says whether the name server knows any name for a tree. Names in `/etc/hosts` always resolve.

@@ -51,6 +51,11 @@ pub(super) enum Kind {
         is_semaphore: bool,
     },
     Timer(IntervalTimer),
+    /// A pidfd.
+    Process {
+        id: Id,
+        has_ended: bool,
+    },
     /// A `signalfd` for this set.
     Signals {
         set: u64,
@@ -87,6 +92,10 @@ pub(super) struct Endpoint {
     pub(super) has_ended: bool,
     /// Whether it has shut down its sending side.
     pub(super) is_shut: bool,
+    /// Whether it is a `SOCK_SEQPACKET`. Each message then begins at an entry of `passed`.
+    pub(super) keeps_messages: bool,
+    /// Whether its peer has closed, which TCP learns only from the reset that its next write gets.
+    pub(super) takes_a_last_write: bool,
     /// Whether the caller carries it as a TCP connection, and so learns of more than its bytes.
     pub(super) is_watched: bool,
     /// The error that its next call reports, or 0.
@@ -112,6 +121,18 @@ pub(super) enum Address {
     Inet(SocketAddrV4),
     Unix(Vec<u8>),
 }
+
+/// What tells a bound socket from others.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Name {
+    Port(u16),
+    /// The file of a Unix socket, by whichever path it is reached.
+    File(FileId),
+    Abstract(Vec<u8>),
+}
+
+/// Whether a socket is for datagrams, its name, and the host of its port.
+pub(super) type Binding = (bool, Name, Option<Host>);
 
 pub(super) enum Peer {
     /// It is not connected.
@@ -143,6 +164,8 @@ impl Endpoint {
             backlog: None,
             has_ended: false,
             is_shut: false,
+            keeps_messages: false,
+            takes_a_last_write: false,
             is_watched: false,
             error: 0,
             send_buffer: if matches!(family, Family::Pipe { .. }) { PIPE_BUFFER } else { SOCKET_BUFFER },
@@ -155,8 +178,10 @@ impl Endpoint {
 pub(super) struct Objects {
     all: SortedMap<u64, Object>,
     last: u64,
-    /// The sockets that have an address: by whether they are for datagrams, by their port or path, and by the host of the port.
-    pub(super) bound: SortedMap<(bool, Address, Option<Host>), u64>,
+    /// The sockets that have an address. Several share a port with `SO_REUSEPORT`, or on different addresses.
+    pub(super) bound: SortedMap<Binding, Vec<u64>>,
+    /// The files whose descriptors were sent to another process, each with its offset and flags.
+    pub(super) sent_files: SortedMap<u64, (std::fs::File, u64, i32)>,
     /// The process of each `signalfd`.
     pub(super) signal_readers: SortedMap<u64, Id>,
     /// The carried connections that have closed with a reset, until the caller has asked.
@@ -206,8 +231,9 @@ impl Objects {
         let when = |holds: bool, events: i16| if holds { events } else { 0 };
         let endpoint = match &self[id].kind {
             Kind::File { .. } | Kind::Random => return POLLIN | POLLOUT,
-            Kind::Counter { count, .. } => return when(*count > 0, POLLIN) | POLLOUT,
+            Kind::Counter { count, .. } => return when(*count > 0, POLLIN) | when(*count < u64::MAX - 1, POLLOUT),
             Kind::Signals { is_pending, .. } => return when(*is_pending, POLLIN),
+            Kind::Process { has_ended, .. } => return when(*has_ended, POLLIN),
             Kind::Timer(timer) => return when(timer.expirations > 0, POLLIN),
             Kind::Epoll(all) => return when(all.iter().any(|((object, _), one)| self.due(*object, one) != 0), POLLIN),
             Kind::Endpoint(endpoint) => endpoint,
@@ -217,7 +243,9 @@ impl Objects {
         let has_space = self.space(endpoint) >= if endpoint.family == Family::Inet { 1 } else { libc::PIPE_BUF };
         match (endpoint.family, &endpoint.peer) {
             _ if let Some(backlog) = &endpoint.backlog => when(!backlog.is_empty(), POLLIN),
-            _ if let Some(datagrams) = &endpoint.datagrams => when(!datagrams.is_empty(), POLLIN) | POLLOUT,
+            _ if let Some(datagrams) = &endpoint.datagrams => {
+                when(!datagrams.is_empty(), POLLIN) | when(endpoint.error != 0, POLLERR) | POLLOUT
+            }
             (Family::Pipe { is_writer: true }, _) => when(has_space, POLLOUT) | when(is_gone, POLLERR),
             (Family::Pipe { is_writer: false }, _) => when(has_bytes, POLLIN) | when(endpoint.has_ended, POLLHUP),
             (_, Peer::Connecting) => 0,
@@ -295,6 +323,7 @@ impl Processes {
         }
         self.end_sending(id, true);
         self.objects.signal_readers.remove(&id);
+        self.objects.sent_files.remove(&id);
         let Some(Object { kind, waiters, watchers, .. }) = self.objects.all.remove(&id) else { return };
         for thread in waiters {
             self.wake(thread);
@@ -305,7 +334,10 @@ impl Processes {
             }
         }
         if let Kind::Endpoint(endpoint) = kind {
-            self.objects.bound.retain(|_, socket| *socket != id);
+            self.objects.bound.retain(|_, sockets| {
+                sockets.retain(|socket| *socket != id);
+                !sockets.is_empty()
+            });
             self.objects.outside.remove(&id);
             self.objects.fifos.retain(|_, end| *end != id);
             self.objects.inotify.remove(&id);
@@ -322,19 +354,23 @@ impl Processes {
     pub(super) fn end_sending(&mut self, id: u64, closes: bool) {
         let Some(endpoint) = self.objects.endpoint(id) else { return };
         endpoint.is_shut = true;
+        let lingers = endpoint.options.get(&(libc::SOL_SOCKET, libc::SO_LINGER));
+        let discards = lingers.is_some_and(|value| matches!(value[..], [(1..), _, _, _, 0, 0, 0, 0]));
+        let aborts = discards || !endpoint.received.is_empty();
         match &mut endpoint.peer {
             &mut Peer::Local(other) => {
                 if let Some(peer) = self.objects.endpoint(other) {
                     peer.has_ended = true;
                     peer.peer = if closes { Peer::Gone } else { Peer::Local(id) };
+                    if closes && peer.family == Family::Inet {
+                        (peer.error, peer.takes_a_last_write) = (if aborts { libc::ECONNRESET } else { 0 }, !aborts);
+                    }
                 }
                 self.changed(other);
             }
             Peer::Remote(_) if !closes && endpoint.is_watched => self.events.push(Event::Sent(Socket(id))),
             Peer::Connecting | Peer::Remote(_) => {
-                let lingers = endpoint.options.get(&(libc::SOL_SOCKET, libc::SO_LINGER));
-                let discards = lingers.is_some_and(|value| matches!(value[..], [(1..), _, _, _, 0, 0, 0, 0]));
-                let resets = endpoint.is_watched && (discards || !endpoint.received.is_empty());
+                let resets = endpoint.is_watched && aborts;
                 // A broker closes a connection when its client has stopped sending.
                 endpoint.has_ended = true;
                 let sent = if let Peer::Remote(sent) = std::mem::replace(&mut endpoint.peer, Peer::Gone) {

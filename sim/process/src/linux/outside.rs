@@ -1,7 +1,8 @@
 //! Connections to servers outside the run, such as a test's database.
 //!
 //! Such a server works in real time. After a program has written to it, the simulated clock stands still until the answer
-//! comes, or for a bounded time.
+//! comes, or for a bounded time. While more may come, the clock then follows real time. An answer counts as complete if it ends
+//! like one after which the program has sent its next request.
 
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Write};
@@ -9,6 +10,8 @@ use std::net::{Shutdown, TcpStream};
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
+
+use tribunal_contract::SortedSet;
 
 use super::calls::Halt::{self, Fails};
 use super::objects::{Address, Peer, SOCKET_BUFFER};
@@ -21,6 +24,12 @@ use crate::{Disconnect, Socket};
 const PATIENCE: Duration = Duration::from_secs(2);
 /// The real time for which the clock waits for the rest of an answer.
 const LINGER: Duration = Duration::from_millis(1);
+/// The time for which the clock then follows real time without any answer, as a multiple of the patience, and after a part of one.
+const FOLLOWS_SILENCE: u32 = 30;
+const FOLLOWS_PART: Duration = Duration::from_secs(10);
+/// The number of bytes by which the end of an answer is known, and the most ends that a connection keeps.
+const ENDING: usize = 5;
+const ENDINGS: usize = 1_000;
 /// The interval at which connections are looked at. While a thread waits for one alone, it passes in real time too.
 const INTERVAL: Duration = Duration::from_millis(10);
 /// The time that a server has to accept a connection, or to take bytes.
@@ -34,11 +43,18 @@ pub(super) struct Outside {
     /// The real time for which the clock waits when the programs are next idle.
     waits: Option<Duration>,
     patience: Duration,
+    /// The time for which the clock still follows real time.
+    follows: Duration,
+    /// The last bytes since the last request, and those of complete answers.
+    ending: Option<Vec<u8>>,
+    endings: SortedSet<Vec<u8>>,
 }
 
 impl Outside {
     pub(super) fn send(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         self.waits = Some(self.patience);
+        self.follows = self.patience * FOLLOWS_SILENCE;
+        self.endings.extend(self.ending.take().filter(|_| self.endings.len() < ENDINGS));
         for _ in 0..RESPONDS_WITHIN.as_millis() {
             match self.stream.write(bytes) {
                 Ok(written) if written == bytes.len() => return Ok(()),
@@ -88,7 +104,14 @@ impl Processes {
         }
         self.objects.outside.insert(id);
         // Some servers speak first.
-        Ok(Outside { stream: stream.into(), waits: Some(PATIENCE), patience: PATIENCE })
+        Ok(Outside {
+            stream: stream.into(),
+            waits: Some(PATIENCE),
+            patience: PATIENCE,
+            follows: Duration::ZERO,
+            ending: None,
+            endings: SortedSet::new(),
+        })
     }
 
     /// Takes what a server has sent, within so much real time. Returns whether there was something.
@@ -108,6 +131,8 @@ impl Processes {
             }
             Ok(length @ 1..) => {
                 (outside.waits, outside.patience) = (Some(LINGER), PATIENCE);
+                let ending = outside.ending.insert(bytes[length.saturating_sub(ENDING)..length].to_vec());
+                outside.follows = if outside.endings.contains(ending) { Duration::ZERO } else { FOLLOWS_PART };
                 self.receive(Socket(id), &bytes[..length]);
             }
             _ => self.disconnected(Socket(id), Disconnect::ByPeer),
@@ -137,10 +162,16 @@ impl Processes {
     }
 
     pub(super) fn look_outside(&mut self) {
+        let mut interval = Some(INTERVAL);
         for id in self.objects.outside.clone() {
             let waits = |thread: &super::Id| self.threads.get(*thread).is_some_and(|thread| thread.waits.is_some());
-            let is_awaited = self.objects[id].waiters.iter().any(waits);
-            self.read_outside(id, if is_awaited { INTERVAL } else { Duration::ZERO });
+            let (mut is_awaited, is_polled) =
+                (self.objects[id].waiters.iter().any(waits), !self.objects[id].watchers.is_empty());
+            if let Some(Peer::Outside(outside)) = self.objects.endpoint(id).map(|endpoint| &mut endpoint.peer) {
+                is_awaited |= is_polled && !outside.follows.is_zero();
+                outside.follows = outside.follows.saturating_sub(INTERVAL);
+            }
+            self.read_outside(id, interval.take_if(|_| is_awaited).unwrap_or_default());
         }
         self.scheduler.timers.retain(|(_, timer)| *timer != Timer::Outside);
         if !self.objects.outside.is_empty() {

@@ -50,7 +50,13 @@ pub(super) fn below<'p>(path: &'p [u8], folder: &[u8]) -> Option<&'p [u8]> {
 impl Processes {
     /// The real path for one that the current program names. `None` if it is the same.
     pub(super) fn real_path(&mut self, given: &[u8]) -> Result<Option<Vec<u8>>, Halt> {
-        if let Some(real) = self.host().and_then(|host| host.real_path(given)).or(self.files.temporary_path(given)) {
+        if self.is_compiled_cache(given) {
+            return Err(Fails(libc::ENOENT));
+        }
+        let mounted = self.host().and_then(|host| host.real_path(given));
+        if let Some(real) =
+            mounted.or_else(|| self.files.temporary_path(given)).or_else(|| self.in_working_folder(given))
+        {
             return Ok(Some(real));
         }
         let Ok(given) = str::from_utf8(given) else { return Ok(None) };
@@ -82,6 +88,10 @@ impl Processes {
         let (seconds, memory) = ((self.page.boot() + self.now) / 1_000_000_000, MEMORY >> 10);
         Some(match given {
             "/proc/cpuinfo" => "processor\t: 0\nmodel name\t: simulated\ncpu MHz\t\t: 1000\n\n".to_owned(),
+            "/proc/diskstats" => String::new(),
+            "/proc/net/dev" => format!("Inter-| Receive | Transmit\n face |\n    lo:{}\n", " 0".repeat(16)),
+            // These tables have only their heading.
+            "/proc/net/tcp" | "/proc/net/udp" | "/proc/net/unix" => "  sl  local_address rem_address   st\n".to_owned(),
             "/proc/loadavg" => "0.00 0.00 0.00 1/1 1\n".to_owned(),
             "/proc/meminfo" => {
                 let sizes = [("MemTotal", memory), ("MemFree", memory / 2), ("MemAvailable", memory / 2)];
@@ -126,6 +136,7 @@ impl Processes {
         if let Some((thread, rest)) = entry.strip_prefix("task/").and_then(|rest| rest.split_once('/')) {
             (id, entry) = (thread.parse().ok()?, rest);
         }
+        let (user, group) = if entry == "status" && !self.is_sealed() { self.visible_ids() } else { (0, 0) };
         let thread = self.threads.get(id)?;
         let (process, name) = (&self.processes[&thread.process], &thread.name);
         let real = format!("/proc/{}/task/{}/{entry}", process.leader.0, thread.tracee.0);
@@ -143,10 +154,23 @@ impl Processes {
                     "{id} ({name}) S {parent} {group} {session} 0 -1 0 0 0 0 0 0 0 0 0 20 0 {threads} 0 0 67108864 16384{rest}\n"
                 )
             }
+            "io" => ["rchar", "wchar", "syscr", "syscw", "read_bytes", "write_bytes"]
+                .map(|name| format!("{name}: 0\n"))
+                .concat(),
+            "smaps_rollup" => "Rss: 65536 kB\nPss: 65536 kB\nPrivate_Dirty: 65536 kB\nSwap: 0 kB\n".to_owned(),
+            "task" | "task/" => {
+                let own = self.threads.iter().filter(|(_, other)| other.process == thread.process);
+                return self.files.generate_list("task", own.map(|(id, _)| id)).ok();
+            }
+            // The other lines have the real mount and inode.
+            _ if entry.starts_with("fdinfo/") => {
+                std::fs::read_to_string(real).ok()?.split_inclusive('\n').take(2).collect()
+            }
             "statm" => "16384 16384 0 0 0 0 0\n".to_owned(),
             "status" => format!(
                 "Name:\t{name}\nState:\tS (sleeping)\nTgid:\t{}\nPid:\t{id}\nPPid:\t{parent}\nTracerPid:\t0\nVmSize:\t65536 kB\n\
-                 VmHWM:\t65536 kB\nVmRSS:\t65536 kB\nThreads:\t{threads}\n",
+                 VmHWM:\t65536 kB\nVmRSS:\t65536 kB\nThreads:\t{threads}\nUid:\t{user}\t{user}\t{user}\t{user}\n\
+                 Gid:\t{group}\t{group}\t{group}\t{group}\nvoluntary_ctxt_switches:\t0\nnonvoluntary_ctxt_switches:\t0\n",
                 thread.process
             ),
             _ => return OF_A_PROCESS.contains(&entry.split('/').next()?).then(|| real.into_bytes()),

@@ -5,7 +5,8 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 use tribunal_contract::{SortedMap, SortedSet};
 
 use super::Processes;
-use super::objects::Address;
+use super::calls::FileId;
+use super::objects::{Address, Binding, Kind, Name};
 use crate::Host;
 
 #[derive(Default)]
@@ -39,8 +40,31 @@ impl Processes {
     }
 
     /// The key under which the current thread binds an address.
-    pub(super) fn binding(&mut self, is_datagram: bool, address: &Address) -> (bool, Address, Option<Host>) {
-        (is_datagram, address.key(), self.host_of_ports().filter(|_| matches!(address, Address::Inet(_))))
+    pub(super) fn binding(&mut self, is_datagram: bool, address: &Address) -> Binding {
+        match address {
+            Address::Inet(address) => (is_datagram, Name::Port(address.port()), self.host_of_ports()),
+            Address::Unix(name) => {
+                let real = self.real_path(name).ok().flatten().unwrap_or_else(|| name.clone());
+                let file = std::fs::metadata(self.seen_from_here(libc::AT_FDCWD as u64, &real))
+                    .ok()
+                    .filter(|_| !name.is_empty());
+                (
+                    is_datagram,
+                    file.map_or_else(|| Name::Abstract(name.clone()), |file| Name::File(FileId::of(&file))),
+                    None,
+                )
+            }
+        }
+    }
+
+    /// Which of the sockets that share a name gets what is sent to an address. Equal ones take turns.
+    pub(super) fn receiver(&self, sockets: &[u64], to: &Address) -> u64 {
+        let rank = |id: &&u64| match &self.objects[**id].kind {
+            Kind::Endpoint(one) => (one.backlog.is_some(), one.local.as_ref() == Some(to)),
+            _ => (false, false),
+        };
+        let in_turn = sockets.iter().cycle().skip(self.objects.ports as usize % sockets.len()).take(sockets.len());
+        *in_turn.max_by_key(rank).expect("a name has a socket")
     }
 
     /// The socket that the current thread reaches at an address, and its host. `localhost` leads to another host if the own one
@@ -55,7 +79,7 @@ impl Processes {
             }
             _ => true,
         };
-        all.map(|((.., host), socket)| (*host, *socket))
+        all.map(|((.., host), sockets)| (*host, self.receiver(sockets, address)))
             .filter(|(host, _)| is_meant(host))
             .min_by_key(|(host, _)| *host != own)
     }

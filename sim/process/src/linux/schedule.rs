@@ -14,8 +14,8 @@ use tribunal_contract::{SortedSet, Time};
 use tribunal_sim::Seed;
 
 use super::calls::{Call, Halt, Reply, lookup, word};
+use super::spinning::Examined;
 use super::tracee::{Affinity, Stop};
-use super::watchdog::Stuck;
 use super::{Draws, Id, Processes};
 use crate::{Event, Unsupported};
 
@@ -37,6 +37,14 @@ const FREE_CALLS: (u64, u64) = (50_000, 1_000);
 const LONGEST_REST: u64 = 10_000_000;
 /// The calls without progress before the first rest.
 const PATIENCE: u32 = 8;
+/// The number of those after which the verdict has a note. They take a second.
+const NOTED_RESTS: u32 = PATIENCE + 112;
+/// Programs time a loop, and double it until it takes a microsecond. So after this many clock readings in a row, the next one takes
+/// time. That costs a stop, and happens only so often for a thread.
+const UNTIMED_READINGS: u64 = 12;
+const TIMED_READINGS: u32 = 64;
+/// The thread of a JVM that stops all others, as for a garbage collection. It sleeps only while it waits for one of them.
+const STOPS_THE_JVM: &str = "VM Thread";
 
 /// What is due at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -141,6 +149,7 @@ impl Processes {
             }
             let place = runnable[self.scheduler.draws.below(runnable.len() as u64) as usize];
             self.current = self.scheduler.ready.remove(place);
+            self.watchdog.count_anew();
             match self.turn(end) {
                 Ok(()) => self.scheduler.ready.push(self.current),
                 Err(Halt::Unsupported(why)) => return Err(Unsupported(why)),
@@ -197,7 +206,7 @@ impl Processes {
                 let may_be_waiting =
                     thread.free_calls >= FREE_CALLS.0 && thread.free_calls.is_multiple_of(FREE_CALLS.1);
                 thread.idle_calls = thread.idle_calls.saturating_add(may_be_waiting.into());
-                if (!is_free || may_be_waiting) && self.is_preempted(end) {
+                if (!is_free || may_be_waiting || thread.pace.must_rest()) && self.is_preempted(end) {
                     return Ok(());
                 }
             }
@@ -205,7 +214,9 @@ impl Processes {
             if self.process().is_stopped {
                 return Ok(());
             }
-            self.run_to_call()?;
+            if !self.run_to_call()? {
+                return Ok(());
+            }
         }
     }
 
@@ -215,11 +226,37 @@ impl Processes {
         let (id, thread) = (self.current, self.thread());
         let rest =
             thread.idle_calls.checked_sub(PATIENCE).map(|doublings| (CALL << doublings.min(20)).min(LONGEST_REST));
-        if let Some(until) = self.take_delay().or(rest.map(|rest| self.now + rest)) {
-            self.thread().held_until = until;
-            self.scheduler.timers.insert((until, Timer::Hold(id)));
+        let rest = rest.max(thread.pace.take_rest());
+        if thread.idle_calls == NOTED_RESTS && !self.is_sealed() {
+            self.note_on_time("kept finding nothing to do, and was given 10 ms for each call");
+        }
+        if let Some(until) = self.take_delay() {
+            self.thread().delayed_until = until;
+        }
+        if let until = self.thread().delayed_until.max(self.now + rest.unwrap_or(0))
+            && until > self.now
+        {
+            self.hold_until(until);
         }
         self.now >= end || !self.may_run(id) || self.scheduler.draws.below(PREEMPTS) == 0
+    }
+
+    pub(super) fn hold_until(&mut self, until: u64) {
+        self.thread().held_until = until;
+        self.scheduler.timers.insert((until, Timer::Hold(self.current)));
+    }
+
+    /// The current thread sleeps or yields. If its whole JVM waits for a delayed thread, that one goes on to its next call.
+    pub(super) fn let_jvm_reach_safepoint(&mut self) {
+        let (now, process) = (self.now, self.thread().process);
+        if self.thread().name == STOPS_THE_JVM {
+            let delayed = self.threads.values_mut().filter(|one| one.process == process && one.delayed_until > now);
+            delayed.for_each(|thread| thread.held_until = now);
+        }
+    }
+
+    fn has_timed_readings(&mut self) -> bool {
+        self.thread().timed_readings < TIMED_READINGS && !self.is_sealed()
     }
 
     fn is_to_be_delayed(&mut self) -> bool {
@@ -240,44 +277,79 @@ impl Processes {
         Some(self.tree().delay.take()?.until)
     }
 
-    /// Resumes the current thread until it enters its next system call.
-    fn run_to_call(&mut self) -> Result<(), Halt> {
+    /// Resumes the current thread until it enters its next system call. False if it must rest before.
+    fn run_to_call(&mut self) -> Result<bool, Halt> {
         let mut readings = CALL - 1 - self.fraction();
         if self.is_to_be_delayed() {
             readings = readings.min(self.scheduler.draws.below(4));
+        } else if self.has_timed_readings() {
+            readings = readings.min(UNTIMED_READINGS);
         }
         let (tracee, wall_offset) = (self.thread().tracee, self.tree().wall_offset);
         self.page.set_clock(self.now + self.fraction(), wall_offset, readings as i64);
         self.page.set_thread(self.current);
-        self.watchdog.watch(tracee);
-        let stop = self.run_through_signals();
-        self.watchdog.rest();
-        let stop = stop?;
+        let stop = self.run_through_signals()?;
         match self.page.clock().0.saturating_sub(self.now) {
             fraction @ ..CALL => self.read = (self.now, fraction),
             taken => self.charge(whole(taken)),
         }
-        if stop != Stop::Entered {
-            return Err(self.lost());
+        match stop {
+            Some(Stop::Entered) => {}
+            Some(_) => return Err(self.lost()),
+            None => return Ok(false),
         }
-        self.thread().call = Some(Call::new(tracee.registers().map_err(|_| self.lost())?));
-        Ok(())
+        let call = Call::new(tracee.registers().map_err(|_| self.lost())?, self.now);
+        // A computation also asks for memory, and Python's threads take turns through a futex.
+        let number = call.registers.number();
+        let is_for_memory = matches!(
+            number,
+            libc::SYS_brk
+                | libc::SYS_madvise
+                | libc::SYS_mmap
+                | libc::SYS_mprotect
+                | libc::SYS_mremap
+                | libc::SYS_munmap
+        );
+        if !is_for_memory {
+            self.watchdog.count_anew();
+        }
+        let thread = self.thread();
+        thread.spin.computes.take_if(|_| !is_for_memory && !matches!(number, libc::SYS_futex | libc::SYS_rt_sigreturn));
+        (thread.call, thread.spin.waits) = (Some(call), None);
+        Ok(true)
     }
 
-    /// Resumes the current thread until it stops for another reason than a signal.
-    fn run_through_signals(&mut self) -> Result<Stop, Halt> {
-        let (tracee, mut signal) = (self.thread().tracee, 0);
+    /// Resumes the current thread until it stops for another reason than a signal. `None` if it must rest before.
+    fn run_through_signals(&mut self) -> Result<Option<Stop>, Halt> {
+        let (limit, thread, mut signal, mut overdue) = (self.spin_limit(), self.thread(), 0, None);
+        let (tracee, spins) = (thread.tracee, thread.spin.waits.filter(|_| thread.delivering.is_none()));
+        let mut examined = spins.map(|(_, length)| self.look_for_loop(length)).transpose()?;
         loop {
-            match self.may_fail_read() {
-                true => tracee.resume_to_call(signal),
-                false => tracee.resume(signal),
-            }
-            signal = match tracee.wait() {
-                Stop::Returned => self.review_read().map(|()| 0)?,
-                Stop::Signalled(libc::SIGSEGV) if self.read_counter()? => 0,
-                Stop::Signalled(number) => self.on_signal(number)?,
-                stop => return Ok(stop),
+            let stop = match examined.take() {
+                Some(Examined::Rests) => return Ok(None),
+                Some(Examined::Stopped(stop)) => stop,
+                Some(Examined::GoesOn) | None => {
+                    self.watchdog.watch(tracee, overdue.is_none().then_some(limit));
+                    match self.may_fail_read() {
+                        true => tracee.resume_to_call(signal),
+                        false => tracee.resume(signal),
+                    }
+                    tracee.wait()
+                }
             };
+            (overdue, signal) = (self.watchdog.rest().or(overdue), 0);
+            match stop {
+                Stop::Returned => self.review_read()?,
+                // The watchdog's signal would interrupt the call, so the thread takes it first.
+                Stop::Entered if overdue.is_some() => tracee
+                    .registers()
+                    .and_then(|entry| tracee.set_registers(&entry.before_call()))
+                    .map_err(|_| self.lost())?,
+                Stop::Signalled(libc::SIGSTOP) => examined = overdue.take().map(|why| self.examine(why)).transpose()?,
+                Stop::Signalled(libc::SIGSEGV) if self.read_counter()? => {}
+                Stop::Signalled(number) => signal = self.on_signal(number)?,
+                stop => return Ok(Some(stop)),
+            }
         }
     }
 
@@ -307,10 +379,17 @@ impl Processes {
 
     /// The time for a reading by a system call. The thread may be waiting in a loop for time to pass.
     pub(super) fn read_time(&mut self) -> u64 {
-        if self.fraction() == CALL - 1 {
+        let are_many = self.fraction() == CALL - 1;
+        if are_many {
             self.charge(MANY_READINGS);
+        } else if self.has_timed_readings() {
+            self.thread().timed_readings += 1;
+            self.charge(2 * CALL);
         }
-        self.thread().idle_calls = self.thread().idle_calls.saturating_add(1);
+        match self.is_sealed() {
+            true => self.thread().idle_calls = self.thread().idle_calls.saturating_add(1),
+            false => self.add_to_pace(if are_many { super::pace::MANY_READINGS } else { 1 }),
+        }
         self.now + self.fraction()
     }
 
@@ -318,12 +397,8 @@ impl Processes {
     pub(super) fn lost(&mut self) -> Halt {
         let thread = self.describe_thread(self.current);
         let call = self.thread().call.as_ref().and_then(|call| lookup(call.registers.number())).map(|(name, _)| name);
-        Halt::Unsupported(match (self.watchdog.stuck(), call) {
-            (Some(Stuck::Spinning), _) => format!(
-                "{thread} has run for {:?} of processor time without a system call, and no other thread can run meanwhile",
-                self.settings.spin_limit
-            ),
-            (Some(Stuck::Blocked), Some(call)) => {
+        Halt::Unsupported(match (self.watchdog.has_killed(), call) {
+            (true, Some(call)) => {
                 format!("{thread} waits in `{call}` for something outside the simulation")
             }
             _ => format!("{thread} was killed from outside the simulation, perhaps for lack of memory"),

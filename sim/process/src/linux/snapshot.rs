@@ -39,10 +39,10 @@ struct Snapshot {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Region {
-    start: u64,
-    length: u64,
-    access: i32,
+pub(super) struct Region {
+    pub(super) start: u64,
+    pub(super) length: u64,
+    pub(super) access: i32,
     /// The file with its contents, and their position there. A relative path is within the snapshot. `None` for zeros.
     source: Option<(PathBuf, u64)>,
 }
@@ -76,7 +76,7 @@ fn read(folder: &Path) -> io::Result<Snapshot> {
 }
 
 /// The memory of a process, each region with whether it is shared. Linux's own pages and the shared page are left out.
-fn regions(Tracee(id): Tracee) -> io::Result<Vec<(Region, bool)>> {
+pub(super) fn regions(Tracee(id): Tracee) -> io::Result<Vec<(Region, bool)>> {
     let parse = |line: &str| {
         let [range, mode, offset, _, _, name] = Vec::from_iter(line.splitn(6, ' '))[..] else { return None };
         let (number, (start, end), name) =

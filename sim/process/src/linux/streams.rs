@@ -6,7 +6,7 @@ use tribunal_contract::Span;
 use tribunal_sim::streams::TcpTimeouts;
 
 use super::Processes;
-use super::objects::{self, Address, Peer};
+use super::objects::{self, Address, Name, Peer};
 use crate::{Disconnect, Host, Socket, SocketState, Tree};
 
 impl Processes {
@@ -21,20 +21,19 @@ impl Processes {
     }
 
     /// The socket of a program that listens at a port.
-    fn listener(&mut self, host: Option<Host>, port: u16) -> Option<u64> {
-        let bound =
-            *self.objects.bound.get(&(false, Address::Inet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, port)), host))?;
+    fn listener(&mut self, host: Option<Host>, at: SocketAddrV4) -> Option<u64> {
+        let bound = self.receiver(self.objects.bound.get(&(false, Name::Port(at.port()), host))?, &Address::Inet(at));
         self.objects.endpoint(bound)?.backlog.as_ref().map(|_| bound)
     }
 
     /// Whether a program listens at a port.
     pub fn is_listening(&mut self, port: u16) -> bool {
-        self.listener(None, port).is_some()
+        self.listener(None, SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)).is_some()
     }
 
     /// Connects the caller to the program that listens at a port.
     pub fn connect_to(&mut self, port: u16) -> Option<Socket> {
-        let listener = self.listener(None, port)?;
+        let listener = self.listener(None, SocketAddrV4::new(Ipv4Addr::LOCALHOST, port))?;
         let [own, source] =
             [port, self.next_port()].map(|port| Address::Inet(SocketAddrV4::new(Ipv4Addr::LOCALHOST, port)));
         self.add_to_backlog(listener, (own, Some(source)), Peer::Remote(Vec::new())).map(Socket)
@@ -103,7 +102,7 @@ impl Processes {
         // Servers may admit only `localhost`, so a connection to that name also comes from it.
         let from = self.trees[caller.tree.0].host.filter(|_| !Address::Inet(own).is_local());
         source.set_ip(*from.and_then(|from| self.routes.of_hosts.get(&from)).unwrap_or(&Ipv4Addr::LOCALHOST));
-        let listener = self.listener(Some(host), own.port())?;
+        let listener = self.listener(Some(host), own)?;
         let accepted =
             self.add_to_backlog(listener, (Address::Inet(own), Some(Address::Inet(source))), Peer::Remote(Vec::new()))?;
         self.objects.endpoint(accepted)?.options = self.objects.endpoint(listener)?.options.clone();

@@ -47,7 +47,7 @@ pub(super) enum Stop {
 #[derive(serde::Serialize, serde::Deserialize)]
 pub(super) struct Context(
     [u64; size_of::<libc::user_regs_struct>() / 8],
-    [[u64; 8]; size_of::<libc::user_fpregs_struct>() / 64],
+    pub(super) [[u64; 8]; size_of::<libc::user_fpregs_struct>() / 64],
     u64,
 );
 
@@ -131,7 +131,17 @@ impl Tracee {
     pub(super) fn set_context(self, Context(general, floating, blocked): &Context) -> io::Result<()> {
         self.set(libc::PTRACE_SETREGS as _, 0, general)?;
         self.set(libc::PTRACE_SETFPREGS as _, 0, floating)?;
-        self.set(libc::PTRACE_SETSIGMASK as _, size_of::<u64>(), blocked)
+        self.block_signals(*blocked)
+    }
+
+    pub(super) fn block_signals(self, blocked: u64) -> io::Result<()> {
+        self.set(libc::PTRACE_SETSIGMASK as _, size_of::<u64>(), &blocked)
+    }
+
+    /// Lets it run for one instruction.
+    pub(super) fn step(self) -> Stop {
+        _ = self.request(libc::PTRACE_SINGLESTEP as _, 0, 0);
+        self.wait()
     }
 
     /// Lets it run from these registers, through a system call and up to the trap after it. Returns the call's result.

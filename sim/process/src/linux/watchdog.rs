@@ -1,77 +1,104 @@
-//! Ends a turn that would never end: its thread spins without a system call, or waits in a real one.
+//! Ends a turn that would never end: its thread spins or computes without a system call, or waits in a real one.
 
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::tracee::Tracee;
 
-const INTERVAL: Duration = Duration::from_millis(250);
+/// The time between two looks, and the same for a run in which a thread is known to spin.
+const INTERVAL: Duration = Duration::from_millis(25);
+const SHORT_INTERVAL: Duration = Duration::from_millis(1);
 /// The time for which a call that was passed on may sleep. A slow disk does not count, because its waits are uninterruptible.
 const BLOCKED_LIMIT: Duration = Duration::from_secs(5);
 
+/// Why the watchdog has sent SIGSTOP to the thread that runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stuck {
-    Spinning = 1,
-    Blocked = 2,
+pub(super) enum Overdue {
+    /// It has made no system call in so many looks.
+    MaySpin(u32),
+    /// It has used up its processor time.
+    Computes,
 }
 
 #[derive(Default)]
-struct Shared {
-    /// The number of the present wait in the upper half, and the thread that runs in the lower. 0 if none runs.
-    running: AtomicU64,
-    stuck: AtomicU8,
+struct Watched {
+    /// The thread that runs, and the processor time that it may use. One without such a time is in a system call.
+    running: Option<(Tracee, Option<Duration>)>,
+    /// The looks since the count last began, the thread's processor time at the second, and the time for which it has slept.
+    looks: u32,
+    used_before: Option<Duration>,
+    slept: Duration,
+    overdue: Option<Overdue>,
+    has_killed: bool,
+    has_spinning_thread: bool,
+}
+
+impl Watched {
+    fn look(&mut self, interval: Duration) -> Option<()> {
+        let (tracee, limit) = self.running.filter(|_| self.overdue.is_none())?;
+        self.looks += 1;
+        let (sleeps, used) = (self.looks > 1).then(|| state_of(tracee))??;
+        self.slept = if sleeps { self.slept + interval } else { Duration::ZERO };
+        if self.slept >= BLOCKED_LIMIT {
+            self.has_killed = true;
+            tracee.signal(libc::SIGKILL);
+        }
+        self.overdue = match used.saturating_sub(*self.used_before.get_or_insert(used)) >= limit? {
+            true => Some(Overdue::Computes),
+            false => [4, 16, 64, 256].contains(&self.looks).then_some(Overdue::MaySpin(self.looks)),
+        };
+        self.overdue.map(|_| tracee.signal(libc::SIGSTOP))
+    }
 }
 
 /// Its thread ends soon after it is dropped.
-pub(super) struct Watchdog {
-    shared: Arc<Shared>,
-    waits: u32,
-}
+pub(super) struct Watchdog(Arc<Mutex<Watched>>);
 
 impl Watchdog {
-    /// The limit counts processor time, so the machine's load does not matter.
-    pub(super) fn start(spin_limit: Duration) -> std::io::Result<Watchdog> {
-        let shared = Arc::<Shared>::default();
-        let watched = Arc::downgrade(&shared);
+    pub(super) fn start() -> std::io::Result<Watchdog> {
+        let shared = Arc::<Mutex<Watched>>::default();
+        let (weak, mut interval) = (Arc::downgrade(&shared), INTERVAL);
         std::thread::Builder::new().name("watchdog".into()).spawn(move || {
-            let (mut seen, mut used_before, mut slept) = (0, None, Duration::ZERO);
             loop {
-                std::thread::sleep(INTERVAL);
-                let Some(shared) = watched.upgrade() else { return };
-                let running = shared.running.load(Ordering::Relaxed);
-                if std::mem::replace(&mut seen, running) != running || running == 0 {
-                    (used_before, slept) = (None, Duration::ZERO);
-                    continue;
-                }
-                let tracee = Tracee(running as i32);
-                let Some((sleeps, used)) = state_of(tracee) else { continue };
-                slept = if sleeps { slept + INTERVAL } else { Duration::ZERO };
-                let stuck = match used.saturating_sub(*used_before.get_or_insert(used)) {
-                    used if used >= spin_limit => Stuck::Spinning,
-                    _ if slept >= BLOCKED_LIMIT => Stuck::Blocked,
-                    _ => continue,
-                };
-                shared.stuck.store(stuck as u8, Ordering::SeqCst);
-                tracee.signal(libc::SIGKILL);
+                std::thread::sleep(interval);
+                let Some(own) = weak.upgrade().map(Watchdog) else { return };
+                let mut watched = own.watched();
+                watched.look(interval);
+                interval = if watched.has_spinning_thread && watched.looks < 4 { SHORT_INTERVAL } else { INTERVAL };
             }
         })?;
-        Ok(Watchdog { shared, waits: 0 })
+        Ok(Watchdog(shared))
     }
 
-    /// Watches a thread until [`Watchdog::rest`].
-    pub(super) fn watch(&mut self, tracee: Tracee) {
-        self.waits = self.waits.wrapping_add(1);
-        self.shared.running.store(u64::from(self.waits) << 32 | tracee.0 as u64, Ordering::Relaxed);
+    fn watched(&self) -> MutexGuard<'_, Watched> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn rest(&self) {
-        self.shared.running.store(0, Ordering::Relaxed);
+    /// Watches a thread until [`Watchdog::rest`]. The limit counts processor time, so the machine's load does not matter.
+    pub(super) fn watch(&self, tracee: Tracee, limit: Option<Duration>) {
+        self.watched().running = Some((tracee, limit));
     }
 
-    /// Why it has killed a thread, if it has.
-    pub(super) fn stuck(&self) -> Option<Stuck> {
-        [Stuck::Spinning, Stuck::Blocked].into_iter().find(|why| *why as u8 == self.shared.stuck.load(Ordering::SeqCst))
+    /// Lets the limit count from now.
+    pub(super) fn count_anew(&self) {
+        let mut watched = self.watched();
+        (watched.looks, watched.used_before, watched.slept) = (0, None, Duration::ZERO);
+    }
+
+    /// Returns why it has sent SIGSTOP since the last call, if it has.
+    pub(super) fn rest(&self) -> Option<Overdue> {
+        let mut watched = self.watched();
+        watched.running = None;
+        watched.overdue.take()
+    }
+
+    pub(super) fn look_often(&self) {
+        self.watched().has_spinning_thread = true;
+    }
+
+    /// Whether it has killed a thread that waited in a real call.
+    pub(super) fn has_killed(&self) -> bool {
+        self.watched().has_killed
     }
 }
 

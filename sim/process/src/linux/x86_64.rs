@@ -13,6 +13,17 @@ const CALL_LENGTH: u64 = 2;
 pub(super) const EPOLL_EVENT: usize = 12;
 /// The code segment of a 64-bit program.
 const CODE_SEGMENT: u64 = 0x33;
+/// The flags that arithmetic sets.
+const STATUS_FLAGS: u64 = 0x8d5;
+
+/// The address of a thread's next instruction, and the general registers that a loop can change.
+pub(super) type LoopState = [u64; 18];
+
+/// Whether single-stepping leaves the instruction that begins so as it is. `syscall` and `pushf` would see the trap flag, and
+/// `int3` raises the same signal.
+pub(super) fn can_step(code: &[u8]) -> bool {
+    !matches!(code, [0x0f, 0x05, ..] | [0x9c | 0xcc, ..])
+}
 
 #[derive(Clone, Copy)]
 pub(super) struct Registers(pub(super) libc::user_regs_struct);
@@ -37,6 +48,15 @@ impl Registers {
 
     pub(super) fn stack(&self) -> u64 {
         self.0.rsp
+    }
+
+    pub(super) fn loop_state(&self) -> LoopState {
+        let r = &self.0;
+        let flags = r.eflags & STATUS_FLAGS;
+        [
+            r.rip, flags, r.rax, r.rbx, r.rcx, r.rdx, r.rsi, r.rdi, r.rbp, r.rsp, r.r8, r.r9, r.r10, r.r11, r.r12,
+            r.r13, r.r14, r.r15,
+        ]
     }
 
     pub(super) fn is_of_64_bit_program(&self) -> bool {

@@ -18,12 +18,6 @@ fn refused_call_is_named() {
 }
 
 #[test]
-fn spinning_thread_is_named() {
-    let refusal = refusal_of("$PROGRAM spin");
-    assert!(refusal.contains("(spinner)") && refusal.contains("without a system call"), "{refusal}");
-}
-
-#[test]
 fn outside_server_is_noted() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();

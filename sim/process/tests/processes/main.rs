@@ -1,9 +1,11 @@
 //! Real programs under the simulation. They need `sh`, coreutils and `cc`.
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
+mod calls;
 mod disks;
 mod faults;
 mod limits;
 mod programs;
 mod run;
 mod snapshots;
+mod time;

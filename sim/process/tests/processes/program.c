@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <netdb.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -56,10 +57,23 @@ static int prepare_and_wait(const char *program, char *word) {
     return printf("%s %s %s\n", word, magic, after.tv_sec > before.tv_sec ? "later" : "earlier") < 0;
 }
 
-static void *spin(void *unused) {
+static void *compute(void *unused) {
     pthread_setname_np(pthread_self(), "spinner");
-    for (volatile int go = 1; go;) {}
+    // Only memory changes, and no register.
+    for (long count = 0;;) __sync_fetch_and_add(&count, 256);
     return unused;
+}
+
+static void *set_later(void *flag) {
+    sleep(1);
+    *(volatile int *)flag = 1;
+    return NULL;
+}
+
+static long now(void) {
+    struct timespec time;
+    clock_gettime(CLOCK_MONOTONIC, &time);
+    return time.tv_sec * 1000000000 + time.tv_nsec;
 }
 
 static struct sockaddr_in address_of(const char *host, const char *port) {
@@ -90,9 +104,23 @@ int main(int argc, char **argv) {
     if (!strcmp(argv[1], "threads")) {
         for (int i = 0; i < 3; i++) pthread_create(&threads[i], NULL, count, &"abc"[i]);
         for (int i = 0; i < 3; i++) pthread_join(threads[i], NULL);
-    } else if (!strcmp(argv[1], "exec") || !strcmp(argv[1], "spin")) {
-        pthread_create(threads, NULL, strcmp(argv[1], "spin") ? replace_program : spin, NULL);
+    } else if (!strcmp(argv[1], "exec") || !strcmp(argv[1], "compute")) {
+        pthread_create(threads, NULL, strcmp(argv[1], "compute") ? replace_program : compute, NULL);
         pause();
+    } else if (!strcmp(argv[1], "spin-until-set")) {
+        volatile int flag = 0;
+        pthread_create(threads, NULL, set_later, (void *)&flag);
+        while (!flag) {}
+    } else if (!strcmp(argv[1], "poll")) {
+        for (int left = atoi(argv[2]); left > 0; left--) poll(NULL, 0, 0);
+    } else if (!strcmp(argv[1], "calibrate")) {
+        for (long rounds = 16; rounds < 1 << 24; rounds *= 2) {
+            long start = now();
+            for (volatile long i = 0; i < rounds; i++) {}
+            if (now() - start > 1000) return puts("measured") < 0;
+        }
+    } else if (!strcmp(argv[1], "sleep-until")) {
+        clock_nanosleep(CLOCK_REALTIME, TIMER_ABSTIME, &(struct timespec){atoi(argv[2])}, NULL);
     } else if (!strcmp(argv[1], "ask")) {
         return ask(address_of(argv[2], argv[3]), argv[4]);
     } else if (!strcmp(argv[1], "echo")) {

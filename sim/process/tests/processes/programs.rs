@@ -1,6 +1,6 @@
 //! What programs do without faults.
 
-use crate::run::{Run, output_of};
+use crate::run::{Run, on_both, output_of};
 
 #[test]
 fn one_seed_gives_one_run() {
@@ -25,41 +25,46 @@ fn sleeps_take_simulated_time() {
 
 #[test]
 fn pipes_carry_more_than_their_buffer() {
-    assert_eq!(output_of("seq 100000 | tail -n 1; yes | head -n 1"), "100000\ny\n");
+    assert_eq!(on_both("seq 100000 | tail -n 1; yes | head -n 1"), "100000\ny\n");
 }
 
 #[test]
 fn fifo_connects_two_processes() {
-    assert_eq!(output_of("cd $TMPDIR; mkfifo f; cat f & echo a > f; wait; echo b > f & cat f"), "a\nb\n");
+    assert_eq!(on_both("cd $TMPDIR; mkfifo f; cat f & echo a > f; wait; echo b > f & cat f"), "a\nb\n");
 }
 
 #[test]
 fn watcher_sees_a_changed_file() {
-    let script = "cd $TMPDIR; touch log; tail -s 100 -f log & sleep 1; echo new >> log; sleep 1; kill $!";
-    assert_eq!(output_of(script), "new\n");
+    let script = "cd $TMPDIR; touch log; tail -s 100 -f log > seen & sleep 1; echo new >> log; until [ -s seen ]; do sleep 0.1; done; kill $!; cat seen";
+    assert_eq!(on_both(script), "new\n");
+    assert_eq!(output_of(&format!("{script}; date +%s")), "new\n1\n");
 }
 
 #[test]
 fn parent_learns_how_children_end() {
     let script = "exec 2> /dev/null; sh -c 'exit 3'; echo $?; sleep 9 & kill -KILL $!; wait $!; echo $?";
-    assert_eq!(output_of(script), "3\n137\n");
+    assert_eq!(on_both(script), "3\n137\n");
 }
 
 #[test]
 fn second_thread_replaces_the_program() {
-    assert_eq!(output_of("$PROGRAM exec"), "replaced\n");
+    assert_eq!(on_both("$PROGRAM exec"), "replaced\n");
 }
 
 #[test]
 fn signal_handler_interrupts_a_wait() {
     let script = "trap 'date +%s' USR1; (sleep 2; kill -USR1 $$; sleep 9) & wait; echo $?";
     assert_eq!(output_of(script), "2\n138\n");
+    assert_eq!(
+        on_both("trap 'echo handled' USR1; (sleep 1; kill -USR1 $$; sleep 1) & wait; echo $?"),
+        "handled\n138\n"
+    );
 }
 
 #[test]
 fn stopped_process_waits_for_sigcont() {
     let script = "sh -c 'kill -STOP $$; echo second' & sleep 1; echo first; kill -CONT $!; wait";
-    assert_eq!(output_of(script), "first\nsecond\n");
+    assert_eq!(on_both(script), "first\nsecond\n");
 }
 
 #[test]
@@ -92,7 +97,7 @@ fn looking_at_more_files_takes_no_more_time() {
 #[test]
 fn a_loop_that_waits_for_a_file_lets_time_pass() {
     assert_eq!(
-        output_of("(sleep 0.02; touch $TMPDIR/done) & until [ -e $TMPDIR/done ]; do :; done; echo seen"),
+        on_both("(sleep 0.02; touch $TMPDIR/done) & until [ -e $TMPDIR/done ]; do :; done; echo seen"),
         "seen\n"
     );
 }
@@ -100,7 +105,7 @@ fn a_loop_that_waits_for_a_file_lets_time_pass() {
 /// Rust's standard library makes this call to find out whether `statx` exists.
 #[test]
 fn a_stat_without_a_path_fails() {
-    assert_eq!(output_of("$PROGRAM stat-nothing"), "Bad address\n");
+    assert_eq!(on_both("$PROGRAM stat-nothing"), "Bad address\n");
 }
 
 #[test]
@@ -108,4 +113,22 @@ fn each_thread_gets_its_own_id_when_asking_no_longer_stops_it() {
     let mut run = Run::on_host("$PROGRAM thread-ids");
     run.finish();
     assert_eq!(run.output, "0 1 0 ");
+}
+
+#[test]
+fn new_files_in_tmp_stay_for_the_user_and_not_for_the_next_run() {
+    let name = tempfile::TempDir::new_in("/tmp").unwrap();
+    let folder = name.path().display();
+    std::fs::remove_dir(&name).unwrap();
+    let run = |file: &str| {
+        let run =
+            Run::finished(1, &format!("mkdir -p {folder}/a; touch {folder}/a/{file}; ls {folder}*/a; mktemp -p /tmp"));
+        assert_eq!(run.processes.keep_files_in_tmp(), [""; 0]);
+        let (seen, temporary) = run.output.trim().rsplit_once('\n').unwrap();
+        assert!(!std::fs::exists(temporary).unwrap());
+        seen.to_owned()
+    };
+    assert_eq!([run("first"), run("second")], ["first", "second"]);
+    std::fs::write(name.path().join("a/own"), "").unwrap();
+    assert_eq!(run("third"), "first\nown\nsecond\nthird");
 }

@@ -1,4 +1,4 @@
-//! A shell script under the simulation, in which `$PROGRAM` is the compiled `program.c`.
+//! A shell script under the simulation, in which `$PROGRAM` and `$CALLS` are the compiled `program.c` and `calls.c`.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
@@ -13,15 +13,25 @@ use tribunal_sim::{DiskConfig, Fault, Seed};
 pub const SECOND: u64 = 1_000_000_000;
 pub const REMOTE: &str = "198.18.0.1:9092";
 
-static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| {
-    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/processes/program.c");
+static PROGRAM: LazyLock<PathBuf> = LazyLock::new(|| compile("program"));
+static CALLS: LazyLock<PathBuf> = LazyLock::new(|| compile("calls"));
+
+fn compile(name: &str) -> PathBuf {
+    let source = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/processes/{name}.c"));
     // Another test process may be running the last version.
     let folder = TempDir::new_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
-    let (new, program) = (folder.path().join("program"), Path::new(env!("CARGO_TARGET_TMPDIR")).join("simulated"));
+    let (new, program) =
+        (folder.path().join("program"), Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("simulated-{name}")));
     assert!(Command::new("cc").args(["-w", "-pthread", "-o"]).args([&new, &source]).status().unwrap().success());
     std::fs::rename(new, &program).unwrap();
     program
-});
+}
+
+fn shell(script: &str) -> Command {
+    let mut command = Command::new("sh");
+    command.args(["-c", script]).env("PROGRAM", &*PROGRAM).env("CALLS", &*CALLS).env("LC_ALL", "C");
+    command
+}
 
 pub struct Run {
     pub processes: Processes,
@@ -54,8 +64,7 @@ impl Run {
     }
 
     fn new(seed: u64, script: &str, has_host: bool, is_for_snapshot: bool) -> Run {
-        let (folder, mut command) = (TempDir::new().unwrap(), Command::new("sh"));
-        command.args(["-c", script]).env("PROGRAM", &*PROGRAM).env("LC_ALL", "C");
+        let (folder, mut command) = (TempDir::new().unwrap(), shell(script));
         let mut settings = Settings::new(Seed(seed), folder.path().into());
         settings.hosts.push(("broker1".into(), [198, 18, 0, 1].into()));
         settings.remote.push(REMOTE.parse().unwrap());
@@ -107,4 +116,12 @@ impl Run {
 
 pub fn output_of(script: &str) -> String {
     Run::finished(1, script).output
+}
+
+/// The output of a script, which must be the same on Linux itself.
+pub fn on_both(script: &str) -> String {
+    let (folder, simulated) = (TempDir::new().unwrap(), output_of(script));
+    let native = shell(script).env("TMPDIR", folder.path()).output().unwrap();
+    assert_eq!(simulated, String::from_utf8_lossy(&native.stdout), "the simulation and Linux differ");
+    simulated
 }

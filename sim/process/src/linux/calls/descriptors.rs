@@ -8,7 +8,7 @@ use libc::{EAGAIN, EBADF, EINVAL, O_CLOEXEC, O_NONBLOCK};
 use super::Halt::{self, Fails};
 use super::{Buffer, FileId, LONGEST, Reply, Timeout, int, set, total, word};
 use crate::linux::Processes;
-use crate::linux::objects::{Descriptor, Endpoint, Family, Kind, PIPE_BUFFER, Peer};
+use crate::linux::objects::{Descriptor, Endpoint, Family, Kind, Peer};
 
 /// The nanoseconds between two attempts to take a lock on a file.
 const LOCK_RETRY: u64 = 1_000_000;
@@ -153,7 +153,16 @@ impl Processes {
                 self.objects[id].is_nonblocking = argument as i32 & O_NONBLOCK != 0;
                 Ok(0)
             }
-            (libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ, Some(_)) => Ok(PIPE_BUFFER as u64),
+            (libc::F_GETPIPE_SZ, Some(_)) => Ok(self.endpoint_of(fd)?.1.send_buffer as u64),
+            (libc::F_SETPIPE_SZ, Some(id)) => {
+                let size = (argument as u32 as usize).next_power_of_two().max(libc::PIPE_BUF);
+                let other = if let Peer::Local(peer) = self.endpoint_of(fd)?.1.peer { peer } else { id };
+                for end in [id, other] {
+                    self.objects.endpoint(end).into_iter().for_each(|endpoint| endpoint.send_buffer = size);
+                    self.changed(end);
+                }
+                Ok(size as u64)
+            }
             _ => self.pass(),
         };
         self.free(reply)

@@ -4,7 +4,7 @@ use std::fs;
 use std::io;
 
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::os::unix::fs::{FileTypeExt, chown};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, chown};
 use std::path::{Path, PathBuf};
 
 use libc::{O_CREAT, O_DIRECTORY, O_TMPFILE};
@@ -15,8 +15,9 @@ use super::metadata::Inodes;
 use super::{Arguments, Buffer, FileId, Reply};
 use crate::linux::objects::Kind;
 use crate::linux::paths::{below, path};
+use crate::linux::system_tmp::{SystemTmp, TMP};
 use crate::linux::{Id, Processes};
-use crate::{Settings, TEMPORARY};
+use crate::{Settings, TEMPORARY, WORKING};
 
 /// Each run has its own, because runs with one seed give their semaphores the same random names.
 const SHARED_MEMORY: &str = "/dev/shm";
@@ -24,13 +25,16 @@ const SHARED_MEMORY: &str = "/dev/shm";
 pub(in crate::linux) struct Files {
     /// The real folder that programs see as [`TEMPORARY`].
     temporary: Vec<u8>,
-    /// The real folder for their own names in `/tmp`, and for generated files.
+    /// The real folder for generated files.
     private: Vec<u8>,
     /// The real folder that they see as [`SHARED_MEMORY`].
     shared: Vec<u8>,
     pub(super) shared_id: FileId,
-    /// The beginnings of those names. Runs with one seed choose the same random names, and must not meet there.
-    private_names: Vec<Vec<u8>>,
+    pub(in crate::linux) tmp: SystemTmp,
+    /// The real folder that they see as [`WORKING`], if any.
+    pub(in crate::linux) working: Option<Vec<u8>>,
+    /// The user and the group of this process.
+    pub(super) owner: (u32, u32),
     pub(in crate::linux) inodes: Inodes,
     /// Whether the run has made a FIFO. Until then, no file needs a look before it is opened.
     has_fifos: bool,
@@ -44,12 +48,15 @@ impl Files {
         let private = temporary.join(".tribunal");
         let shared = private.join(".shm");
         fs::create_dir_all(&shared)?;
+        let working = std::env::current_dir().ok().filter(|folder| settings.is_portable && folder.parent().is_some());
         Ok(Files {
+            tmp: SystemTmp::new(private.join("tmp"), settings.private_names.clone())?,
+            working: working.map(|folder| folder.into_os_string().into_vec()),
+            owner: fs::metadata(&shared).map(|folder| (folder.uid(), folder.gid()))?,
             temporary: temporary.into_os_string().into_vec(),
             private: private.into_os_string().into_vec(),
             shared_id: FileId::of(&fs::metadata(&shared)?),
             shared: shared.into_os_string().into_vec(),
-            private_names: settings.private_names.iter().map(|name| name.clone().into_bytes()).collect(),
             inodes: Inodes::new(
                 made.duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_nanos() as u64,
                 settings.is_for_snapshot,
@@ -60,7 +67,7 @@ impl Files {
     }
 
     pub(super) fn give_to(&self, user: u32) -> io::Result<()> {
-        [&self.temporary, &self.private, &self.shared]
+        [&self.temporary, &self.private, &self.shared, &self.tmp.own]
             .into_iter()
             .try_for_each(|own| chown(path(own), Some(user), None))
     }
@@ -84,25 +91,17 @@ impl Files {
         if let Some(rest) = below(given, SHARED_MEMORY.as_bytes()) {
             return Some([&self.shared, rest].concat());
         }
-        let name = given.strip_prefix(b"/tmp/")?;
-        self.private_names.iter().any(|start| name.starts_with(start)).then(|| [&self.private[..], b"/", name].concat())
+        self.tmp.real_path(given)
     }
 
     /// The path that programs see for a real one.
     pub(in crate::linux) fn visible_path(&self, real: &[u8]) -> Vec<u8> {
-        let folders = [(&self.shared, SHARED_MEMORY), (&self.private, "/tmp"), (&self.temporary, TEMPORARY)];
-        let visible =
-            folders.into_iter().find_map(|(folder, name)| Some([name.as_bytes(), below(real, folder)?].concat()));
+        let folders = [(&self.shared, SHARED_MEMORY), (&self.tmp.own, TMP), (&self.temporary, TEMPORARY)];
+        let visible = folders
+            .into_iter()
+            .chain(self.working.as_ref().map(|folder| (folder, WORKING)))
+            .find_map(|(folder, name)| Some([name.as_bytes(), below(real, folder)?].concat()));
         visible.unwrap_or_else(|| real.to_vec())
-    }
-
-    /// Keeps a new name in `/tmp` to the run, if it is a random one. Other files there are the user's to read afterwards.
-    fn note_creation(&mut self, given: &[u8], is_for_owner_only: bool) {
-        let Some(name) = given.strip_prefix(b"/tmp/").filter(|name| !name.contains(&b'/')) else { return };
-        let has_number = name.windows(8).any(|part| part.iter().all(u8::is_ascii_hexdigit));
-        if (is_for_owner_only || has_number) && self.temporary_path(given).is_none() && !path(given).exists() {
-            self.private_names.push(name.to_vec());
-        }
     }
 
     /// Writes a file that stands for another. Returns its path.
@@ -115,9 +114,9 @@ impl Files {
         Some(file)
     }
 
-    /// Makes a folder that stands for `/proc` in a listing. Returns its path.
-    fn generate_process_list(&mut self, ids: impl Iterator<Item = Id>) -> io::Result<Vec<u8>> {
-        let folder = [&self.private[..], b"/.proc"].concat();
+    /// Makes a folder that stands for `/proc` or `/proc/PID/task` in a listing. Returns its path.
+    pub(in crate::linux) fn generate_list(&mut self, name: &str, ids: impl Iterator<Item = Id>) -> io::Result<Vec<u8>> {
+        let folder = [&self.private[..], b"/.", name.as_bytes()].concat();
         _ = fs::remove_dir_all(path(&folder));
         for new in std::iter::once(path(&folder)).chain(ids.map(|id| path(&folder).join(id.to_string()))) {
             fs::create_dir(&new)?;
@@ -140,7 +139,24 @@ impl Processes {
         let given = self.thread().tracee.read_string(address).ok_or(Fails(libc::EFAULT))?;
         self.call().subject.clone_from(&given);
         self.call().is_free = true;
-        Ok(given)
+        self.files.tmp.is_entered |= matches!(&given[..], b"/tmp" | b"/tmp/" | b"tmp");
+        if !self.files.tmp.is_entered || given.first().is_none_or(|first| *first == b'/') {
+            return Ok(given);
+        }
+        let registers = self.call().registers;
+        let folder =
+            match (registers.number(), registers.arguments().iter().position(|argument| *argument == address)) {
+                (libc::SYS_symlink | libc::SYS_symlinkat, Some(0)) | (_, None) => return Ok(given),
+                (libc::SYS_inotify_add_watch | libc::SYS_link | libc::SYS_rename | libc::SYS_symlink, _)
+                | (_, Some(0)) => libc::AT_FDCWD as u64,
+                (_, Some(place)) => registers.arguments()[place - 1],
+            };
+        Ok(if self.is_tmp(folder) { [b"/tmp/", &given[..]].concat() } else { given })
+    }
+
+    pub(super) fn is_tmp(&mut self, folder: u64) -> bool {
+        self.files.tmp.is_entered
+            && fs::read_link(self.seen_from_here(folder, &[])).is_ok_and(|real| real == Path::new(TMP))
     }
 
     /// The address of the real path for a given one, which is at `address`, and that path.
@@ -204,17 +220,26 @@ impl Processes {
 
     pub(in crate::linux) fn open(&mut self, folder: u64, address: u64, flags: i32, mode: u64) -> Reply {
         let given = self.load_path(address)?;
-        if let Some(object) = self.named_object(&given) {
+        if flags & O_CREAT != 0 && flags & libc::O_EXCL != 0 {
+            self.files.tmp.note_exclusive_creation(&given, mode);
+        }
+        if given.rsplit(|byte| *byte == b'/').next().is_some_and(|name| name.starts_with(b"libtsan.so.")) {
+            return Err(self.unsupported("loads ThreadSanitizer"));
+        }
+        let (mut address, real) = self.translate((address, given.clone()), 0)?;
+        // Images of servers link their log files to `/dev/stdout`.
+        let linked = |p: &mut Processes| {
+            let writes = flags & libc::O_ACCMODE != libc::O_RDONLY && !p.is_sealed();
+            let target = writes.then(|| fs::read_link(p.seen_from_here(folder, &real)).ok())??;
+            p.named_object(target.as_os_str().as_bytes())
+        };
+        if let Some(object) = self.named_object(&given).or_else(|| linked(self)) {
             self.objects[object].references += 1;
             return self.open_existing(object, flags);
         }
-        if flags & O_CREAT != 0 {
-            self.files.note_creation(&given, flags & libc::O_EXCL != 0 && mode & 0o77 == 0);
-        }
-        let (mut address, real) = self.translate((address, given.clone()), 0)?;
         if matches!(&given[..], b"/proc" | b"/proc/") && flags & O_DIRECTORY != 0 {
             let running = self.processes.iter().filter(|(_, process)| process.status.is_none()).map(|(id, _)| *id);
-            address = self.page.put(0, &self.files.generate_process_list(running)?);
+            address = self.page.put(0, &self.files.generate_list("proc", running)?);
         }
         let mut is_new = flags & O_TMPFILE == O_TMPFILE;
         if flags & O_CREAT != 0 || self.files.has_fifos && flags & (libc::O_PATH | O_DIRECTORY) == 0 {
@@ -264,7 +289,7 @@ impl Processes {
 
     pub(in crate::linux) fn mkdir(&mut self, folder: u64, address: u64, mode: u64) -> Reply {
         let given = self.load_path(address)?;
-        self.files.note_creation(&given, mode & 0o77 == 0);
+        self.files.tmp.note_exclusive_creation(&given, mode);
         let (address, real) = self.translate((address, given), 0)?;
         let whole = self.path_on_disk(folder, &real);
         self.open_on_disk(whole, O_CREAT | libc::O_EXCL, (libc::SYS_mkdirat, [folder, address, mode, 0, 0, 0]))?;

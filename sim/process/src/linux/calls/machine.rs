@@ -46,7 +46,18 @@ impl Processes {
         self.store_if_given(to, &[used, 0, 0, 0]).map(|_| ticks(self.page.boot() + self.now))
     }
 
+    /// Fails unless a call about scheduling names its own thread or one that exists.
+    pub(super) fn check_id(&self, id: u64) -> Reply {
+        if id as i32 == 0 || id as i32 > 0 && self.threads.contains(id as i32) {
+            Ok(0)
+        } else {
+            Err(super::Fails(libc::ESRCH))
+        }
+    }
+
     pub(in crate::linux) fn getcpu(&mut self, results: [u64; 2]) -> Reply {
+        // .NET times its loops after this call, at any point of a thread's life.
+        self.thread().timed_readings = 0;
         for address in results.into_iter().filter(|address| *address != 0) {
             self.store_bytes(address, &[0; 4])?;
         }

@@ -24,9 +24,12 @@ impl Processes {
         let (tree, family, timeout) = (endpoint.tree, endpoint.family, endpoint.timeout(libc::SO_SNDTIMEO));
         match (std::mem::take(&mut endpoint.error), &endpoint.peer) {
             _ if family == (Family::Pipe { is_writer: false }) => return Err(Fails(EBADF)),
-            _ if endpoint.datagrams.is_some() => return self.send_datagram(id, buffers, to),
+            (0, _) if endpoint.datagrams.is_some() => return self.send_datagram(id, buffers, to),
             (0, Peer::None) => return Err(Fails(ENOTCONN)),
             (0, Peer::Connecting) => return self.wait_on(id, flags, timeout),
+            (0, _) if !endpoint.is_shut && std::mem::take(&mut endpoint.takes_a_last_write) => {
+                return Ok(total(buffers) as u64);
+            }
             (0, peer) if endpoint.is_shut || matches!(peer, Peer::Gone) => {
                 if flags & libc::MSG_NOSIGNAL == 0 {
                     self.signal_thread(self.current, Signal::from_outside(libc::SIGPIPE));
@@ -39,7 +42,13 @@ impl Processes {
         let (length, mut written) = (total(buffers), self.call().progress as usize);
         while written < length {
             let Kind::Endpoint(endpoint) = &self.objects[id].kind else { break };
-            let (space, is_atomic) = (self.objects.space(endpoint), family != Family::Inet && length <= libc::PIPE_BUF);
+            let (space, is_atomic) = (
+                self.objects.space(endpoint),
+                family != Family::Inet && length <= libc::PIPE_BUF || endpoint.keeps_messages,
+            );
+            if endpoint.keeps_messages && length > endpoint.send_buffer {
+                return Err(Fails(libc::EMSGSIZE));
+            }
             if space == 0 || is_atomic && space < length {
                 self.call().progress = written as u64;
                 return match self.wait_on(id, flags, timeout) {
@@ -55,7 +64,10 @@ impl Processes {
                     self.hand_over_descriptors(peer);
                     self.receive(Socket(peer), &bytes);
                 }
-                &mut Peer::Output(output) => self.announce(Event::Printed(tree, output, Time(self.now), bytes)),
+                &mut Peer::Output(output) => {
+                    self.call().has_printed = true;
+                    self.announce(Event::Printed(tree, output, Time(self.now), bytes));
+                }
                 Peer::Remote(_) => self.send_to_caller(id, &bytes)?,
                 Peer::Outside(outside) => outside.send(&bytes).map_err(|_| Fails(libc::ECONNRESET))?,
                 _ => return Err(Fails(EBADF)),
@@ -74,27 +86,32 @@ impl Processes {
         Ok(())
     }
 
-    /// Emulates the form in which a server sends a part of a file to a client. `offset` is the address of the position.
+    /// `offset` is the address of the position, or 0 for that of the descriptor.
     pub(in crate::linux) fn sendfile(&mut self, to: u64, from: u64, offset: u64, count: u64) -> Reply {
-        let socket = self.simulated(to as i32).filter(|id| self.objects[*id].is_nonblocking && offset != 0);
-        let (id, space) = match socket.map(|id| (id, &self.objects[id].kind)) {
-            Some((id, Kind::Endpoint(endpoint))) if matches!(endpoint.peer, Peer::Remote(_)) => {
-                (id, self.objects.space(endpoint))
-            }
-            Some((_, Kind::Endpoint(endpoint))) if matches!(endpoint.peer, Peer::Gone) => {
-                return self.send(to as i32, &[], 0, (0, 0));
-            }
+        // The call has two descriptors, so the one that it has waited for must not stand for both.
+        self.call().held.take().into_iter().for_each(|socket| self.release(socket));
+        let space = match (self.simulated(from as i32), self.simulated(to as i32).map(|id| &self.objects[id].kind)) {
+            (None, Some(Kind::Endpoint(endpoint))) => self.objects.space(endpoint),
             _ => return self.copy_between_files(to, from),
         };
-        if space == 0 {
-            return Err(Fails(libc::EAGAIN));
+        let position = match offset {
+            0 => self.offset_and_flags(from as i32).ok_or(Fails(EBADF))?.0,
+            _ => word(&self.load(offset, 8)?, 0),
+        };
+        if space > 0 {
+            self.attempt_read(from as i32)?;
         }
-        self.attempt_read(from as i32)?;
-        let (position, mut bytes) = (super::word(&self.load(offset, 8)?, 0), vec![0; space.min(count as usize)]);
+        let mut bytes = vec![0; space.max(1).min(count as usize)];
         let length = File::open(self.seen_from_here(from, &[]))?.read_at(&mut bytes, position)?;
-        self.send_to_caller(id, &bytes[..length])?;
-        self.thread().idle_calls = 0;
-        self.store(offset, &[position + length as u64]).map(|_| length as u64)
+        bytes.truncate(length);
+        self.call().staged = Some(bytes);
+        let sent = self.send(to as i32, &[(0, length as u64)], 0, (0, 0))?;
+        match offset {
+            0 => self.inject(libc::SYS_lseek, [from, position + sent, 0, 0, 0, 0])?,
+            _ => self.store(offset, &[position + sent])?,
+        };
+        self.call().is_free = false;
+        Ok(sent)
     }
 
     fn send_datagram(&mut self, id: u64, buffers: &[Buffer], to: Buffer) -> Reply {
@@ -115,6 +132,12 @@ impl Processes {
             }
             (_, Some(Address::Inet(server))) => {
                 self.notes.insert(format!("UDP datagrams to {server}, which is outside the run, were dropped"));
+                if let Some(endpoint) =
+                    self.objects.endpoint(id).filter(|own| own.remote.is_some() && server.ip().is_loopback())
+                {
+                    endpoint.error = libc::ECONNREFUSED;
+                    self.changed(id);
+                }
                 return Ok(length);
             }
             (_, Some(Address::Unix(_))) => return Err(Fails(libc::ENOENT)),
@@ -131,21 +154,55 @@ impl Processes {
     }
 
     pub(in crate::linux) fn recv(&mut self, fd: i32, buffers: &[Buffer], flags: i32, from: (u64, u64)) -> Reply {
+        let endpoint = self.endpoint_of(fd)?.1;
+        if flags & (libc::MSG_WAITALL | MSG_PEEK) != libc::MSG_WAITALL
+            || endpoint.keeps_messages
+            || endpoint.datagrams.is_some()
+        {
+            return self.receive_some(fd, buffers, flags, from);
+        }
+        loop {
+            let (received, mut skipped) = (self.call().progress, self.call().progress);
+            let rest = Vec::from_iter(buffers.iter().map(|&(address, length)| {
+                let start = skipped.min(length);
+                skipped -= start;
+                (address + start, length - start)
+            }));
+            if total(&rest) == 0 || !self.call().passed.is_empty() {
+                return Ok(received);
+            }
+            match self.receive_some(fd, &rest, flags & !libc::MSG_WAITALL, from) {
+                Ok(more @ 1..) => self.call().progress += more,
+                Ok(0) | Err(Fails(_)) if received > 0 => return Ok(received),
+                reply => return reply,
+            }
+        }
+    }
+
+    fn receive_some(&mut self, fd: i32, buffers: &[Buffer], flags: i32, from: (u64, u64)) -> Reply {
         let (id, endpoint) = self.endpoint_of(fd)?;
         let (timeout, family, peeks) = (endpoint.timeout(libc::SO_RCVTIMEO), endpoint.family, flags & MSG_PEEK != 0);
         if let Some(datagrams) = &mut endpoint.datagrams {
             let Some((source, bytes)) = (if peeks { datagrams.front().cloned() } else { datagrams.pop_front() }) else {
-                return self.wait_on(id, flags, timeout);
+                return match std::mem::take(&mut endpoint.error) {
+                    0 => self.wait_on(id, flags, timeout),
+                    error => Err(Fails(error)),
+                };
             };
             match family {
                 Family::Netlink => self.store_with_length(from, &NETLINK_ADDRESS)?,
                 _ => self.store_address(from, source.as_ref())?,
             };
             let stored = self.scatter(buffers, &bytes)?;
+            self.call().is_truncated = stored < bytes.len() as u64;
             return Ok(if flags & libc::MSG_TRUNC != 0 { bytes.len() as u64 } else { stored });
         }
         let wanted = total(buffers);
-        let least = if flags & libc::MSG_WAITALL != 0 { wanted.min(SOCKET_BUFFER) } else { wanted.min(1) };
+        let least = if flags & libc::MSG_WAITALL != 0 && !endpoint.keeps_messages {
+            wanted.min(SOCKET_BUFFER)
+        } else {
+            wanted.min(1)
+        };
         match &endpoint.peer {
             _ if family == (Family::Pipe { is_writer: true }) => return Err(Fails(EBADF)),
             // A FIFO that has had no writer yet.
@@ -159,18 +216,19 @@ impl Processes {
         }
         // One call receives at most one group of descriptors.
         let waiting = endpoint.received.len();
-        let length = endpoint.passed.get(1).map_or(waiting, |(place, _)| *place).min(wanted);
+        let whole = endpoint.passed.get(1).map_or(waiting, |(place, _)| *place);
+        let length = if endpoint.keeps_messages { whole } else { whole.min(wanted) };
         let bytes = endpoint.received.make_contiguous()[..length].to_vec();
         let passed = if peeks { Vec::new() } else { endpoint.consume(length) };
         // Only a writer that may have found no space is told, because each change wakes an edge-triggered epoll.
         if let Peer::Local(peer) = endpoint.peer
-            && waiting + libc::PIPE_BUF > endpoint.send_buffer
+            && (waiting + libc::PIPE_BUF > endpoint.send_buffer || endpoint.keeps_messages)
         {
             self.changed(peer);
         } else if endpoint.is_watched && waiting >= SOCKET_BUFFER && endpoint.received.len() < SOCKET_BUFFER {
             self.events.push(Event::Sent(Socket(id)));
         }
-        self.call().passed = passed;
+        (self.call().passed, self.call().is_truncated) = (passed, length > wanted);
         let thread = self.thread();
         thread.idle_calls = if length > 0 { 0 } else { thread.idle_calls + 1 };
         self.store_address(from, None)?;
@@ -199,7 +257,8 @@ impl Processes {
         let length = self.recv(fd, &buffers, flags, (word(&header, 0), field(offset_of!(msghdr, msg_namelen))))?;
         let used = self.give_descriptors(control_of(&header), flags)?;
         self.store(field(offset_of!(msghdr, msg_controllen)), &[used])?;
-        let flags = if self.call().passed.is_empty() { 0 } else { libc::MSG_CTRUNC };
+        let flags = if self.call().passed.is_empty() { 0 } else { libc::MSG_CTRUNC }
+            | if self.call().is_truncated { libc::MSG_TRUNC } else { 0 };
         self.store_bytes(field(offset_of!(msghdr, msg_flags)), &flags.to_ne_bytes())?;
         Ok(length)
     }

@@ -34,6 +34,8 @@ struct Inode {
     number: u64,
     /// The wall clock at its last change. `None` until that is known.
     modified: Option<u64>,
+    /// The time of its last access, if a program has set that.
+    accessed: Option<u64>,
 }
 
 pub(in crate::linux) struct Inodes {
@@ -51,7 +53,7 @@ impl Inodes {
     fn get(&mut self, file: FileId) -> &mut Inode {
         self.all.entry(file).or_insert_with(|| {
             self.last += 1;
-            Inode { number: self.last, modified: None }
+            Inode { number: self.last, modified: None, accessed: None }
         })
     }
 
@@ -84,10 +86,35 @@ impl Processes {
 
     /// A call that sets the times of the file whose path is at this place and address.
     pub(in crate::linux) fn set_times(&mut self, folder: u64, (place, address): (usize, u64)) -> Reply {
-        self.pass_with_paths(&[place])?;
         let (_, real) = self.load_real_path(address, 0)?;
-        if let Ok(file) = fs::metadata(self.seen_from_here(folder, &real)) {
-            self.files.inodes.get(FileId::of(&file)).modified = None;
+        let (name, now) = (self.seen_from_here(folder, &real), self.wall_clock());
+        // The call may be for a link itself.
+        let look = || {
+            [
+                fs::metadata(&name).ok(),
+                fs::symlink_metadata(&name).ok().filter(|file| file.is_symlink() && address != 0),
+            ]
+        };
+        let times = |file: &Metadata| {
+            [(file.atime(), file.atime_nsec()), (file.mtime(), file.mtime_nsec()), (file.ctime(), file.ctime_nsec())]
+                .map(|(seconds, nanos)| (seconds.max(0) as u64).saturating_mul(SECOND).saturating_add(nanos as u64))
+        };
+        let before = look();
+        self.pass_with_paths(&[place])?;
+        for (old, file) in before.into_iter().zip(look()).filter_map(|(old, new)| old.zip(new)) {
+            let (old, [accessed, modified, changed]) = (times(&old), times(&file));
+            // Linux puts the real time into all three, where the program gives none.
+            let set = |time: u64, old: u64| match () {
+                () if time == changed => (!file.is_symlink()).then_some(now),
+                () => (time != old).then_some(time),
+            };
+            let inode = self.files.inodes.get(FileId::of(&file));
+            inode.modified = set(modified, old[1]).or(inode.modified);
+            if modified != changed {
+                inode.accessed = set(accessed, old[0]).or(inode.accessed);
+            } else {
+                inode.accessed = None;
+            }
         }
         Ok(0)
     }
@@ -157,6 +184,9 @@ impl Processes {
         for field in [offset_of!(stat, st_atime), offset_of!(stat, st_mtime), offset_of!(stat, st_ctime)] {
             set(&mut status, field, time.as_flattened());
         }
+        if let Some(accessed) = inode.accessed {
+            set(&mut status, offset_of!(stat, st_atime), split(accessed, 1).map(u64::to_ne_bytes).as_flattened());
+        }
         set(&mut status, offset_of!(stat, st_blocks), blocks.to_ne_bytes());
         // MariaDB takes a file on the device of `/dev/shm` for persistent memory, and does not sync it.
         if file == self.files.shared_id {
@@ -164,6 +194,8 @@ impl Processes {
         }
         let owner = self.visible_user(super::int(&status, offset_of!(stat, st_uid)) as u32);
         set(&mut status, offset_of!(stat, st_uid), owner.to_ne_bytes());
+        let group = self.visible_group(super::int(&status, offset_of!(stat, st_gid)) as u32);
+        set(&mut status, offset_of!(stat, st_gid), group.to_ne_bytes());
         status
     }
 
@@ -187,11 +219,29 @@ impl Processes {
         self.store(to + offset_of!(statfs64, f_blocks) as u64, &[blocks, blocks / 2, blocks / 2, 1 << 24, 1 << 23])
     }
 
+    /// The run's own entries of `/tmp` follow the user's, one for each call.
+    fn list_own_entry_of_tmp(&mut self, fd: u64, to: u64) -> Reply {
+        let listing = self.object_of(fd as i32).unwrap_or_default();
+        let own = self.files.tmp.own_entries();
+        let last = self.files.tmp.listed.remove(&listing).unwrap_or_default();
+        let Some(entry) = own.into_iter().find(|entry| *entry > last) else { return Ok(0) };
+        let (name, start) =
+            (entry.file_name().unwrap_or_default().as_encoded_bytes(), offset_of!(libc::dirent64, d_name));
+        let length = (start + name.len() + 1).next_multiple_of(8);
+        let mut bytes = vec![0; length];
+        set(&mut bytes, 0, self.files.inodes.get(FileId::of(&fs::symlink_metadata(&entry)?)).number.to_ne_bytes());
+        set(&mut bytes, offset_of!(libc::dirent64, d_reclen), (length as u16).to_ne_bytes());
+        set(&mut bytes, start, name);
+        self.files.tmp.listed.insert(listing, entry);
+        self.store_bytes(to, &bytes).map(|_| length as u64)
+    }
+
     /// Sorts the names that one call returns.
     pub(in crate::linux) fn list_folder(&mut self, fd: u64, to: u64) -> Reply {
         const LENGTH: usize = offset_of!(libc::dirent64, d_reclen);
         const NAME: usize = offset_of!(libc::dirent64, d_name);
-        let length @ 1.. = self.pass()? else { return Ok(0) };
+        let is_tmp = self.is_tmp(fd);
+        let length @ 1.. = self.pass()? else { return if is_tmp { self.list_own_entry_of_tmp(fd, to) } else { Ok(0) } };
         let folder = fs::metadata(self.seen_from_here(fd, &[])).map_or(FileId(0, 0), |folder| FileId::of(&folder));
         let (bytes, mut entries, mut at) = (self.load(to, length)?, Vec::new(), 0);
         while let Some(&[low, high]) = bytes.get(at + LENGTH..at + LENGTH + 2) {
@@ -201,12 +251,15 @@ impl Processes {
         }
         // glibc continues after the position of the last entry.
         let positions = Vec::from_iter(entries.iter().map(|(_, entry)| word(entry, 8)));
-        if fs::metadata(".").is_ok_and(|working| FileId::of(&working) == folder) {
-            let is_listed = |(name, _): &(&[u8], &[u8])| !(self.settings.is_unlisted)(&path(name));
-            // An empty result would end the listing.
-            if entries.iter().any(is_listed) {
-                entries.retain(is_listed);
-            }
+        let is_working = fs::metadata(".").is_ok_and(|working| FileId::of(&working) == folder);
+        let is_listed = |(name, _): &(&[u8], &[u8])| {
+            !(is_working && (self.settings.is_unlisted)(&path(name))
+                || is_tmp && self.files.tmp.hides(name)
+                || self.settings.is_portable && *name == b"__pycache__")
+        };
+        // An empty result would end the listing.
+        if entries.iter().any(is_listed) {
+            entries.retain(is_listed);
         }
         let positions = &positions[positions.len() - entries.len()..];
         entries.sort_unstable();

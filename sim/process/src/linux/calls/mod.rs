@@ -3,6 +3,7 @@
 //! A call that cannot complete returns [`Halt::Waits`], and is made again from its start whenever its thread is woken.
 
 mod descriptors;
+mod exits;
 mod fifos;
 mod files;
 mod futex;
@@ -37,6 +38,7 @@ pub(super) use self::time::{IntervalTimer, Timeout};
 use self::treatments::Treatment;
 pub(super) use self::treatments::lookup;
 use super::Processes;
+use super::pace::{Done, Target};
 use super::tracee::Stop;
 use super::x86_64::Registers;
 
@@ -80,6 +82,15 @@ pub(super) struct Call {
     /// Whether it takes no simulated time.
     is_free: bool,
     has_waited: bool,
+    began: u64,
+    /// Whether it has written to the output of its command.
+    has_printed: bool,
+    /// Whether the message that it has received was longer than its buffers.
+    is_truncated: bool,
+    /// Whether its timeout ends at a time of the wall clock, which a fault may move.
+    follows_wall_clock: bool,
+    /// The bytes that it sends in place of some from the program's memory.
+    staged: Option<Vec<u8>>,
     /// Whether it is an `epoll_wait` that has found no event.
     is_empty_poll: bool,
     /// The end of its timeout, once that is computed.
@@ -104,13 +115,18 @@ pub(super) struct Call {
 }
 
 impl Call {
-    pub(super) fn new(registers: Registers) -> Call {
+    pub(super) fn new(registers: Registers, began: u64) -> Call {
         Call {
             registers,
             returned: None,
             is_unchanged: false,
             is_free: false,
             has_waited: false,
+            began,
+            has_printed: false,
+            is_truncated: false,
+            follows_wall_clock: false,
+            staged: None,
             is_empty_poll: false,
             deadline: None,
             progress: 0,
@@ -185,6 +201,13 @@ impl Processes {
         } else if result == -i64::from(libc::EAGAIN) && !call.is_free {
             thread.idle_calls += 1;
         }
+        let target = match () {
+            () if call.has_printed => Target::Output,
+            () if call.is_free => Target::File,
+            () => Target::Other,
+        };
+        let data = call.data.finish();
+        self.count_call(Done { number, result, waited: call.has_waited.then(|| now.0 - call.began), target, data });
         self.release_held(&call);
         if !call.is_unchanged || call.returned != Some(result) {
             tracee.set_registers(&registers).map_err(|_| self.lost())?;
@@ -194,7 +217,7 @@ impl Processes {
                 [] => self.log.describe(&format!("`{name}`")),
                 file => self.log.describe(&format!("`{name}` on {}", String::from_utf8_lossy(file))),
             });
-        self.log.push(now, (description, described), result, call.data.finish());
+        self.log.push(now, (description, described), result, data);
         Ok(call.is_free)
     }
 
@@ -256,7 +279,7 @@ impl Processes {
 
     fn next_stop(&mut self) -> Stop {
         let tracee = self.thread().tracee;
-        self.watchdog.watch(tracee);
+        self.watchdog.watch(tracee, None);
         let stop = tracee.wait();
         self.watchdog.rest();
         stop
@@ -304,6 +327,9 @@ impl Processes {
 
     /// The bytes of some buffers from `skipped` on, up to a number.
     fn gather(&mut self, buffers: &[Buffer], mut skipped: u64, most: usize) -> Result<Vec<u8>, Halt> {
+        if let Some(bytes) = self.call().staged.take() {
+            return Ok(bytes);
+        }
         let mut bytes = Vec::new();
         for &(address, length) in buffers {
             let start = skipped.min(length);

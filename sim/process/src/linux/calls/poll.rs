@@ -13,6 +13,8 @@ use crate::linux::x86_64::EPOLL_EVENT;
 /// An event loop whose timer of 1 ms has done nothing so many times in a row gets the longer timeout. KafkaJS has such a timer
 /// for as long as it runs, which would take most of a run's real time.
 const IDLE_WAKEUPS: u32 = 16;
+/// A program that paces its work with such a timer is left alone for so many of those times.
+const UNCHANGED_WAKEUPS: u32 = 5_000;
 const IDLE_TIMEOUT: Timeout = Timeout::Millis(10);
 
 impl Processes {
@@ -33,6 +35,11 @@ impl Processes {
             return Ok(ready);
         }
         self.wait_with_mask(mask)?;
+        // An event loop also polls between two pieces of ready work. Kafka's loops have no such work.
+        if !self.is_sealed() && !self.call().has_waited && self.deadline(timeout)? == Some(self.now) {
+            self.count_empty_poll();
+            return Ok(0);
+        }
         self.wait_for(timeout)
     }
 
@@ -119,6 +126,18 @@ impl Processes {
         Ok(Interest { events, data: word(&event, EPOLL_EVENT - 8), has_edge: true, reported: 0 })
     }
 
+    fn has_idle_timer(&mut self) -> bool {
+        let is_idle = self.thread().idle_wakeups >= IDLE_WAKEUPS;
+        if !is_idle || self.is_sealed() {
+            return is_idle;
+        }
+        self.thread().all_idle_wakeups += 1;
+        if self.thread().all_idle_wakeups == UNCHANGED_WAKEUPS {
+            self.note_on_time("has a timer of 1 ms that does no I/O, which fired only every 10 ms after its first 5 s");
+        }
+        self.thread().all_idle_wakeups >= UNCHANGED_WAKEUPS
+    }
+
     pub(in crate::linux) fn epoll_wait(
         &mut self,
         fd: i32,
@@ -149,7 +168,7 @@ impl Processes {
             }
         }
         self.store_bytes(to, &all)?;
-        let is_idle = matches!(timeout, Timeout::Millis(1)) && self.thread().idle_wakeups >= IDLE_WAKEUPS;
+        let is_idle = matches!(timeout, Timeout::Millis(1)) && !self.call().has_waited && self.has_idle_timer();
         let reply = self.ready_or_wait(due.len() as u64, if is_idle { IDLE_TIMEOUT } else { timeout }, mask);
         self.call().is_empty_poll = reply == Ok(0);
         reply

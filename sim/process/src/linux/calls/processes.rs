@@ -13,6 +13,7 @@ use super::Halt::{self, Fails};
 use super::signals::CONTINUED;
 use super::{Arguments, Reply, Signal, int};
 use crate::Event;
+use crate::linux::paths::path;
 use crate::linux::tracee::{Stop, Tracee};
 use crate::linux::x86_64::CloneArguments;
 use crate::linux::{Id, Process, Processes, Thread};
@@ -42,6 +43,9 @@ impl Processes {
         let namespaces = libc::CLONE_NEWNET | libc::CLONE_NEWNS | libc::CLONE_NEWPID | libc::CLONE_NEWUSER;
         if has(libc::CLONE_PIDFD) {
             return Err(Fails(libc::EINVAL));
+        }
+        if has(CLONE_VM) && has(libc::CLONE_UNTRACED) && !has(CLONE_THREAD | CLONE_VFORK) {
+            return Err(self.unsupported("starts a tracer, as LeakSanitizer does without ASAN_OPTIONS=detect_leaks=0"));
         }
         if has(namespaces)
             || has(CLONE_THREAD) != has(libc::CLONE_FILES)
@@ -88,9 +92,21 @@ impl Processes {
 
     fn fork_process(&mut self, (parent, id): (Id, Id), leader: Tracee, suspends_parent: bool) {
         let (random, suspends) = (self.process().random.fork(), suspends_parent.then_some(self.current));
-        let (signals, timers, unreported, used) = Default::default();
-        let child =
-            Process { leader, parent, random, suspends, signals, timers, unreported, used, ..self.process().clone() };
+        let (signals, timers, unreported, used, signal_at_parents_end, adopts_orphans, pidfds) = Default::default();
+        let child = Process {
+            leader,
+            parent,
+            random,
+            suspends,
+            signals,
+            timers,
+            unreported,
+            used,
+            signal_at_parents_end,
+            adopts_orphans,
+            pidfds,
+            ..self.process().clone()
+        };
         for descriptor in child.descriptors.values() {
             self.objects[descriptor.object].references += 1;
         }
@@ -100,7 +116,13 @@ impl Processes {
     /// `execve`, whose path is the argument at this place.
     pub(in crate::linux) fn execute(&mut self, place: usize) -> Reply {
         let (id, number) = (self.thread().process, self.call().registers.number());
-        let arguments = self.with_real_paths(&[place])?;
+        let mut arguments = self.call().registers.arguments();
+        let (address, real) = self.load_real_path(arguments[place], 0)?;
+        let is_in_working = |p: &mut Processes| {
+            std::fs::read_link(p.seen_from_here(libc::AT_FDCWD as u64, &[])).ok() == p.files.working.as_ref().map(path)
+        };
+        let relative = self.relative_to_working(&real).filter(|_| place == 0 && is_in_working(self));
+        arguments[place] = relative.map_or(address, |relative| self.page.put(0, &relative));
         let others = Vec::from_iter(self.threads_of(id).into_iter().filter(|other| *other != self.current));
         if !others.is_empty() {
             // The other threads must end first, and must not end for a program that is not there.
@@ -136,7 +158,8 @@ impl Processes {
         })?;
         // The registers are those of the new program.
         self.call().is_unchanged = true;
-        self.thread().clears = 0;
+        (self.thread().clears, self.thread().robust_list) = (0, 0);
+        self.note_executed(&path(real));
         self.process().actions.reset_handlers();
         self.process().segments.clear();
         self.delete_created_timers();
@@ -209,6 +232,7 @@ impl Processes {
         if let Some(call) = &thread.call {
             self.release_held(call);
         }
+        self.release_robust_mutexes(id, &thread);
         thread
     }
 
@@ -218,6 +242,7 @@ impl Processes {
         process.status = Some(status);
         process.timers.clear();
         process.is_stopped = false;
+        let pidfds = std::mem::take(&mut process.pidfds);
         let (leader, parent, tree, suspends) = (process.leader, process.parent, process.tree, process.suspends.take());
         let mut tracees =
             Vec::from_iter(self.threads_of(id).into_iter().map(|thread| self.forget_thread(thread).tracee));
@@ -231,10 +256,8 @@ impl Processes {
         if let Some(parent) = suspends {
             self.wake(parent);
         }
-        self.processes.retain(|_, child| child.parent != id || child.status.is_none());
-        for orphan in self.processes.values_mut().filter(|child| child.parent == id) {
-            orphan.parent = 1;
-        }
+        self.wake_pidfds(pidfds);
+        let signals = self.pass_children_on(id, parent);
         if self.processes.get(&parent).is_none_or(|parent| parent.actions.discards_children()) {
             self.processes.remove(&id);
         }
@@ -242,6 +265,10 @@ impl Processes {
         self.signal_process(parent, Signal::of_child(id, status));
         if self.trees[tree.0].root == id {
             self.announce(Event::Exited(tree, ExitStatus::from_raw(status)));
+        }
+        for (process, signal) in signals {
+            self.wake_process(process);
+            self.signal_process(process, signal);
         }
     }
 
@@ -291,6 +318,7 @@ impl Processes {
         let selected = match kind {
             libc::P_ALL => -1,
             libc::P_PID => id,
+            libc::P_PIDFD => self.process_of_pidfd(id)?,
             libc::P_PGID => id.saturating_neg(),
             _ => return Err(Fails(libc::EINVAL)),
         };
@@ -326,8 +354,20 @@ impl Processes {
                 self.name_thread(self.current, String::from_utf8_lossy(&name[..name.len().min(15)]).into_owned());
                 self.pass()
             }
-            // The first would hide the program's memory from us, and the second concerns the real parent.
-            libc::PR_SET_DUMPABLE | libc::PR_SET_PDEATHSIG => Ok(0),
+            // It would hide the program's memory from us.
+            libc::PR_SET_DUMPABLE => Ok(0),
+            libc::PR_SET_PDEATHSIG => {
+                self.process().signal_at_parents_end = argument as i32;
+                Ok(0)
+            }
+            libc::PR_GET_PDEATHSIG => {
+                let signal = self.process().signal_at_parents_end;
+                self.store_bytes(argument, &signal.to_ne_bytes())
+            }
+            libc::PR_SET_CHILD_SUBREAPER => {
+                self.process().adopts_orphans = argument != 0;
+                self.pass()
+            }
             libc::PR_SET_SECCOMP | libc::PR_SET_TSC => {
                 Err(self.unsupported(&format!("makes the system call `prctl` with option {option}")))
             }

@@ -12,16 +12,9 @@ use crate::{Event, Socket};
 
 const FIRST_PORT: u32 = 32_768;
 const PORTS: u32 = 28_000;
+const CREDENTIALS: (i32, i32) = (SOL_SOCKET, libc::SO_PEERCRED);
 
 impl Address {
-    /// What tells it from other bound addresses.
-    pub(in crate::linux) fn key(&self) -> Address {
-        match self {
-            Address::Inet(address) => Address::Inet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, address.port())),
-            unix => unix.clone(),
-        }
-    }
-
     /// Whether it is a path, or an address of `localhost`.
     pub(in crate::linux) fn is_local(&self) -> bool {
         !matches!(self, Address::Inet(address) if !address.ip().is_loopback() && !address.ip().is_unspecified())
@@ -48,6 +41,38 @@ impl Endpoint {
             Family::Inet => Address::Inet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0)),
             _ => Address::Unix(Vec::new()),
         }
+    }
+
+    fn has_set(&self, name: i32) -> bool {
+        self.options.get(&(SOL_SOCKET, name)).is_some_and(|value| value.iter().any(|byte| *byte != 0))
+    }
+
+    /// Whether it may be bound to an address whose port another socket has.
+    fn can_share(&self, address: &Address, other: &Endpoint) -> bool {
+        let (Address::Inet(own), Some(Address::Inet(taken))) = (address, &other.local) else { return false };
+        let both = |name| self.has_set(name) && other.has_set(name);
+        own != taken && !own.ip().is_unspecified() && !taken.ip().is_unspecified()
+            || both(libc::SO_REUSEPORT)
+            || both(libc::SO_REUSEADDR) && self.datagrams.is_some()
+    }
+
+    /// A `struct tcp_info` with the state and the sizes of segments.
+    fn tcp_info(&self) -> [u8; 104] {
+        const ESTABLISHED: u8 = 1;
+        const SYN_SENT: u8 = 2;
+        const CLOSE: u8 = 7;
+        const CLOSE_WAIT: u8 = 8;
+        const LISTEN: u8 = 10;
+        let mut info = [0; 104];
+        info[0] = match self.peer {
+            _ if self.backlog.is_some() => LISTEN,
+            Peer::Connecting => SYN_SENT,
+            Peer::Gone | Peer::None if !self.takes_a_last_write => CLOSE,
+            _ if self.has_ended => CLOSE_WAIT,
+            _ => ESTABLISHED,
+        };
+        super::set(&mut info, 16, [1_448_u32.to_ne_bytes(); 2].as_flattened());
+        info
     }
 
     /// The limit that `SO_RCVTIMEO` or `SO_SNDTIMEO` sets.
@@ -95,7 +120,17 @@ impl Processes {
             libc::SOCK_DGRAM => Some(Default::default()),
             _ => return Err(Fails(libc::EPERM)),
         };
-        Ok(Endpoint { datagrams, ..Endpoint::new(self.process().tree, family, Peer::None) })
+        let keeps_messages = kind & 0xf == libc::SOCK_SEQPACKET;
+        let mut endpoint =
+            Endpoint { datagrams, keeps_messages, ..Endpoint::new(self.process().tree, family, Peer::None) };
+        // Until it connects, it has the credentials that its peer will get.
+        if family == Family::Unix {
+            let (user, group) = self.visible_ids();
+            endpoint
+                .options
+                .insert(CREDENTIALS, [self.thread().process as u32, user, group].map(u32::to_ne_bytes).concat());
+        }
+        Ok(endpoint)
     }
 
     pub(in crate::linux) fn socket(&mut self, family: i32, kind: i32) -> Reply {
@@ -121,23 +156,23 @@ impl Processes {
     /// Gives a socket an address. Port 0 stands for the next free one.
     fn take_address(&mut self, id: u64, mut address: Address) -> Reply {
         let is_datagram = self.objects.endpoint(id).is_some_and(|endpoint| endpoint.datagrams.is_some());
-        let (.., host) = self.binding(is_datagram, &address);
-        let is_taken =
-            |p: &Processes, address: &Address| p.objects.bound.contains_key(&(is_datagram, address.key(), host));
         if let Address::Inet(any) = address.clone()
             && any.port() == 0
         {
             for _ in 0..PORTS {
                 address = Address::Inet(SocketAddrV4::new(*any.ip(), self.next_port()));
-                if !is_taken(self, &address) {
+                let key = self.binding(is_datagram, &address);
+                if !self.objects.bound.contains_key(&key) {
                     break;
                 }
             }
         }
-        if is_taken(self, &address) {
+        let key = self.binding(is_datagram, &address);
+        let shares = |other: &u64| matches!((&self.objects[id].kind, &self.objects[*other].kind), (Kind::Endpoint(own), Kind::Endpoint(other)) if own.can_share(&address, other));
+        if !self.objects.bound.get(&key).into_iter().flatten().all(shares) {
             return Err(Fails(libc::EADDRINUSE));
         }
-        self.objects.bound.insert((is_datagram, address.key(), host), id);
+        self.objects.bound.entry(key).or_default().push(id);
         if let Some(endpoint) = self.objects.endpoint(id) {
             endpoint.local = Some(address);
         }
@@ -176,7 +211,8 @@ impl Processes {
             made.map_err(|halt| if halt == Fails(libc::EEXIST) { Fails(libc::EADDRINUSE) } else { halt })?;
             let new = self.seen_from_here(libc::AT_FDCWD as u64, &real);
             self.files.inodes.note_new_at(&new);
-            self.objects.bound.retain(|(_, known, _), _| *known != address);
+            let (_, name, _) = self.binding(false, &address);
+            self.objects.bound.retain(|(_, known, _), _| *known != name);
         }
         self.take_address(id, address)
     }
@@ -220,7 +256,15 @@ impl Processes {
                 (endpoint.peer, endpoint.remote) = (Peer::Connecting, Some(Address::Inet(address)));
                 self.announce(Event::Connecting(tree, Socket(id), to));
             }
-            (0, Peer::None, Some(address)) => return self.connect_at_once(id, address),
+            (0, Peer::None, Some(address)) => {
+                let is_in_progress =
+                    matches!(address, Address::Inet(_)) && self.objects[id].is_nonblocking && !self.is_sealed();
+                return self.connect_at_once(id, address).and(if is_in_progress {
+                    Err(Fails(libc::EINPROGRESS))
+                } else {
+                    Ok(0)
+                });
+            }
             (0, Peer::None, None) => return Err(Fails(EINVAL)),
             (0, ..) => return if has_waited { Ok(0) } else { Err(Fails(libc::EISCONN)) },
             (error, ..) => return Err(Fails(error)),
@@ -241,7 +285,15 @@ impl Processes {
             Some(_) if is_datagram => Peer::None,
             Some(bound) => {
                 let accepted = self.add_to_backlog(bound, (address.clone(), source), Peer::Local(id));
-                Peer::Local(accepted.ok_or(Fails(libc::ECONNREFUSED))?)
+                let accepted = accepted.ok_or(Fails(libc::ECONNREFUSED))?;
+                for (from, to) in [(id, accepted), (bound, id)] {
+                    let credentials =
+                        self.objects.endpoint(from).and_then(|one| one.options.get(&CREDENTIALS).cloned());
+                    if let Some((endpoint, credentials)) = self.objects.endpoint(to).zip(credentials) {
+                        endpoint.options.insert(CREDENTIALS, credentials);
+                    }
+                }
+                Peer::Local(accepted)
             }
             None if is_datagram => return Err(Fails(libc::ENOENT)),
             None if self.was_listened_at(&address) => return Err(Fails(libc::ECONNREFUSED)),
@@ -262,9 +314,14 @@ impl Processes {
         (own, remote): (Address, Option<Address>),
         peer: Peer,
     ) -> Option<u64> {
-        let Endpoint { tree, family, .. } = *self.objects.endpoint(listener).filter(|one| one.backlog.is_some())?;
-        let accepted =
-            self.objects.add_endpoint(Endpoint { local: Some(own), remote, ..Endpoint::new(tree, family, peer) });
+        let Endpoint { tree, family, keeps_messages, .. } =
+            *self.objects.endpoint(listener).filter(|one| one.backlog.is_some())?;
+        let accepted = self.objects.add_endpoint(Endpoint {
+            local: Some(own),
+            remote,
+            keeps_messages,
+            ..Endpoint::new(tree, family, peer)
+        });
         self.objects.endpoint(listener)?.backlog.as_mut()?.push_back(accepted);
         self.changed(listener);
         Some(accepted)
@@ -319,7 +376,20 @@ impl Processes {
             _ if let Some(value) = endpoint.options.get(&option).cloned() => return self.store_with_length(to, &value),
             (SOL_SOCKET, libc::SO_LINGER) => return self.store_with_length(to, &[0; 8]),
             (SOL_SOCKET, libc::SO_RCVTIMEO | libc::SO_SNDTIMEO) => return self.store_with_length(to, &[0; 16]),
-            (SOL_SOCKET, libc::SO_PEERCRED) => return Err(Fails(libc::ENOPROTOOPT)),
+            CREDENTIALS => return Err(Fails(libc::ENOPROTOOPT)),
+            (libc::SOL_TCP, libc::TCP_INFO) => {
+                let info = endpoint.tcp_info();
+                let space = int(&self.load(to.1, 4)?, 0).max(0) as usize;
+                return self.store_with_length(to, &info[..space.min(info.len())]);
+            }
+            (SOL_SOCKET, libc::SO_TYPE) if endpoint.keeps_messages => libc::SOCK_SEQPACKET,
+            (SOL_SOCKET, libc::SO_PROTOCOL) if endpoint.family == Family::Inet => {
+                if endpoint.datagrams.is_some() {
+                    libc::IPPROTO_UDP
+                } else {
+                    libc::IPPROTO_TCP
+                }
+            }
             (libc::IPPROTO_IP, libc::IP_OPTIONS) => return self.store_with_length(to, &[]),
             (SOL_SOCKET, libc::SO_ERROR) => std::mem::take(&mut endpoint.error),
             (SOL_SOCKET, libc::SO_TYPE) if endpoint.datagrams.is_some() => libc::SOCK_DGRAM,

@@ -187,7 +187,13 @@ impl Processes {
         if let Some(file) = self.file_to_change(fd) {
             self.begin_change(DiskOp::Truncate)?.disk.before_resize(file, length)?;
         }
-        self.pass()
+        self.pass()?;
+        if let (now, Some(&Kind::File { written: Some(file), .. })) =
+            (self.wall_clock(), self.object_of(fd).map(|id| &self.objects[id].kind))
+        {
+            self.files.inodes.set_modified(file, now);
+        }
+        Ok(0)
     }
 
     pub(super) fn fallocate(&mut self, fd: i32, mode: u64, (start, length): (u64, u64)) -> Reply {
@@ -219,6 +225,11 @@ impl Processes {
     }
 
     pub(in crate::linux) fn fsync(&mut self, fd: i32) -> Reply {
+        if self.simulated(fd).is_some() {
+            return Err(Fails(libc::EINVAL));
+        } else if self.object_of(fd).is_none() {
+            self.offset_and_flags(fd).ok_or(Fails(libc::EBADF))?;
+        }
         let file = self.file_on_disk(fd);
         self.sync(file)
     }

@@ -122,6 +122,7 @@ impl Processes {
             Timeout::Timespec(address) => Some(nanos(&self.load(address, 16)?, 0, 1)?),
             Timeout::Timeval(address) => Some(nanos(&self.load(address, 16)?, 0, 1_000)?),
             Timeout::Until(clock, address) => {
+                self.call().follows_wall_clock = clock == libc::CLOCK_REALTIME;
                 let shown = self.origin(clock).ok_or(Fails(EINVAL))?.wrapping_add(self.now);
                 Some(nanos(&self.load(address, 16)?, 0, 1)?.saturating_sub(shown))
             }
@@ -134,6 +135,16 @@ impl Processes {
         };
         self.call().deadline = Some(deadline);
         Ok(deadline)
+    }
+
+    /// The wall clock of a tree has moved, and with it the end of each wait for one of its times.
+    pub(in crate::linux) fn follow_wall_clock(&mut self, tree: crate::Tree) {
+        for id in Vec::from_iter(self.members(tree).into_iter().flat_map(|process| self.threads_of(process))) {
+            if let Some(call) = self.threads[id].call.as_mut().filter(|call| call.follows_wall_clock) {
+                call.deadline = None;
+                self.wake(id);
+            }
+        }
     }
 
     /// Lets the current call wait. Once its timeout is over, the result is `Ok(0)`.
@@ -153,6 +164,7 @@ impl Processes {
     }
 
     pub(in crate::linux) fn sleep(&mut self, timeout: Timeout, left: u64) -> Reply {
+        self.let_jvm_reach_safepoint();
         let reply = self.wait_for(timeout);
         if reply == Err(Halt::Waits) {
             // A signal may end the sleep after this attempt.
@@ -170,6 +182,7 @@ impl Processes {
     }
 
     pub(in crate::linux) fn sched_yield(&mut self) -> Reply {
+        self.let_jvm_reach_safepoint();
         // It waits for another thread, so it rests at once.
         let thread = self.thread();
         thread.idle_calls = thread.idle_calls.max(7) + 1;
@@ -234,7 +247,13 @@ impl Processes {
 
     pub(in crate::linux) fn setitimer(&mut self, which: i32, new: u64, old: u64) -> Reply {
         if which != libc::ITIMER_REAL {
-            // The others count processor time, of which a simulated program uses next to none.
+            (0..=libc::ITIMER_PROF).contains(&which).then_some(()).ok_or(Fails(EINVAL))?;
+            if new != 0 && nanos(&self.load(new, 32)?, 16, 1_000)? > 0 {
+                self.notes.insert(
+                    "timers of processor time, as profilers set with `setitimer`, never fire in simulated time"
+                        .to_owned(),
+                );
+            }
             return self.store_if_given(old, &[0; 4]);
         }
         self.alarm_timer();

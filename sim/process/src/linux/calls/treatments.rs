@@ -92,9 +92,17 @@ table! {
     SYS_setpgid => Emulated(|p, [id, group, ..]| p.setpgid(id as i32, group as i32));
     SYS_setsid => Emulated(|p, _| p.setsid());
     SYS_set_tid_address => Emulated(|p, [address, ..]| p.set_tid_address(address));
+    SYS_set_robust_list => Emulated(|p, [head, ..]| p.set_robust_list(head));
+    SYS_pidfd_open => Emulated(|p, [id, flags, ..]| p.pidfd_open(id as i32, flags as i32));
+    SYS_pidfd_send_signal => Emulated(|p, [fd, signal, ..]| {
+        p.process_of_pidfd(fd as i32).and_then(|id| p.kill_call(id, signal as i32))
+    });
     SYS_prctl => Emulated(|p, [option, argument, ..]| p.prctl(option as i32, argument));
     SYS_capget SYS_capset => Emulated(|p, [header, sets, ..]| p.capabilities(header, sets));
     SYS_getuid SYS_geteuid => Emulated(|p, _| p.pass().map(|user| p.visible_user(user as u32).into()));
+    SYS_getgid SYS_getegid => Emulated(|p, _| p.pass().map(|group| p.visible_group(group as u32).into()));
+    SYS_getresuid => Emulated(|p, [a, b, c, ..]| p.get_three_ids([a, b, c], |p, user| p.visible_user(user)));
+    SYS_getresgid => Emulated(|p, [a, b, c, ..]| p.get_three_ids([a, b, c], |p, group| p.visible_group(group)));
     SYS_setuid SYS_setreuid SYS_setresuid => Emulated(|p, _| p.change_user());
 
     // System V shared memory.
@@ -255,26 +263,29 @@ table! {
     SYS_getrusage => Emulated(|p, [_, to, ..]| p.getrusage(to));
     SYS_times => Emulated(|p, [to, ..]| p.times(to));
     SYS_getcpu => Emulated(|p, [processor, node, ..]| p.getcpu([processor, node]));
-    SYS_sched_getaffinity => Emulated(|p, [_, _, to, ..]| p.store(to, &[1]).map(|_| 8));
-    SYS_sched_getparam => Emulated(|p, [_, to, ..]| p.store_bytes(to, &[0; 4]));
+    SYS_sched_getaffinity => Emulated(|p, [id, _, to, ..]| p.check_id(id).and_then(|_| p.store(to, &[1])).map(|_| 8));
+    SYS_sched_getparam => Emulated(|p, [id, to, ..]| p.check_id(id).and_then(|_| p.store_bytes(to, &[0; 4])));
+    SYS_sched_rr_get_interval => Emulated(|p, [_, to, ..]| p.store(to, &[0, 0]));
     SYS_getpriority => Emulated(|_, _| Ok(20));
-    SYS_sched_getscheduler SYS_sched_setaffinity SYS_sched_setparam SYS_sched_setscheduler SYS_setpriority
-        SYS_ioprio_get SYS_ioprio_set SYS_timer_getoverrun => Ignored;
+    SYS_sched_getscheduler SYS_sched_setaffinity SYS_sched_setparam SYS_sched_setscheduler
+        => Emulated(|p, [id, ..]| p.free(p.check_id(id)));
+    SYS_setpriority SYS_ioprio_get SYS_ioprio_set SYS_timer_getoverrun => Ignored;
     // The copy of a saved process could not get its heap's end back. The C library then uses `mmap`.
     SYS_brk => Emulated(|p, _| if p.is_sealed() { p.free(Ok(0)) } else { p.pass() });
     SYS_arch_prctl SYS_madvise SYS_membarrier SYS_mincore SYS_mlock SYS_mlock2 SYS_mlockall
         SYS_mprotect SYS_mremap SYS_munlock SYS_munlockall SYS_munmap SYS_pkey_alloc SYS_pkey_free SYS_pkey_mprotect
-        SYS_set_robust_list SYS_getegid SYS_getgid SYS_getgroups SYS_getresgid SYS_getresuid
+        SYS_getgroups
         SYS_getrlimit SYS_setrlimit SYS_setgid SYS_setgroups SYS_setregid SYS_setresgid
         SYS_setfsgid SYS_setfsuid SYS_sched_get_priority_max SYS_sched_get_priority_min
         => Passed;
 
-    SYS_clone3 SYS_statx SYS_openat2 SYS_rseq SYS_pidfd_open SYS_pidfd_send_signal SYS_io_uring_setup SYS_io_setup
+    SYS_clone3 SYS_statx SYS_openat2 SYS_rseq SYS_io_uring_setup SYS_io_setup
         SYS_get_mempolicy SYS_set_mempolicy SYS_mbind SYS_move_pages SYS_sched_getattr SYS_sched_setattr SYS_kcmp
         SYS_name_to_handle_at SYS_landlock_create_ruleset SYS_perf_event_open SYS_keyctl SYS_add_key SYS_request_key
         SYS_userfaultfd SYS_bpf => Absent(ENOSYS);
-    SYS_adjtimex SYS_clock_adjtime SYS_clock_settime SYS_settimeofday SYS_sethostname SYS_syslog => Absent(EPERM);
-    SYS__sysctl SYS_acct SYS_afs_syscall SYS_chroot SYS_delete_module SYS_epoll_ctl_old SYS_epoll_wait_old
+    SYS_adjtimex SYS_chroot SYS_clock_adjtime SYS_clock_settime SYS_settimeofday SYS_sethostname SYS_syslog
+        => Absent(EPERM);
+    SYS__sysctl SYS_acct SYS_afs_syscall SYS_delete_module SYS_epoll_ctl_old SYS_epoll_wait_old
         SYS_fanotify_init SYS_fanotify_mark SYS_finit_module SYS_fsconfig SYS_fsmount SYS_fsopen SYS_fspick
         SYS_get_robust_list SYS_get_thread_area SYS_getdents SYS_getpmsg SYS_init_module SYS_io_cancel SYS_io_destroy
         SYS_io_getevents SYS_io_submit SYS_io_uring_enter SYS_io_uring_register SYS_ioperm SYS_iopl SYS_kexec_file_load
@@ -284,7 +295,7 @@ table! {
         SYS_nfsservctl SYS_open_by_handle_at SYS_open_tree SYS_personality SYS_pidfd_getfd SYS_pivot_root
         SYS_process_madvise SYS_process_mrelease SYS_process_vm_readv SYS_process_vm_writev SYS_ptrace SYS_putpmsg
         SYS_quotactl SYS_quotactl_fd SYS_reboot SYS_remap_file_pages SYS_restart_syscall SYS_rt_sigqueueinfo
-        SYS_sched_rr_get_interval SYS_seccomp SYS_security SYS_semctl SYS_semget SYS_semop SYS_semtimedop
+        SYS_seccomp SYS_security SYS_semctl SYS_semget SYS_semop SYS_semtimedop
         SYS_set_thread_area SYS_setdomainname SYS_setns
         SYS_swapoff SYS_swapon SYS_sysfs SYS_tuxcall SYS_umount2 SYS_unshare SYS_uselib SYS_ustat
         SYS_vhangup SYS_vmsplice SYS_vserver => Refused;
