@@ -86,7 +86,16 @@ two_simulated_programs() {
 
 # Programs in each language repeat, each example's mistake is found and replays, and no corrected twin is blamed.
 simulated_programs() {
-    tests/interop/install.sh python_clients kafkajs_client example_programs postgresql && deterministic repeats && deterministic hunts
+    tests/interop/install.sh python_clients kafkajs_client example_programs postgresql && deterministic repeats && deterministic hunts &&
+        deterministic portable
+}
+
+# CPython's own tests pass inside the simulator, and test tools and .NET repeat there.
+linux_behaviour() {
+    local dotnet=$PWD/target/interop/dotnet
+    command -v dotnet >/dev/null || [[ -d $dotnet ]] || micromamba create -y -p "$dotnet" -c conda-forge dotnet-sdk || return
+    python3 tests/deterministic/cpython_suite.py "$release" "$work/cpython" &&
+        PATH=$PATH:$dotnet/lib/dotnet DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 python3 tests/deterministic/tools.py "$release" "$work/tools"
 }
 
 # Runs a part of the tests of whole services.
@@ -95,13 +104,13 @@ on_hosts() {
 }
 
 postgresql_and_apps() {
-    on_hosts databases postgres && on_hosts faults app && on_hosts schemas
+    on_hosts databases postgres && on_hosts faults simulator ours app && on_hosts schemas
 }
 
 # Each fault affects each kind of host, each database recovers, and the examples with a database repeat on both kinds of brokers.
 whole_services() {
     tests/interop/install.sh python_clients postgresql debezium && tests/interop/install.sh other_databases &&
-        on_hosts faults && on_hosts databases && on_hosts examples && on_hosts examples --kafka
+        on_hosts faults && on_hosts databases && on_hosts parallel && on_hosts examples && on_hosts examples --kafka
 }
 
 # Apache Kafka gives the same trace, log and files twice, with a power loss in the run.

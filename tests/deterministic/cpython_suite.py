@@ -3,7 +3,8 @@
 
     cpython_suite.py TRIBUNAL WORK [MODULE...]
 
-Both runs have a network namespace with only loopback, and no rights of root. A test that ends its run does not stop the others.
+Both runs have a network namespace with only loopback, and no rights of root. It has no IPv6, as a simulated machine has none.
+A test that ends its run does not stop the others.
 """
 
 import fcntl
@@ -70,6 +71,8 @@ def results(module, path, prefix):
 
 
 def compare(tribunal, work, *modules):
+    for setting in Path("/proc/sys/net").glob("ipv6/conf/lo/disable_ipv6"):
+        setting.write_text("1")
     set_flags, is_up = 0x8914, 1
     with socket.socket() as handle:
         fcntl.ioctl(handle, set_flags, struct.pack("16sH22x", b"lo", is_up))

@@ -113,9 +113,9 @@ def faults(args):
             acknowledgements(args, kind, 8, "", [f'{{ at = "1s", {FAULTS[name][0]} }}'], REFUSED)
         assert is_promised(kind, "`machine_bandwidth`")
         # Each second, five requests of 1 kB are due.
-        count = sum(4 < time < 8 for time in acknowledgements(args, kind, 8, ', machine_bandwidth = "3kB/s"', []))
-        print(f"{kind:<7} {'network card':<15} {count} answers in 4 s", flush=True)
-        assert 0 < count <= 14, f"network card of {kind}"
+        count = sum(time < 12 for time in acknowledgements(args, kind, 12, ', machine_bandwidth = "3kB/s"', []))
+        print(f"{kind:<7} {'network card':<15} {count} answers in 12 s", flush=True)
+        assert 0 < count <= 36, f"network card of {kind}"
 
 
 TABLE = "CREATE TABLE t (id int);"
@@ -144,6 +144,16 @@ def databases(args):
             rows, committed = next(map(int, line["text"].split()[1:]) for line in lines(args, "output.jsonl") if line["text"].startswith("rows: "))
             print(f"{server:<9} keeps {rows} of {committed} committed rows with {config or 'its defaults'}", flush=True)
             assert committed > 0 and (rows >= committed) == (config is safe)
+
+
+def parallel(args):
+    """PostgreSQL's parallel workers, which wait for each other in memory, run and repeat."""
+    (args.work / "init").write_text("CREATE TABLE t AS SELECT generate_series(1, 20000) AS id; CREATE INDEX ON t (id);\n")
+    free = ["parallel_setup_cost=0", "parallel_tuple_cost=0", "min_parallel_table_scan_size=0"]
+    query = ["psql", "-XAtc", "EXPLAIN ANALYZE SELECT * FROM t a JOIN t b USING (id) ORDER BY id"]
+    apps = f'{{ name = "db", server = "postgres", init = "init", config = {json.dumps(free)} }}, {{ name = "user", command = {json.dumps(query)} }}'
+    said = run(args, f'name = "s"\nduration = "1s"\ncluster = {{ brokers = 1 }}\napp = [{apps}]', "--check-determinism")
+    assert "has computed" not in said and any("Workers Launched: 2" in line["text"] for line in lines(args, "output.jsonl")), said
 
 
 def examples(args):
@@ -204,7 +214,7 @@ def schemas(args):
 
 
 def main():
-    parts = {part.__name__: part for part in [faults, databases, examples, schemas]}
+    parts = {part.__name__: part for part in [faults, databases, parallel, examples, schemas]}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("tribunal", type=lambda path: Path(path).resolve())
     parser.add_argument("work", type=lambda path: Path(path).resolve())

@@ -8,6 +8,7 @@ import argparse
 import contextlib
 import itertools
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -21,7 +22,7 @@ HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "interop/runner"))
 
 from cluster import Failed, end_in_order  # noqa: E402
-from examples import EXAMPLES, VIOLATED, Workspace  # noqa: E402
+from examples import ENVIRONMENT, EXAMPLES, VIOLATED, Workspace  # noqa: E402
 
 # The example service of each program. The pytest suite tests its service.
 PROGRAMS = {
@@ -35,6 +36,14 @@ PROGRAMS = {
     "franz-go": "ledger",
     "pytest": "billing",
 }
+# For an example in each language: its source, the place of a harmless edit, that edit, and the command that builds it.
+EDITS = {
+    "payments": ("payments.py", r"import os\n", 'print("starting"); __import__("time").sleep(%d / 1000)\n', "true"),
+    "tracking": ("tracking.js", r"require\(.*\n", 'console.log("starting"); Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, %d);\n', "true"),
+    "clicks": ("clicks/main.go", r"func main\(\) {\n", 'println("starting", len(make([]byte, %d<<20)))\n', "go build -o built ./clicks"),
+    "audit-log": ("AuditLog.java", r"void main\(.*\n", 'System.out.println("starting"); Thread.sleep(%d);\n', "javac -proc:none -d built AuditLog.java"),
+}
+BUILT = {"clicks": "./built", "audit-log": f"java -cp built:{ENVIRONMENT['CLASSPATH']} AuditLog"}
 # The goals: how many times faster than in real time the single faults are covered, and the memory of Tribunal itself.
 LEAST_SPEEDUP = {"confluent-kafka": 10, "kafkajs": 10, "spring-kafka": 3}
 MOST_MEMORY_MIB = 150
@@ -145,6 +154,46 @@ def hunts(workspace: Workspace, twin_budget: str) -> str:
     return f"found in {record['wall_s']:.0f} s and replayed; twin {twin}"
 
 
+def elsewhere(workspace: Workspace, *arguments: str, fixed: bool = False) -> tuple[int, str]:
+    """Runs Tribunal in a copy of the folder, as another user, with other variables and a longer PATH."""
+    copy = workspace.folder.with_name("another-folder-with-a-longer-name")
+    shutil.copytree(workspace.folder, copy, symlinks=True, copy_function=shutil.copy, dirs_exist_ok=True, ignore=shutil.ignore_patterns("latest"))
+    other = {f"LAPTOP_{number}": "x" for number in range(30)} | {"USER": "someone", "HOME": str(copy), "FIXED": str(int(fixed))}
+    environment = ENVIRONMENT | other | {"PATH": f"/opt/tools/bin:{ENVIRONMENT['PATH']}:/opt/more/bin"}
+    command = ["unshare", "--map-user=4711", "--map-group=4711", str(workspace.tribunal), *arguments, "--deterministic", "--no-report"]
+    done = subprocess.run(command, cwd=copy, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    return done.returncode, done.stdout[-2500:]
+
+
+def portable(workspace: Workspace, name: str) -> str:
+    file, place, statement, build = EDITS[name]
+    source = workspace.folder / file
+    original = source.read_text()
+
+    def edit(count: int) -> None:
+        """Lets the program print and sleep at its start."""
+        added = "".join(statement % (7 * number) for number in range(1, count + 1))
+        source.write_text(re.sub(place, lambda found: found[0] + added, original, count=1))
+        subprocess.run(build, shell=True, cwd=workspace.folder, env=ENVIRONMENT, check=True)
+
+    edit(0)
+    workspace.example = workspace.example._replace(command=BUILT.get(name, workspace.example.command))
+    record, _ = workspace.hunt("mistake", False, "3m", workspace.example.failure, "--deterministic", "-j", "1")
+    saved, run = record["findings"][0]["scenario"], (workspace.folder / "mistake-out/latest").resolve()
+    code, said = elsewhere(workspace, "replay", str(run))
+    if code != VIOLATED or "identical" not in said:
+        raise Failed(f"the finding does not replay elsewhere\n{said}")
+    for count in range(1, 6):
+        edit(count)
+        if (result := elsewhere(workspace, "run", saved))[0] != VIOLATED:
+            raise Failed(f"the regression does not fail after edit {count}\n{result[1]}")
+    if "not reproduced" not in (said := elsewhere(workspace, "replay", str(run))[1]):
+        raise Failed(f"the edits have not changed the run\n{said}")
+    if (result := elsewhere(workspace, "run", saved, fixed=True))[0] != 0:
+        raise Failed(f"the corrected twin fails the regression\n{result[1]}")
+    return "identical elsewhere, fails after five edits, and passes once fixed"
+
+
 def cover_single_faults(workspace: Workspace, label: str, *flags: str) -> tuple[float, int]:
     """Hunts the twin until its single faults are done. Returns the wall time in seconds, and the faults injected."""
     arguments = ["hunt", *workspace.example.flags.split(), *flags, "--single-faults", "-j", "1", "--budget", "30m"]
@@ -210,6 +259,7 @@ def parse_arguments() -> argparse.Namespace:
     parts: dict[str, tuple[list[str], str]] = {
         "repeats": (list(PROGRAMS), "each seed gives the same trace and output three times, once under load"),
         "hunts": (list(EXAMPLES), "each mistake is found and replays, and no corrected twin is blamed"),
+        "portable": (list(EDITS), "a finding replays in another shell, and its regression survives harmless edits"),
         "benchmark": (list(LEAST_SPEEDUP), "the time to cover all single faults against real time, and Tribunal's memory"),
     }
     for part, (names, about) in parts.items():
@@ -234,13 +284,15 @@ def main() -> None:
     for name in args.names:
         folder = args.work.resolve() / args.part / name
         shutil.rmtree(folder, ignore_errors=True)
-        workspace = Workspace(folder, name if args.part == "hunts" else PROGRAMS[name], args.tribunal)
+        workspace = Workspace(folder, PROGRAMS.get(name, name), args.tribunal)
         began = time.monotonic()
         try:
             if args.part == "repeats":
                 result = repeats(workspace, name, args.seeds)
             elif args.part == "hunts":
                 result = hunts(workspace, args.twin_budget)
+            elif args.part == "portable":
+                result = portable(workspace, name)
             else:
                 result = benchmark(workspace, name)
         except (Failed, subprocess.TimeoutExpired) as why:

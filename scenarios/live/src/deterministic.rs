@@ -267,6 +267,9 @@ impl DeterministicWorld {
         ran.trial
             .notes
             .extend(of_input.map(|date| format!("the clock started at {date}, the time of the newest input record")));
+        if let Some(names) = plan.live.serve.variables.as_ref().filter(|_| !ran.trial.violations.is_empty()) {
+            ran.trial.notes.push(format!("programs inherited only the `variables` of [serve]: {names:?}"));
+        }
         let fails = |ran: &Ran| {
             ran.trial.limit.is_none() && ran.trial.violations.iter().any(|one| one.program_property().is_some())
         };
@@ -415,6 +418,7 @@ impl DeterministicWorld {
             trial.limit =
                 Some(format!("{what} before any fault, so this may come from the simulation: {failure}; {LEAVE_OUT}"));
         }
+        trial.notes.extend(programs.processes.borrow().keep_compiled_files());
         if !is_trial && !IS_QUIET.get() {
             trial.notes.extend(programs.processes.borrow().keep_files_in_tmp());
         }
@@ -436,6 +440,7 @@ impl DeterministicWorld {
         if let Some(observed) = observed.as_mut().filter(|_| is_trial) {
             let processes = programs.processes.borrow();
             (observed.is_repeatable, observed.files) = (!processes.has_used_outside(), processes.files_read());
+            observed.programs = processes.programs_from_path();
             // JSON has no other paths.
             observed.files.retain(|path| path.to_str().is_some());
         }

@@ -19,7 +19,7 @@
 //! | saving a process, and starting copies of it | `linux/snapshot.rs` |
 //! | names, addresses, and servers outside the run | `linux/dns.rs`, `linux/routes.rs`, `linux/outside.rs` |
 //! | threads that poll, spin or block | `linux/pace.rs`, `linux/spinning.rs`, `linux/watchdog.rs` |
-//! | variables, the working folder and `/tmp` | `linux/environment.rs`, `linux/system_tmp.rs` |
+//! | variables, the working folder, `/tmp` and caches | `linux/environment.rs`, `linux/system_tmp.rs`, `linux/tool_caches.rs` |
 //! | the first call at which two runs differ | `log.rs` |
 
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -57,6 +57,7 @@ impl Processes {
         has_used_outside(&Self) -> bool;
         hide_root(&mut Self, Tree) -> ();
         is_listening(&mut Self, u16) -> bool;
+        keep_compiled_files(&Self) -> Option<String>;
         keep_files_in_tmp(&Self) -> Vec<String>;
         kill(&mut Self, Tree) -> ();
         long_computation(&Self) -> Option<(Time, String)>;

@@ -106,19 +106,16 @@ impl Hunter<'_> {
     }
 
     /// The arguments with which `replay` runs the saved scenario of a simulated finding.
-    fn replay_words(&self, path: &Path) -> Vec<String> {
+    fn replay_words(&self, (path, seed): (&Path, u64)) -> Vec<String> {
         let flags = self.options.serve_flags.iter().filter(|flag| *flag != "--deterministic").cloned();
         let path = Path::new(if path.starts_with("-") { "." } else { "" }).join(path).display().to_string();
-        [path, "--seed".to_owned(), format!("{:#x}", self.options.template.scenario.plan.seed)]
-            .into_iter()
-            .chain(flags)
-            .collect()
+        [path, "--seed".to_owned(), format!("{seed:#x}")].into_iter().chain(flags).collect()
     }
 
     /// Runs such a scenario, which leaves a run folder with a report. Returns whether it has failed again.
-    fn record_run(&self, path: &Path, simulated: &Simulated, secrets: &Secrets) -> Result<bool, Problem> {
+    fn record_run(&self, run: (&Path, u64), simulated: &Simulated, secrets: &Secrets) -> Result<bool, Problem> {
         let mut replay = Command::new(&self.options.tribunal);
-        replay.args(["replay", "--deterministic"]).args(self.replay_words(path)).arg("--out").arg(&simulated.out);
+        replay.args(["replay", "--deterministic"]).args(self.replay_words(run)).arg("--out").arg(&simulated.out);
         replay.args((!simulated.has_report).then_some("--no-report")).envs(secrets.variables.iter().cloned());
         let mut replay = Process::spawn(replay.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()))?;
         Ok(replay.wait(&|| self.is_interrupted(), Duration::ZERO).code() == Some(VIOLATED))
@@ -154,7 +151,8 @@ impl Hunter<'_> {
         reproduced: (u32, u32),
     ) -> Result<Finding, Problem> {
         let (options, (kind, detail)) = (self.options, trial.failure().unwrap_or_default());
-        let (scenario, secrets) = options.template.without_secrets(scenario);
+        let (scenario, seed) = self.to_save(scenario, trial);
+        let (scenario, secrets) = options.template.without_secrets(&scenario);
         let first = schedule.first().map(|one| format!("{} {}", one.selector.api.to_lowercase(), one.fault.family()));
         let name = first.as_deref().unwrap_or("more input").replace(' ', "-");
         let path = options
@@ -163,7 +161,9 @@ impl Hunter<'_> {
         let words = options.serve_flags.iter().fold(CommandLine::new("serve"), |line, flag| line.word(flag));
         let words = words.word("--scenario").path(&path).flag("--", !options.command.is_empty());
         let replay = match options.is_simulated() {
-            true => self.replay_words(&path).iter().fold(CommandLine::new("replay"), |line, word| line.word(word)),
+            true => {
+                self.replay_words((&path, seed)).iter().fold(CommandLine::new("replay"), |line, word| line.word(word))
+            }
             false => options.command.iter().fold(words, |line, word| line.word(&word.to_string_lossy())),
         };
         let replay = replay.finish();
@@ -182,7 +182,7 @@ impl Hunter<'_> {
         }
         let reproduced = match &options.template.simulated {
             Some(simulated) => {
-                (reproduced.0 + u32::from(self.record_run(&path, simulated, &secrets)?), reproduced.1 + 1)
+                (reproduced.0 + u32::from(self.record_run((&path, seed), simulated, &secrets)?), reproduced.1 + 1)
             }
             None => reproduced,
         };

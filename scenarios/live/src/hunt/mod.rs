@@ -22,6 +22,7 @@ mod excuses;
 mod explain;
 mod faults;
 mod observed;
+mod portable;
 mod program_files;
 mod queue;
 mod reruns;
@@ -166,6 +167,8 @@ struct State {
     record: ProgramHunt,
     queue: Queue,
     problem: Option<Problem>,
+    /// What the program has needed of this shell for its last finding.
+    surroundings: Option<portable::Surroundings>,
     /// The signature of each confirmed cause.
     causes: SortedMap<Cause, String>,
     /// The accepted causes that have occurred.

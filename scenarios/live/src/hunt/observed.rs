@@ -71,6 +71,8 @@ pub struct Observed {
     pub(crate) notes: Vec<String>,
     /// Whether the run was simulated and has used no server outside it, so that it repeats exactly.
     pub(crate) is_repeatable: bool,
+    /// The programs that a simulated run has found in PATH.
+    pub(crate) programs: Vec<String>,
     /// The files that the programs of a simulated run have read.
     pub(crate) files: Vec<PathBuf>,
 }

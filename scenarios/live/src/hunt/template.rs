@@ -122,6 +122,10 @@ impl Template {
             document["cluster"].or_insert(table())["brokers"] = value(i64::from(brokers));
         }
         let serve = document["serve"].or_insert(table());
+        // "now" must be the same time in every trial.
+        if let Some(date) = given.live().serve.date {
+            serve["date"] = value(date.to_string());
+        }
         serve["attach"].or_insert(value(true));
         if let Some(more) = simulated.as_ref().filter(|more| !more.command.is_empty()) {
             serve["command"] = value(Array::from_iter(&more.command));

@@ -57,7 +57,9 @@ impl Faults {
             kernel.apply(KernelFault::SlowCpu { node, nanos: 0 });
             self.drift_clock(kernel, node, 0);
         }
-        for node in self.brokers.iter().copied().chain(apps) {
+        let driven = kernel.observer().process_control().and(kernel.observer().outside.attachment.as_ref());
+        let drivers = driven.map(|attached| attached.facts().borrow().driven.clone()).unwrap_or_default();
+        for node in self.brokers.iter().copied().chain(apps).chain(drivers) {
             kernel.apply(KernelFault::DiskHeal { node });
             kernel.apply(KernelFault::SyncLatency { node, percent: 100 });
             kernel.apply(KernelFault::DiskStall { node, stalled: false });

@@ -18,6 +18,7 @@ mod spinning;
 mod streams;
 mod system_tmp;
 mod table;
+mod tool_caches;
 mod tracee;
 mod watchdog;
 mod x86_64;
@@ -97,6 +98,8 @@ struct Thread {
     held_until: u64,
     /// The number of its calls in a row that have found nothing to do.
     idle_calls: u32,
+    /// The number of times that it has yielded since it last waited.
+    yields: u32,
     /// The number of its calls in a row that have taken no time.
     free_calls: u64,
     /// The number of times in a row that its event loop has woken only for a timer, and has then done nothing that we see.
@@ -388,6 +391,7 @@ impl Processes {
             waits: None,
             held_until: 0,
             idle_calls: 0,
+            yields: 0,
             free_calls: 0,
             idle_wakeups: 0,
             all_idle_wakeups: 0,

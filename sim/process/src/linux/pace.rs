@@ -28,6 +28,7 @@ const SHORTEST_REST: u64 = 1_000_000;
 pub(super) struct Pace {
     count: i64,
     owed: u64,
+    has_looped: bool,
     /// A hash of its last write.
     last_text: u64,
 }
@@ -52,6 +53,11 @@ pub(super) enum Target {
 }
 
 impl Pace {
+    /// Whether an earlier loop of the thread has gone on until the clock moved faster.
+    pub(super) fn is_known_to_poll(&self) -> bool {
+        self.has_looped && self.count < GROWS
+    }
+
     pub(super) fn must_rest(&self) -> bool {
         self.owed >= SHORTEST_REST
     }
@@ -107,7 +113,7 @@ impl Processes {
             pace.owed += (AS_ON_LINUX << doublings) * count as u64 / FRUITLESS as u64;
         }
         if (NOTED..NOTED + count).contains(&pace.count) {
-            self.has_looped = true;
+            (self.thread().pace.has_looped, self.has_looped) = (true, true);
             self.note_on_time(
                 "polled or printed for so long without input that each call was given more and more simulated time",
             );

@@ -54,8 +54,10 @@ impl Processes {
             return Err(Fails(libc::ENOENT));
         }
         let mounted = self.host().and_then(|host| host.real_path(given));
-        if let Some(real) =
-            mounted.or_else(|| self.files.temporary_path(given)).or_else(|| self.in_working_folder(given))
+        if let Some(real) = mounted
+            .or_else(|| self.files.temporary_path(given))
+            .or_else(|| self.path_in_cache(given, false))
+            .or_else(|| self.in_working_folder(given))
         {
             return Ok(Some(real));
         }
@@ -73,6 +75,8 @@ impl Processes {
                 let others = real.lines().filter(|line| !line.trim_start().starts_with("hosts:"));
                 others.chain(["hosts: files dns\n"]).collect::<Vec<_>>().join("\n")
             }
+            // Otherwise Go counts its runs in a file, and acts on the count.
+            _ if given.ends_with("/go/telemetry/mode") => "off".to_owned(),
             "/dev/tty" => return Err(Fails(libc::ENXIO)),
             _ if !given.starts_with("/proc/") && !given.starts_with("/sys/") => return Ok(None),
             _ if CONSTANT.iter().any(|known| given.starts_with(known)) => return Ok(None),

@@ -37,7 +37,7 @@ const FREE_CALLS: (u64, u64) = (50_000, 1_000);
 const LONGEST_REST: u64 = 10_000_000;
 /// The calls without progress before the first rest.
 const PATIENCE: u32 = 8;
-/// The number of those after which the verdict has a note. They take a second.
+/// The number of those after which the verdict has a note. They take a second. The threads of librdkafka get none, as they only wait.
 const NOTED_RESTS: u32 = PATIENCE + 112;
 /// Programs time a loop, and double it until it takes a microsecond. So after this many clock readings in a row, the next one takes
 /// time. That costs a stop, and happens only so often for a thread.
@@ -227,7 +227,7 @@ impl Processes {
         let rest =
             thread.idle_calls.checked_sub(PATIENCE).map(|doublings| (CALL << doublings.min(20)).min(LONGEST_REST));
         let rest = rest.max(thread.pace.take_rest());
-        if thread.idle_calls == NOTED_RESTS && !self.is_sealed() {
+        if thread.idle_calls == NOTED_RESTS && !self.is_sealed() && !self.thread().name.starts_with("rdk:") {
             self.note_on_time("kept finding nothing to do, and was given 10 ms for each call");
         }
         if let Some(until) = self.take_delay() {
@@ -386,7 +386,7 @@ impl Processes {
             self.thread().timed_readings += 1;
             self.charge(2 * CALL);
         }
-        match self.is_sealed() {
+        match self.is_sealed() || self.thread().pace.is_known_to_poll() {
             true => self.thread().idle_calls = self.thread().idle_calls.saturating_add(1),
             false => self.add_to_pace(if are_many { super::pace::MANY_READINGS } else { 1 }),
         }

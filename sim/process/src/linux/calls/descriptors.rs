@@ -219,6 +219,12 @@ impl Processes {
             libc::SIOCGIFBRDADDR | libc::SIOCGIFHWADDR => &[],
             _ => return Err(Fails(libc::ENOTTY)),
         };
+        let is_known = match request {
+            libc::SIOCGIFCONF => true,
+            libc::SIOCGIFNAME => int(&self.load(argument + libc::IFNAMSIZ as u64, 4)?, 0) == 1,
+            _ => self.load(argument, 3)? == b"lo\0",
+        };
+        is_known.then_some(()).ok_or(Fails(libc::ENODEV))?;
         set(&mut answer, libc::IFNAMSIZ, value);
         if request != libc::SIOCGIFCONF {
             return self.store_bytes(argument, &answer);

@@ -226,7 +226,11 @@ impl Processes {
         if given.rsplit(|byte| *byte == b'/').next().is_some_and(|name| name.starts_with(b"libtsan.so.")) {
             return Err(self.unsupported("loads ThreadSanitizer"));
         }
-        let (mut address, real) = self.translate((address, given.clone()), 0)?;
+        let in_cache = (flags & libc::O_ACCMODE != libc::O_RDONLY).then(|| self.path_in_cache(&given, true)).flatten();
+        let (mut address, real) = match in_cache {
+            Some(own) => (self.page.put(0, &own), own),
+            None => self.translate((address, given.clone()), 0)?,
+        };
         // Images of servers link their log files to `/dev/stdout`.
         let linked = |p: &mut Processes| {
             let writes = flags & libc::O_ACCMODE != libc::O_RDONLY && !p.is_sealed();

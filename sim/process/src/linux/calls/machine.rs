@@ -48,7 +48,7 @@ impl Processes {
 
     /// Fails unless a call about scheduling names its own thread or one that exists.
     pub(super) fn check_id(&self, id: u64) -> Reply {
-        if id as i32 == 0 || id as i32 > 0 && self.threads.contains(id as i32) {
+        if matches!(id as i32, 0 | 1) || id as i32 > 0 && self.threads.contains(id as i32) {
             Ok(0)
         } else {
             Err(super::Fails(libc::ESRCH))
@@ -56,11 +56,11 @@ impl Processes {
     }
 
     pub(in crate::linux) fn getcpu(&mut self, results: [u64; 2]) -> Reply {
-        // .NET times its loops after this call, at any point of a thread's life.
+        // .NET times a loop of this call and then another loop, at any point of a thread's life.
         self.thread().timed_readings = 0;
         for address in results.into_iter().filter(|address| *address != 0) {
             self.store_bytes(address, &[0; 4])?;
         }
-        self.free(Ok(0))
+        if self.is_sealed() { self.free(Ok(0)) } else { Ok(0) }
     }
 }

@@ -197,7 +197,7 @@ impl Processes {
             thread.idle_wakeups = 0;
         }
         if call.has_waited {
-            thread.idle_calls = 0;
+            (thread.idle_calls, thread.yields) = (0, 0);
         } else if result == -i64::from(libc::EAGAIN) && !call.is_free {
             thread.idle_calls += 1;
         }

@@ -29,14 +29,20 @@ impl Processes {
         self.objects.readiness(id)
     }
 
+    /// An event loop also polls between two pieces of ready work. It uses epoll, or is the first thread of its process. Kafka's
+    /// loops have no such work, and the threads of librdkafka call `poll` without a pause for as long as a broker is silent.
+    fn may_have_ready_work(&mut self) -> bool {
+        let is_event_loop = self.call().held.is_some() || self.current == self.thread().process;
+        is_event_loop && !self.is_sealed() && !self.thread().pace.is_known_to_poll()
+    }
+
     /// Returns the number of ready descriptors, or waits for one.
     fn ready_or_wait(&mut self, ready: u64, timeout: Timeout, mask: u64) -> Reply {
         if ready > 0 {
             return Ok(ready);
         }
         self.wait_with_mask(mask)?;
-        // An event loop also polls between two pieces of ready work. Kafka's loops have no such work.
-        if !self.is_sealed() && !self.call().has_waited && self.deadline(timeout)? == Some(self.now) {
+        if !self.call().has_waited && self.deadline(timeout)? == Some(self.now) && self.may_have_ready_work() {
             self.count_empty_poll();
             return Ok(0);
         }

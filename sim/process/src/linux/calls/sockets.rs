@@ -200,7 +200,10 @@ impl Processes {
             (_, true) => return Err(Fails(EINVAL)),
             _ => {}
         }
-        let address = self.load_address(address)?.ok_or(Fails(EINVAL))?;
+        let address = match self.load_address(address)?.ok_or(Fails(EINVAL))? {
+            Address::Unix(name) if name.is_empty() => Address::Unix(format!("\0{:05x}", self.next_port()).into_bytes()),
+            given => given,
+        };
         if let Address::Unix(path) = &address
             && path.first().is_some_and(|first| *first != 0)
         {

@@ -13,6 +13,9 @@ use crate::linux::{Id, Processes};
 pub(super) const SECOND: u64 = 1_000_000_000;
 /// The nanoseconds by which Linux may end a wait late. They keep a loop of very short sleeps from being slow to simulate.
 const SLACK: u64 = 50_000;
+/// Runtimes yield up to so many times before they wait, and each of those takes only so many nanoseconds.
+const SHORT_YIELDS: u32 = 300;
+const SHORT_YIELD: u64 = 10_000;
 /// A century in nanoseconds. A longer wait never ends, so that the clock cannot overflow.
 const FOR_EVER: u64 = 100 * 365 * 86_400 * SECOND;
 /// The number of the timer of `alarm` and `setitimer`. Those of `timer_create` count from 0.
@@ -184,6 +187,11 @@ impl Processes {
     pub(in crate::linux) fn sched_yield(&mut self) -> Reply {
         self.let_jvm_reach_safepoint();
         // It waits for another thread, so it rests at once.
+        if self.thread().yields < SHORT_YIELDS && !self.is_sealed() {
+            self.thread().yields += 1;
+            self.hold_until(self.now + SHORT_YIELD);
+            return Ok(0);
+        }
         let thread = self.thread();
         thread.idle_calls = thread.idle_calls.max(7) + 1;
         Ok(0)
