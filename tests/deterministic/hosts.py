@@ -113,9 +113,9 @@ def faults(args):
             acknowledgements(args, kind, 8, "", [f'{{ at = "1s", {FAULTS[name][0]} }}'], REFUSED)
         assert is_promised(kind, "`machine_bandwidth`")
         # Each second, five requests of 1 kB are due.
-        count = sum(time < 12 for time in acknowledgements(args, kind, 12, ', machine_bandwidth = "3kB/s"', []))
-        print(f"{kind:<7} {'network card':<15} {count} answers in 12 s", flush=True)
-        assert 0 < count <= 36, f"network card of {kind}"
+        count = sum(time < 8 for time in acknowledgements(args, kind, 8, ', machine_bandwidth = "3kB/s"', []))
+        print(f"{kind:<7} {'network card':<15} {count} answers in 8 s", flush=True)
+        assert 0 < count <= 24, f"network card of {kind}"
 
 
 TABLE = "CREATE TABLE t (id int);"
@@ -148,7 +148,7 @@ def databases(args):
 
 def parallel(args):
     """PostgreSQL's parallel workers, which wait for each other in memory, run and repeat."""
-    (args.work / "init").write_text("CREATE TABLE t AS SELECT generate_series(1, 20000) AS id; CREATE INDEX ON t (id);\n")
+    (args.work / "init").write_text("CREATE TABLE t AS SELECT generate_series(1, 20000) AS id; CREATE INDEX ON t (id); DROP INDEX t_id_idx;\n")
     free = ["parallel_setup_cost=0", "parallel_tuple_cost=0", "min_parallel_table_scan_size=0"]
     query = ["psql", "-XAtc", "EXPLAIN ANALYZE SELECT * FROM t a JOIN t b USING (id) ORDER BY id"]
     apps = f'{{ name = "db", server = "postgres", init = "init", config = {json.dumps(free)} }}, {{ name = "user", command = {json.dumps(query)} }}'

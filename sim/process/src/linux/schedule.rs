@@ -301,15 +301,7 @@ impl Processes {
         let call = Call::new(tracee.registers().map_err(|_| self.lost())?, self.now);
         // A computation also asks for memory, and Python's threads take turns through a futex.
         let number = call.registers.number();
-        let is_for_memory = matches!(
-            number,
-            libc::SYS_brk
-                | libc::SYS_madvise
-                | libc::SYS_mmap
-                | libc::SYS_mprotect
-                | libc::SYS_mremap
-                | libc::SYS_munmap
-        );
+        let is_for_memory = matches!(number, libc::SYS_brk | libc::SYS_mmap);
         if !is_for_memory {
             self.watchdog.count_anew();
         }

@@ -1,4 +1,4 @@
-//! The system calls that need no stop. They would be half of the calls of a Kafka broker, and neither takes simulated time.
+//! The system calls that need no stop. They would be half of the calls of a Kafka broker, and none takes simulated time.
 //!
 //! A JVM asks for its thread's id several times for each method that it compiles. Kafka reads the headers of batches one by one,
 //! each with a `pread`.
@@ -9,21 +9,23 @@ use super::Processes;
 use super::calls::{Halt, Reply};
 use super::x86_64::{SYSCALL_FUNCTION, jump_to_syscall_function};
 
-/// The instructions of a seccomp filter, which stops every call unless `pread` is let through.
+/// These concern only the memory of their process, and the run needs neither their arguments nor their results.
+const OF_MEMORY: [i64; 5] =
+    [libc::SYS_madvise, libc::SYS_mprotect, libc::SYS_mremap, libc::SYS_munmap, libc::SYS_sigaltstack];
+
+/// The instructions of a seccomp filter, which stops every call but those and perhaps `pread`.
 pub(super) fn filter(lets_reads_through: bool) -> Vec<u64> {
     let instruction = |code: u32, skipped_if_equal: u64, value: u32| {
         u64::from(code) | skipped_if_equal << 16 | u64::from(value) << 32
     };
-    let stop = instruction(libc::BPF_RET, 0, libc::SECCOMP_RET_TRACE);
-    if !lets_reads_through {
-        return vec![stop];
-    }
-    vec![
-        instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0),
-        instruction(libc::BPF_JMP | libc::BPF_JEQ, 1, libc::SYS_pread64 as u32),
-        stop,
-        instruction(libc::BPF_RET, 0, libc::SECCOMP_RET_ALLOW),
-    ]
+    let allowed = Vec::from_iter(OF_MEMORY.into_iter().chain(lets_reads_through.then_some(libc::SYS_pread64)));
+    let jumps = (1..=allowed.len() as u64)
+        .rev()
+        .zip(allowed)
+        .map(|(skipped, number)| instruction(libc::BPF_JMP | libc::BPF_JEQ, skipped, number as u32));
+    let results =
+        [libc::SECCOMP_RET_TRACE, libc::SECCOMP_RET_ALLOW].map(|result| instruction(libc::BPF_RET, 0, result));
+    [instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0)].into_iter().chain(jumps).chain(results).collect()
 }
 
 impl Processes {
