@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use crate::fault_coverage::FaultCoverage;
 use crate::hunt::HuntRecord;
 use crate::words::count;
 use crate::{ReportError, thousands};
@@ -41,6 +42,9 @@ impl ExcuseRecord {
 pub struct HuntExcuses {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     excuses: BTreeMap<String, BTreeMap<String, Uses>>,
+    /// The single faults of each shard of a library's hunt. They are here because [`HuntRecord`] cannot gain a field.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    single_faults: BTreeMap<String, FaultCoverage>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -72,6 +76,21 @@ impl HuntExcuses {
     /// Adds other shards. One that was done twice counts once.
     pub fn merge(&mut self, other: HuntExcuses) {
         self.excuses.extend(other.excuses);
+        self.single_faults.extend(other.single_faults);
+    }
+
+    /// The single faults of a shard.
+    #[doc(hidden)]
+    pub fn coverage_of(&mut self, shard: &str) -> &mut FaultCoverage {
+        self.single_faults.entry(shard.to_owned()).or_default()
+    }
+
+    /// Those of all shards.
+    #[doc(hidden)]
+    pub fn coverage(&self) -> FaultCoverage {
+        let mut all = FaultCoverage::default();
+        self.single_faults.values().for_each(|one| all.merge(one.clone()));
+        all
     }
 
     /// For each excuse that was used: its name, and its share of the cases of the properties that it has excused.

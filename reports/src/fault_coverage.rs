@@ -1,4 +1,4 @@
-//! The single faults of a hunt in a program, counted by kind.
+//! The single faults of a hunt, counted by generator and by kind.
 
 use std::collections::BTreeMap;
 
@@ -7,17 +7,20 @@ use serde::{Deserialize, Serialize};
 use crate::program_hunt::Outcome;
 
 /// What has become of the single faults. It is empty in a record of an earlier release.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct FaultCoverage {
     kinds: BTreeMap<String, Counts>,
+    /// The same for the generators other than [`FaultCoverage::REQUESTS`], which has `kinds`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    generators: BTreeMap<String, BTreeMap<String, Counts>>,
     /// The number of left-out faults that need a longer delay than is allowed.
     pub too_slow: usize,
     /// The estimated time that the other left-out faults would need, in seconds.
     pub rest_s: f64,
 }
 
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 struct Counts {
     injected: usize,
     not_injected: usize,
@@ -38,10 +41,45 @@ impl Counts {
     }
 }
 
+fn sum<'c>(all: impl Iterator<Item = &'c Counts>) -> Counts {
+    all.fold(Counts::default(), Counts::plus)
+}
+
 impl FaultCoverage {
-    /// Counts one fault.
+    /// The generator of faults at Kafka requests.
+    #[doc(hidden)]
+    pub const REQUESTS: &str = "requests";
+
+    /// Counts one fault at a Kafka request.
     pub fn count(&mut self, kind: &str, outcome: Outcome) {
-        let counts = self.kinds.entry(kind.to_owned()).or_default();
+        self.count_of(FaultCoverage::REQUESTS, kind, outcome);
+    }
+
+    fn counts(&mut self, generator: &str, kind: &str) -> &mut Counts {
+        let kinds = if generator == FaultCoverage::REQUESTS {
+            &mut self.kinds
+        } else {
+            self.generators.entry(generator.to_owned()).or_default()
+        };
+        kinds.entry(kind.to_owned()).or_default()
+    }
+
+    fn generators(&self) -> impl Iterator<Item = (&str, &BTreeMap<String, Counts>)> {
+        let others = self.generators.iter().map(|(name, kinds)| (name.as_str(), kinds));
+        [(FaultCoverage::REQUESTS, &self.kinds)].into_iter().chain(others).filter(|(_, kinds)| !kinds.is_empty())
+    }
+
+    /// The numbers of injected and of counted faults at Kafka requests.
+    #[doc(hidden)]
+    pub fn of_requests(&self) -> (usize, usize) {
+        let all = sum(self.kinds.values());
+        (all.injected, all.possible())
+    }
+
+    /// Counts one fault of a generator.
+    #[doc(hidden)]
+    pub fn count_of(&mut self, generator: &str, kind: &str, outcome: Outcome) {
+        let counts = self.counts(generator, kind);
         match outcome {
             Outcome::LeftOut => counts.left_out += 1,
             Outcome::NotInjected => counts.not_injected += 1,
@@ -50,16 +88,18 @@ impl FaultCoverage {
     }
 
     pub(crate) fn merge(&mut self, other: FaultCoverage) {
-        for (kind, counts) in other.kinds {
-            let own = self.kinds.entry(kind).or_default();
-            *own = own.plus(&counts);
+        for (generator, kinds) in other.generators() {
+            for (kind, counts) in kinds {
+                let own = self.counts(generator, kind);
+                *own = own.plus(counts);
+            }
         }
         self.too_slow = self.too_slow.saturating_add(other.too_slow);
         self.rest_s += other.rest_s;
     }
 
     fn total(&self) -> Counts {
-        self.kinds.values().fold(Counts::default(), Counts::plus)
+        sum(self.generators().flat_map(|(_, kinds)| kinds.values()))
     }
 
     /// The number of single faults.
@@ -74,14 +114,20 @@ impl FaultCoverage {
         Some(format!("{injected} of {possible} single faults injected ({percent} %)"))
     }
 
-    /// The headings, a row for each kind, and the totals. Only a column with faults follows `injected`.
-    pub(crate) fn rows(&self) -> Vec<Vec<String>> {
+    /// The headings, a row for each generator and perhaps for each of its kinds, and the totals. Only a column with faults follows `injected`.
+    pub(crate) fn rows(&self, has_kinds: bool) -> Vec<Vec<String>> {
         let total = self.total();
         let shown = [true, true, true, total.not_injected > 0, total.left_out > 0];
-        let kinds = self.kinds.iter().map(|(kind, counts)| (kind.as_str(), *counts)).chain([("all", total)]);
-        let rows = kinds.map(|(kind, of)| {
+        let is_alone = self.generators().count() == 1;
+        let mut all = Vec::new();
+        for (generator, kinds) in self.generators() {
+            all.extend((!is_alone).then(|| (generator.to_owned(), sum(kinds.values()))));
+            let name = |kind: &String| if is_alone { kind.clone() } else { format!("{generator}: {kind}") };
+            all.extend(kinds.iter().filter(|_| has_kinds || is_alone).map(|(kind, counts)| (name(kind), *counts)));
+        }
+        let rows = all.into_iter().chain([("all".to_owned(), total)]).map(|(kind, of)| {
             let numbers = [of.possible(), of.injected, of.not_injected, of.left_out].map(|number| number.to_string());
-            [&[kind.to_owned()][..], &numbers].concat()
+            [&[kind][..], &numbers].concat()
         });
         let head = ["single faults", "possible", "injected", "not injected", "left out"].map(str::to_owned).to_vec();
         let cells = |row: Vec<String>| row.into_iter().zip(shown).filter_map(|(cell, is)| is.then_some(cell)).collect();
@@ -105,9 +151,11 @@ impl FaultCoverage {
 
     /// The table and what the rest needs, for a terminal.
     pub fn lines(&self) -> Vec<String> {
+        let rows = self.rows(false);
+        let width = rows.iter().map(|row| row[0].len()).fold(18, usize::max);
         let line = |row: &Vec<String>| {
-            row[1..].iter().fold(format!("{:18}", row[0]), |line, cell| format!("{line}{cell:>14}"))
+            row[1..].iter().fold(format!("{:width$}", row[0]), |line, cell| format!("{line}{cell:>14}"))
         };
-        self.rows().iter().filter(|_| !self.kinds.is_empty()).map(line).chain(self.rest()).collect()
+        rows.iter().filter(|_| self.possible() > 0).map(line).chain(self.rest()).collect()
     }
 }

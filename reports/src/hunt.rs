@@ -349,12 +349,7 @@ impl HuntRecord {
     /// # Errors
     /// If it cannot be written.
     pub fn write_with(&self, excuses: &crate::HuntExcuses, path: &Path) -> Result<(), ReportError> {
-        let text = serde_json::to_string_pretty(&excuses.with(self))
-            .map_err(|error| ReportError::Corrupt { path: path.to_owned(), why: error.to_string() })?;
-        // The old record stays until the new one is complete, because a hunt may be interrupted.
-        let fresh = path.with_extension("json.new");
-        std::fs::write(&fresh, text + "\n").map_err(ReportError::io(&fresh))?;
-        std::fs::rename(&fresh, path).map_err(ReportError::io(path))
+        write_record(&excuses.with(self), path)
     }
 
     /// Reads `hunt.json`.
@@ -364,6 +359,16 @@ impl HuntRecord {
     pub fn read(path: &Path) -> Result<HuntRecord, ReportError> {
         read_part(path)
     }
+}
+
+/// Writes the record of any hunt. The old one stays until the new one is complete, because a hunt may be killed.
+pub(crate) fn write_record(record: &impl Serialize, path: &Path) -> Result<(), ReportError> {
+    let text = serde_json::to_string_pretty(record)
+        .map_err(|error| ReportError::Corrupt { path: path.to_owned(), why: error.to_string() })?;
+    let fresh = path.with_added_extension("new");
+    std::fs::create_dir_all(path.parent().unwrap_or(Path::new(""))).map_err(ReportError::io(path))?;
+    std::fs::write(&fresh, text + "\n").map_err(ReportError::io(&fresh))?;
+    std::fs::rename(&fresh, path).map_err(ReportError::io(path))
 }
 
 pub(crate) fn read_part<T: serde::de::DeserializeOwned>(path: &Path) -> Result<T, ReportError> {

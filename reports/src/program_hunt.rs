@@ -174,13 +174,7 @@ impl ProgramHunt {
     /// # Errors
     /// If the file cannot be written.
     pub fn write(&self, path: &Path) -> Result<(), String> {
-        let write = || {
-            fs::create_dir_all(path.parent().unwrap_or(Path::new("")))?;
-            let new = path.with_added_extension("new");
-            fs::write(&new, serde_json::to_vec(self)?)?;
-            fs::rename(new, path)
-        };
-        write().map_err(|error| format!("{}: {error}", path.display()))
+        crate::hunt::write_record(self, path).map_err(|error| error.to_string())
     }
 
     /// Adds another part. The trials of a part that it has already do not count again.

@@ -1,10 +1,11 @@
-//! The three exemptions of hunts in a user's program. Times are seconds since the program's start.
+//! The exemptions of hunts in a user's program. Times are seconds since the program's start.
 //!
 //! | Excuse | Cause | Interval | Size |
 //! |---|---|---|---|
 //! | `long-fault` | A fault holds up the command's work. | From 4.5 s after its start to its end | The exit code of a command that was still waiting |
 //! | `lost-member` | A JoinGroup waits 5 s longer than without faults. | Until the lost member's session has ended | The same |
 //! | `refused-send` | A send is refused for good. | The rest of that trial | The records whose sends have failed |
+//! | `recovery` | An episode has faults or further input. | From their end until the service has caught up | A delay beyond `within` of at most [`Recovery::seconds`]. No loss and no duplicate |
 
 use std::fmt;
 
@@ -74,6 +75,34 @@ pub struct RefusedSend {
     pub failed: Option<usize>,
     /// The most inputs that one delivery has lost.
     pub lost: usize,
+}
+
+/// What an episode has done to a service, as far as that explains a time without progress afterwards.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Recovery {
+    /// The length of its longest fault. `None` if it has only input.
+    pub longest_fault: Option<f64>,
+    /// The number of its further records.
+    pub records: u32,
+    /// Whether a topic has got more partitions.
+    pub adds_partitions: bool,
+}
+
+impl Recovery {
+    /// The time without progress that the excuse `recovery` allows beyond `within`.
+    pub fn seconds(&self) -> f64 {
+        /// Kafka's transaction timeout, and the interval at which it is checked. That also covers a session of 45 s.
+        const TIMEOUTS: f64 = 70.0;
+        /// `metadata.max.age.ms`, after which a client learns of new partitions.
+        const METADATA_AGE: f64 = 300.0;
+        /// A consumer shows no progress within one poll, which may take `max.poll.interval.ms` for `max.poll.records`.
+        const POLL: (f64, u32) = (300.0, 500);
+        // A back-off that doubles can go on for as long as the fault has lasted.
+        let of_faults = self.longest_fault.map_or(0.0, |seconds| seconds.max(TIMEOUTS));
+        let of_input = POLL.0 * f64::from(self.records.min(POLL.1)) / f64::from(POLL.1);
+        of_faults.max(of_input) + if self.adds_partitions { METADATA_AGE } else { 0.0 }
+    }
 }
 
 /// What a service has done about a refused send.

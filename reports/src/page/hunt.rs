@@ -1,204 +1,105 @@
-//! The page of a hunt.
+//! The page of any hunt: its verdict, its findings and its coverage. `seeds.rs` and `program.rs` fill it from their records.
 
-use std::fmt::Write as _;
+mod program;
+mod seeds;
+
 use std::path::{Path, PathBuf};
 
-use tribunal_contract::StableSort;
-
-use super::html::{escaped, milliseconds, table, thousands};
-use super::{Section, charts, page_of_charts};
+pub use self::seeds::{hunt_file, write_hunt_page};
+use super::html::{escaped, table};
+use super::{Section, page_of_charts};
 use crate::ReportError;
-use crate::charts::{Axis, Draw, Layer, Panel, Scene, write_pictures};
-use crate::hunt::{FailureRecord, HuntRecord};
-use crate::report::ReportOptions;
-use crate::words::count;
+use crate::charts::Panel;
+use crate::fault_coverage::FaultCoverage;
 
-/// The hunt record at a path, which is the file itself or its folder. `None` if there is none.
-pub fn hunt_file(path: &Path) -> Option<PathBuf> {
-    let file = if path.is_dir() { path.join("hunt.json") } else { path.to_owned() };
-    let named = file.file_name().is_some_and(|name| name == "hunt.json");
-    (named && file.is_file()).then_some(file)
+const NONE: &str = "<p>None.</p>";
+
+struct HuntPage<'h> {
+    subject: &'h str,
+    /// The counts, in a line.
+    facts: String,
+    /// Why the hunt has no verdict.
+    problem: Option<&'h str>,
+    findings: Vec<ShownFinding<'h>>,
+    coverage: &'h FaultCoverage,
+    warnings: &'h [String],
+    /// What follows the coverage.
+    sections: Vec<Section>,
+    panels: &'h [Panel],
 }
 
-/// Writes the page of a hunt and a picture of each chart beside its record. Returns the path of the page.
-///
-/// # Errors
-/// If the record cannot be read or a file cannot be written.
-pub fn write_hunt_page(record: &Path, options: ReportOptions) -> Result<PathBuf, ReportError> {
-    let hunt = HuntRecord::read(record)?;
-    let panels = panels(&hunt);
-    // The shards of a hunt may share a folder.
-    let pictures =
-        if record.ends_with("hunt.json") { record.with_file_name("charts") } else { record.with_extension("charts") };
-    write_pictures(&panels, &Scene::default(), &pictures, options.png)?;
-    let page = Some(record.with_extension("html"))
-        .filter(|page| page != record)
-        .unwrap_or_else(|| record.with_added_extension("html"));
-    std::fs::write(&page, hunt_page(&hunt, &crate::HuntExcuses::read(record)?, &panels))
-        .map_err(ReportError::io(&page))?;
-    Ok(page)
+/// A group of failures.
+struct ShownFinding<'h> {
+    harm: String,
+    /// The steps and remedies, as HTML.
+    steps: String,
+    signature: &'h str,
+    /// How often it has occurred, in words.
+    frequency: String,
+    replay: &'h str,
+    /// Further HTML.
+    details: String,
 }
 
-fn hunt_page(hunt: &HuntRecord, excuses: &crate::HuntExcuses, panels: &[Panel]) -> String {
-    let shares = excuses.shares(hunt).into_iter();
-    let excused: String =
-        shares.map(|(name, share)| format!("<p><code>{}</code> excused {share}.</p>", escaped(name))).collect();
-    let ids: Vec<&str> = panels.iter().map(|panel| panel.id.as_str()).collect();
-    let sections = [
-        Section { id: "failures", title: "Failures", body: failures(hunt) },
-        Section { id: "behaviour", title: "Behaviour and time", body: charts(&ids) },
-        Section {
-            id: "checked",
-            title: "What was checked",
-            body: super::run::properties(&hunt.properties()) + &excused,
-        },
-        Section { id: "never", title: "Never reached", body: never(hunt) },
-        Section { id: "shards", title: "What was hunted", body: shards(hunt) },
-    ];
-    page_of_charts("Hunt", &head(hunt), &sections, panels)
-}
-
-fn head(hunt: &HuntRecord) -> String {
-    let distinct = hunt.failures.len();
-    let (word, class) = if distinct == 0 { ("NOTHING FOUND", "") } else { ("FOUND", " bad") };
-    let failing: usize = hunt.failures.values().map(|failure| failure.seeds.len()).sum();
-    let bugs: Vec<&str> = hunt.bugs.iter().map(String::as_str).collect();
-    let planted = if bugs.is_empty() { String::new() } else { format!(" · planted: {}", escaped(&bugs.join(", "))) };
-    format!(
-        "<h1><span class=\"badge{class}\" id=\"verdict\">{word}</span>Hunt</h1><p class=\"facts\">{} · {} in {} · {}{planted}</p>",
-        count(hunt.runs_done(), "run"),
-        count(distinct as u64, "distinct failure"),
-        count(failing as u64, "seed"),
-        count(hunt.marks.len() as u64, "distinct behaviour"),
-    )
-}
-
-fn failures(hunt: &HuntRecord) -> String {
-    let mut out = String::new();
-    for (n, failure) in hunt.failures_in_order().into_iter().enumerate() {
-        out += &one_failure(n, failure);
-    }
-    if out.is_empty() { "<p>No run failed.</p>".to_owned() } else { out }
-}
-
-fn one_failure(n: usize, failure: &FailureRecord) -> String {
-    let (first, finding) = (&failure.first, failure.finding());
-    let mut out = format!(
-        "<div class=\"violation\"><p><strong>{}</strong></p>{}<p class=\"hint\">Signature <code>{}</code>, in {}</p>",
-        escaped(&finding.harm),
-        super::answer::steps(&finding, false),
-        escaped(&failure.signature),
-        count(failure.seeds.len() as u64, "seed"),
-    );
-    let _ = write!(
-        out,
-        "<div class=\"replay\"><code id=\"replay-{n}\">{}</code><button class=\"copy\" type=\"button\" \
-         data-of=\"replay-{n}\">copy</button></div>",
-        escaped(&first.replay)
-    );
-    if let Some(shrunk) = &first.shrunk {
-        let [faults, operations, brokers] = [shrunk.faults, shrunk.operations, shrunk.brokers]
-            .map(|[before, after]| format!("{} → {}", thousands(before), thousands(after)));
-        let _ = write!(
-            out,
-            "<p>Shrunk: faults {faults} · operations {operations} · brokers {brokers}, in {}: <code>{}</code></p>",
-            count(shrunk.runs, "run"),
-            escaped(&shrunk.path)
+impl HuntPage<'_> {
+    /// Writes the page beside a record, which is given as its file or its folder.
+    fn write(self, record: &Path) -> Result<PathBuf, ReportError> {
+        let (word, class) = match (self.findings.is_empty(), self.problem) {
+            (false, _) => ("FOUND", " bad"),
+            (true, Some(_)) => ("NO VERDICT", " warn"),
+            (true, None) => ("NOTHING FOUND", ""),
+        };
+        let head = format!(
+            "<h1><span class=\"badge{class}\" id=\"verdict\">{word}</span>{}</h1><p class=\"facts\">{}</p>{}",
+            escaped(self.subject),
+            escaped(&self.facts),
+            pre(self.problem.unwrap_or_default()),
         );
+        let findings = self.findings.iter().enumerate().map(finding).reduce(|all, one| all + &one);
+        let mut sections =
+            vec![Section { id: "findings", title: "Findings", body: findings.unwrap_or_else(|| NONE.into()) }];
+        sections.extend((self.coverage.possible() > 0).then(|| Section {
+            id: "coverage",
+            title: "Coverage",
+            body: self.coverage(),
+        }));
+        sections.extend(self.sections);
+        let page = match record.with_extension("html") {
+            _ if record.is_dir() => record.join("hunt.html"),
+            page if page == record => record.with_added_extension("html"),
+            page => page,
+        };
+        std::fs::write(&page, page_of_charts("Hunt", &head, &sections, self.panels)).map_err(ReportError::io(&page))?;
+        Ok(page)
     }
-    let mut seeds: Vec<&str> = failure.seeds.iter().map(String::as_str).collect();
-    // They are in the order of their texts, in which 0x10 comes before 0x2.
-    seeds.stable_sort_by_key(|seed| seed.len());
-    seeds.truncate(200);
-    let _ = write!(out, "<details><summary>seeds</summary><p><code>{}</code></p></details></div>", seeds.join(" "));
-    out
+
+    fn coverage(&self) -> String {
+        let shown = |rows: &[Vec<String>]| {
+            let numbers = Vec::from_iter(rows[0][1..].iter().map(|heading| format!("#{heading}")));
+            table(&Vec::from_iter(rows[0][..1].iter().chain(&numbers).map(String::as_str)), &rows[1..])
+        };
+        let [short, long] = [false, true].map(|has_kinds| self.coverage.rows(has_kinds));
+        let mut body = shown(&short);
+        body.extend((long != short).then(|| format!("<details><summary>by kind</summary>{}</details>", shown(&long))));
+        let notes = self.coverage.rest().into_iter().chain(self.warnings.iter().map(|one| format!("Warning: {one}")));
+        notes.fold(body, |body, note| format!("{body}<p>{}</p>", escaped(&note)))
+    }
 }
 
-fn panels(hunt: &HuntRecord) -> Vec<Panel> {
-    let axis = |label: &str, from: f64, to: f64, log: bool| Axis {
-        label: label.to_owned(),
-        from,
-        to: if to > from { to } else { from + 1.0 },
-        log,
-        names: Vec::new(),
-    };
-    let layer = |name: &str, colour, draw, points| Layer { name: name.to_owned(), colour, draw, points };
-    // Fresh seeds have 16 digits, which no label has room for.
-    let first = hunt.curve().first().map_or(0, |point| point.seed);
-    let (seeds, from) = (&format!("seeds after {first:#x}"), 0.0);
-    let curve: Vec<(f64, f64)> =
-        hunt.curve().iter().map(|point| ((point.seed - first) as f64, point.marks as f64)).collect();
-    let last = hunt.shards.values().map(|shard| shard.done_until.saturating_sub(first) as f64).fold(from, f64::max);
-    let most = curve.last().map_or(1.0, |last| last.1);
-    let mut marks = curve.clone();
-    marks.push((last, most));
-    let new = Panel::of_layers(
-        "new-behaviour",
-        "New behaviour over seeds",
-        axis(seeds, from, last, false),
-        axis("behaviours", 0.0, most * 1.05, false),
-        vec![layer("distinct behaviours", 0, Draw::Steps, if curve.is_empty() { Vec::new() } else { marks })],
-    );
-    let seed =
-        |text: &str| u64::from_str_radix(text.trim_start_matches("0x"), 16).unwrap_or(0).saturating_sub(first) as f64;
-    let points = |of: fn(&crate::hunt::HuntRun) -> Option<f64>| -> Vec<(f64, f64)> {
-        hunt.runs.iter().filter_map(|(name, run)| Some((seed(name), of(run)?.max(1e-3)))).collect()
-    };
-    let (medians, slowest) = (points(|run| run.ack_median_ms), points(|run| run.ack_max_ms));
-    let values: Vec<f64> = medians.iter().chain(&slowest).map(|(_, ms)| *ms).collect();
-    let (low, high) = values.iter().fold((f64::INFINITY, 1.0f64), |(low, high), ms| (low.min(*ms), high.max(*ms)));
-    let low = 10f64.powf(low.clamp(1e-3, 1e6).log10().floor());
-    let high = 10f64.powf((high * 1.01).log10().ceil()).max(low * 10.0);
-    let latency = Panel::of_layers(
-        "latency-over-seeds",
-        "Acknowledgement latency across seeds: max includes the failover",
-        axis(seeds, from, last, false),
-        axis("latency (ms)", low, high, true),
-        vec![layer("max", 3, Draw::Crosses, slowest.clone()), layer("p50", 0, Draw::Circles, medians.clone())],
-    );
-    let share = |mut points: Vec<(f64, f64)>| -> Vec<(f64, f64)> {
-        points.stable_sort_by(|a, b| a.1.total_cmp(&b.1));
-        let count = points.len() as f64;
-        points.iter().enumerate().map(|(n, (_, ms))| (*ms, (n + 1) as f64 / count)).collect()
-    };
-    let distribution = Panel::of_layers(
-        "latency-distribution",
-        "Runs by p50 and max acknowledgement latency",
-        axis("latency (ms)", low, high, true),
-        axis("share of runs", 0.0, 1.0, false),
-        vec![layer("max", 3, Draw::Dashes, share(slowest)), layer("p50", 0, Draw::Line, share(medians))],
-    );
-    let mut panels = vec![new, latency, distribution];
-    panels.retain(|panel| panel.layers.iter().any(|layer| !layer.points.is_empty()));
-    panels
-}
-
-fn never(hunt: &HuntRecord) -> String {
-    let missed: String =
-        hunt.never_reached().iter().map(|name| format!("<li class=\"missed\">✗ {}</li>", escaped(name))).collect();
-    let reached: String =
-        hunt.reached.keys().map(|name| format!("<li class=\"reached\">✓ {}</li>", escaped(name))).collect();
+fn finding((n, found): (usize, &ShownFinding<'_>)) -> String {
     format!(
-        "<ul class=\"chips\">{missed}</ul><details><summary>reached</summary><ul class=\"chips\">{reached}</ul></details>"
+        "<div class=\"violation\"><p><strong>{}</strong></p>{}<p class=\"hint\">Signature <code>{}</code>, {}</p>\
+         <div class=\"replay\"><code id=\"replay-{n}\">{}</code>\
+         <button class=\"copy\" type=\"button\" data-of=\"replay-{n}\">copy</button></div>{}</div>",
+        escaped(&found.harm),
+        found.steps,
+        escaped(found.signature),
+        found.frequency,
+        escaped(found.replay),
+        found.details,
     )
 }
 
-fn shards(hunt: &HuntRecord) -> String {
-    let rows: Vec<Vec<String>> = hunt
-        .shards
-        .iter()
-        .map(|(name, shard)| {
-            let counts = [shard.runs, shard.violated, shard.inconclusive].map(thousands);
-            let speed = if shard.wall_s > 0.0 { shard.runs as f64 / shard.wall_s } else { 0.0 };
-            let times =
-                [format!("{:.1} s", shard.wall_s), format!("{speed:.0} /s"), format!("{:.0} s", shard.simulated_s)];
-            [vec![name.clone()], counts.to_vec(), times.to_vec()].concat()
-        })
-        .collect();
-    let paths: Vec<String> = hunt.paths.iter().map(|path| format!("<li>{}</li>", escaped(path))).collect();
-    let header = ["seeds", "#runs", "#violated", "#inconclusive", "#wall", "#speed", "#simulated"];
-    let median = crate::compare::Mean::of(hunt.runs.values().filter_map(|run| run.ack_median_ms));
-    let median =
-        median.map(|mean| format!("<p>Median acknowledgement over sampled runs: {}.</p>", milliseconds(mean.mean)));
-    format!("{}{}<ul class=\"chips\">{}</ul>", table(&header, &rows), median.unwrap_or_default(), paths.concat())
+fn pre(text: &str) -> String {
+    if text.is_empty() { String::new() } else { format!("<pre>{}</pre>", escaped(text)) }
 }

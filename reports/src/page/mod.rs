@@ -8,7 +8,6 @@ mod drill;
 mod html;
 mod hunt;
 mod output;
-mod program_hunt;
 mod run;
 mod spacetime;
 mod timeline;

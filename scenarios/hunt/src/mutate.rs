@@ -93,7 +93,7 @@ fn shift(fault: &mut ScenarioFault, stream: &mut Stream) {
             let moved = if back { Span(at.0.saturating_sub(by.0)) } else { *at + by };
             *at = moved.clamp(TIMES.0, TIMES.1);
         }
-        Trigger::Start(_) | Trigger::When(_) => {
+        Trigger::Episode(_) | Trigger::Start(_) | Trigger::When(_) => {
             fault.after = if back { Span(fault.after.0.saturating_sub(by.0)) } else { by }
         }
     }

@@ -12,6 +12,7 @@ use super::member_action::{Decommission, Join, Reassign, Unregister};
 use super::network_action::{Cut, Reset, SlowLink};
 use super::process_action::ProcessFault;
 use super::request_action::RequestFault;
+use super::service_action::ServiceAction;
 use super::target::{Partition, Target};
 use super::topic_action::{AlterTopic, DeleteRecords, RecreateTopic};
 use super::units::{After, Offset, quote, read_str, word_value};
@@ -89,6 +90,13 @@ pub enum Action {
     RestartLoop(RestartLoop),
     /// Brokers or clients stop and start in turn.
     RollingRestart(RollingRestart),
+    /// Something happens to a simulated service.
+    Service {
+        /// The action.
+        what: ServiceAction,
+        /// How long it lasts.
+        lasts: Span,
+    },
     /// A broker leaves by controlled shutdown: it asks the controller, gives up its leaderships and stops.
     Shutdown {
         /// The broker.
@@ -280,6 +288,7 @@ impl Action {
             Action::Reset(_) => "reset",
             Action::RestartLoop(_) => "restart_loop",
             Action::RollingRestart(_) => "rolling_restart",
+            Action::Service { what, .. } => what.name(),
             Action::Shutdown { .. } => "shutdown",
             Action::SlowCpu { .. } => "slow_cpu",
             Action::SlowDisk { .. } => "slow_disk",

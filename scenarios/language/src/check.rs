@@ -23,6 +23,7 @@ mod objectives;
 mod outboxes;
 mod registry;
 mod requests;
+mod service;
 mod settings;
 pub(crate) mod totals;
 

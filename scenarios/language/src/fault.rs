@@ -12,6 +12,7 @@ use super::network_action::{Cut, Direction, Reset, SlowLink};
 use super::process_action::ProcessFault;
 use super::random::RandomFaults;
 use super::request_action::RequestFault;
+use super::service_action::{ExtraInstance, Input, PlaceFault, ServiceAction};
 use super::topic_action::{AlterTopic, DeleteRecords, RecreateTopic};
 use super::trigger::{Condition, Trigger};
 use super::units::After;
@@ -56,6 +57,7 @@ struct FaultKeys {
     at: Option<Span>,
     when: Option<Condition>,
     during_start: Option<Span>,
+    episode: Option<u32>,
     after: Option<Span>,
     alter_topic: Option<AlterTopic>,
     clock: Option<Clock>,
@@ -70,6 +72,9 @@ struct FaultKeys {
     partition: Option<Cut>,
     pause: Option<Pause>,
     process: Option<ProcessFault>,
+    place: Option<PlaceFault>,
+    extra_instance: Option<ExtraInstance>,
+    input: Option<Input>,
     reassign: Option<Reassign>,
     recreate_topic: Option<RecreateTopic>,
     request: Option<RequestFault>,
@@ -101,6 +106,12 @@ impl Keys for FaultKeys {
             "Or a time after the brokers' first start. The topics are created when all such faults have ended.",
             &mut self.during_start,
         );
+        v.key(
+            "episode",
+            "Or, with --deterministic, the start of this episode of a service. Episode 0 begins with the input. Each later one begins \
+             when earlier faults have ended and the service has processed all input.",
+            &mut self.episode,
+        );
         v.key("after", "Delay after the trigger.", &mut self.after);
         v.key("crash", "A process dies; its machine may lose power too.", &mut self.crash);
         v.key("shutdown", "A broker leaves by controlled shutdown.", &mut self.shutdown);
@@ -117,6 +128,17 @@ impl Keys for FaultKeys {
         v.key("slow_link", "Messages take longer.", &mut self.slow_link);
         v.key("request", "Single requests fail, or arrive late.", &mut self.request);
         v.key("process", "With --deterministic: a program has a fault below its requests.", &mut self.process);
+        v.key(
+            "place",
+            "With --deterministic: an app has a fault where it sends to another app or changes a file.",
+            &mut self.place,
+        );
+        v.key(
+            "extra_instance",
+            "With --deterministic: an app has one more instance for a while.",
+            &mut self.extra_instance,
+        );
+        v.key("input", "With --deterministic: a service gets further input.", &mut self.input);
         v.key("disk", "Operations of a disk fail.", &mut self.disk);
         v.key("slow_disk", "Syncs of a disk take longer.", &mut self.slow_disk);
         v.key("stall_disk", "Syncs of a disk do not complete.", &mut self.stall_disk);
@@ -160,9 +182,10 @@ impl Keys for FaultKeys {
         );
         v.key(
             "for",
-            "With full_disk, pause, process, slow_cpu, slow_disk, slow_link and stall_disk: how long; 2s if left out. With request: how long \
+            "With extra_instance, full_disk, pause, process, slow_cpu, slow_disk, slow_link and stall_disk: how long; 2s if left out. With request: how long \
              requests are affected; `times` then defaults to all. With fail_log_dir and quota: until healing if left out. With alter_broker: \
-             for ever if left out.",
+             for ever if left out. With place: the length of a pause or delay, the time that the app stays down, or the time in which \
+             every matching send is reset.",
             &mut self.lasts,
         );
         v.key("line", "In a plan: the line of the scenario that the fault comes from.", &mut self.line);
@@ -170,7 +193,7 @@ impl Keys for FaultKeys {
 }
 
 /// The keys of all actions.
-pub const ACTIONS: [&str; 28] = [
+pub const ACTIONS: [&str; 31] = [
     "alter_broker",
     "alter_topic",
     "clock",
@@ -180,11 +203,14 @@ pub const ACTIONS: [&str; 28] = [
     "delete_records",
     "disk",
     "elect",
+    "extra_instance",
     "fail_log_dir",
     "full_disk",
+    "input",
     "join",
     "partition",
     "pause",
+    "place",
     "process",
     "quota",
     "reassign",
@@ -250,6 +276,17 @@ impl Entry for ScenarioFault {
 
 impl FaultKeys {
     fn trigger(&self, cx: &mut Context, table: &Table<'_>, unsound: bool) -> Option<Trigger> {
+        if let Some(episode) = self.episode {
+            let other = ["at", "when", "during_start"].into_iter().find(|key| table.has(key));
+            if let Some(key) = other {
+                cx.error(
+                    table.key_range(key),
+                    "a [[fault]] has one trigger",
+                    "remove this; `after` is the time within an episode",
+                );
+            }
+            return other.is_none().then_some(Trigger::Episode(episode));
+        }
         match (&self.at, &self.when) {
             (Some(_), Some(_)) => {
                 cx.error(table.key_range("when"), "a [[fault]] has either `at` or `when`", "this is the second");
@@ -280,7 +317,7 @@ impl FaultKeys {
     fn companions(action: &str) -> &'static [&'static str] {
         match action {
             "crash" | "shutdown" => &["restart_after"],
-            "alter_broker" | "fail_log_dir" | "quota" => &["for"],
+            "alter_broker" | "extra_instance" | "fail_log_dir" | "place" | "quota" => &["for"],
             "partition" => &["heal_after"],
             "full_disk" | "pause" | "process" | "request" | "slow_cpu" | "slow_disk" | "slow_link" | "stall_disk" => {
                 &["for"]
@@ -317,6 +354,20 @@ impl FaultKeys {
             "partition" => Action::Partition { what: cut(cx, table, self.partition.take()?)?, heal },
             "pause" => Action::Pause { what: self.pause.take()?, lasts },
             "process" => Action::Process { what: self.process.take()?, lasts },
+            "extra_instance" => {
+                Action::Service { what: ServiceAction::ExtraInstance(self.extra_instance.take()?), lasts }
+            }
+            "input" => {
+                let input = self.input.take()?;
+                Action::Service { lasts: input.length(), what: ServiceAction::Input(input) }
+            }
+            "place" => {
+                let fault = self.place.take()?;
+                Action::Service {
+                    lasts: self.lasts.unwrap_or(fault.usual_length(lasts)),
+                    what: ServiceAction::Place(fault),
+                }
+            }
             "reassign" => Action::Reassign(reassign(cx, table, self.reassign.take()?)?),
             "request" => Action::Request(
                 RequestFault { lasts: self.lasts, ..self.request.take()? }.resolve(cx, &table.path_of(name))?,
@@ -341,7 +392,7 @@ impl FaultKeys {
     }
 
     fn random(&mut self, cx: &mut Context, table: &Table<'_>) -> Option<ScenarioFault> {
-        for key in ["at", "when", "after", "restart_after", "heal_after", "for"] {
+        for key in ["at", "when", "episode", "after", "restart_after", "heal_after", "for"] {
             if table.has(key) {
                 let label = match suggestion(key, &["from", "restart_after", "heal_after"]) {
                     label if label.starts_with("did") => "write it inside `random`".to_owned(),
@@ -364,6 +415,7 @@ impl FaultKeys {
         let mut keys = FaultKeys::default();
         match fault.trigger.clone() {
             Trigger::At(at) => keys.at = Some(at),
+            Trigger::Episode(episode) => keys.episode = Some(episode),
             Trigger::Start(at) => keys.during_start = Some(at),
             Trigger::When(when) => keys.when = Some(when),
         }
@@ -397,6 +449,13 @@ impl FaultKeys {
             Action::Reset(what) => keys.reset = Some(what),
             Action::RestartLoop(what) => keys.restart_loop = Some(what),
             Action::RollingRestart(what) => keys.rolling_restart = Some(what),
+            Action::Service { what, lasts } => match what {
+                ServiceAction::ExtraInstance(what) => (keys.extra_instance, keys.lasts) = (Some(what), Some(lasts)),
+                ServiceAction::Input(what) => keys.input = Some(what),
+                ServiceAction::Place(what) => {
+                    (keys.place, keys.lasts) = (Some(what), (lasts > Span::ZERO).then_some(lasts))
+                }
+            },
             Action::Shutdown { what, restart } => (keys.shutdown, keys.restart_after) = (Some(what), Some(restart)),
             Action::SlowCpu { what, lasts } => (keys.slow_cpu, keys.lasts) = (Some(what), Some(lasts)),
             Action::SlowDisk { what, lasts } => (keys.slow_disk, keys.lasts) = (Some(what), Some(lasts)),

@@ -26,6 +26,9 @@ pub use crate::records::Columns;
 pub use crate::records::StartDate;
 pub use crate::request_action::RequestFault;
 pub use crate::scenario::{Places, Scenario};
+pub use crate::service_action::{
+    Circumstance, ExtraInstance, Input, InputKind, PlaceCall, PlaceEvent, PlaceFault, ServiceAction,
+};
 pub use crate::settings::Defaults;
 pub use crate::settings::libraries::Unwritten;
 pub use crate::target::{Target, parse_target};

@@ -60,6 +60,7 @@ mod registry;
 mod request_action;
 mod retries;
 mod scenario;
+mod service_action;
 #[doc(hidden)]
 pub mod settings;
 mod source;

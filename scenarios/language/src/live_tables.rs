@@ -12,6 +12,7 @@ use crate::filter::Filter;
 use crate::internal::Workload;
 use crate::keys::{Context, Keys, Value, Visitor, wrong_type};
 use crate::records::StartDate;
+use crate::service_action::Circumstance;
 use crate::units::{quote, read_str, string_value, word_value};
 
 /// The tables that only a live cluster has.
@@ -170,6 +171,9 @@ pub struct App {
     pub init: Option<String>,
     /// The server's settings, each as `NAME=VALUE`.
     pub config: Option<Vec<String>>,
+    /// What a hunt must not assume to happen to it.
+    #[doc(hidden)]
+    pub never: Option<Vec<Circumstance>>,
 }
 
 /// A server that Tribunal knows how to start.
@@ -251,7 +255,7 @@ pub struct RegistryOutage {
 }
 
 defaults! {
-    App App { name: String::new(), command: Vec::new(), instances: 1, env: BTreeMap::new(), expire_sessions: true, verify: None, within: None, ready: None, starts_within: None, server: None, init: None, config: None };
+    App App { name: String::new(), command: Vec::new(), instances: 1, env: BTreeMap::new(), expire_sessions: true, verify: None, within: None, ready: None, starts_within: None, server: None, init: None, config: None, never: None };
     Delivery Delivery {
         from: String::new(),
         from_command: None,
@@ -352,6 +356,12 @@ impl Keys for App {
         v.key("expire_sessions", "Whether a dead process leaves its groups at once.", &mut self.expire_sessions);
         v.key("verify", "A command that checks the result. The file TRIBUNAL_INPUT has the input.", &mut self.verify);
         v.key("within", "Time without progress after which `verify` runs; by default 10s.", &mut self.within);
+        v.key(
+            "never",
+            "What a hunt leaves out: \"second-instance\", \"restart\", \"power-loss\", \"pause\", \"unavailable\" and \"no-reply\" for this \
+             app; \"burst\", \"hot-key\", \"tombstone\", \"malformed-record\" and \"more-partitions\" for the service's input.",
+            &mut self.never,
+        );
     }
 }
 

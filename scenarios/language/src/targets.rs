@@ -6,6 +6,7 @@ use super::kafka_action::{FailLogDir, KafkaAction};
 use super::member_action::{Decommission, Join, Unregister};
 use super::network_action::{Reset, SlowLink};
 use super::process_action::ProcessFault;
+use super::service_action::{ExtraInstance, PlaceFault, ServiceAction};
 use super::target::Target;
 
 /// The targets of an action, in a fixed order.
@@ -16,6 +17,7 @@ macro_rules! targets {
             | Action::DeleteRecords(_)
             | Action::RecreateTopic(_)
             | Action::Reassign(_)
+            | Action::Service { what: ServiceAction::Input(_), .. }
             | Action::Request(_) => Vec::new(),
             Action::Elect(elect) => elect.broker.$iter().collect(),
             Action::Kafka { what: KafkaAction::AlterBroker(alter), .. } => alter.broker.$iter().collect(),
@@ -38,6 +40,8 @@ macro_rules! targets {
             | Action::Pause { what: Pause { broker, .. }, .. }
             | Action::Process { what: ProcessFault { of: broker, .. }, .. }
             | Action::RestartLoop(RestartLoop { broker, .. })
+            | Action::Service { what: ServiceAction::ExtraInstance(ExtraInstance { of: broker }), .. }
+            | Action::Service { what: ServiceAction::Place(PlaceFault { of: broker, .. }), .. }
             | Action::Shutdown { what: Shutdown { broker, .. }, .. }
             | Action::SlowCpu { what: SlowCpu { broker, .. }, .. }
             | Action::SlowDisk { what: SlowDisk { broker, .. }, .. }

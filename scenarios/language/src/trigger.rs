@@ -13,6 +13,8 @@ use super::target::{Partition, Target};
 pub enum Trigger {
     /// At this time after the workload's zero.
     At(Span),
+    /// When the episode with this number begins: a service has processed all earlier input, and earlier faults have ended.
+    Episode(u32),
     /// At this time after the brokers' first start, which is before the workload's zero.
     Start(Span),
     /// The first time that this condition holds.

@@ -313,6 +313,9 @@ impl Capabilities {
         if matches!(fault.trigger, Trigger::Start(_)) && !self.has(StartFaults) {
             return Some(Unsupported { what: "`during_start`".to_owned(), key: "during_start".to_owned(), line });
         }
+        if matches!(fault.trigger, Trigger::Episode(_)) && !self.has(ProcessFaults) {
+            return Some(Unsupported { what: "`episode`".to_owned(), key: "episode".to_owned(), line });
+        }
         let (feature, key, _) =
             needs(&fault.action).into_iter().find(|(feature, _, is_used)| *is_used && !self.has(*feature))?;
         let what = match feature {
@@ -354,7 +357,7 @@ fn needs(action: &Action) -> Vec<(Feature, Option<&'static str>, bool)> {
         Action::Kafka { what: KafkaAction::FailLogDir(_), .. } => vec![(KafkaFiles, None, true)],
         Action::Kafka { what: KafkaAction::Quota(_), .. } => vec![(KafkaRequests, None, true)],
         Action::Reassign(reassign) => vec![(KafkaRequests, Some("throttle"), reassign.throttle.is_some())],
-        Action::Process { .. } => vec![(ProcessFaults, None, true)],
+        Action::Process { .. } | Action::Service { .. } => vec![(ProcessFaults, None, true)],
         Action::Request(request) => vec![(BrokerRequests, Some("from"), request.from.is_some())],
         Action::Reset(reset) => vec![(HalfOpen, Some("half_open"), reset.half_open)],
         Action::RestartLoop(restart) => vec![(DataLoss, Some("stop"), of_broker && restart.stop == Stop::PowerLoss)],

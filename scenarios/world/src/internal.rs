@@ -10,7 +10,7 @@ pub use crate::checks::activities::{Activities, Activity, Occurrence};
 pub use crate::compat::Adapted;
 pub use crate::findings::remedy::{Change, Place, Remedy, Setup, Shorten};
 pub use crate::run::execute::{Refined, World, answer_caught, execute, run_caught};
-pub use crate::run::hunt_scope::{HuntScope, HuntedLibrary};
+pub use crate::run::hunt_scope::{HuntScope, HuntedLibrary, SingleFault};
 pub use crate::run::outcome::Trial;
 pub use crate::run::request::{RunRequest, Subject};
 pub use crate::run::tally::{counts, judge};

@@ -16,12 +16,14 @@
 //! | pipes, sockets and waiting for them | `linux/objects.rs`, `linux/calls/sockets.rs`, `linux/calls/poll.rs` |
 //! | files, `/proc` and the temporary folder | `linux/calls/files.rs`, `linux/calls/metadata.rs`, `linux/paths.rs` |
 //! | hosts, their disks and their faults | `linux/hosts.rs`, `linux/disk.rs`, `linux/calls/storage.rs` |
+//! | pausing a program at a send or a write | `effect.rs`, `linux/calls/effects.rs` |
 //! | saving a process, and starting copies of it | `linux/snapshot.rs` |
 //! | names, addresses, and servers outside the run | `linux/dns.rs`, `linux/routes.rs`, `linux/outside.rs` |
 //! | threads that poll, spin or block | `linux/pace.rs`, `linux/spinning.rs`, `linux/watchdog.rs` |
 //! | variables, the working folder, `/tmp` and caches | `linux/environment.rs`, `linux/system_tmp.rs`, `linux/tool_caches.rs` |
 //! | the first call at which two runs differ | `log.rs` |
 
+mod effect;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod linux;
 mod log;
@@ -36,6 +38,7 @@ use std::time::Duration;
 use tribunal_contract::{Span, Time};
 use tribunal_sim::Seed;
 
+pub use self::effect::{Effect, EffectWatcher, PauseAt};
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 pub use self::linux::Processes;
 pub use self::log::CallLog;

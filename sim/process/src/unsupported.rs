@@ -85,6 +85,7 @@ impl Processes {
         take_sent(&mut Self, Socket) -> Vec<u8>;
         terminate(&mut Self, Tree) -> ();
         thread_names(&Self, Tree) -> Vec<String>;
+        watch_effects(&mut Self, Tree, crate::EffectWatcher) -> ();
         watch_socket(&mut Self, Socket) -> Option<SocketState>;
         write_input(&mut Self, Tree, &[u8]) -> ();
     }

@@ -42,7 +42,7 @@ pub(super) fn subsets(faults: &[Fault], most: usize) -> Vec<Vec<usize>> {
     latest.stable_sort_by_key(|&place| match faults[place].trigger {
         Trigger::At(at) => std::cmp::Reverse(Some(at + faults[place].after)),
         // A fault with a condition has no known time.
-        Trigger::Start(_) | Trigger::When(_) => std::cmp::Reverse(None),
+        Trigger::Episode(_) | Trigger::Start(_) | Trigger::When(_) => std::cmp::Reverse(None),
     });
     let mut all: Vec<Vec<usize>> = Vec::new();
     let mut last = vec![Vec::new()];

@@ -105,7 +105,7 @@ fn places(search: &Search<'_>, by_age: &[(Span, (usize, Span))]) -> Vec<usize> {
     let failed = Span(search.violation.at.max(0) as u64);
     let faults = search.best.faults.iter().filter_map(|fault| match fault.trigger {
         Trigger::At(at) => Some(at + fault.after),
-        Trigger::Start(_) | Trigger::When(_) => None,
+        Trigger::Episode(_) | Trigger::Start(_) | Trigger::When(_) => None,
     });
     let chain = search.violation.chain.iter().map(|step| Span((step.time_s.max(0.0) * 1e9) as u64));
     let anchors = faults.take(MOST_ANCHORS).chain(chain.take(MOST_ANCHORS)).chain([failed]);

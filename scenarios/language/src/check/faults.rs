@@ -40,13 +40,16 @@ fn once(cx: &mut Context, setup: &Setup<'_>, path: &str, fault: &Fault) {
             cx.error_at(&format!("{path}.after"), "a fault after the end", end());
         }
         Trigger::At(_) => (),
+        Trigger::Episode(_) => super::service::needs_programs(cx, path, "episode"),
         Trigger::Start(at) => during_start(cx, path, Span(at.0.saturating_add(fault.after.0)), &fault.action),
         Trigger::When(_) if fault.after >= setup.duration => {
             cx.error_at(&format!("{path}.after"), "a fault after the end", end());
         }
         Trigger::When(condition) => check_condition(cx, setup, &format!("{path}.when"), condition),
     }
-    if matches!(fault.trigger, Trigger::At(_)) && fault.action.targets().contains(&&Target::Subject) {
+    if matches!(fault.trigger, Trigger::At(_) | Trigger::Episode(_))
+        && fault.action.targets().contains(&&Target::Subject)
+    {
         let label = "a fault `at` a time has no subject; use `when`";
         cx.error_at(&format!("{path}.{}", fault.action.name()), "`subject` needs a condition as trigger", label);
     }
@@ -263,6 +266,7 @@ fn check_action(cx: &mut Context, setup: &Setup<'_>, path: &str, action: &Action
             request.lasts.into_iter().for_each(|lasts| positive(cx, &beside("for"), lasts));
             request.from.iter().for_each(|from| check_target(cx, setup, &at("from"), from));
         }
+        Action::Service { what, lasts } => super::service::check(cx, path, what, *lasts),
         Action::Reset(reset) => check_pair(cx, setup, &at("between"), &reset.between),
         Action::RestartLoop(restart) => {
             check_process(cx, setup, &at("broker"), &restart.broker);

@@ -29,6 +29,9 @@ impl Faults {
             self.cover(kernel, &plan.faults[index].action, &[]);
             return self.arm(kernel, index, request, (subject, chance));
         }
+        if let (Action::Service { .. }, Some(program)) = (&plan.faults[index].action, &self.program) {
+            return program.begin_fault(index);
+        }
         self.count += 1;
         let targets = plan.faults[index].action.targets().into_iter();
         let mut struck = targets.map(|target| self.resolve(kernel, target, subject, chance)).collect::<Vec<_>>();
@@ -196,8 +199,8 @@ impl Faults {
                 }
                 self.schedule(kernel, now + *lasts, Task::EndProcessFault(index));
             }
-            // It begins at its first request.
-            Action::Request(_) => {}
+            // These begin at their first request, or when the program says so.
+            Action::Request(_) | Action::Service { .. } => {}
             Action::Reset(reset) => {
                 let [from, to] = [scene(self, &reset.between[0]), scene(self, &reset.between[1])];
                 for &a in &from {

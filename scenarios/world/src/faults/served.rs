@@ -64,7 +64,7 @@ impl Faults {
     }
 
     /// The only instance of an app has the app's own node.
-    pub(super) fn cut_power(&self, kernel: &SimKernel, target: &str) {
+    pub(crate) fn cut_power(&self, kernel: &SimKernel, target: &str) {
         let nodes = |name: &str| self.resolve(kernel, &Target::App(name.to_owned()), None, 0);
         let own = Some(nodes(target)).filter(|own| !own.is_empty()).or_else(|| target.strip_suffix("/0").map(nodes));
         own.into_iter().flatten().for_each(|node| _ = change_host(kernel, node, HostChange::PowerLoss));

@@ -46,7 +46,7 @@ impl Triggers {
     #[doc(hidden)]
     pub fn of(plan: &Plan) -> Triggers {
         let armed = plan.faults.iter().enumerate().filter_map(|(fault, planned)| match &planned.trigger {
-            Trigger::At(_) | Trigger::Start(_) => None,
+            Trigger::At(_) | Trigger::Episode(_) | Trigger::Start(_) => None,
             Trigger::When(condition) => Some(Armed { fault, condition: condition.clone(), partition: None, count: 0 }),
         });
         Triggers { armed: armed.collect(), fired: Vec::new(), of: BTreeMap::new() }

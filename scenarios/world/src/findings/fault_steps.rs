@@ -143,6 +143,7 @@ impl Facts<'_> {
                 span(rolling.every),
                 span(rolling.down)
             ),
+            Action::Service { what, lasts } => what.sentence(*lasts),
             Action::Shutdown { .. } => does("shuts down", "shut down"),
             Action::Process { what, .. } => format!("{} {}", does("has", "have"), what.description()),
             Action::SlowCpu { .. } => format!("the processor of {who} becomes slow"),

@@ -6,7 +6,7 @@ mod results;
 
 use tribunal_common::TopicIdPartition;
 use tribunal_contract::{SortedMap, SortedSet, Span, Time};
-use tribunal_language::internal::{Plan, Target};
+use tribunal_language::internal::{Action, Plan, ServiceAction, Target};
 use tribunal_model::{Property, PropertyKind, Violation};
 
 pub use self::control::Control;
@@ -70,6 +70,10 @@ impl Run<'_> {
         let mut names = Vec::from_iter([FOREIGN].into_iter().chain(named).map(str::to_owned));
         let servers = self.plan.live.servers();
         for app in self.plan.live.apps.iter().chain(&servers).filter(|_| attached.process_control().is_some()) {
+            let is_scaled = self.plan.faults.iter().any(|fault| {
+matches!(&fault.action, Action::Service { what: ServiceAction::ExtraInstance(extra), .. } if extra.of.app() == Some(&app.name))
+});
+            names.extend(is_scaled.then(|| format!("{}/{}", app.name, app.instances)));
             match app.instances {
                 1 if !names.contains(&format!("{}/0", app.name)) => names.push(app.name.clone()),
                 count => names.extend((0..count).map(|number| format!("{}/{number}", app.name))),

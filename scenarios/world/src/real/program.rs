@@ -67,6 +67,10 @@ pub trait Program {
     fn signal(&self, target: &str, signal: Signal, down: After) -> Option<String>;
     /// Begins the `event` of a held request, and releases the request in time. False if the request is not the program's.
     fn on_request(&self, ticket: u64, fault: &RequestFault) -> bool;
+    /// The trigger of the service's fault with this index has come true. It reports the effect with [`Control::note_effect`].
+    #[doc(hidden)]
+    fn begin_fault(&self, _fault: usize) {}
+
     /// Whether a client with this `client.id` may have sent a request.
     fn has_client(&self, id: &str) -> bool;
 }

@@ -1,6 +1,6 @@
 //! What a hunt may draw for a world that starts programs.
 
-use tribunal_language::internal::Client;
+use tribunal_language::internal::{Client, RequestFault, Scenario};
 
 use crate::capabilities::Capabilities;
 
@@ -27,6 +27,17 @@ pub struct HuntedLibrary {
     pub client: Client,
     /// The features that the driver declares.
     pub features: Vec<String>,
+    /// The single faults of its roles, in the order in which they are tried.
+    pub single_faults: Vec<SingleFault>,
+}
+
+/// A fault at a request that a library sends in one of its roles.
+#[derive(Clone, Debug)]
+pub struct SingleFault {
+    /// The scenario without faults. Its name is that of the role.
+    pub role: std::sync::Arc<Scenario>,
+    /// The fault.
+    pub request: RequestFault,
 }
 
 impl HuntedLibrary {

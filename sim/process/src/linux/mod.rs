@@ -69,6 +69,7 @@ pub struct Processes {
     files: Files,
     segments: Vec<Segment>,
     routes: routes::Routes,
+    watchers: calls::Watchers,
     /// The real name server's answers.
     resolved: SortedMap<String, Vec<std::net::Ipv4Addr>>,
     events: Vec<Event>,
@@ -237,6 +238,7 @@ impl Processes {
                 objects: Objects::default(),
                 segments: Vec::new(),
                 routes: routes::Routes::default(),
+                watchers: calls::Watchers::default(),
                 resolved: SortedMap::new(),
                 events: Vec::new(),
                 digest: StableHasher::new(0),

@@ -214,7 +214,7 @@ impl Processes {
             if self.process().is_stopped {
                 return Ok(());
             }
-            if !self.run_to_call()? {
+            if !self.run_to_call()? || self.pauses_at_effect()? {
                 return Ok(());
             }
         }

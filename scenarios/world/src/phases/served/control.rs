@@ -6,7 +6,7 @@ use tribunal_client::ProducerRecord;
 use tribunal_common::{ClientObs, lanes};
 use tribunal_contract::{ConnId, Event, NodeId, SortedSet, Span, Time};
 use tribunal_core::Broker;
-use tribunal_language::internal::{Action, Fault, Plan};
+use tribunal_language::internal::{Action, Fault, Plan, Target};
 use tribunal_model::{AppCall, AppEvent};
 use tribunal_protocol::{RequestBody, ResponseBody};
 use tribunal_reports::FaultRecord;
@@ -76,12 +76,54 @@ impl Control<'_, '_> {
     /// Has each producer send the further records with these numbers, a few milliseconds apart. A producer of given
     /// records sends what `copy` makes of those.
     pub fn feed_more(&mut self, numbers: Range<u64>, copy: &mut dyn FnMut(ProducerRecord) -> Option<ProducerRecord>) {
+        self.feed_changed(numbers, Span::from_millis(4), copy, &mut |_, _| {});
+    }
+
+    /// The same with this interval. `change` gets each record, after its position among those of its producer.
+    #[doc(hidden)]
+    pub fn feed_changed(
+        &mut self,
+        numbers: Range<u64>,
+        interval: Span,
+        copy: &mut dyn FnMut(ProducerRecord) -> Option<ProducerRecord>,
+        change: &mut dyn FnMut(usize, &mut ProducerRecord),
+    ) {
         for &node in &self.0.nodes.producers {
             if let Some(Node::Producer(producer)) = self.0.kernel.machine(node) {
-                let more = producer.continuation(numbers.clone(), Span::from_millis(4), copy);
+                let mut more = producer.continuation(numbers.clone(), interval, copy);
+                more.iter_mut().enumerate().for_each(|(position, one)| change(position, &mut one.record));
                 self.0.kernel.input(node, NodeInput::Producer(ProducerInput::SendToo(more)));
             }
         }
+    }
+
+    /// Lets the trigger of a fault come true.
+    #[doc(hidden)]
+    pub fn trigger(&mut self, fault: usize) {
+        let at = self.now() + self.plan().faults[fault].after;
+        self.0.faults.plan_fault(&mut self.0.kernel, at, fault, None);
+    }
+
+    /// Notes that a fault which the program performs has its effect now, on the processes with these names.
+    #[doc(hidden)]
+    pub fn note_effect(&mut self, fault: usize, names: String, lasts: Span) {
+        let (now, targets) = (self.now(), self.plan().faults[fault].action.targets());
+        // Further input comes from the clients.
+        let nodes =
+            self.0.faults.resolve(&self.0.kernel, targets.first().copied().unwrap_or(&Target::Clients), None, 0);
+        let faults = &mut self.0.faults;
+        faults.log.begin(now, fault, vec![nodes.clone()]);
+        if let Some(one) = faults.log.current() {
+            (one.nodes, one.processes) = (nodes, Some(Some(names)));
+        }
+        faults.schedule(&mut self.0.kernel, now + lasts, Task::AppReturns);
+        faults.log.pause(now);
+    }
+
+    /// The host of an instance, such as `billing/0`, loses power.
+    #[doc(hidden)]
+    pub fn cut_power(&mut self, instance: &str) {
+        self.0.faults.cut_power(&self.0.kernel, instance);
     }
 
     /// Whether every producer knows the outcome of all its records.

@@ -2,7 +2,7 @@
 
 use tribunal_contract::{NodeId, SortedSet, Time};
 use tribunal_faults::Effect;
-use tribunal_language::internal::{Action, RequestFault, Target};
+use tribunal_language::internal::{Action, RequestFault, ServiceAction, Target};
 use tribunal_reports::FaultRecord;
 
 use crate::Node;
@@ -90,6 +90,7 @@ impl Run<'_> {
             (Action::Request(request), _) => format!("{} ({})", request.api.name(), effect(request)),
             (Action::Kafka { what, .. }, Some(one)) => format!("({})", what.sentence(&self.listed(&one.nodes))),
             (Action::Process { what, .. }, _) => format!("{} ({})", what.of, what.description()),
+            (Action::Service { what, lasts }, _) => format!("({})", what.sentence(*lasts)),
             (Action::RollingRestart(rolling), _) if rolling.of.is_none() => {
                 self.listed(&crate::build::broker_nodes(&self.plan.cluster))
             }
@@ -148,6 +149,9 @@ impl Run<'_> {
             Some(match self.happened(index) {
                 None if armed.triggered.contains(&index) => {
                     format!("{}{origin}, matched no request; check its keys", self.describe(index))
+                }
+                None if matches!(fault.action, Action::Service { what: ServiceAction::Place(_), .. }) => {
+                    format!("{}{origin}, met no such call before the end; check its keys", self.describe(index))
                 }
                 None => format!(
                     "the fault `{name}` of line {line} was never injected: the run ended before its trigger came true"

@@ -4,6 +4,7 @@
 
 mod descriptors;
 mod exits;
+mod effects;
 mod fifos;
 mod files;
 mod futex;
@@ -27,6 +28,7 @@ use std::hash::Hasher;
 use tribunal_contract::Time;
 use tribunal_sim::StableHasher;
 
+pub(super) use self::effects::Watchers;
 pub(super) use self::files::Files;
 pub(super) use self::futex::Futexes;
 pub(super) use self::inotify::Inotify;

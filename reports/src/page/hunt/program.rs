@@ -1,0 +1,71 @@
+//! What the page shows of a hunt in a user's program.
+
+use std::path::{Path, PathBuf};
+
+use tribunal_contract::StableSort;
+
+use super::{HuntPage, NONE, Section, ShownFinding, escaped, pre, table};
+use crate::program_hunt::{Attempt, Finding, Outcome, ProgramHunt};
+
+impl ProgramHunt {
+    /// Writes the page beside the record, which is given as its file or its folder. Returns the path of the page.
+    ///
+    /// # Errors
+    /// If it cannot be written.
+    pub fn write_page(&self, record: &Path) -> Result<PathBuf, String> {
+        let (left, mut tried): (Vec<&Attempt>, Vec<_>) =
+            self.attempts.iter().partition(|one| one.outcome == Outcome::LeftOut);
+        tried.stable_sort_by_key(|one| one.outcome == Outcome::Passed);
+        let traffic: Vec<_> = self.traffic.iter().map(|(kind, count)| vec![kind.clone(), count.to_string()]).collect();
+        let sections = vec![
+            Section { id: "tried", title: "Faults tried", body: attempts(&tried) },
+            Section { id: "left-out", title: "Faults left out", body: attempts(&left) },
+            Section { id: "traffic", title: "Places without faults", body: table(&["place", "#count"], &traffic) },
+        ];
+        let page = HuntPage {
+            subject: &self.subject,
+            facts: format!(
+                "{} · {:.0} s · a run without faults takes {:.1} s",
+                self.summary(),
+                self.wall_s,
+                self.healthy_s
+            ),
+            problem: self.problem.as_deref(),
+            findings: self.findings.iter().map(finding).collect(),
+            coverage: &self.coverage,
+            warnings: &self.warnings,
+            sections,
+            panels: &[],
+        };
+        page.write(record).map_err(|error| error.to_string())
+    }
+}
+
+fn finding(found: &Finding) -> ShownFinding<'_> {
+    let faults = found.faults.iter().map(|(request, fault)| escaped(&format!("{fault} at {request}")));
+    let faults: String = faults.map(|fault| format!("<p class=\"cause\">{fault}</p>")).collect();
+    let remedies: String = found.remedies.iter().map(|remedy| format!("<p>Remedy: {}</p>", escaped(remedy))).collect();
+    ShownFinding {
+        harm: found.detail.clone(),
+        steps: faults + &pre(&found.next.join("\n")) + &remedies,
+        signature: &found.signature,
+        frequency: format!("reproduced {} of {}", found.reproduced.0, found.reproduced.1),
+        replay: &found.replay,
+        details: if found.output.is_empty() { String::new() } else { format!("<h3>Output</h3>{}", pre(&found.output)) },
+    }
+}
+
+/// A row for each fault. The first one of a schedule has its outcome.
+fn attempts(attempts: &[&Attempt]) -> String {
+    let mut rows = Vec::new();
+    for attempt in attempts {
+        let time =
+            if attempt.outcome == Outcome::LeftOut { String::new() } else { format!("{:.1} s", attempt.program_s) };
+        let mut result = [attempt.outcome.name().to_owned(), time, attempt.note.clone()];
+        for (n, (request, fault)) in attempt.faults.iter().enumerate() {
+            let request = if n == 0 { request.clone() } else { format!("and {request}") };
+            rows.push([request, fault.clone()].into_iter().chain(std::mem::take(&mut result)).collect());
+        }
+    }
+    if rows.is_empty() { NONE.into() } else { table(&["place", "fault", "outcome", "#time", "note"], &rows) }
+}

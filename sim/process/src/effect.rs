@@ -1,0 +1,33 @@
+//! What a program does that others can see: its sends, and its changes of files.
+
+use std::net::SocketAddrV4;
+
+use crate::{Socket, Tree};
+
+/// A system call that a thread has entered, and that has had no effect yet. Paths are those that the program has given.
+#[doc(hidden)]
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Effect {
+    Remove(Vec<u8>),
+    /// The path is the new one.
+    Rename(Vec<u8>),
+    /// The first bytes of a send on a connection that the caller carries.
+    Send(Socket, Vec<u8>),
+    /// The same for a server outside the run.
+    SendOutside(Socket, SocketAddrV4, Vec<u8>),
+    Sync(Vec<u8>),
+    Write(Vec<u8>),
+}
+
+/// When a tree is paused at an effect.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PauseAt {
+    Before,
+    After,
+}
+
+/// Sees the effects of a tree, and says whether it is paused there.
+#[doc(hidden)]
+pub type EffectWatcher = Box<dyn FnMut(Tree, Effect) -> Option<PauseAt>>;

@@ -1,0 +1,106 @@
+//! Shows the caller the sends and file changes of a program before they happen, so that a fault can be placed exactly there.
+
+use std::mem::offset_of;
+
+use tribunal_contract::{SortedMap, SortedSet};
+
+use super::{Arguments, Halt, word};
+use crate::linux::objects::{Address, Kind, Peer};
+use crate::linux::{Id, Processes};
+use crate::{Effect, EffectWatcher, PauseAt, Socket, Tree};
+
+/// The number of bytes of a send that a watcher gets.
+const SHOWN: u64 = 2_048;
+
+#[derive(Default)]
+pub(in crate::linux) struct Watchers {
+    of_trees: SortedMap<Tree, EffectWatcher>,
+    /// The threads whose last call was a write at a position. A database writes the pages of one transaction in a row.
+    writing: SortedSet<Id>,
+}
+
+impl Processes {
+    /// Shows the effects of a tree to a watcher. If that pauses the tree, [`Processes::set_paused`] lets it go on.
+    #[doc(hidden)]
+    pub fn watch_effects(&mut self, tree: Tree, watcher: EffectWatcher) {
+        self.watchers.of_trees.insert(tree, watcher);
+    }
+
+    /// Whether the current thread's turn ends at the call that it has just entered.
+    pub(in crate::linux) fn pauses_at_effect(&mut self) -> Result<bool, Halt> {
+        let tree = self.process().tree;
+        if !self.watchers.of_trees.contains_key(&tree) {
+            return Ok(false);
+        }
+        let effect = self.effect();
+        let pause = effect.and_then(|effect| self.watchers.of_trees.get_mut(&tree)?(tree, effect));
+        self.tree().is_paused |= pause.is_some();
+        if pause == Some(PauseAt::After) {
+            self.serve()?;
+        }
+        Ok(pause.is_some())
+    }
+
+    fn effect(&mut self) -> Option<Effect> {
+        let (registers, tracee) = (self.call().registers, self.thread().tracee);
+        let (number, arguments) = (registers.number(), registers.arguments());
+        if matches!(number, libc::SYS_pwrite64 | libc::SYS_pwritev | libc::SYS_pwritev2) {
+            return self.watchers.writing.insert(self.current).then(|| self.effect_of_write(number, arguments))?;
+        }
+        self.watchers.writing.remove(&self.current);
+        match number {
+            libc::SYS_sendmsg | libc::SYS_sendto | libc::SYS_write | libc::SYS_writev => {
+                self.effect_of_write(number, arguments)
+            }
+            libc::SYS_fdatasync | libc::SYS_fsync => {
+                let id = self.object_of(arguments[0] as i32)?;
+                if let Kind::File { path, .. } = &self.objects[id].kind {
+                    Some(Effect::Sync(path.clone()))
+                } else {
+                    None
+                }
+            }
+            libc::SYS_rename => tracee.read_string(arguments[1]).map(Effect::Rename),
+            libc::SYS_renameat | libc::SYS_renameat2 => tracee.read_string(arguments[3]).map(Effect::Rename),
+            libc::SYS_unlink => tracee.read_string(arguments[0]).map(Effect::Remove),
+            libc::SYS_unlinkat => tracee.read_string(arguments[1]).map(Effect::Remove),
+            _ => None,
+        }
+    }
+
+    fn effect_of_write(&mut self, number: i64, arguments: Arguments) -> Option<Effect> {
+        let id = self.object_of(arguments[0] as i32)?;
+        match &self.objects[id].kind {
+            Kind::File { path, .. } => Some(Effect::Write(path.clone())),
+            Kind::Endpoint(endpoint) => match (&endpoint.peer, &endpoint.remote) {
+                (Peer::Remote(_), _) => Some(Effect::Send(Socket(id), self.first_bytes(number, arguments).ok()?)),
+                (Peer::Outside(_), Some(Address::Inet(to))) => {
+                    Some(Effect::SendOutside(Socket(id), *to, self.first_bytes(number, arguments).ok()?))
+                }
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    fn first_bytes(&self, number: i64, [_, address, length, ..]: Arguments) -> Result<Vec<u8>, Halt> {
+        let buffers = match number {
+            libc::SYS_sendmsg => {
+                let header = self.load(address, size_of::<libc::msghdr>() as u64)?;
+                self.buffers(
+                    word(&header, offset_of!(libc::msghdr, msg_iov)),
+                    word(&header, offset_of!(libc::msghdr, msg_iovlen)),
+                )?
+            }
+            libc::SYS_writev => self.buffers(address, length)?,
+            _ => vec![(address, length)],
+        };
+        let mut bytes = Vec::new();
+        for (address, length) in buffers {
+            if let wanted @ 1.. = length.min(SHOWN - bytes.len() as u64) {
+                bytes.extend(self.load(address, wanted)?);
+            }
+        }
+        Ok(bytes)
+    }
+}
