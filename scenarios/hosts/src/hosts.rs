@@ -39,6 +39,8 @@ pub struct Hosts {
     pub(crate) arrived: Vec<Attempt>,
     pub(crate) news: SortedSet<StreamEnd>,
     pub(crate) wakers: SortedMap<StreamEnd, Waker>,
+    /// The ends whose programs get nothing for now.
+    pub(crate) held: SortedSet<StreamEnd>,
 }
 
 pub(crate) struct Node {
@@ -47,7 +49,7 @@ pub(crate) struct Node {
     /// Connections to a broker go to the caller, which reads their requests.
     pub(crate) is_broker: bool,
     address: Ipv4Addr,
-    names: Vec<String>,
+    pub(crate) names: Vec<String>,
     /// The power losses that the network knows of, and that the processes have not reported yet.
     unreported_losses: u32,
 }
@@ -72,6 +74,7 @@ impl Hosts {
             arrived,
             news,
             wakers,
+            held: SortedSet::new(),
         }
     }
 

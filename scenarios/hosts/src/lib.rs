@@ -10,6 +10,7 @@
 //! | started programs, their output, and the hosts that they get | `programs.rs`, `supervisor.rs`, `cluster.rs` |
 //! | hosts, their names and their faults | `hosts.rs`, `addresses.rs` |
 //! | from the sockets of programs to byte streams | `sockets.rs` |
+//! | where a program sends and writes | `places.rs`, `request_names.rs` |
 //! | from bytes to the messages of our brokers | `machine_brokers.rs`, `decoder.rs`, `host_machine.rs` |
 //! | connections for Tribunal's own tasks | `connection.rs`, `local_streams.rs` |
 //! | the log lines and the retries of brokers that are processes | `broker_logs.rs`, `retries.rs` |
@@ -29,10 +30,12 @@ mod host_machine;
 mod hosts;
 mod local_streams;
 mod machine_brokers;
+mod places;
 mod preparation;
 mod program;
 mod programs;
 mod registry;
+mod request_names;
 mod retries;
 mod run_loop;
 mod servers;
@@ -47,6 +50,7 @@ pub use decoder::Callers;
 pub use hosts::Hosts;
 pub use local_streams::Stream;
 pub use machine_brokers::MachineBrokers;
+pub use places::{Place, Visit};
 pub use preparation::run_alone;
 pub use program::{Launch, Role};
 pub use programs::{Echo, Programs, SimulatedProcess};

@@ -221,7 +221,7 @@ impl Lines {
 /// A command of a simulated run, with all its descendants. Dropping it kills them.
 #[derive(Debug)]
 pub struct SimulatedProcess {
-    tree: Tree,
+    pub(crate) tree: Tree,
 }
 
 pub(crate) fn programs() -> Rc<Programs> {

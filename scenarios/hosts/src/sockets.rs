@@ -8,6 +8,7 @@ use tribunal_process::{Disconnect, Processes, Socket};
 use tribunal_sim::streams::{NodeAddress, StreamEnd, StreamState, Streams};
 
 use crate::Hosts;
+use crate::hosts::Node;
 
 /// The position of the client id in a Kafka request, after its length, API key, version and correlation id.
 const CLIENT_ID: usize = 12;
@@ -28,6 +29,8 @@ pub struct Attempt {
 /// The socket of a program.
 pub(crate) struct Carried {
     end: StreamEnd,
+    /// The node to which it has connected. `None` if it was accepted.
+    called: Option<NodeId>,
     /// Whether its bytes stay in its send buffer.
     is_blocked: bool,
     /// What it has sent to a broker, while that is too short to have the client id.
@@ -41,7 +44,11 @@ impl Hosts {
         let may_move = self.is_broker_at(to) && self.client_nodes.values().any(|(_, nodes)| nodes.contains(&from.0));
         let end = self.attempt(from, target, to.port());
         self.attempts.entry(end.peer()).and_modify(|attempt| attempt.is_to_localhost = to.ip().is_loopback());
-        self.add_socket(socket, Carried { end, is_blocked: false, beginning: may_move.then(Vec::new) }, processes);
+        self.add_socket(
+            socket,
+            Carried { end, called: Some(target.node()), is_blocked: false, beginning: may_move.then(Vec::new) },
+            processes,
+        );
     }
 
     pub(crate) fn attempt(
@@ -66,6 +73,33 @@ impl Hosts {
 
     pub fn carries(&self, socket: Socket) -> bool {
         self.sockets.contains_key(&socket)
+    }
+
+    pub(crate) fn called(&self, socket: Socket) -> Option<&Node> {
+        self.nodes.get(&self.sockets.get(&socket)?.called?)
+    }
+
+    /// Holds back the replies to a socket, or else its requests, until [`Hosts::release`] gets the result.
+    pub fn hold(&mut self, socket: Socket, replies: bool) -> Option<StreamEnd> {
+        let own = self.sockets.get(&socket)?.end;
+        let end = if replies { own } else { own.peer() };
+        self.held.insert(end);
+        Some(end)
+    }
+
+    pub fn release(&mut self, end: StreamEnd, processes: &mut Processes) {
+        self.held.remove(&end);
+        if let Some(&socket) = self.socket_of.get(&end) {
+            self.serve(socket, processes);
+        }
+    }
+
+    /// Resets the connection of a socket at both ends, as a proxy between them may.
+    pub fn abort(&mut self, socket: Socket, processes: &mut Processes) {
+        let Some(Carried { end, .. }) = self.sockets.remove(&socket) else { return };
+        self.socket_of.remove(&end);
+        self.streams.reset(end);
+        processes.reset(socket);
     }
 
     /// A program has closed a socket, with these bytes still in its send buffer.
@@ -111,6 +145,9 @@ impl Hosts {
                     self.streams.shut_down(end);
                 }
             }
+        }
+        if self.held.contains(&end) {
+            return;
         }
         if let Some(bytes) = state.can_receive.then(|| self.streams.read(end)).filter(|bytes| !bytes.is_empty()) {
             // The proxy does this for each frame that a broker gets.
@@ -162,7 +199,7 @@ impl Hosts {
             return self.streams.reset(end);
         };
         self.streams.accept(end);
-        self.add_socket(socket, Carried { end, is_blocked: false, beginning: None }, processes);
+        self.add_socket(socket, Carried { end, called: None, is_blocked: false, beginning: None }, processes);
     }
 
     /// The attempts that have reached a broker since the last call, and the changed ends of those that no task has.

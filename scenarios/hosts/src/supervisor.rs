@@ -134,9 +134,12 @@ impl Supervisor {
             Role::Broker(node) | Role::Driver(node, _) => (*node, Vec::new()),
             Role::App(instance) => {
                 let app = instance.split('/').next().unwrap_or_default();
+                // An extra instance soon leaves, and its address would stay among those of the app.
+                let is_extra =
+                    self.plan.live.apps.iter().any(|own| *instance == format!("{}/{}", own.name, own.instances));
                 (
                     *facts.guests.get(instance).unwrap_or_else(|| &facts.guests[app]),
-                    vec![app.to_owned(), instance.replace('/', "-")],
+                    (!is_extra).then(|| app.to_owned()).into_iter().chain([instance.replace('/', "-")]).collect(),
                 )
             }
             Role::Check(_) | Role::Command | Role::WarmUp => (facts.guests[FOREIGN], Vec::new()),
@@ -275,6 +278,9 @@ impl ProcessControl for Supervisor {
     }
 
     fn limit(&self) -> Option<String> {
+        if tribunal_hunt::internal::is_cancelled() {
+            self.ending.borrow_mut().limit.get_or_insert_with(|| "the hunt has ended during this run".to_owned());
+        }
         let ending = self.ending.borrow();
         ending.limit.clone().or_else(|| ending.error.clone())
     }

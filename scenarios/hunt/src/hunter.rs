@@ -1,19 +1,20 @@
-//! The rounds of a hunt.
+//! A hunt over seeds: in files, in drawn scenarios, or in a client library.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, mpsc};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use tribunal_common::ObsKind;
-use tribunal_contract::SortedMap;
 use tribunal_language::internal::{Scenario, Seeds};
 use tribunal_reports::HuntExcuses;
 use tribunal_reports::RunFolder;
 use tribunal_reports::hunt::{HuntRecord, HuntRun, ShardRecord};
+use tribunal_reports::program_hunt::Outcome;
 use tribunal_sim::stable_hash;
-use tribunal_world::internal::{EndsAt, How, HuntScope, RunError, Trial, World, judge, run_caught};
+use tribunal_world::internal::{EndsAt, How, HuntScope, RunError, SingleFault, Trial, World, judge, run_caught};
 
 use super::budget::Generator;
+use super::engine::{Search, cancellable, search};
 use super::failure::{Failure, explained};
 use super::pool::{Draft, Pool};
 use super::{HuntOptions, HuntReporter, ROUND, space};
@@ -43,6 +44,11 @@ const KEPT_RUNS: usize = 5_000;
 const ROUND_OF_PROGRAMS: usize = 16;
 /// A hunt ends if this many runs have all ended in an error.
 const HOPELESS: u64 = 3;
+/// The time past the budget in which a run with simulated programs may still end.
+const ENDS_WITHIN: Duration = Duration::from_secs(10);
+/// The number of a library's first seeds, which all get single faults. Of the later ones every fourth gets a drawn scenario, so
+/// that a short budget reaches those too.
+const SINGLES_FIRST: u64 = 32;
 
 /// Hunts in the given scenarios, or in the whole space and the catalog if none are given. The hunt ends when the seeds
 /// or the budget are used up, or when `stop` is set.
@@ -68,48 +74,21 @@ pub(crate) fn hunt_with(
     stop: &AtomicBool,
     reporter: &mut dyn HuntReporter,
 ) -> Result<Hunted, RunError> {
-    let mut hunter = Hunter::new(files, options, world);
+    let mut hunter = Hunter::new(files, options, world, stop);
     if files.is_empty() {
-        hunter.pool = Pool::new(world.hunt_scope().map_err(RunError::new)?);
+        // This may install a library, which the budget is not for.
+        let scope = cancellable(&|| stop.load(Ordering::Relaxed), || world.hunt_scope());
+        let mut scope = scope.transpose().map_err(RunError::new)?.flatten();
+        hunter.started = Instant::now();
+        let library = scope.as_mut().and_then(|scope| scope.library.as_mut()).filter(|_| has_newer_keys);
+        hunter.singles = library.map(|own| std::mem::take(&mut own.single_faults)).unwrap_or_default();
+        hunter.pool = Pool::new(scope);
     }
-    let size = match () {
-        () if world.runs_in_real_time() => options.jobs.get(),
-        () if world.starts_brokers() => ROUND_OF_PROGRAMS / 2,
-        () if world.starts_programs() => ROUND_OF_PROGRAMS,
-        () => ROUND,
-    };
     (hunter.pool.has_newer_keys, hunter.pool.can_branch) = (has_newer_keys, has_newer_keys && world.can_branch());
-    let started = Instant::now();
-    let (part, parts) = options.part;
-    let mut go_on_at = None;
-    let mut seeds = options.seeds.iter().filter(|seed| stable_hash(seed) % parts == part - 1).peekable();
-    loop {
-        let spent = options.budget.is_some_and(|budget| started.elapsed() >= budget);
-        let found = options.fail_fast && !hunter.failures.is_empty();
-        let is_hopeless = hunter.errors.len() as u64 == hunter.shard.runs.max(HOPELESS);
-        if spent || found || is_hopeless || stop.load(Ordering::Relaxed) {
-            break;
-        }
-        let round: Vec<u64> = seeds.by_ref().take(size).collect();
-        if round.is_empty() {
-            break;
-        }
-        let halt = || stop.load(Ordering::Relaxed) || options.budget.is_some_and(|budget| started.elapsed() >= budget);
-        let taken = hunter.round(&round, &halt, reporter)?;
-        if let Some(&left) = round.get(taken) {
-            hunter.shard.done_until = left;
-            go_on_at = Some(left);
-            break;
-        }
-        hunter.shard.wall_s = started.elapsed().as_secs_f64();
-        hunter.shard.done_until = seeds.peek().copied().unwrap_or(options.seeds.end);
-        let seeds = options.seeds.end.checked_sub(options.seeds.start).filter(|_| options.budget.is_none());
-        let record = hunter.record();
-        reporter.round(&record, record.runs_done(), seeds.map(|seeds| seeds / parts));
-    }
-    let go_on_at = go_on_at.or_else(|| seeds.peek().copied());
-    hunter.shard.done_until = go_on_at.unwrap_or(options.seeds.end);
-    hunter.shard.wall_s = started.elapsed().as_secs_f64();
+    search(&mut hunter, options.jobs.get(), reporter)?;
+    let go_on_at = hunter.seeds_left().next();
+    hunter.note_progress();
+    hunter.leave_out_singles();
     Ok(Hunted {
         record: hunter.record(),
         excuses: hunter.excuses,
@@ -125,6 +104,10 @@ struct Hunter<'h> {
     options: &'h HuntOptions,
     world: &'h dyn World,
     pool: Pool,
+    stop: &'h AtomicBool,
+    started: Instant,
+    /// Those of the hunted library.
+    singles: Vec<SingleFault>,
     record: HuntRecord,
     shard: ShardRecord,
     excuses: HuntExcuses,
@@ -143,8 +126,84 @@ struct Ran {
     cpu: Duration,
 }
 
+impl<'h> Search for Hunter<'h> {
+    /// A seed, and the number of runs before it.
+    type Draft = (u64, u64);
+    type Ran = Result<Ran, RunError>;
+    type Error = RunError;
+    type Reporter = dyn HuntReporter + 'h;
+
+    fn is_over(&self) -> bool {
+        let is_hopeless = self.errors.len() as u64 == self.shard.runs.max(HOPELESS);
+        self.is_past(Duration::ZERO) || is_hopeless || self.options.fail_fast && !self.failures.is_empty()
+    }
+
+    fn draw(&mut self) -> Vec<(u64, u64)> {
+        let size = match () {
+            () if self.world.runs_in_real_time() => self.options.jobs.get(),
+            () if self.world.starts_brokers() => ROUND_OF_PROGRAMS / 2,
+            () if self.world.starts_programs() => ROUND_OF_PROGRAMS,
+            () => ROUND,
+        };
+        self.seeds_left().take(size).zip(self.shard.runs..).collect()
+    }
+
+    fn run(&self, &(seed, turn): &(u64, u64), is_void: &(dyn Fn() -> bool + Sync)) -> Option<Self::Ran> {
+        match self.world.starts_programs() && !self.world.runs_in_real_time() {
+            true => cancellable(&|| is_void() || self.is_past(ENDS_WITHIN), || self.one(seed, turn)),
+            false => Some(self.one(seed, turn)),
+        }
+    }
+
+    fn ends_round(&self, ran: &Self::Ran) -> bool {
+        self.options.fail_fast && ran.as_ref().is_ok_and(|one| one.failure.is_some())
+    }
+
+    fn ended(&self, ended: usize, trials: usize, reporter: &mut Self::Reporter) {
+        reporter.run_ended(ended, trials);
+    }
+
+    /// A record covers a range of seeds, so a seed that has not ended counts as inconclusive if a later one has failed.
+    fn take(
+        &mut self,
+        round: Vec<((u64, u64), Option<Self::Ran>)>,
+        reporter: &mut Self::Reporter,
+    ) -> Result<(), RunError> {
+        let last_failure = round.iter().rposition(|(_, ran)| matches!(ran, Some(Ok(Ran { failure: Some(_), .. }))));
+        // The released result has no place for errors.
+        let keeps_errors = self.world.starts_programs() && self.pool.has_newer_keys;
+        for (index, ((seed, _), ran)) in round.into_iter().enumerate() {
+            let unended = || {
+                (keeps_errors && Some(index) < last_failure)
+                    .then(|| Err(RunError::new("the hunt has ended during its run".to_owned())))
+            };
+            match ran.or_else(unended) {
+                None => return Ok(()),
+                Some(Err(error)) if keeps_errors => {
+                    self.shard.runs += 1;
+                    self.shard.inconclusive += 1;
+                    self.errors.push((seed, error.to_string()));
+                    self.count_single(seed, Outcome::NotInjected);
+                }
+                Some(ran) => self.take_run(seed, ran?, reporter)?,
+            }
+            self.shard.done_until = seed + 1;
+        }
+        self.note_progress();
+        let (HuntOptions { seeds, budget, part, .. }, record) = (self.options, self.record());
+        let seeds = seeds.end.checked_sub(seeds.start).filter(|_| budget.is_none());
+        reporter.round(&record, record.runs_done(), seeds.map(|seeds| seeds / part.1));
+        Ok(())
+    }
+}
+
 impl<'h> Hunter<'h> {
-    fn new(files: &'h [Arc<Scenario>], options: &'h HuntOptions, world: &'h dyn World) -> Hunter<'h> {
+    fn new(
+        files: &'h [Arc<Scenario>],
+        options: &'h HuntOptions,
+        world: &'h dyn World,
+        stop: &'h AtomicBool,
+    ) -> Hunter<'h> {
         let mut record = HuntRecord::new(ObsKind::ALL.iter().map(|kind| kind.name().to_owned()));
         record.tribunal = tribunal_language::build::id().to_owned();
         record.paths = files.iter().map(|scenario| scenario.path.clone()).collect();
@@ -156,6 +215,9 @@ impl<'h> Hunter<'h> {
             options,
             world,
             pool: Pool::default(),
+            stop,
+            started: Instant::now(),
+            singles: Vec::new(),
             excuses: HuntExcuses::default(),
             record,
             shard: ShardRecord { from, until, part, parts, done_until: from, ..ShardRecord::default() },
@@ -172,57 +234,48 @@ impl<'h> Hunter<'h> {
         record
     }
 
-    /// Runs the seeds of a round, all based on the results of earlier rounds, and takes their results in the order of
-    /// the seeds. Returns the number of results taken: all, or those before the first one that was not done when `halt`
-    /// became true. With `fail_fast` the first failure is the last result, whatever other jobs have done meanwhile.
-    fn round(
-        &mut self,
-        seeds: &[u64],
-        halt: &(dyn Fn() -> bool + Sync),
-        reporter: &mut dyn HuntReporter,
-    ) -> Result<usize, RunError> {
-        let (next, mut ran) = (AtomicUsize::new(0), SortedMap::new());
-        std::thread::scope(|scope| {
-            let (sender, results) = mpsc::channel();
-            for sender in std::iter::repeat_n(sender, self.options.jobs.get().min(seeds.len())) {
-                let (hunter, next) = (&*self, &next);
-                scope.spawn(move || {
-                    loop {
-                        let index = next.fetch_add(1, Ordering::Relaxed);
-                        if index >= seeds.len() || halt() {
-                            break;
-                        }
-                        let turn = hunter.shard.runs + index as u64;
-                        let one = hunter.one(seeds[index], turn);
-                        if hunter.options.fail_fast && one.as_ref().is_ok_and(|one| one.failure.is_some()) {
-                            next.store(seeds.len(), Ordering::Relaxed);
-                        }
-                        _ = sender.send((index, one));
-                    }
-                });
-            }
-            for (index, one) in results {
-                ran.insert(index, one);
-                reporter.run_ended(ran.len(), seeds.len());
-            }
-        });
-        let mut taken = 0;
-        for (index, one) in ran {
-            if index != taken || self.options.fail_fast && !self.failures.is_empty() {
-                break;
-            }
-            match one {
-                // The released result has no place for errors.
-                Err(error) if self.world.starts_programs() && self.pool.has_newer_keys => {
-                    self.shard.runs += 1;
-                    self.shard.inconclusive += 1;
-                    self.errors.push((seeds[index], error.to_string()));
-                }
-                one => self.take(seeds[index], one?, reporter)?,
-            }
-            taken += 1;
+    fn is_own(&self, seed: u64) -> bool {
+        stable_hash(&seed) % self.options.part.1 == self.options.part.0 - 1
+    }
+
+    fn seeds_left(&self) -> impl Iterator<Item = u64> {
+        (self.shard.done_until..self.options.seeds.end).filter(|seed| self.is_own(*seed))
+    }
+
+    fn note_progress(&mut self) {
+        let next = self.seeds_left().next();
+        self.shard.done_until = next.unwrap_or(self.options.seeds.end);
+        self.shard.wall_s = self.started.elapsed().as_secs_f64();
+    }
+
+    fn is_past(&self, grace: Duration) -> bool {
+        self.stop.load(Ordering::Relaxed)
+            || self.options.budget.is_some_and(|budget| self.started.elapsed() >= budget + grace)
+    }
+
+    /// The single fault that a seed gets, by its distance from the first seed.
+    fn single(&self, seed: u64) -> Option<&SingleFault> {
+        let number = seed - self.options.seeds.start;
+        let later = (number + 1).saturating_sub(SINGLES_FIRST);
+        self.singles.get(usize::try_from(number - later / 4).ok()?).filter(|_| later == 0 || !later.is_multiple_of(4))
+    }
+
+    fn count_single(&mut self, seed: u64, outcome: Outcome) {
+        if let Some(role) = self.single(seed).map(|single| single.role.clone()) {
+            self.excuses.coverage_of(&self.shard.name()).count(&role.name, outcome);
         }
-        Ok(taken)
+    }
+
+    fn leave_out_singles(&mut self) {
+        let end = self.options.seeds.start.saturating_add(2 * self.singles.len() as u64);
+        let left = Vec::from_iter(
+            (self.shard.done_until..end).filter(|seed| self.is_own(*seed) && self.single(*seed).is_some()),
+        );
+        for seed in left {
+            self.count_single(seed, Outcome::LeftOut);
+            self.excuses.coverage_of(&self.shard.name()).rest_s +=
+                self.shard.wall_s / self.shard.runs.max(1) as f64 * 4.0 / 3.0;
+        }
     }
 
     /// The run of a seed.
@@ -232,7 +285,10 @@ impl<'h> Hunter<'h> {
         }
         let name = format!("hunt-{seed:x}");
         let invalid = |wrong| RunError::new(format!("seed {seed:#x} drew no valid scenario:\n{wrong}"));
-        let mut draft = self.pool.next(seed, &name);
+        let mut draft = match self.single(seed) {
+            Some(single) => Draft::new(space::roles::with_fault(single, &name).into(), seed),
+            None => self.pool.next(seed, &name),
+        };
         if draft.generator != Some(Generator::Catalog) {
             let path = RunFolder::path_of(&self.options.out, &name, draft.seed).join("scenario.toml");
             draft.scenario =
@@ -282,8 +338,12 @@ impl<'h> Hunter<'h> {
         Ok(Ran { draft, trial, failure, same, cpu })
     }
 
-    fn take(&mut self, seed: u64, ran: Ran, reporter: &mut dyn HuntReporter) -> Result<(), RunError> {
+    fn take_run(&mut self, seed: u64, ran: Ran, reporter: &mut dyn HuntReporter) -> Result<(), RunError> {
         let Ran { draft, mut trial, failure, same, cpu } = ran;
+        self.count_single(
+            seed,
+            if trial.struck.iter().any(|one| !one.is_left_out) { Outcome::Passed } else { Outcome::NotInjected },
+        );
         let new_marks = self.pool.take(draft, &mut trial);
         self.record.note(seed, new_marks.iter().map(ToString::to_string), trial.reached.iter().map(|kind| kind.name()));
         if self.record.runs.len() < KEPT_RUNS {

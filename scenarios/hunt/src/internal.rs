@@ -2,9 +2,11 @@
 //!
 //! This module is for Tribunal's own crates, and changes in any release.
 
+pub use crate::engine::{Search, cancellable, is_cancelled, search};
 pub use crate::failure::Failure;
 pub use crate::hunter::{Hunted, hunt};
-pub use crate::shrink::chunks::{Start, remove_chunks};
+pub use crate::shrink::chunks::reduce;
 pub use crate::shrink::shrunk::{Shrunk, shrink, shrink_while};
+pub use crate::space::roles::roles;
 pub use crate::space::whole::{draw, written};
 pub use crate::sweep::request::SweepRequest;

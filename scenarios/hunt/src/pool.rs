@@ -26,7 +26,7 @@ const MOST_BRANCHES: usize = 4;
 /// A run that a hunt has chosen.
 #[derive(Clone, Debug)]
 pub(super) struct Draft {
-    /// `None` for a user's file.
+    /// `None` for a user's file, and for a single fault.
     pub(super) generator: Option<Generator>,
     pub(super) scenario: Arc<Scenario>,
     /// The plan's seed. A branch has that of the run that it continues.
@@ -208,7 +208,9 @@ impl Pool {
             self.by_generator.entry(generator).or_default().push(&parent, KEPT);
         }
         // What a catalog scenario expects may not hold with other faults.
-        if new.is_empty() || draft.generator == Some(Generator::Catalog) {
+        // A single fault may be one that the rules for drawn faults would drop.
+        let is_single = draft.generator.is_none() && self.scope.is_some();
+        if new.is_empty() || is_single || draft.generator == Some(Generator::Catalog) {
             return new;
         }
         self.parents.push(&parent, KEPT_FOR_NEIGHBOURS);
@@ -242,6 +244,7 @@ mod tests {
             let library = features.map(|all| HuntedLibrary {
                 client: "java".parse().unwrap(),
                 features: all.split(' ').map(String::from).collect(),
+                single_faults: Vec::new(),
             });
             let mut pool =
                 Pool { has_newer_keys: true, ..Pool::new(Some(HuntScope { capabilities, library, is_upgrade: true })) };

@@ -30,6 +30,7 @@ pub(crate) mod reactions;
 mod recovery_points;
 mod registries;
 mod requests;
+pub(crate) mod roles;
 mod settings;
 mod shape;
 mod static_members;

@@ -15,7 +15,9 @@ use tribunal_hosts::differences::{self, Record};
 use tribunal_hosts::{
     Echo, Hosts, LEAVE_OUT, Programs, RunLoop, Supervisor, address_of, broker_logs, local_address_of,
 };
-use tribunal_language::internal::{Action, Client, Plan, Power, StartDate, Stop, Workload, parse_seed};
+use tribunal_language::internal::{
+    Action, Client, PlaceEvent, Plan, Power, ServiceAction, StartDate, Stop, Workload, parse_seed,
+};
 use tribunal_model::ProgramProperty;
 use tribunal_process::{Processes, Settings};
 use tribunal_reports::{Answer, ReportError, RunFolder};
@@ -398,6 +400,9 @@ impl DeterministicWorld {
             }
         };
         let (mut trial, mut answer) = run_loop.block_on(phases)?;
+        if self.brokers.is_none() {
+            crate::real::set_library_signatures(&plan, &mut trial);
+        }
         let (outcome, lines) = (supervisor.ending.take(), programs.lines(supervisor.zero.get()));
         broker_logs::print(&lines, &shown.logs, how.until, &stacks.unwrap_or_default());
         answer.findings.iter_mut().for_each(|finding| broker_logs::add_steps(finding, &lines, plan.cluster.nodes()));
@@ -441,6 +446,7 @@ impl DeterministicWorld {
             let processes = programs.processes.borrow();
             (observed.is_repeatable, observed.files) = (!processes.has_used_outside(), processes.files_read());
             observed.programs = processes.programs_from_path();
+            observed.shared_file = processes.shared_file().map(|file| file.display().to_string());
             // JSON has no other paths.
             observed.files.retain(|path| path.to_str().is_some());
         }
@@ -500,6 +506,7 @@ fn needs_disk_of_program(action: &Action) -> bool {
     action.targets().iter().any(|target| target.app().is_some() || target.is_client())
         && match action {
             Action::Crash { what, .. } => what.power == Power::Lost,
+            Action::Service { what: ServiceAction::Place(fault), .. } => fault.event == PlaceEvent::PowerLoss,
             Action::RollingRestart(rolling) => rolling.stop == Stop::PowerLoss,
             _ => is_of_disk(action),
         }
@@ -557,7 +564,12 @@ impl World for DeterministicWorld {
 
     fn hunt_scope(&self) -> Result<Option<HuntScope>, String> {
         let is_upgrade = self.brokers().is_some_and(Brokers::is_upgrade);
-        Ok(Some(HuntScope { is_upgrade, ..drivers::hunt_scope(self.client.as_ref(), self.capabilities())? }))
+        let mut scope = HuntScope { is_upgrade, ..drivers::hunt_scope(self.client.as_ref(), self.capabilities())? };
+        // On Kafka the runs without faults alone would take minutes.
+        if self.brokers.is_none() {
+            crate::hunt::library::add_single_faults(&mut scope, self)?;
+        }
+        Ok(Some(scope))
     }
 
     fn starts_brokers(&self) -> bool {

@@ -197,6 +197,7 @@ impl LiveScenario {
                 wrong.push(places.mistake(&format!("{path}.when.event"), "an observation of workloads", label));
             }
             wrong.extend(app_mistake(&plan, &places, &path, &fault.action, can));
+            wrong.extend(crate::service::episodes::mistake(&plan, &places, &path, fault));
         }
         for (index, topic) in live.serve.create.iter().flatten().enumerate() {
             let why = topic.parse::<NewTopic>().err();
@@ -457,6 +458,7 @@ fn app_mistake(plan: &Plan, places: &Places, path: &str, action: &Action, can: C
             | Action::Disk(_)
             | Action::FullDisk { .. }
             | Action::Process { .. }
+            | Action::Service { .. }
             | Action::SlowCpu { .. }
             | Action::SlowDisk { .. }
             | Action::StallDisk { .. }

@@ -77,6 +77,7 @@ impl Processes {
         set_paused(&mut Self, Tree, bool) -> ();
         set_resolves_names(&mut Self, Tree, bool) -> ();
         set_send_buffer_full(&mut Self, Socket, bool) -> ();
+        shared_file(&Self) -> Option<PathBuf>;
         spawn(&mut Self, &str, &Command) -> std::io::Result<Tree>;
         spawn_on(&mut Self, Host, &str, &Command) -> std::io::Result<Tree>;
         stall_writes(&mut Self, Host) -> ();

@@ -2,12 +2,12 @@
 
 use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use indicatif::ProgressBar;
-use tribunal_hunt::internal::Hunted;
+use tribunal_hunt::internal::{Hunted, cancellable};
 use tribunal_hunt::shrink;
 use tribunal_hunt::{HuntOptions, HuntReporter};
 use tribunal_language::command::CommandLine;
@@ -29,6 +29,8 @@ use super::{Exit, complain, hunt_text, json, print, say_error};
 pub(super) const DEFAULT_BUDGET: Duration = Duration::from_secs(60);
 /// The number of seeds of a hunt without seeds. No budget lasts for so many.
 const MANY: u64 = 1 << 32;
+/// The time after Ctrl-C in which shrinking may still save its result.
+const SAVES_WITHIN: Duration = Duration::from_secs(5);
 /// The number of runs whose error is printed.
 const SHOWN_ERRORS: usize = 5;
 
@@ -127,7 +129,10 @@ pub(super) fn report(
     output: OutputArgs,
 ) -> Result<(), RunError> {
     match output.message_format {
-        MessageFormat::Human => print(&(hunt_text::summary(record) + &hunt_text::excused(excuses.shares(record)))),
+        MessageFormat::Human => {
+            print(&(hunt_text::summary(record) + &hunt_text::excused(excuses.shares(record))));
+            excuses.coverage().lines().iter().for_each(|line| print_line(format!("  {line}")));
+        }
         MessageFormat::Json => json::print(&json::Tagged { r#type: "hunt", value: &excuses.with(record) }),
     }
     machines.write(&machine::suite(record), &machine::step_summary(record)).map_err(RunError::new)
@@ -140,7 +145,14 @@ fn shrink_all(hunted: &mut Hunted, options: &HuntOptions, args: &HuntArgs, world
         if INTERRUPTED.load(Ordering::Relaxed) {
             break;
         }
-        let shrunk = with_progress(&failure.plan, &options.bugs, shrink::MAX_RUNS, world)?;
+        let interrupted = OnceLock::new();
+        let must_end = || {
+            INTERRUPTED.load(Ordering::Relaxed)
+                && !world.runs_in_real_time()
+                && interrupted.get_or_init(Instant::now).elapsed() > SAVES_WITHIN
+        };
+        let shrinking = || with_progress(&failure.plan, &options.bugs, shrink::MAX_RUNS, world);
+        let Some(shrunk) = cancellable(&must_end, shrinking).transpose()? else { break };
         let Some(shrunk) = shrunk else {
             say_error(format!("seed {:#x} does not fail again", failure.plan.seed), output);
             continue;

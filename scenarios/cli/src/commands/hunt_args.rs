@@ -29,7 +29,7 @@ pub(crate) struct HuntArgs {
     /// Time limit, such as 5m [default: without --seeds, 60s; 10m on Apache Kafka and other brokers in child processes]
     #[arg(long, value_name = "TIME", value_parser = parse_budget, help_heading = "Running")]
     pub(crate) budget: Option<Duration>,
-    /// Number of runs at a time [default: one for each core; at most 4 for your own program and on Apache Kafka; 1 in real time]
+    /// Number of runs at a time [default: one for each core; at most 4 on Apache Kafka; 1 in real time]
     #[arg(short, long, value_name = "N", value_parser = parse_count, help_heading = "Running")]
     pub(crate) jobs: Option<NonZeroUsize>,
     /// Fail runs that violate this property, even if their scenario does not name it; `list properties` has the names

@@ -82,7 +82,7 @@ pub(crate) struct ProgramArgs {
     /// End once each single fault has been tried, without combinations of faults
     #[arg(long, requires = "live")]
     single_faults: bool,
-    /// End without a verdict if nothing is found and less than this percentage of the single faults was injected
+    /// End without a verdict if nothing is found and less than this percentage of the single faults at Kafka requests was injected
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(0..=100), requires = "live")]
     min_coverage: Option<u8>,
     /// A file of known findings, each with a cause and a reason. They become warnings
@@ -117,7 +117,7 @@ fn parse_topic(text: &str) -> Result<String, String> {
 pub(super) fn hunt(args: &HuntArgs, chosen: &Chosen<'_>) -> Exit {
     let (output, brokers) = (args.how.output, chosen.brokers());
     let options = options(args, brokers, chosen.deterministic().is_some());
-    let (more, options) = match options.and_then(|options| Ok((more_options(&args.program, &options)?, options))) {
+    let (more, options) = match options.and_then(|options| Ok((more_options(args, &options)?, options))) {
         Ok(options) => options,
         Err(wrong) => return args.machines.refuse("hunt", &wrong, output),
     };
@@ -213,7 +213,9 @@ fn simulated_template(args: &HuntArgs, scenario: Option<Source>, flags: &Cluster
 }
 
 fn options(args: &HuntArgs, brokers: Option<&Brokers>, is_simulated: bool) -> Result<Options, Wrong> {
-    let (program, jobs) = (&args.program, args.jobs.map_or(1, usize::from));
+    let cores =
+        std::thread::available_parallelism().ok().filter(|_| is_simulated).map_or(1, |cores| cores.get().min(MAX_JOBS));
+    let (program, jobs) = (&args.program, args.jobs.map_or(cores, usize::from));
     let target = broker_settings::Target::new(brokers, &program.security, program.allow_remote);
     let scenario = program.scenario.as_deref().map(files::load).transpose().map_err(LoadError::from)?;
     let parsed = scenario.clone().and_then(|source| tribunal_language::internal::Scenario::parse_live(source).ok());
@@ -290,8 +292,9 @@ fn options(args: &HuntArgs, brokers: Option<&Brokers>, is_simulated: bool) -> Re
     })
 }
 
-fn more_options(program: &ProgramArgs, options: &Options) -> Result<MoreOptions, Wrong> {
-    let mut more = MoreOptions::default();
+fn more_options(args: &HuntArgs, options: &Options) -> Result<MoreOptions, Wrong> {
+    let (program, mut more) = (&args.program, MoreOptions::default());
+    more.has_default_jobs = args.jobs.is_none();
     (more.single_faults, more.min_coverage) = (program.single_faults, program.min_coverage.unwrap_or(0));
     more.accepted =
         program.accept.as_deref().map(Accepted::read).transpose().map_err(Wrong::Usage)?.unwrap_or_default();

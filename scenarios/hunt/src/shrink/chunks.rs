@@ -33,6 +33,19 @@ pub fn remove_chunks<T: Clone, E>(
     Ok(chunks.concat())
 }
 
+/// Shrinks a list whose tests start programs, and so must be few: one pass with halves, one with quarters, and so on.
+///
+/// # Errors
+/// Those of `test`.
+pub fn reduce<T: Clone, E>(mut items: Vec<T>, mut test: impl FnMut(&[T]) -> Result<bool, E>) -> Result<Vec<T>, E> {
+    let mut size = items.len().div_ceil(2);
+    while size > 0 {
+        items = remove_chunks(&items, size, Start::Back, &mut test)?;
+        size = if size == 1 { 0 } else { size.min(items.len()).div_ceil(2) };
+    }
+    Ok(items)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -31,6 +31,7 @@ mod seeds;
 pub(crate) mod shrunk;
 
 use std::ops::ControlFlow;
+use std::time::{Duration, Instant};
 
 use tribunal_common::Bug;
 use tribunal_contract::{SortedSet, Span};
@@ -40,6 +41,7 @@ use tribunal_sim::stable_hash;
 use tribunal_world::internal::{EndsAt, How, RunError, Signature, Trial, Violation, World, judge, run_caught};
 
 pub use crate::compat::{Shrunk, shrink};
+use crate::engine::cancellable;
 use crate::explained;
 use crate::space::groups::drop_orphans;
 
@@ -50,6 +52,8 @@ pub const MAX_RUNS: u64 = 12_000;
 const MOST_EVENTS: u64 = 32_000_000;
 /// The number of further steps once the plan is small, because simplifying it is worth less.
 const MOST_EVENTS_ONCE_SMALL: u64 = 3_000_000;
+/// The real time after which a candidate with simulated programs is given up, because one of them computes without end.
+const ENDLESS: Duration = Duration::from_secs(120);
 /// The additional cost of recording a run, as a multiple of the run.
 const RECORDING: u64 = 4;
 
@@ -108,9 +112,10 @@ impl Search<'_> {
     /// Whether a violation has the same cause. With bugs planted, [`Search::holds_without_bugs`] has already shown that
     /// they are the cause, so the same property is enough, whatever the signature.
     fn is_same(&self, violation: &Violation) -> bool {
-        // With programs, most signatures depend on the faults, which shrinking removes.
+        // With real brokers, most signatures depend on the faults, which shrinking removes.
         let names_cause = violation.property == Property::OwnProperty
-            || violation.property == Property::NoNeedlessStop && !self.world.runs_in_real_time();
+            || (violation.property == Property::NoNeedlessStop || !self.world.starts_brokers())
+                && !self.world.runs_in_real_time();
         match self.bugs {
             [] if !self.world.starts_programs() || names_cause => violation.signature == self.signature,
             _ => violation.property == self.signature.property,
@@ -150,7 +155,11 @@ impl Search<'_> {
 
     /// Runs a plan and counts the run.
     fn run(&mut self, plan: &Plan, how: &How<'_>) -> Result<Trial, RunError> {
-        let trial = run_caught(self.world, plan, how)?;
+        let (began, run) = (Instant::now(), || run_caught(self.world, plan, how));
+        let trial = match self.world.starts_programs() && !self.world.starts_brokers() {
+            true => cancellable(&|| began.elapsed() > ENDLESS, run).transpose()?.unwrap_or_default(),
+            false => run()?,
+        };
         self.runs += 1;
         self.events += trial.events;
         Ok(trial)

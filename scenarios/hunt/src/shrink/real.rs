@@ -6,7 +6,7 @@ use tribunal_model::PropertyKind;
 use tribunal_world::run::RunError;
 
 use super::Search;
-use super::chunks::{Start, remove_chunks};
+use super::chunks::reduce;
 
 /// The limit on the number of runs.
 const MAX_RUNS: u64 = 30;
@@ -23,12 +23,7 @@ pub(super) fn all(search: &mut Search<'_>) -> Result<(), RunError> {
         narrow_period(search)?;
         remove_kinds(search)?;
     }
-    let mut chunk = search.best.faults.len().div_ceil(2);
-    while chunk > 0 {
-        let faults = search.best.faults.clone();
-        remove_chunks(&faults, chunk, Start::Back, |rest| search.change(|plan| plan.faults = rest.to_vec()))?;
-        chunk /= 2;
-    }
+    reduce(search.best.faults.clone(), |rest| search.change(|plan| plan.faults = rest.to_vec()))?;
     // A command or a verifier may expect all of the input, and would then fail for another reason.
     let live = &search.best.live;
     if live.serve.command.is_none() && live.apps.iter().all(|app| app.verify.is_none()) {

@@ -43,6 +43,11 @@ pub(super) fn assign(scenario: &mut Scenario, library: &HuntedLibrary, draws: &m
     scenario.cluster.verify_transactions = true;
     let index = if reader.is_some() { scenario.workloads.len() } else { 0 };
     scenario.workloads.extend(reader);
+    give(scenario, index, library);
+}
+
+/// Gives the workload with this index to the library.
+pub(super) fn give(scenario: &mut Scenario, index: usize, library: &HuntedLibrary) {
     match &mut scenario.workloads[index] {
         Workload::Consumer(own) => consumer(own, library),
         Workload::Group(own) => {

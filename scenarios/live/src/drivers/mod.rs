@@ -67,7 +67,11 @@ pub fn library_has_refused() -> bool {
 /// What a hunt may draw. It installs the driver of the hunted library.
 pub(crate) fn hunt_scope(client: Option<&Client>, capabilities: Capabilities) -> Result<HuntScope, String> {
     let library = |client: &Client| {
-        installed(client).map(|own| HuntedLibrary { client: client.clone(), features: own.hello.supports })
+        installed(client).map(|own| HuntedLibrary {
+            client: client.clone(),
+            features: own.hello.supports,
+            single_faults: Vec::new(),
+        })
     };
     Ok(HuntScope {
         capabilities,

@@ -80,7 +80,9 @@ impl Driver {
     }
 
     /// A request arrives. It has no body if our codec lacks its version.
-    pub(crate) fn see_request(&self, Request { api, version, body, .. }: Request<'_>) {
+    pub(crate) fn see_request(&self, request: Request<'_>) {
+        crate::hunt::library::note_request(&request);
+        let Request { api, version, body, .. } = request;
         if let Some(RequestBody::Produce(request)) = body {
             for (topic, one) in
                 request.topic_data.iter().flat_map(|topic| topic.partition_data.iter().map(move |one| (topic, one)))

@@ -5,8 +5,9 @@ use std::path::Path;
 use serde::Deserialize;
 use toml::Spanned;
 use tribunal_contract::SortedSet;
+use tribunal_protocol::ApiKey;
 
-use super::trial::{LATE, STALLED};
+use super::trial::{LATE, OF_DELIVERY, STALLED};
 
 const FORM: &str = "each [[accept]] needs the `cause` that a finding prints, and a `reason`";
 
@@ -50,9 +51,29 @@ impl Accepted {
     /// The cause and the reason of the entry that covers a finding. One that accepts lost output also accepts late and stalled
     /// output, which earlier releases gave the same cause.
     pub(super) fn entry(&self, signature: &str) -> Option<(&str, &str)> {
-        let find = |cause: &str| self.accept.iter().find(|entry| entry.cause.get_ref() == cause);
-        let entry = find(signature)
-            .or_else(|| [LATE, STALLED].iter().find_map(|word| find(&signature.replacen(word, "", 1))))?;
+        self.find(signature, |entry, cause| entry == cause)
+    }
+
+    /// The same for an entry of this symptom and family at any Kafka request. Another generator meets that mistake again.
+    pub(super) fn entry_at_request(&self, symptom: &str, family: &str) -> Option<(&str, &str)> {
+        let is_request = |rest: &str| {
+            ApiKey::ALL.iter().any(|api| rest.split(' ').next() == Some(api.name())) && !rest.contains(" and ")
+        };
+        self.find(&format!("{symptom} after {family} at "), |entry, start| {
+            entry.strip_prefix(start).is_some_and(is_request)
+        })
+    }
+
+    /// Earlier releases did not name the delivery either.
+    fn find(&self, cause: &str, matches: impl Fn(&str, &str) -> bool) -> Option<(&str, &str)> {
+        let of_any = cause
+            .split_once(OF_DELIVERY)
+            .map(|(kind, rest)| kind.to_owned() + rest.trim_start_matches(char::is_numeric));
+        let mut forms = [cause.to_owned()]
+            .into_iter()
+            .chain(of_any)
+            .flat_map(|one| [one.clone(), one.replacen(LATE, "", 1).replacen(STALLED, "", 1)]);
+        let entry = forms.find_map(|form| self.accept.iter().find(|entry| matches(entry.cause.get_ref(), &form)))?;
         Some((entry.cause.get_ref(), entry.reason.get_ref()))
     }
 

@@ -1,6 +1,6 @@
 //! The runs without faults that a hunt begins with.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tribunal_contract::SortedSet;
 
@@ -29,6 +29,8 @@ const LONGEST_DELAY: f64 = 120.0;
 pub(super) struct Baseline {
     pub(super) names: StableNames,
     pub(super) classes: Vec<Class>,
+    /// The run with the fewest requests.
+    pub(super) run: Observed,
     /// The time of the slowest run.
     pub(super) seconds: f64,
     pub(super) longest_join: f64,
@@ -64,10 +66,15 @@ impl Baseline {
                 .map(|budget| (budget / FEWEST_RUNS).max(Duration::from_secs(30))))
             .unwrap_or(Duration::from_secs(600) + planned_time(&options.template.scenario.plan));
         let (mut runs, mut failed) = (Vec::<Observed>::new(), Vec::new());
-        let mut send_errors = SortedSet::new();
+        let (mut send_errors, began) = (SortedSet::new(), Instant::now());
         for run in 1..=3 {
-            let Some(trial) = Trial::run(options, &options.scenario(&[], limit), None, is_cancelled)? else {
-                return Ok(None);
+            // The time limit of a simulated run does not bound its real time.
+            let overrun = || options.budget.filter(|budget| options.is_simulated() && began.elapsed() > *budget);
+            let Some(trial) =
+                Trial::run(options, &options.scenario(&[], limit), None, &|| is_cancelled() || overrun().is_some())?
+            else {
+                return overrun()
+                    .map_or(Ok(None), |budget| Err(Problem::Unhealthy(too_long("over ", budget / run, budget))));
             };
             send_errors.extend(trial.send_errors.iter().cloned());
             files.add_read(&trial);
@@ -157,6 +164,7 @@ impl Baseline {
             warnings,
             send_errors,
             exits: runs.iter().map(|run| run.exits.len()).max().unwrap_or(0),
+            run: leanest.clone(),
             classes: names.classes(leanest),
             names,
             seconds,

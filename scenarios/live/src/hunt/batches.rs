@@ -8,7 +8,7 @@ use tribunal_host::lock;
 use tribunal_model::ProgramProperty;
 use tribunal_reports::program_hunt::Outcome;
 
-use super::coverage::attempt;
+use super::coverage::{Kind, attempt};
 use super::faults::Fault;
 use super::queue::{Schedule, is_fair};
 use super::reruns::Rerun;
@@ -32,6 +32,8 @@ const VERIFIES_WITHIN: Duration = Duration::from_secs(10);
 const ENDS_WITHIN: Duration = Duration::from_secs(20);
 /// The most faults that a program is blamed for together.
 const BLAMED: usize = 4;
+/// The note of a fault that has passed in a sequence.
+pub(super) const IN_SEQUENCE: &str = "in a sequence of faults, each with a few further records";
 
 /// A fault that was injected, with its turn.
 type Hit = (Single, usize);
@@ -39,15 +41,20 @@ type Hit = (Single, usize);
 impl Hunter<'_> {
     /// Gives each fault a result, or returns it to the queue. Returns whether a failure was seen.
     pub(super) fn try_batch(&self, batch: Batch, is_split: bool) -> Result<bool, Problem> {
-        let trial = self.run_batch(&batch, is_split);
+        let trial = self.run_batch(&batch, is_split, &|| false);
         self.settle_batch(batch.singles, trial, is_split)
     }
 
-    pub(super) fn run_batch(&self, Batch { singles, is_sequence }: &Batch, is_split: bool) -> Tried {
+    pub(super) fn run_batch(
+        &self,
+        Batch { singles, is_sequence }: &Batch,
+        is_split: bool,
+        is_void: &dyn Fn() -> bool,
+    ) -> Tried {
         match is_sequence {
-            true => self.sequence(singles, is_split),
+            true => self.sequence(singles, is_split, is_void),
             false if is_split => self.trial(&schedule(singles), &|| self.is_past(SPLITS_WITHIN)),
-            false => self.trial(&schedule(singles), &|| self.is_over()),
+            false => self.trial(&schedule(singles), &|| self.is_over() || is_void()),
         }
     }
 
@@ -122,7 +129,12 @@ impl Hunter<'_> {
         failed.proves_loss() && !suspects.is_empty() && causes.all(|cause| self.known_cause(failed, cause).is_none())
     }
 
-    fn sequence(&self, singles: &[Single], is_split: bool) -> Result<Option<Trial>, Problem> {
+    fn sequence(
+        &self,
+        singles: &[Single],
+        is_split: bool,
+        is_void: &dyn Fn() -> bool,
+    ) -> Result<Option<Trial>, Problem> {
         let end = self.options.budget.map(|budget| budget + if is_split { SPLITS_WITHIN } else { Duration::ZERO });
         let deadline = end.map(|end| end.saturating_sub(self.started.elapsed()).as_secs_f64());
         // Without its verifier a whole sequence would count for nothing.
@@ -152,15 +164,20 @@ impl Hunter<'_> {
             asked_at: SystemTime::now(),
         };
         // The trial keeps its deadline itself, unless its service is still starting.
-        let is_late = || end.is_some_and(|end| self.started.elapsed() > end + ENDS_WITHIN);
+        let ends_within =
+            |end: Duration| if self.options.is_simulated() { ENDS_WITHIN.min(end / 4) } else { ENDS_WITHIN };
+        let is_late = || end.is_some_and(|end| self.started.elapsed() > end + ends_within(end));
         let scenario = self.options.scenario(&[], timeout);
-        let trial = Trial::run(self.options, &scenario, Some(&steps), &|| self.is_stopped() || is_late())?;
+        let trial = Trial::run(self.options, &scenario, Some(&steps), &|| self.is_stopped() || is_late() || is_void())?;
         lock(self.state).record.trials += usize::from(trial.is_some());
-        Ok(trial.inspect(|trial| self.files.add_read(trial)))
+        Ok(trial.map(|trial| self.excuse_recovery(trial)).inspect(|trial| self.files.add_read(trial)))
     }
 
     pub(super) fn put_back(&self, singles: Vec<Single>) {
-        lock(self.state).queue.singles.waiting.extend(singles);
+        let queue = &mut lock(self.state).queue.singles;
+        queue.has_refused &=
+            !singles.iter().any(|one| one.injection.fault.is_refusal()) || queue.has_met(Kind::RefusedSend);
+        queue.waiting.extend(singles);
     }
 
     /// The faults that were injected. One whose request did not come gets a second trial.
@@ -201,6 +218,12 @@ impl Hunter<'_> {
         for (Single { injection, step, .. }, turn) in hits {
             let note = if is_slow { super::SLOW } else { "" };
             let mut result = trial.timed(attempt(from_ref(injection), Outcome::Passed, note));
+            if let Some(nth) = ends
+                .filter(|_| *step != Some(Step::StartUp))
+                .and_then(|ends| self.hit_in_turn(injection, trial, &ends[..ends.len().min(*turn)]))
+            {
+                result = trial.timed(attempt(&[Injection { nth, ..injection.clone() }], Outcome::Passed, IN_SEQUENCE));
+            }
             if let Some((end, earlier)) = ends.and_then(|ends| ends.get(..=*turn)?.split_last()) {
                 result.program_s = end - earlier.last().unwrap_or(&0.0);
                 if *turn > 0 && *step != Some(Step::StartUp) {
@@ -227,6 +250,21 @@ impl Hunter<'_> {
             }
             state.queue.learn(&[class], &[cause]);
         }
+    }
+
+    /// The number of the request that a fault has hit, in the turn after those with these ends.
+    fn hit_in_turn(&self, Injection { selector, .. }: &Injection, trial: &Trial, earlier: &[f64]) -> Option<u32> {
+        let has = |name: &Option<String>, names: &[String]| {
+            name.as_ref().is_none_or(|name| name.starts_with('#') || names.contains(name))
+        };
+        let mut own = trial.observed.requests.iter().filter(|one| {
+            one.api == selector.api
+                && has(&selector.topic, &one.topics)
+                && has(&selector.group, &one.groups)
+                && has(&selector.client, from_ref(&one.client))
+        });
+        own.position(|one| one.injected && one.at >= earlier.last().copied().unwrap_or(0.0))
+            .map(|before| before as u32 + 1)
     }
 
     fn split_sequence(
@@ -291,7 +329,7 @@ impl Hunter<'_> {
 
     /// Runs the service with more input and no fault. If it fails, there are no more sequences.
     fn takes_more_input(&self, held: &[Single]) -> Result<bool, Problem> {
-        let control = self.sequence(&[], true).inspect_err(|_| self.put_back(held.to_vec()))?;
+        let control = self.sequence(&[], true, &|| false).inspect_err(|_| self.put_back(held.to_vec()))?;
         let Some((_, why)) = control.as_ref().and_then(Trial::failure) else { return Ok(true) };
         self.stop_feeding(&why);
         if let Some(failed) = control.filter(|failed| self.must_take_more_input(failed))
@@ -360,7 +398,7 @@ impl Hunter<'_> {
 }
 
 /// Whether the check after each turn would have seen this violation.
-fn is_of_delivery(property: &str) -> bool {
+pub(super) fn is_of_delivery(property: &str) -> bool {
     ProgramProperty::from_name(property).is_some_and(|own| own != ProgramProperty::Expect)
 }
 

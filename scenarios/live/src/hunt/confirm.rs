@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use tribunal_host::lock;
-use tribunal_hunt::internal::{Start, remove_chunks};
+use tribunal_hunt::internal::reduce;
 use tribunal_language::command::CommandLine;
 use tribunal_reports::program_hunt::Finding;
 use tribunal_sim::stable_hash;
@@ -18,7 +18,7 @@ use super::secrets::Secrets;
 use super::targets::{Injection, described};
 use super::trial::Trial;
 use super::{Hunter, Problem, Simulated};
-use crate::process::Process;
+use crate::process::{Process, Watchdog};
 use crate::regression::HEADING;
 
 /// The exit code of a run with a violation.
@@ -52,10 +52,36 @@ pub(super) fn cause(kind: &str, schedule: &[Injection]) -> Cause {
 /// The kind of a failure, and the family of each fault with its request if that matters.
 pub(super) type Cause = (String, Vec<(&'static str, Option<String>)>);
 
+/// What a finding says about its faults, whichever generator they are from.
+pub(super) struct Blame {
+    pub(super) signature: String,
+    pub(super) cause: Cause,
+    /// The words in the name of the saved scenario.
+    pub(super) name: String,
+    pub(super) faults: Vec<(String, String)>,
+    pub(super) steps: Vec<String>,
+    pub(super) remedies: Vec<String>,
+}
+
+impl Blame {
+    pub(super) fn of_requests(schedule: &[Injection], trial: &Trial) -> Blame {
+        Blame {
+            signature: signature(&trial.symptom(), schedule),
+            cause: cause(&trial.symptom(), schedule),
+            name: schedule
+                .first()
+                .map_or("more input".to_owned(), |one| format!("{} {}", one.selector.api, one.fault.family())),
+            faults: described(schedule),
+            steps: consequences(&trial.observed),
+            remedies: remedies(&trial.observed, schedule, trial.failure().unwrap_or_default().0),
+        }
+    }
+}
+
 impl Hunter<'_> {
     /// Runs a schedule, even past the budget. The inner `None` is a trial that did not fail in this way.
     pub(super) fn fails(&self, schedule: &[Injection], kind: &str) -> Result<Option<Option<Trial>>, Problem> {
-        let trial = self.trial(schedule, &|| self.is_interrupted())?;
+        let trial = self.trial(schedule, &|| self.is_too_late())?;
         let is_same = |trial: &Trial| trial.symptom() == kind && self.waiting_excuse(trial, schedule).is_none();
         Ok(trial.map(|trial| Some(trial).filter(is_same)))
     }
@@ -67,7 +93,7 @@ impl Hunter<'_> {
         mut trial: Trial,
         kind: &str,
     ) -> Result<(Schedule, Trial), Problem> {
-        let schedule = remove_chunks(&schedule, 1, Start::Back, |rest| -> Result<bool, Problem> {
+        let schedule = reduce(schedule, |rest| -> Result<bool, Problem> {
             if self.options.shrink
                 && !rest.is_empty()
                 && let Some(Some(failed)) = self.fails(rest, kind)?
@@ -97,8 +123,7 @@ impl Hunter<'_> {
         }
         let misses = if 2 * failed > runs { runs - failed } else { 0 };
         for _ in 0..=misses * CONTROLS_PER_MISS {
-            if let Some(control) = self.trial(&[], &|| self.is_interrupted())?.filter(|trial| trial.failure().is_some())
-            {
+            if let Some(control) = self.trial(&[], &|| self.is_too_late())?.filter(|trial| trial.failure().is_some()) {
                 return Err(flaky(&control));
             }
         }
@@ -112,27 +137,29 @@ impl Hunter<'_> {
         [path, "--seed".to_owned(), format!("{seed:#x}")].into_iter().chain(flags).collect()
     }
 
-    /// Runs such a scenario, which leaves a run folder with a report. Returns whether it has failed again.
-    fn record_run(&self, run: (&Path, u64), simulated: &Simulated, secrets: &Secrets) -> Result<bool, Problem> {
+    /// Runs such a scenario, which leaves a run folder with a report. Returns whether it has failed again, unless it
+    /// was cancelled.
+    fn record_run(&self, run: (&Path, u64), simulated: &Simulated, secrets: &Secrets) -> Result<Option<bool>, Problem> {
         let mut replay = Command::new(&self.options.tribunal);
         replay.args(["replay", "--deterministic"]).args(self.replay_words(run)).arg("--out").arg(&simulated.out);
         replay.args((!simulated.has_report).then_some("--no-report")).envs(secrets.variables.iter().cloned());
         let mut replay = Process::spawn(replay.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()))?;
-        Ok(replay.wait(&|| self.is_interrupted(), Duration::ZERO).code() == Some(VIOLATED))
+        let _end = Watchdog::of_process(&replay)?;
+        let status = replay.wait(&|| self.is_too_late(), Duration::ZERO);
+        Ok((!replay.is_stopping()).then(|| status.code() == Some(VIOLATED)))
     }
 
     /// Adds a finding to the record, unless another job has confirmed its cause meanwhile. Returns its signature.
     pub(super) fn add_finding(
         &self,
-        schedule: &[Injection],
+        blame: Blame,
         scenario: &str,
         trial: &Trial,
         reproduced: (u32, u32),
     ) -> Result<String, Problem> {
-        let kind = &trial.symptom();
-        let signature = signature(kind, schedule);
-        if lock(self.state).causes.insert(cause(kind, schedule), signature.clone()).is_none() {
-            let finding = self.finding(schedule, scenario, trial, reproduced)?;
+        let signature = blame.signature.clone();
+        if lock(self.state).causes.insert(blame.cause.clone(), signature.clone()).is_none() {
+            let finding = self.finding(blame, scenario, trial, reproduced)?;
             let findings = &mut lock(self.state).record.findings;
             match findings.iter_mut().find(|kept| kept.signature == signature) {
                 Some(of_earlier_hunt) => *of_earlier_hunt = finding,
@@ -143,18 +170,11 @@ impl Hunter<'_> {
     }
 
     /// Saves a confirmed failure as a scenario, and explains it.
-    fn finding(
-        &self,
-        schedule: &[Injection],
-        scenario: &str,
-        trial: &Trial,
-        reproduced: (u32, u32),
-    ) -> Result<Finding, Problem> {
+    fn finding(&self, blame: Blame, scenario: &str, trial: &Trial, reproduced: (u32, u32)) -> Result<Finding, Problem> {
         let (options, (kind, detail)) = (self.options, trial.failure().unwrap_or_default());
         let (scenario, seed) = self.to_save(scenario, trial);
         let (scenario, secrets) = options.template.without_secrets(&scenario);
-        let first = schedule.first().map(|one| format!("{} {}", one.selector.api.to_lowercase(), one.fault.family()));
-        let name = first.as_deref().unwrap_or("more input").replace(' ', "-");
+        let name = blame.name.to_lowercase().replace(' ', "-");
         let path = options
             .regressions
             .join(format!("{name}-{:08x}.toml", stable_hash(&(&scenario, options.subject())) as u32));
@@ -180,21 +200,24 @@ impl Hunter<'_> {
                 ))
             })?;
         }
-        let reproduced = match &options.template.simulated {
-            Some(simulated) => {
-                (reproduced.0 + u32::from(self.record_run((&path, seed), simulated, &secrets)?), reproduced.1 + 1)
-            }
-            None => reproduced,
-        };
+        let again = options
+            .template
+            .simulated
+            .as_ref()
+            .map(|simulated| self.record_run((&path, seed), simulated, &secrets))
+            .transpose()?
+            .flatten();
+        let reproduced =
+            again.map_or(reproduced, |has_failed| (reproduced.0 + u32::from(has_failed), reproduced.1 + 1));
         Ok(Finding {
-            signature: signature(&trial.symptom(), schedule),
+            signature: blame.signature,
             property: (!trial.observed.violations.is_empty()).then(|| kind.to_owned()),
             detail,
-            faults: described(schedule),
+            faults: blame.faults,
             reproduced,
-            next: consequences(&trial.observed),
+            next: blame.steps,
             output: secrets.hide(&trial.output),
-            remedies: remedies(&trial.observed, schedule, kind),
+            remedies: blame.remedies,
             scenario: path.display().to_string(),
             replay,
         })

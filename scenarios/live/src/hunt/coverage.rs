@@ -54,7 +54,7 @@ impl Kind {
         }
     }
 
-    fn name(self) -> &'static str {
+    pub(super) fn name(self) -> &'static str {
         match self {
             Kind::Abort => "abort",
             Kind::AbortAfter => "abort after effect",
@@ -113,6 +113,9 @@ impl State {
                 self.settle(&one.injection, attempt(std::slice::from_ref(&one.injection), Outcome::LeftOut, why));
             }
         }
+        for episode in std::mem::take(&mut self.episodes.waiting) {
+            self.settle_episode(&episode, episode.attempt(Outcome::LeftOut, why));
+        }
         self.record.coverage.rest_s = seconds / jobs as f64;
         for single in std::mem::take(&mut self.queue.too_slow) {
             self.record.coverage.too_slow += 1;
@@ -121,16 +124,14 @@ impl State {
     }
 }
 
-/// Why a finished hunt has no verdict, if it has injected less than this percentage of its single faults.
+/// Why a finished hunt has no verdict, if it has injected less than this percentage of its single faults at requests.
 pub(super) fn shortfall(record: &ProgramHunt, least: u8) -> Option<String> {
-    let is_untried =
-        |one: &&Attempt| one.faults.len() == 1 && matches!(one.outcome, Outcome::LeftOut | Outcome::NotInjected);
-    let possible = record.coverage.possible();
-    let percent = (100 * (possible - record.attempts.iter().filter(is_untried).count())).checked_div(possible)?;
+    let (injected, possible) = record.coverage.of_requests();
+    let percent = (100 * injected).checked_div(possible)?;
     let flags = if record.coverage.too_slow > 0 { "--budget or --max-delay" } else { "--budget" };
     (percent < usize::from(least)).then(|| {
         format!(
-            "only {percent} % of the single faults were injected, and --min-coverage asks for {least} %; raise {flags}"
+            "only {percent} % of the single faults at Kafka requests were injected, and --min-coverage asks for {least} %; raise {flags}"
         )
     })
 }

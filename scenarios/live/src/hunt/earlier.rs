@@ -9,9 +9,11 @@ use tribunal_host::lock;
 use tribunal_reports::program_hunt::{Attempt, Finding, Outcome, ProgramHunt};
 use tribunal_sim::stable_hash;
 
+use super::batches::IN_SEQUENCE;
 use super::queue::Schedule;
 use super::singles::Single;
 use super::targets::{Injection, described};
+use super::trial::Trial;
 use super::{Hunter, Options, Problem, saved_input};
 
 const EARLIER: &str = "in an earlier hunt";
@@ -83,11 +85,14 @@ impl Hunter<'_> {
         if earlier.tribunal != tribunal_language::build::id() {
             change = Some(format!("the record is of tribunal {}, another build", earlier.tribunal));
         }
-        for found in earlier.findings.iter().filter(|found| self.accepted.entry(&found.signature).is_none()) {
+        for found in earlier.findings.iter().filter(|found| self.more.accepted.entry(&found.signature).is_none()) {
             let (signature, mut has_failed) = (&found.signature, self.retry(found)?);
-            if has_failed != Some(true) && has_same_scenario && self.fails_as_saved(found) {
-                lock(self.state).record.findings.push(found.clone());
-                has_failed = Some(true);
+            if has_failed != Some(true)
+                && has_same_scenario
+                && let Some(fails) = self.fails_as_saved(found)
+            {
+                lock(self.state).record.findings.extend(fails.then(|| found.clone()));
+                has_failed = Some(fails);
             }
             let is_sure = has_failed.is_some() && found.reproduced.0 == found.reproduced.1;
             if has_failed == Some(true) {
@@ -138,29 +143,36 @@ impl Hunter<'_> {
     }
 
     /// Whether the saved scenario of a service's finding still fails. It may have more input than the user's.
-    fn fails_as_saved(&self, found: &Finding) -> bool {
+    fn fails_as_saved(&self, found: &Finding) -> Option<bool> {
         let path = Path::new(&found.scenario);
-        if !self.options.can_feed() || path.parent() != Some(&self.options.regressions) {
-            return false;
+        if self.options.has_command() || path.parent() != Some(&self.options.regressions) {
+            return None;
         }
         // `retry` has decided about a refused send, which always has the user's input and may be excused.
         let schedule = schedule_of(&lock(self.state).queue.singles.waiting, &found.faults).unwrap_or_default();
         let scenario = saved_input::load(path).filter(|_| !schedule.iter().any(|one| one.fault.is_refusal()));
         let trial = scenario.and_then(|scenario| self.run(&scenario, &|| self.is_stopped()).ok()?);
-        trial.is_some_and(|trial| trial.failure().is_some())
+        // A pass tells only if the faults have happened, which episodes report.
+        let tells = |trial: &Trial| {
+            trial.failure().is_some()
+                || trial.observed.episodes.len() > 1 && trial.observed.episodes.iter().all(|one| one.is_injected)
+        };
+        trial.filter(tells).map(|trial| trial.failure().is_some())
     }
 
     /// Takes over the faults and combinations that have passed. Returns the number of single faults among them.
     fn take_passes(&self, earlier: &ProgramHunt) -> usize {
         let state = &mut *lock(self.state);
-        let all = state.queue.singles.waiting.clone();
+        let (all, before) = (state.queue.singles.waiting.clone(), state.record.coverage.possible());
         for passed in earlier.attempts.iter().filter(|one| one.outcome == Outcome::Passed) {
             let note = if passed.note.is_empty() { EARLIER } else { &passed.note };
             let passed = Attempt { note: note.to_owned(), ..passed.clone() };
-            if let [entry] = &passed.faults[..] {
+            if let Some(episode) = state.episodes.take_passed(&passed.faults) {
+                state.settle_episode(&episode, passed);
+            } else if let [entry] = &passed.faults[..] {
                 let Some((place, _)) = find(&state.queue.singles.waiting, entry) else { continue };
                 let single = state.queue.singles.waiting.remove(place).injection;
-                state.queue.survived.extend((passed.note == EARLIER).then(|| single.clone()));
+                state.queue.survived.extend([EARLIER, IN_SEQUENCE].contains(&&*passed.note).then(|| single.clone()));
                 // A tolerated refusal has left its note as a warning.
                 state.record.warnings.extend(earlier.warnings.iter().find(|one| **one == passed.note).cloned());
                 state.settle(&single, passed);
@@ -168,6 +180,6 @@ impl Hunter<'_> {
                 state.record.attempts.push(passed);
             }
         }
-        all.len() - state.queue.singles.waiting.len()
+        state.record.coverage.possible() - before
     }
 }

@@ -1,8 +1,9 @@
 //! Collects what a failed trial shows about the excuses of `model/src/excuses/programs.rs`, which decides them.
 
 use tribunal_contract::StableSort;
+use tribunal_host::lock;
 use tribunal_model::ProgramProperty;
-use tribunal_model::program_excuses::{FailedCommand, Held, RefusedSend, Work};
+use tribunal_model::program_excuses::{FailedCommand, Held, Recovery, RefusedSend, Work};
 
 use super::Hunter;
 use super::faults::Fault;
@@ -10,7 +11,10 @@ use super::observed::{Ending, Request};
 use super::targets::Injection;
 use super::trial::Trial;
 use crate::excerpt::headline;
+use crate::service::diagnosis::Absence;
 
+pub(super) const SLOW_RECOVERY: &str =
+    "after some faults the service made no progress for longer than `within`, which the excuse `recovery` allows";
 /// The names and messages that client libraries have for MESSAGE_TOO_LARGE and INVALID_RECORD, in lower-case letters.
 const ERRORS: [&str; 5] = ["toolarge", "largerthanthemax", "invalidrecord", "validaterecord", "failedthevalidation"];
 /// A line with a word of each list reports a failed send without naming the error.
@@ -53,6 +57,22 @@ fn held_by(hit: &Request) -> Held {
 }
 
 impl Hunter<'_> {
+    /// Lets a trial pass whose records were only late after a request fault, unless the user has chosen a `within`.
+    /// An episode has waited that long in its run, so its late records are later still.
+    pub(super) fn excuse_recovery(&self, mut trial: Trial) -> Trial {
+        let (run, given, mut recovery) = (&mut trial.observed, &self.options.template.scenario, Recovery::default());
+        recovery.longest_fault = run.requests.iter().any(|one| one.injected).then_some(0.0);
+        if run.diagnosis.of_deliveries == Some(Absence::Late)
+            && run.diagnosis.late_by as f64 <= recovery.seconds()
+            && run.violations.iter().all(|(name, _)| name == ProgramProperty::AtLeastOnce.name())
+            && !(0..given.live().deliveries.len()).any(|index| given.sets(&format!("delivery[{index}].within")))
+        {
+            run.violations.clear();
+            lock(self.state).warn(SLOW_RECOVERY.to_owned());
+        }
+        trial
+    }
+
     /// Why a command's failure shows only that it did not wait long enough. A hang, a violation and a failed app have no excuse.
     pub(super) fn waiting_excuse(&self, trial: &Trial, schedule: &[Injection]) -> Option<String> {
         let (run, (kind, why)) = (&trial.observed, trial.failure()?);

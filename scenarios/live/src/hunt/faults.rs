@@ -3,6 +3,7 @@
 use std::fmt;
 
 use toml_edit::Value;
+use tribunal_language::internal::Circumstance;
 
 use super::below::Below;
 use super::errors::returned_to;
@@ -88,6 +89,14 @@ impl Fault {
             Failover { .. } => KAFKA_FAILOVER,
             SlowResponse(millis) => f64::from(millis) / 1e3,
             _ => 0.0,
+        }
+    }
+
+    pub(super) fn assumes(self) -> Option<Circumstance> {
+        match self {
+            Kill { .. } | Restart => Some(Circumstance::Restart),
+            Pause => Some(Circumstance::Pause),
+            _ => None,
         }
     }
 

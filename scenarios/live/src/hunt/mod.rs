@@ -1,14 +1,15 @@
 //! The search for faults that break a user's program.
 //!
 //! ```text
-//! baseline ─▶ targets ─▶ faults ─▶ queue, singles ─▶ trial ─▶ batches ─▶ confirm ─▶ explain
-//!                ▲                                              │  └─▶ coverage
-//!                └───────────── requests of a recovery ◀────────┘
+//!              ┌─▶ targets ─▶ faults ─▶ queue, singles ─┐                  ┌─▶ batches ──────────┐
+//! baseline ────┤                                        ├─▶ rounds, trial ─┤                     ├─▶ confirm ─▶ explain
+//!              └─▶ episodes/{places, operations} ───────┘                  └─▶ episodes/results ─┘
 //! ```
 //!
 //! In real time a program is slow and not deterministic, so a fault is addressed by the request that it hits. Only simulated
-//! trials also have faults at a time (`below.rs`), and run in a fixed order (`rounds.rs`). A failure that needs the input of a sequence
-//! is saved by `reruns.rs`, and `excuses.rs` collects the evidence for the few failures that are no findings.
+//! trials also have faults at a time (`below.rs`) and episodes. A failure that needs the input of a sequence is saved by `reruns.rs`,
+//! and `excuses.rs` collects the evidence for the few failures that are no findings. `library.rs` gives client libraries the same
+//! request faults.
 
 mod accepted;
 mod baseline;
@@ -17,10 +18,12 @@ mod below;
 mod confirm;
 mod coverage;
 mod earlier;
+mod episodes;
 mod errors;
 mod excuses;
 mod explain;
 mod faults;
+pub(crate) mod library;
 mod observed;
 mod portable;
 mod program_files;
@@ -44,12 +47,14 @@ use std::time::{Duration, Instant};
 
 use tribunal_contract::{SortedMap, SortedSet};
 use tribunal_host::lock;
+use tribunal_language::internal::Circumstance;
 use tribunal_reports::program_hunt::{Attempt, Outcome, ProgramHunt};
 
 pub use self::accepted::Accepted;
 use self::baseline::{Baseline, flaky};
-use self::confirm::{Cause, cause, signature};
+use self::confirm::{Blame, Cause, cause, signature};
 use self::coverage::attempt;
+use self::episodes::EpisodeQueue;
 use self::faults::Scope;
 pub use self::observed::{Ending, Observed};
 use self::program_files::ProgramFiles;
@@ -61,6 +66,8 @@ pub(crate) use self::trial::{quoted, tail};
 
 /// Two runs without faults, a refused send, and a short sequence.
 const FEW_RUNS: f64 = 4.5;
+/// The time past the budget after which even the trials that confirm a failure are cancelled.
+const CONFIRMS_WITHIN: Duration = Duration::from_secs(90);
 const SLOW: &str = "slow: a client or the program waited out a timeout";
 
 /// What to hunt, and how.
@@ -122,6 +129,8 @@ pub struct MoreOptions {
     pub accepted: Accepted,
     /// The record of the hunt that this one continues.
     pub earlier: Option<ProgramHunt>,
+    /// Whether the user has left the number of jobs open.
+    pub has_default_jobs: bool,
 }
 
 /// Why a hunt cannot go on. None of these is a finding.
@@ -153,9 +162,7 @@ struct Hunter<'h> {
     interrupted: &'h AtomicBool,
     progress: Progress<'h>,
     state: &'h Mutex<State>,
-    /// Whether it goes on to combinations after the single faults.
-    combines: bool,
-    accepted: &'h Accepted,
+    more: &'h MoreOptions,
     files: &'h ProgramFiles,
 }
 
@@ -166,6 +173,7 @@ type Tried = Result<Option<Trial>, Problem>;
 struct State {
     record: ProgramHunt,
     queue: Queue,
+    episodes: EpisodeQueue,
     problem: Option<Problem>,
     /// What the program has needed of this shell for its last finding.
     surroundings: Option<portable::Surroundings>,
@@ -177,10 +185,14 @@ struct State {
     accepted_entries: SortedSet<String>,
     /// For each symptom, the number of failures that have become a finding, a duplicate or an accepted cause.
     reported: SortedMap<String, usize>,
-    /// The number of single faults.
+    /// The number of single faults at requests.
     possible: usize,
-    /// The number of jobs that work on single faults.
-    busy_jobs: usize,
+    /// The number of drawn trials that have a result.
+    taken: usize,
+    /// The number of all trials before this round.
+    trials_before: usize,
+    /// The number of single faults that have passed in this round, and are not yet in the record.
+    passed_in_round: usize,
     /// The seconds and the number of the trials with fixed input.
     fixed_trials: (f64, u32),
     /// The simulated seconds after which a sequence of this round begins no more turns.
@@ -222,11 +234,8 @@ pub fn hunt_with(
     let is_interrupted = || interrupted.load(Ordering::Relaxed);
     let files = &ProgramFiles::of(options);
     match Baseline::measure(options, files, &is_interrupted) {
-        Ok(Some(baseline)) => {
-            let (combines, accepted) = (!more.single_faults, &more.accepted);
-            Hunter { options, baseline, started, interrupted, progress, state: &state, combines, accepted, files }
-                .search(more.earlier.as_ref())
-        }
+        Ok(Some(baseline)) => Hunter { options, baseline, started, interrupted, progress, state: &state, more, files }
+            .search(more.earlier.as_ref()),
         Ok(None) => {}
         Err(problem) => lock(&state).problem = Some(problem),
     }
@@ -245,7 +254,8 @@ pub fn hunt_with(
     };
     let is_stopped_early = is_interrupted() || options.fail_fast && !record.findings.is_empty();
     let has_tried_all = state.queue.singles.waiting.is_empty();
-    let (tried, untried) = (state.record.coverage.possible(), state.queue.singles.waiting.len());
+    let (tried, untried) =
+        (state.record.coverage.possible(), state.queue.singles.waiting.len() + state.episodes.waiting.len());
     state.leave_out(why, options.jobs);
     if options.is_simulated() {
         // The seconds of simulated trials say little about the time that they take.
@@ -281,7 +291,7 @@ pub fn hunt_with(
 }
 
 impl Hunter<'_> {
-    fn search(&self, earlier: Option<&ProgramHunt>) {
+    fn search(mut self, earlier: Option<&ProgramHunt>) {
         {
             let (state, classes) = (&mut *lock(self.state), &self.baseline.classes);
             state.record.healthy_s = self.baseline.seconds;
@@ -296,6 +306,11 @@ impl Hunter<'_> {
             let budget = self.options.budget.filter(|_| !self.options.is_simulated());
             state.queue.singles.is_short_of_time =
                 budget.is_some_and(|all| all.as_secs_f64() < FEW_RUNS * self.baseline.seconds);
+            // A request does not tell which app will send it, and in real time it is unknown which apps are clients.
+            let is_client = |app: &str| !self.options.is_simulated() || self.baseline.run.survey.clients.contains(app);
+            let stops = [Circumstance::Pause, Circumstance::Restart].into_iter();
+            state.queue.never = stops.filter(|what| self.options.rules_out(*what, is_client)).collect();
+            self.list_episodes(state, true);
             state.queue.learn(classes, &[]);
             state.possible = state.queue.singles.waiting.len() + state.queue.too_slow.len();
         }
@@ -304,40 +319,33 @@ impl Hunter<'_> {
             lock(self.state).problem = Some(problem);
         }
         self.report("");
-        let work = || {
-            while !self.is_over() && self.has_time_for_a_run() {
-                match if self.options.is_simulated() { self.round() } else { self.work() } {
-                    Ok(true) => self.report(""),
-                    Ok(false) => return,
-                    Err(problem) => _ = lock(self.state).problem.get_or_insert(problem),
-                }
-            }
-        };
-        let workers = if self.options.is_simulated() { 1 } else { self.options.jobs };
-        std::thread::scope(|scope| (0..workers).for_each(|_| drop(scope.spawn(work))));
+        let jobs = self.jobs();
+        if let Err(problem) = tribunal_hunt::internal::search(&mut self, jobs, &mut ()) {
+            lock(self.state).problem.get_or_insert(problem);
+        }
     }
 
-    /// Runs the next trial, and those that its failure calls for. Returns whether there may be more to do.
-    fn work(&self) -> Result<bool, Problem> {
-        let mut state = lock(self.state);
-        let busy_jobs = state.busy_jobs;
-        if let Some(batch) = state.queue.singles.next(self.options.jobs - busy_jobs) {
-            state.busy_jobs += 1;
-            drop(state);
-            self.report_trial(&batch.singles[0].injection, batch.singles.len());
-            let tried = self.try_batch(batch, false);
-            lock(self.state).busy_jobs -= 1;
-            return tried.map(|_| true);
-        }
-        let combination = self.combines.then(|| state.queue.next()).flatten();
-        drop(state);
-        match combination {
-            Some(schedule) => _ = self.try_combination(&schedule)?,
-            // Another job may return faults to the queue.
-            None if busy_jobs > 0 => std::thread::sleep(Duration::from_millis(100)),
-            None => return Ok(false),
-        }
-        Ok(true)
+    /// Trials that share something would disturb each other, so they run at once only if the user says so.
+    fn jobs(&self) -> usize {
+        let run = &self.baseline.run;
+        let shared = run
+            .shared_file
+            .as_ref()
+            .map(|file| format!("writes {file}"))
+            .or((!run.is_repeatable).then(|| "uses a server outside the run".to_owned()));
+        let Some(shared) = shared.filter(|_| self.more.has_default_jobs && self.options.jobs > 1) else {
+            return self.options.jobs;
+        };
+        lock(self.state).record.warnings.push(format!(
+            "the program {shared}, so one trial runs at a time; give -j if trials cannot disturb each other"
+        ));
+        1
+    }
+
+    /// Whether not even a failure may be confirmed any more.
+    fn is_too_late(&self) -> bool {
+        self.is_interrupted()
+            || self.options.budget.is_some_and(|budget| self.started.elapsed() >= budget + CONFIRMS_WITHIN)
     }
 
     fn is_interrupted(&self) -> bool {
@@ -373,9 +381,12 @@ impl Hunter<'_> {
     }
 
     fn report(&self, activity: &str) {
-        let state = lock(self.state);
-        let singles = state.possible - state.record.coverage.possible();
+        let state = &mut *lock(self.state);
+        let settled = state.record.coverage.clone();
+        (0..state.passed_in_round).for_each(|_| state.record.coverage.count_of("this round", "", Outcome::Passed));
+        let singles = (state.possible + state.episodes.listed).saturating_sub(state.record.coverage.possible());
         (self.progress)(&state.record, singles + state.queue.waiting.len(), activity);
+        state.record.coverage = settled;
     }
 
     fn report_trial(&self, first: &Injection, faults: usize) {
@@ -405,13 +416,15 @@ impl Hunter<'_> {
         if is_cancelled() {
             return Ok(None);
         }
-        Ok(Trial::run(self.options, scenario, None, is_cancelled)?.inspect(|trial| {
-            self.files.add_read(trial);
-            let State { record, fixed_trials: (seconds, count), .. } = &mut *lock(self.state);
-            record.trials += 1;
-            *seconds += trial.wall.as_secs_f64();
-            *count += 1;
-        }))
+        Ok(Trial::run(self.options, scenario, None, is_cancelled)?.map(|trial| self.excuse_recovery(trial)).inspect(
+            |trial| {
+                self.files.add_read(trial);
+                let State { record, fixed_trials: (seconds, count), .. } = &mut *lock(self.state);
+                record.trials += 1;
+                *seconds += trial.wall.as_secs_f64();
+                *count += 1;
+            },
+        ))
     }
 
     /// Returns whether the program has failed.
@@ -450,19 +463,30 @@ impl Hunter<'_> {
         if let [single] = schedule
             && outcome != Outcome::Unconfirmed
         {
-            lock(self.state).queue.postpone(single);
+            let state = &mut *lock(self.state);
+            state.queue.postpone(single);
+            state.episodes.postponed.insert((single.fault.family(), None));
         }
         Ok(Attempt { outcome, note, ..timed })
     }
 
     /// The note for a failure whose cause is accepted or confirmed. The first of an accepted cause becomes a warning.
     fn known_cause(&self, trial: &Trial, schedule: &[Injection]) -> Option<String> {
-        let (kind, why, state) = (&trial.symptom(), trial.failure().unwrap_or_default().1, &mut *lock(self.state));
+        let kind = &trial.symptom();
         let signature = signature(kind, schedule);
-        let Some((entry, reason)) = self.accepted.entry(&signature) else {
-            return state.causes.get(&cause(kind, schedule)).map(|signature| format!("duplicate: {signature}"));
+        self.known(trial, &signature, self.more.accepted.entry(&signature), &[cause(kind, schedule)])
+    }
+
+    /// The same, given the entry of `--accept` that covers it and the causes that would explain it.
+    fn known(&self, trial: &Trial, signature: &str, entry: Option<(&str, &str)>, causes: &[Cause]) -> Option<String> {
+        let (why, state) = (trial.failure().unwrap_or_default().1, &mut *lock(self.state));
+        let Some((entry, reason)) = entry else {
+            return causes
+                .iter()
+                .find_map(|cause| state.causes.get(cause))
+                .map(|signature| format!("duplicate: {signature}"));
         };
-        if state.accepted.insert(signature.clone()) {
+        if state.accepted.insert(signature.to_owned()) {
             state.record.warnings.push(format!("accepted `{signature}` ({reason}): {why}"));
         }
         state.accepted_entries.insert(entry.to_owned());
@@ -492,6 +516,9 @@ impl Hunter<'_> {
             trial = self.fails(&schedule, &kind)?.flatten().unwrap_or(trial);
             scenario.clone_from(&trial.scenario);
         }
-        Ok((Outcome::Failed, self.add_finding(&schedule, &scenario, &trial, (failed, runs))?))
+        Ok((
+            Outcome::Failed,
+            self.add_finding(Blame::of_requests(&schedule, &trial), &scenario, &trial, (failed, runs))?,
+        ))
     }
 }

@@ -14,6 +14,8 @@ use crate::LiveRun;
 use crate::clock;
 use crate::serve::context::Context;
 use crate::service::diagnosis::Diagnosis;
+use crate::service::episodes::Begun;
+use crate::service::places::Survey;
 use crate::service::sequence::Turns;
 
 /// The API name that stands for HTTP requests to the schema registry.
@@ -75,6 +77,10 @@ pub struct Observed {
     pub(crate) programs: Vec<String>,
     /// The files that the programs of a simulated run have read.
     pub(crate) files: Vec<PathBuf>,
+    /// A file outside their temporary folder that they have written.
+    pub(crate) shared_file: Option<String>,
+    pub(super) survey: Survey,
+    pub(super) episodes: Vec<Begun>,
 }
 
 /// A [`Logged`] request, with times in seconds.
@@ -136,6 +142,8 @@ impl Context {
             diagnosis: self.diagnosis.borrow().clone(),
             has_app_failed: self.apps.borrow().has_any_failed,
             exits: self.apps.borrow().ended_for_good(),
+            survey: self.apps.borrow().places.borrow().survey.clone(),
+            episodes: self.begun_episodes(run),
             ..observed
         }
     }

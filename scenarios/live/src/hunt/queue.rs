@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use tribunal_contract::SortedSet;
+use tribunal_language::internal::Circumstance;
 use tribunal_sim::stable_hash;
 
 use super::faults::{Fault, Scope, suited};
@@ -26,6 +27,8 @@ pub(super) type Schedule = Vec<Injection>;
 #[derive(Debug, Default)]
 pub(super) struct Queue {
     pub(super) scope: Scope,
+    /// What the scenario rules out for the senders of requests.
+    pub(super) never: Vec<Circumstance>,
     /// This hunt's part from 1, and the number of parts.
     pub(super) part: (u64, u64),
     pub(super) seeds: Range<u64>,
@@ -60,6 +63,9 @@ impl Queue {
             let checked = &self.checked_topics;
             let is_aside = !checked.is_empty() && selector.topic.as_ref().is_some_and(|topic| !checked.contains(topic));
             for (rank, fault) in suited(example, self.scope) {
+                if fault.assumes().is_some_and(|what| self.never.contains(&what)) {
+                    continue;
+                }
                 // An error takes little time, so a delivery's input gets one even if restarts use up a short budget.
                 let is_at_input =
                     !self.checked_topics.is_empty() && selector.api == "Fetch" && matches!(fault, Fault::Error(_));

@@ -8,12 +8,12 @@ use std::time::Duration;
 use toml_edit::{DocumentMut, value};
 use tribunal_contract::{SortedSet, StableSort};
 use tribunal_host::lock;
-use tribunal_hunt::internal::{Start, remove_chunks};
+use tribunal_hunt::internal::reduce;
 use tribunal_language::internal::Workload;
 use tribunal_model::ProgramProperty;
 use tribunal_reports::program_hunt::Outcome;
 
-use super::confirm::cause;
+use super::confirm::{Blame, cause};
 use super::coverage::attempt;
 use super::queue::Schedule;
 use super::singles::Single;
@@ -148,7 +148,7 @@ impl Search<'_> {
             shown.observed.requests.iter_mut().for_each(|request| request.injected &= request.at >= began);
         }
         let scenario = saved_input::store(&self.scenario(&rerun)?, self.folder, &hunter.options.regressions)?;
-        let signature = hunter.add_finding(&schedule, &scenario, &shown, reproduced)?;
+        let signature = hunter.add_finding(Blame::of_requests(&schedule, &shown), &scenario, &shown, reproduced)?;
         Ok(Some((schedule, signature)))
     }
 
@@ -204,15 +204,10 @@ impl Search<'_> {
                 break;
             }
         }
-        let mut size = best.0.faults.len();
-        while size > 1 {
-            let all = best.0.clone();
-            size = size.min(all.faults.len()).div_ceil(2);
-            remove_chunks(&all.faults, size, Start::Front, |rest| match rest {
-                [] => Ok(false),
-                _ => take(&mut best, all.with_faults(rest)),
-            })?;
-        }
+        let all = best.0.clone();
+        reduce(all.faults.clone(), |rest| {
+            Ok::<_, Problem>(!rest.is_empty() && take(&mut best, all.with_faults(rest))?)
+        })?;
         let counted = self.counted(&best.0, &best.1, 4);
         take(&mut best, counted)?;
         // An earlier fault needs less input.
@@ -233,7 +228,7 @@ impl Search<'_> {
 
     /// The trial of a rerun, if it fails in the same way.
     fn fails(&self, rerun: &Rerun) -> Result<Option<Trial>, Problem> {
-        let trial = self.hunter.run(&self.scenario(rerun)?, &|| self.hunter.is_interrupted())?;
+        let trial = self.hunter.run(&self.scenario(rerun)?, &|| self.hunter.is_too_late())?;
         Ok(trial.filter(|trial| trial.symptom() == self.symptom))
     }
 

@@ -111,7 +111,7 @@ fn producers(plan: &Plan) -> impl Iterator<Item = (usize, &Producer)> {
 }
 
 /// When each of the scenario's own records is due, after the producer's `start`.
-fn due_times(producer: &Producer) -> Vec<Duration> {
+pub(super) fn due_times(producer: &Producer) -> Vec<Duration> {
     let Producer { records, lasts, .. } = producer;
     match (&producer.at, producer.rate) {
         (Some(times), _) => times.iter().copied().map(duration).collect(),

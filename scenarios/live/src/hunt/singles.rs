@@ -55,7 +55,7 @@ pub(super) struct Singles {
     /// Whether the budget holds so few runs that the first trial must have many faults.
     pub(super) is_short_of_time: bool,
     /// Whether a refused send has had a trial.
-    has_refused: bool,
+    pub(super) has_refused: bool,
     met: SortedSet<(Kind, String, Option<String>)>,
     /// The seconds that each turn has taken.
     turns: Vec<(Injection, f64)>,
@@ -155,6 +155,10 @@ impl Singles {
             Vec::from_iter(of_kind.filter(|(other, _)| Some(likeness(other)) == best).map(|(_, time)| *time));
         times.stable_sort_by(f64::total_cmp);
         Some(times.get(times.len().saturating_sub(1) / 2).copied().unwrap_or(kind.usual_seconds(self.healthy_s)))
+    }
+
+    pub(super) fn has_met(&self, kind: Kind) -> bool {
+        self.met.iter().any(|(met, ..)| *met == kind)
     }
 
     pub(super) fn note_injected(&mut self, injection: &Injection) {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf, absolute};
 use std::time::Duration;
 
 use toml_edit::visit_mut::VisitMut;
-use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, KeyMut, Table, table, value};
+use toml_edit::{Array, ArrayOfTables, DocumentMut, InlineTable, Item, KeyMut, Table, Value, table, value};
 use tribunal_language::internal::{Diagnostics, Source, Workload};
 use tribunal_world::capabilities::Capabilities;
 
@@ -164,35 +164,40 @@ impl Template {
     pub(super) fn with(&self, schedule: &[Injection], timeout: Duration) -> String {
         let mut document = self.document.clone();
         document["serve"]["timeout"] = value(format!("{}s", timeout.as_secs_f64().ceil()));
-        for Injection { selector: Selector { api, client, topic, group }, nth, fault } in schedule {
-            let keys = [("nth", i64::from(*nth).into())].into_iter().chain(fault.keys());
+        for injection @ Injection { fault, .. } in schedule {
             let (name, mut added) = if *fault == Fault::RegistryOutage {
-                ("registry_outage", vec![Table::from_iter(keys)])
+                ("registry_outage", vec![Table::from_iter(injection.keys())])
             } else if let Fault::Below(what, at) = fault {
                 ("fault", what.tables("clients", *at))
             } else {
-                let names = [
-                    ("api", Some(api)),
-                    ("client_id", client.as_ref()),
-                    ("topic", topic.as_ref()),
-                    ("group", group.as_ref()),
-                ];
-                let names = names.into_iter().filter_map(|(key, name)| Some((key, name?.into())));
-                (
-                    "fault",
-                    vec![Table::from_iter([
-                        ("at", value("0s")),
-                        ("request", value(names.chain(keys).collect::<InlineTable>())),
-                    ])],
-                )
+                ("fault", vec![Table::from_iter([("at", value("0s")), ("request", value(injection.request()))])])
             };
             added[0].decor_mut().set_prefix(format!("\n# {fault}\n"));
-            let earlier = document.remove(name).and_then(|item| item.into_array_of_tables().ok());
-            let mut entries: ArrayOfTables = earlier.unwrap_or_default();
-            entries.extend(added);
-            document[name] = Item::ArrayOfTables(entries);
+            append(&mut document, name, added);
         }
         document.to_string()
+    }
+}
+
+/// Adds tables to an array, however the user has written that.
+pub(super) fn append(document: &mut DocumentMut, name: &str, added: Vec<Table>) {
+    let earlier = document.remove(name).and_then(|item| item.into_array_of_tables().ok());
+    let mut entries: ArrayOfTables = earlier.unwrap_or_default();
+    entries.extend(added);
+    document[name] = Item::ArrayOfTables(entries);
+}
+
+impl Injection {
+    fn keys(&self) -> impl Iterator<Item = (&'static str, Value)> {
+        [("nth", i64::from(self.nth).into())].into_iter().chain(self.fault.keys())
+    }
+
+    /// The value of `request` in its `[[fault]]`.
+    pub(super) fn request(&self) -> InlineTable {
+        let Selector { api, client, topic, group } = &self.selector;
+        let names =
+            [("api", Some(api)), ("client_id", client.as_ref()), ("topic", topic.as_ref()), ("group", group.as_ref())];
+        names.into_iter().filter_map(|(key, name)| Some((key, name?.into()))).chain(self.keys()).collect()
     }
 }
 

@@ -15,7 +15,7 @@ use super::observed::{Ending, Observed};
 use super::targets::Injection;
 use super::{Options, Problem};
 use crate::excerpt::{SEARCHED, complaints_of, end_of, excerpt_of};
-use crate::process::Process;
+use crate::process::{Process, Watchdog, scratch};
 use crate::service::diagnosis::Absence;
 use crate::service::sequence::Steps;
 
@@ -26,6 +26,8 @@ const TAIL: u64 = 8 << 10;
 /// What a symptom adds to its property if no output is lost.
 pub(super) const LATE: &str = " (late)";
 pub(super) const STALLED: &str = " (stalled)";
+/// What it has before the number of a later delivery.
+pub(super) const OF_DELIVERY: &str = " of delivery ";
 
 #[derive(Clone)]
 pub(super) struct Trial {
@@ -49,7 +51,7 @@ impl Trial {
         is_cancelled: &dyn Fn() -> bool,
     ) -> Result<Option<Trial>, Problem> {
         let started = Instant::now();
-        let folder = tempfile::Builder::new().prefix("tribunal-").tempdir()?;
+        let (folder, _removal) = scratch().map_err(Problem::Tool)?;
         let [file, result, output, log] =
             ["scenario.toml", "observed.json", "output", "log"].map(|name| folder.path().join(name));
         fs::write(&file, scenario)?;
@@ -64,6 +66,8 @@ impl Trial {
         serve.arg("--").args(options.command.iter().filter(|_| !options.is_simulated())).env("TMPDIR", folder.path());
         let mut serve =
             Process::spawn(serve.stdin(Stdio::null()).stdout(File::create(&output)?).stderr(File::create(&log)?))?;
+        // A trial in real time notices the death of its hunt itself.
+        let _end = options.is_simulated().then(|| Watchdog::of_process(&serve)).transpose()?;
         let status = serve.wait(is_cancelled, STOPS_WITHIN);
         if serve.is_stopping() {
             return Ok(None);
@@ -125,7 +129,8 @@ impl Trial {
             && self.failure().is_some_and(|(kind, _)| kind == ProgramProperty::AtLeastOnce.name())
     }
 
-    /// What two trials share that fail in the same way: the kind of failure, and whether output was only late or stalled.
+    /// What two trials share that fail in the same way: the kind of failure, the delivery that has suffered, and whether its
+    /// output was only late or stalled.
     pub(super) fn symptom(&self) -> String {
         let kind = self.failure().unwrap_or_default().0;
         let absence = match ProgramProperty::from_name(kind) {
@@ -133,10 +138,12 @@ impl Trial {
             Some(ProgramProperty::Verify) => self.observed.diagnosis.of_verifiers,
             _ => None,
         };
+        let later = self.observed.diagnosis.delivery.filter(|index| *index > 0);
+        let kind = later.map_or(kind.to_owned(), |index| format!("{kind}{OF_DELIVERY}{}", index + 1));
         match absence {
             Some(Absence::Late) => format!("{kind}{LATE}"),
             Some(Absence::Stalled) => format!("{kind}{STALLED}"),
-            Some(Absence::Lost) | None => kind.to_owned(),
+            Some(Absence::Lost) | None => kind,
         }
     }
 

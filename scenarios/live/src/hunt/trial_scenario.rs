@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use toml_edit::{DocumentMut, table, value};
 use tribunal_contract::SortedSet;
-use tribunal_language::internal::Workload;
+use tribunal_language::internal::{Circumstance, Workload};
 
 use super::Options;
 use super::targets::Injection;
@@ -33,7 +33,7 @@ impl Options {
     }
 
     /// A simulated trial waits for Kafka's own timeouts, unless something that the user wrote may depend on others.
-    fn with_kafka_timeouts(&self, text: &str) -> String {
+    pub(super) fn with_kafka_timeouts(&self, text: &str) -> DocumentMut {
         let (mut document, given) =
             (text.parse::<DocumentMut>().expect("the template has written it as TOML"), &self.template.scenario);
         let is_set = |(key, _, setting): &(&str, &str, &str)| {
@@ -44,10 +44,7 @@ impl Options {
         if given.plan.faults.is_empty() && !has_own && !KAFKA_TIMEOUTS.iter().any(is_set) {
             KAFKA_TIMEOUTS.iter().for_each(|(key, time, _)| document["cluster"].or_insert(table())[key] = value(*time));
         }
-        for index in 0..given.live().apps.len() {
-            document["app"][index]["expire_sessions"].or_insert(value(false));
-        }
-        document.to_string()
+        document
     }
 
     /// The scenario of a trial. In real time its failovers are quick, unless something that the user wrote may depend on the
@@ -55,7 +52,11 @@ impl Options {
     pub(super) fn scenario(&self, schedule: &[Injection], timeout: Duration) -> String {
         let (text, given) = (self.template.with(schedule, timeout), &self.template.scenario);
         if self.is_simulated() {
-            return self.with_kafka_timeouts(&text);
+            let mut document = self.with_kafka_timeouts(&text);
+            for index in 0..given.live().apps.len() {
+                document["app"][index]["expire_sessions"].or_insert(value(false));
+            }
+            return document.to_string();
         }
         let mut settings = given.live().serve.config.iter().flatten();
         let mut keys = QUICK_FAILOVER.iter().map(|(key, _)| *key).chain(["election_timeout", "settings"]);
@@ -87,6 +88,16 @@ impl Options {
             && !scenario.serving.probes
             && (!workloads.is_empty() || scenario.live().deliveries.iter().any(|one| one.from_command.is_some()))
             && workloads.iter().all(can_continue)
+    }
+
+    /// Whether `never` of an app that `is_meant` names this.
+    pub(super) fn rules_out(&self, what: Circumstance, is_meant: impl Fn(&str) -> bool) -> bool {
+        self.template
+            .scenario
+            .live()
+            .apps
+            .iter()
+            .any(|app| is_meant(&app.name) && app.never.iter().flatten().any(|one| *one == what))
     }
 
     /// The topics that the deliveries compare.

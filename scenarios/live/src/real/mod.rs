@@ -53,4 +53,5 @@ pub use self::served::Access;
 pub(crate) use self::settings::use_segment_bytes;
 pub(crate) use self::warm_jvm::SPIN_LIMIT;
 pub use self::world::RealWorld;
+pub(crate) use self::world::set_library_signatures;
 pub use crate::compat::{Ready, Served, Session};

@@ -121,7 +121,7 @@ pub(crate) fn set_signatures(plan: &Plan, trial: &mut Trial) {
         violation.signature.tuple = roles.unwrap_or_else(|| match injected.len() {
             ..=MOST_KINDS => injected.clone(),
             _ if [Property::NoProgress, Property::OffsetLookup].contains(&violation.property) => {
-                vec![first_words(&violation.detail)]
+                vec![first_words(&violation.detail, 4)]
             }
             _ if violation.property.kind() == PropertyKind::Validation => late_transaction_ends(plan),
             _ => Vec::new(),
@@ -129,12 +129,28 @@ pub(crate) fn set_signatures(plan: &Plan, trial: &mut Trial) {
     }
 }
 
+/// The same for libraries on our simulated brokers: who has suffered, and how. The brokers' steps say little about that.
+pub(crate) fn set_library_signatures(plan: &Plan, trial: &mut Trial) {
+    let Some(roles) = driven_roles(plan) else { return };
+    let groups =
+        plan.workloads.iter().filter_map(|one| if let Workload::Group(own) = one { Some(&own.group) } else { None });
+    let names = Vec::from_iter(plan.topics.iter().map(|topic| &topic.name).chain(groups));
+    for violation in trial.violations.iter_mut().filter(|one| one.program_property().is_none()) {
+        // These have several checks each.
+        let has_kinds =
+            [Property::NoNeedlessStop, Property::NoProgress, Property::ServedInTime].contains(&violation.property);
+        let words = violation.detail.split(' ').filter(|word| !names.iter().any(|name| name == word));
+        let how = has_kinds.then(|| first_words(&Vec::from_iter(words).join(" "), 6));
+        violation.signature.tuple = roles.iter().cloned().chain(how).collect();
+    }
+}
+
 /// The start of a sentence without its numbered names. It tells apart the checks of a property that has many.
-fn first_words(detail: &str) -> String {
+fn first_words(detail: &str, count: usize) -> String {
     let words = detail
         .split([' ', ','])
         .filter(|word| !word.is_empty() && word.chars().all(|one| one.is_alphabetic() || one == '_'));
-    Vec::from_iter(words.take(4)).join(" ")
+    Vec::from_iter(words.take(count)).join(" ")
 }
 
 /// The kinds of faults in a run. Without a causal chain, they tell one failure from another.

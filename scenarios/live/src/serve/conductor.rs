@@ -197,6 +197,10 @@ impl real::Program for Conductor {
         self.context.signal(target, signal, down)
     }
 
+    fn begin_fault(&self, fault: usize) {
+        self.context.begin_fault(fault);
+    }
+
     fn on_request(&self, ticket: u64, fault: &RequestFault) -> bool {
         self.context.on_request(ticket, fault)
     }

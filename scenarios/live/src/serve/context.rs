@@ -26,6 +26,7 @@ use crate::LiveScenario;
 use crate::hunt::Ending;
 use crate::service::apps::Apps;
 use crate::service::diagnosis::Diagnosis;
+use crate::service::episodes::Episodes;
 use crate::service::inputs::CommandInputs;
 use crate::service::sequence::Sequence;
 use crate::transcript::LiveHistory;
@@ -80,6 +81,7 @@ pub(crate) struct Context {
     pub(crate) history: Option<RefCell<LiveHistory>>,
     /// The faults that a hunt has the run inject one after the other.
     pub(crate) sequence: RefCell<Option<Sequence>>,
+    pub(crate) episodes: RefCell<Episodes>,
     /// The last lines that were said, the newest first.
     pub(crate) events: RefCell<VecDeque<String>>,
     pub(crate) apps: RefCell<Apps>,
@@ -126,6 +128,7 @@ impl Context {
             failure,
             history,
             sequence: RefCell::default(),
+            episodes: RefCell::default(),
             events,
             apps,
             app_failures,
@@ -251,6 +254,10 @@ impl Program for Context {
             if let After::Span(down) = down { Some(crate::duration(down)) } else { None },
         );
         apps.signal(&apps.meant(target), signal, down)
+    }
+
+    fn begin_fault(&self, fault: usize) {
+        self.jobs.borrow_mut().push_back(Box::new(move |context, run| context.begin_service_fault(run, fault)));
     }
 
     fn on_request(&self, ticket: u64, fault: &RequestFault) -> bool {

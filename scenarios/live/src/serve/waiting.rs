@@ -40,7 +40,7 @@ pub(crate) fn planned_time(plan: &Plan) -> Duration {
 }
 
 /// The time after which a fault has ended. It is zero for one that is over at once, or never.
-fn length(action: &Action, plan: &Plan) -> Span {
+pub(crate) fn length(action: &Action, plan: &Plan) -> Span {
     match action {
         Action::Crash { restart: After::Span(lasts), .. }
         | Action::FullDisk { lasts, .. }
@@ -48,6 +48,7 @@ fn length(action: &Action, plan: &Plan) -> Span {
         | Action::Partition { heal: After::Span(lasts), .. }
         | Action::Pause { lasts, .. }
         | Action::Process { lasts, .. }
+        | Action::Service { lasts, .. }
         | Action::Shutdown { restart: After::Span(lasts), .. }
         | Action::SlowCpu { lasts, .. }
         | Action::SlowDisk { lasts, .. }

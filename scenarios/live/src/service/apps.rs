@@ -1,6 +1,7 @@
 //! The processes of `[[app]]`.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::rc::Rc;
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
@@ -8,11 +9,14 @@ use tribunal_hosts::{Launch, Role};
 use tribunal_language::live::App;
 use tribunal_world::real;
 
+use super::places::Places;
 use crate::clock;
 use crate::process::Process;
 
 /// The shortest time between the end of a process and its next start.
 const RESTART_AFTER: Duration = Duration::from_millis(200);
+/// The longest such time for a process that keeps failing within an episode.
+const LONGEST_BACKOFF: Duration = Duration::from_secs(16);
 /// The time from SIGTERM to SIGKILL.
 const TERM_WITHIN: Duration = Duration::from_secs(10);
 
@@ -27,6 +31,7 @@ pub(crate) struct Apps {
     instances: Vec<Instance>,
     /// Whether a process has failed, without a signal of ours.
     pub(crate) has_any_failed: bool,
+    pub(crate) places: Rc<RefCell<Places>>,
 }
 
 pub(super) struct Instance {
@@ -45,9 +50,35 @@ pub(super) struct Instance {
     pub(super) is_ready: Cell<bool>,
     /// The description of its exit with code 0, after which it stays down.
     exit: Option<String>,
+    /// The time that it stays down after its next failure. `None` if that does not grow.
+    backoff: Option<Duration>,
 }
 
 impl Instance {
+    fn new(app: &App, number: u32, environment: &Environment, one_stream: bool) -> Instance {
+        let mut ours = environment.clone();
+        ours.push(("TRIBUNAL_INSTANCE", number.to_string()));
+        let command = super::commands::command(&app.command, &app.env, &ours);
+        let (name, state) = (format!("{}/{number}", app.name), State::Down { until: Some(clock::now()) });
+        let mut launch = Launch::new(Role::App(name.clone()), command);
+        launch.refuses_root = app.server.is_some();
+        let (process, starts, is_ready, exit) = Default::default();
+        Instance {
+            name,
+            app: app.clone(),
+            environment: ours,
+            launch,
+            one_stream,
+            process,
+            state,
+            runs_since: clock::now(),
+            starts,
+            is_ready,
+            exit,
+            backoff: None,
+        }
+    }
+
     /// The time that its process has to become ready.
     pub(super) fn allowance(&self) -> Duration {
         self.app.starts_within.map_or(STARTS_WITHIN, crate::duration)
@@ -81,7 +112,7 @@ pub(crate) struct Ended {
 }
 
 /// Whether `app:TARGET` means this instance.
-fn means(target: &str, instance: &str) -> bool {
+pub(super) fn means(target: &str, instance: &str) -> bool {
     target == instance || instance.split_once('/').is_some_and(|(app, _)| app == target)
 }
 
@@ -93,29 +124,37 @@ pub(crate) fn is_declared(apps: &[App], target: &str) -> bool {
 impl Apps {
     /// Adds the processes of an app, which [`Apps::supervise`] starts. With `one_stream` their standard error goes to standard output.
     pub(crate) fn add(&mut self, app: &App, environment: &Environment, one_stream: bool) {
-        let instance = |number: u32| {
-            let mut ours = environment.clone();
-            ours.push(("TRIBUNAL_INSTANCE", number.to_string()));
-            let command = super::commands::command(&app.command, &app.env, &ours);
-            let (name, state) = (format!("{}/{number}", app.name), State::Down { until: Some(clock::now()) });
-            let mut launch = Launch::new(Role::App(name.clone()), command);
-            launch.refuses_root = app.server.is_some();
-            let (process, starts, is_ready, exit) = Default::default();
-            Instance {
-                name,
-                app: app.clone(),
-                environment: ours,
-                launch,
-                one_stream,
-                process,
-                state,
-                runs_since: clock::now(),
-                starts,
-                is_ready,
-                exit,
-            }
+        self.instances.extend((0..app.instances).map(|number| Instance::new(app, number, environment, one_stream)));
+    }
+
+    /// Has one more instance of an app start, unless that runs already. Returns its name.
+    pub(super) fn start_extra(&mut self, app: &str) -> Option<String> {
+        let first = self.instances.iter().find(|one| one.app.name == app)?;
+        let (_, shared) = first.environment.split_last()?;
+        let extra = Instance {
+            backoff: Some(RESTART_AFTER),
+            ..Instance::new(&first.app, first.app.instances, &shared.to_vec(), first.one_stream)
         };
-        self.instances.extend((0..app.instances).map(instance));
+        let name = extra.name.clone();
+        match self.instances.iter_mut().find(|one| one.name == name) {
+            Some(earlier @ Instance { state: State::Down { until: None }, .. }) => *earlier = extra,
+            Some(_) => return None,
+            None => self.instances.push(extra),
+        }
+        Some(name)
+    }
+
+    /// From now on a process that keeps failing starts less and less often, as under Kubernetes. Starts would otherwise be most
+    /// of the cost of an outage.
+    pub(super) fn reset_backoff(&mut self) {
+        self.instances.iter_mut().for_each(|one| one.backoff = Some(RESTART_AFTER));
+    }
+
+    /// Lets an instance go on from a place, unless a fault has paused it.
+    pub(super) fn resume(&mut self, instance: &str) {
+        let own =
+            self.instances.iter_mut().filter(|one| one.name == instance && !matches!(one.state, State::Paused { .. }));
+        own.filter_map(|one| one.process.as_mut()).for_each(|process| process.signal(Signal::CONT));
     }
 
     /// Starts, resumes and kills the processes that are due. One that fails starts again, as under any supervisor.
@@ -130,7 +169,11 @@ impl Apps {
                         instance.exit = Some(format!("app {name} has ended with exit code 0"));
                         (None, None)
                     }
-                    _ => (Some(RESTART_AFTER), Some(format!("app {name} has failed: {status}"))),
+                    _ => {
+                        let down = instance.backoff.unwrap_or(RESTART_AFTER);
+                        instance.backoff = instance.backoff.map(|last| (4 * last).min(LONGEST_BACKOFF));
+                        (Some(down), Some(format!("app {name} has failed: {status}")))
+                    }
                 };
                 self.has_any_failed |= failure.is_some();
                 instance.process = None;
@@ -148,6 +191,10 @@ impl Apps {
                             let program = instance.launch.command.get_program().display();
                             format!("cannot run {program} for app {name}: {error}; check its `command`")
                         })?;
+                    if let Some(simulated) = process.simulated().filter(|_| instance.app.server.is_none()) {
+                        let (places, name) = (self.places.clone(), name.clone());
+                        simulated.watch_places(move |visit| places.borrow_mut().see(&name, visit));
+                    }
                     (instance.process, instance.state, instance.runs_since) = (Some(process), State::Running, now);
                     instance.starts += 1;
                     instance.is_ready.set(false);

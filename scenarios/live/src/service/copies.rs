@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 use tribunal_client::ProducerRecord;
+use tribunal_contract::SortedSet;
+use tribunal_language::internal::{Plan, Producer};
 use tribunal_language::live::{Delivery, Identity};
 
 use super::delivery::split_schema_id;
@@ -13,6 +15,24 @@ const FIRST_ID: u64 = 1_000_000_000;
 pub(crate) fn replaceable<'d>(deliveries: &'d [Delivery], topic: &str) -> Option<&'d Identity> {
     let mut parts = deliveries.iter().filter(|one| one.from == topic).map(|one| &one.matched_by);
     parts.next().filter(|first| **first != Identity::Value && parts.all(|other| other == *first))
+}
+
+/// The same for a producer's file. Without a delivery it is a JSON field such as `id` or `order_id`, if that differs in all records.
+pub(super) fn identity_of_copies(plan: &Plan, producer: &Producer) -> Option<Identity> {
+    if plan.live.deliveries.iter().any(|one| one.from == producer.topic) {
+        return replaceable(&plan.live.deliveries, &producer.topic).cloned();
+    }
+    let values: Vec<Value> =
+        producer.records.iter().filter_map(|one| serde_json::from_str(one.value.as_ref()?).ok()).collect();
+    let is_unique = |name: &&String| {
+        SortedSet::from_iter(values.iter().map(|value| value[*name].to_string())).len() == values.len()
+    };
+    let names = values
+        .first()?
+        .as_object()?
+        .keys()
+        .filter(|name| *name == "id" || name.ends_with("_id") || name.ends_with("Id"));
+    names.filter(is_unique).min_by_key(|name| name.len()).cloned().map(Identity::Json)
 }
 
 /// The record with the identity `number`. `None` if it has no such part, as malformed JSON has none.
@@ -48,7 +68,7 @@ pub(crate) fn renamed(mut record: ProducerRecord, identity: &Identity, number: u
 }
 
 /// A service may parse an identity, so a UUID stays one, and other text keeps its prefix.
-fn shaped_like(old: &str, id: u64) -> String {
+pub(super) fn shaped_like(old: &str, id: u64) -> String {
     match old.split('-').map(str::len).eq([8, 4, 4, 4, 12]) {
         true => format!("{}{id:012}", &old[..24]),
         false => format!("{}{id}", old.trim_end_matches(|letter: char| letter.is_ascii_digit())),

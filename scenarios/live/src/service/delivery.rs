@@ -6,6 +6,7 @@ use tribunal_model::ProgramProperty;
 use tribunal_model::delivery::{Arrival, Compared, Comparison};
 use tribunal_records::Record;
 
+use super::further_input::is_odd;
 use super::inputs::Given;
 use super::reader::Topic;
 
@@ -51,7 +52,7 @@ pub(super) fn compare(delivery: &Delivery, input: &Topic, given: &[Given], outpu
     comparison.to = if delivery.to_command.is_some() { "the command's output" } else { &delivery.to }.to_owned();
     comparison.matched_by = [matched_by, of_output].map(Identity::to_string);
     comparison.filter = (*filter != Default::default()).then(|| filter.to_string());
-    for (partition, record) in records(input) {
+    for (partition, record) in records(input).filter(|(_, record)| !is_odd(record)) {
         let arrival = if filter.passes(|which| part(record, which)) { Arrival::Required } else { Arrival::Forbidden };
         comparison.input(identify(record, matched_by), (partition, record.offset), record.key.clone(), arrival);
     }

@@ -41,6 +41,10 @@ pub(crate) struct Diagnosis {
     /// The worst that has happened to an input of a delivery, and to a result that a verifier has rejected.
     pub(crate) of_deliveries: Option<Absence>,
     pub(crate) of_verifiers: Option<Absence>,
+    /// The index of the first violated delivery.
+    pub(crate) delivery: Option<usize>,
+    /// The most seconds by which late records have exceeded `within`.
+    pub(crate) late_by: u64,
 }
 
 /// Why output was missing, from the least harm to the most.
@@ -229,9 +233,11 @@ impl Evidence<'_> {
             });
         }
         diagnosis.of_deliveries = diagnosis.of_deliveries.max(Some(Absence::Late));
-        diagnosis
-            .remedies
-            .push(format!("if the delay is acceptable, set `within = \"{needed:?}\"` in the [[delivery]]"));
+        diagnosis.late_by = diagnosis.late_by.max(needed.saturating_sub(within).as_secs());
+        let remedy = format!("if the delay is acceptable, set `within = \"{needed:?}\"` in the [[delivery]]");
+        if !diagnosis.remedies.contains(&remedy) {
+            diagnosis.remedies.push(remedy);
+        }
     }
 
     /// The facts about every input record, because a verifier does not say which ones it means.
@@ -364,7 +370,8 @@ impl Trail {
             return Some(Remedy::StoreUntilAcknowledged);
         }
         let Some(attempts) = &self.attempts else {
-            return Some(Remedy::CommitAfterStoring);
+            // A record that was delivered again was not committed too early. The service has passed over it.
+            return (self.fetches <= Some(1) || !self.has_resumed).then_some(Remedy::CommitAfterStoring);
         };
         let Some(last) = attempts.last() else {
             return Some(Remedy::CommitAfterOutput);

@@ -16,12 +16,18 @@ pub(crate) const INPUTS: u32 = 10;
 /// A front end may hold a call for its producer's delivery timeout, which is 2 min in Java and 5 min in librdkafka.
 const ENDS_WITHIN: Duration = Duration::from_secs(330);
 
+/// The longest pause after a failed run within an episode.
+const LONGEST_PAUSE: Duration = Duration::from_secs(8);
+
 /// The runs of the input commands. Deliveries with the same command share its inputs.
 #[derive(Clone, Default, PartialEq)]
 pub(crate) struct CommandInputs {
     /// For each command: the number of inputs that the service has yet to accept, and its runs.
     commands: SortedMap<Vec<String>, (u64, Vec<Given>)>,
     last_id: i64,
+    /// The number of runs under way, and whether there may be several.
+    running: u32,
+    pub(super) may_overlap: bool,
 }
 
 /// One run of a command.
@@ -47,7 +53,7 @@ impl CommandInputs {
     }
 
     pub(super) fn are_given(&self) -> bool {
-        self.commands.values().all(|(due, _)| *due == 0)
+        self.running == 0 && self.commands.values().all(|(due, _)| *due == 0)
     }
 
     pub(super) fn of(&self, delivery: &Delivery) -> &[Given] {
@@ -60,17 +66,18 @@ impl CommandInputs {
 
     /// The next command to run, with the identity of its input.
     fn begin(&mut self) -> Option<(Vec<String>, i64)> {
-        let (words, (_, given)) =
+        (self.running == 0 || self.may_overlap).then_some(())?;
+        let (words, (due, given)) =
             self.commands.iter_mut().filter(|(_, (due, _))| *due > 0).max_by_key(|(_, (due, _))| *due)?;
-        self.last_id += 1;
+        (*due, self.running, self.last_id) = (*due - 1, self.running + 1, self.last_id + 1);
         given.push(Given { id: self.last_id, is_accepted: false });
         Some((words.clone(), self.last_id))
     }
 
-    fn accept(&mut self, words: Vec<String>) {
+    fn end(&mut self, words: Vec<String>, id: i64, is_accepted: bool) {
         let (due, given) = self.commands.entry(words).or_default();
-        *due -= 1;
-        given.last_mut().into_iter().for_each(|last| last.is_accepted = true);
+        (*due, self.running) = (*due + u64::from(!is_accepted), self.running - 1);
+        given.iter_mut().rfind(|one| one.id == id).into_iter().for_each(|own| own.is_accepted = is_accepted);
     }
 }
 
@@ -81,9 +88,12 @@ impl Service {
         let Some(within) = of_commands.map(|delivery| duration(delivery.within)).max() else {
             return std::future::pending().await;
         };
-        let mut failing_since = None;
+        let (mut failing_since, mut pause) = (None, 5 * POLL);
         loop {
             let Some((words, id)) = self.cluster.with(|context, _| context.inputs.borrow_mut().begin()).await else {
+                if self.has_episodes && self.cluster.with(|context, _| context.inputs.borrow().are_given()).await {
+                    failing_since = None;
+                }
                 clock::sleep(POLL).await;
                 continue;
             };
@@ -93,9 +103,10 @@ impl Service {
                 Ok(ran) => ran,
                 Err(why) => return why,
             };
-            if ran.status.success() {
-                failing_since = None;
-                self.cluster.send(move |context, _| context.inputs.borrow_mut().accept(words));
+            let is_accepted = ran.status.success();
+            self.cluster.send(move |context, _| context.inputs.borrow_mut().end(words, id, is_accepted));
+            if is_accepted {
+                (failing_since, pause) = (None, 5 * POLL);
                 continue;
             }
             let look = self.cluster.with(|context, run| {
@@ -110,12 +121,16 @@ impl Service {
             }
             let since = failing_since.filter(|_| !is_disturbed).unwrap_or_else(clock::now);
             failing_since = Some(since).max(self.last_injection().await);
-            if failing_since.is_some_and(|since| clock::since(since) > within) {
+            let recovery = self.cluster.with(|context, _| context.recovery()).await;
+            if failing_since.is_some_and(|since| clock::since(since) > within + recovery) {
                 return format!(
                     "the service has accepted no input for {within:?} (`within`): `from_command` ends with {status}{ended}{said}"
                 );
             }
-            clock::sleep(5 * POLL).await;
+            clock::sleep(pause).await;
+            if self.has_episodes {
+                pause = (2 * pause).min(LONGEST_PAUSE);
+            }
         }
     }
 }

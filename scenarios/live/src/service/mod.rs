@@ -5,11 +5,14 @@ pub(crate) mod commands;
 pub(crate) mod copies;
 mod delivery;
 pub(crate) mod diagnosis;
+pub(crate) mod episodes;
 mod expiry;
 pub(crate) mod fixture;
+pub(crate) mod further_input;
 pub(crate) mod inputs;
 mod outputs;
 mod overtime;
+pub(crate) mod places;
 mod reader;
 mod readiness;
 mod schemas;
@@ -60,6 +63,7 @@ pub struct Service {
     cluster: Handle,
     deliveries: Vec<Delivery>,
     has_input: bool,
+    has_episodes: bool,
     /// The time without progress after which the checks conclude. `None` without checks.
     within: Option<Duration>,
     /// The apps that have a verifier.
@@ -108,6 +112,7 @@ impl Context {
             cluster,
             deliveries,
             has_input,
+            has_episodes: episodes::has_episodes(run.plan()),
             within: within(live),
             verified,
             inputs,
@@ -153,6 +158,8 @@ impl Service {
             why = self.restart_processes() => why,
             why = self.probe() => why,
             why = self.give_inputs() => why,
+            // A second caller, so that the inputs of an episode can overlap.
+            why = self.give_inputs(), if self.has_episodes => why,
         }
     }
 
@@ -171,7 +178,9 @@ impl Service {
                     context.say(run, &format!("{exit}; it stays down"));
                 }
                 for failure in ended.iter().filter_map(|ended| ended.failure.as_ref()) {
-                    context.app_failures.update(|failures| failures + 1);
+                    // An app may end at each error of a dependency that an episode keeps down.
+                    let counts = run.is_healed() || !episodes::has_episodes(run.plan());
+                    context.app_failures.update(|failures| failures + u32::from(counts));
                     if !context.has_had_fault(run) {
                         return Err(format!("{failure}, before any fault"));
                     }
@@ -212,6 +221,7 @@ impl Service {
             context.inputs.borrow_mut().start(&context.scenario.live().deliveries);
             context.sequence.borrow_mut().iter_mut().for_each(Sequence::note_first_input);
             run.feed();
+            context.begin_episode(run, 0);
         });
         begin.await;
         while !self.cluster.with(|context, run| context.is_fed(run)).await {
@@ -313,8 +323,28 @@ impl Service {
                 return Err("a [[delivery]] compares at most 1,000,000 records and 1 GiB; send fewer".to_owned());
             }
             let committed: Vec<_> = groups.iter().map(|group| group.offsets.clone()).collect();
-            let has_news =
-                outputs.have_changed().await || reader.records > before || committed != offsets || has_new_input;
+            let is_done = is_read && groups.iter().all(|group| has_committed_all(group, &reader));
+            let has_moved = reader.records > before || committed != offsets || has_new_input;
+            let (mut recovery, is_active) = (Duration::ZERO, self.has_episodes && (is_busy || !is_fed));
+            if self.has_episodes {
+                let is_healed;
+                (recovery, is_healed) = self.cluster.with(|context, run| (context.recovery(), run.is_healed())).await;
+                progressed = if is_healed && is_fed { progressed } else { looked };
+                if is_active && !awaits_stage || has_moved {
+                    outputs.postpone(is_active || is_done);
+                }
+            }
+            let is_last_look =
+                self.has_episodes && !awaits_stage && looked.saturating_duration_since(quiet) >= within + recovery;
+            let has_news = has_moved
+                | if is_last_look { outputs.have_changed_by_now().await } else { outputs.have_changed().await };
+            if let silence = looked.saturating_duration_since(quiet)
+                && has_news
+                && silence > within
+                && !recovery.is_zero()
+            {
+                self.cluster.send(move |context, run| context.note_slow_recovery(run, silence));
+            }
             if has_news || compared.len() < self.deliveries.len() {
                 let missing: usize = compared.iter().map(|one: &Compared| one.missing).sum();
                 compared = outputs.compare(&reader, &given);
@@ -330,7 +360,6 @@ impl Service {
             }
             // Without a delivery, only commits tell that the input is processed.
             let has_all = !compared.is_empty() && compared.iter().all(|one| one.missing == 0);
-            let is_done = is_read && groups.iter().all(|group| has_committed_all(group, &reader));
             let is_processed = has_all || (may_drop && is_done);
             let injected = self.last_injection().await;
             disturbed = if is_busy { looked } else { disturbed.max(injected.unwrap_or(disturbed)) };
@@ -349,7 +378,7 @@ impl Service {
                 && (views.iter().any(|view| expiry::open_transactions(view).next().is_some())
                     || groups.iter().any(|group| group.state != "Stable"));
             let awaits_input = next == Next::Continue && (health == Health::Idle || !is_fed);
-            if is_busy || awaits_input || (is_waiting && !(has_all && is_done)) {
+            if is_busy || is_active || awaits_input || (is_waiting && (self.has_episodes || !(has_all && is_done))) {
                 quiet = clock::now();
             }
             if !(has_all && is_done) {
@@ -361,8 +390,20 @@ impl Service {
                 true if has_all || may_drop => QUIET_UNSURE,
                 _ => within,
             };
-            let is_over = looked.saturating_duration_since(quiet) >= enough.min(within)
-                || (!is_busy && is_overdue(progressed + within));
+            let recovery = if is_processed { Duration::ZERO } else { recovery };
+            let mut is_over = looked.saturating_duration_since(quiet) >= enough.min(within) + recovery
+                || (!is_busy && is_overdue(progressed + within + recovery));
+            // A service that keeps its offsets elsewhere, and has no delivery, shows no progress at all.
+            let has_caught_up = is_processed || may_drop && groups.iter().all(|group| group.offsets.is_empty());
+            if is_over
+                && self.has_episodes
+                && has_caught_up
+                && compared.iter().all(|one| one.violated().next().is_none())
+            {
+                let calm = looked.saturating_duration_since(disturbed);
+                is_over = !self.cluster.with(move |context, run| context.continue_episodes(run, calm)).await;
+                (quiet, last_news) = (clock::now(), clock::now());
+            }
             awaits_stage = (is_over || awaits_stage)
                 && compared.iter().any(|one| one.missing > 0)
                 && self.cluster.with(|context, _| context.is_stage_starting()).await;
@@ -371,7 +412,14 @@ impl Service {
                 return Ok(Some(Settled { reader, given, groups, is_read, overdue }));
             }
             let changed = injected.map_or(last_news, |at| at.max(last_news));
-            sleep(clock::interval(if next == Next::Continue { POLL / 3 } else { POLL }, changed)).await;
+            let usual = if next == Next::Continue {
+                POLL / 3
+            } else if is_active || !recovery.is_zero() {
+                3 * POLL
+            } else {
+                POLL
+            };
+            sleep(clock::interval(usual, changed)).await;
         }
     }
 }
@@ -385,7 +433,10 @@ fn has_committed_all(group: &GroupView, reader: &Reader) -> bool {
     topics_of(group).into_iter().all(|topic| {
         reader.topic(topic).iter().all(|(partition, records)| {
             let committed = group.offsets.iter().find(|(name, index, _)| name == topic && index == partition);
-            records.last().is_none_or(|last| committed.is_some_and(|(.., offset)| *offset > last.offset))
+            records
+                .iter()
+                .rfind(|one| !further_input::is_odd(one))
+                .is_none_or(|last| committed.is_some_and(|(.., offset)| *offset > last.offset))
         })
     })
 }

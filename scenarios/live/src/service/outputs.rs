@@ -18,6 +18,8 @@ use crate::duration;
 /// The shortest pause between two runs of the commands.
 const PAUSE: Duration = Duration::from_millis(200);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+/// The same in a run with episodes, which has many long waits.
+const LONGEST_IN_EPISODE: Duration = Duration::from_secs(16);
 /// The least time that a command gets, however short `within` is.
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
 const MAX_LINES: usize = 1_000_000;
@@ -28,12 +30,14 @@ pub(super) struct Outputs {
     environment: Environment,
     due: Instant,
     pause: Duration,
+    /// Whether the pause also grows while the output does.
+    is_sparing: bool,
 }
 
 impl Outputs {
     pub(super) fn new(deliveries: &[Delivery], environment: &Environment) -> Outputs {
         let deliveries = deliveries.iter().map(|delivery| (delivery.clone(), Topic::new())).collect();
-        Outputs { deliveries, environment: environment.clone(), due: clock::now(), pause: PAUSE }
+        Outputs { deliveries, environment: environment.clone(), due: clock::now(), pause: PAUSE, is_sparing: false }
     }
 
     /// Whether a command prints more or fewer lines by now. It may fail while the service works, as on a locked table.
@@ -43,10 +47,27 @@ impl Outputs {
             let _ = self.query().await;
             // A simulated wait takes no time but that of its commands, so those become rare while nothing changes.
             let is_idle = clock::is_simulated() && self.lines() == before;
-            self.pause = if is_idle { (self.pause * 2).min(LONGEST_PAUSE) } else { PAUSE };
+            self.pause = match (self.is_sparing, is_idle) {
+                (true, _) => (self.pause * 3).min(LONGEST_IN_EPISODE),
+                (false, true) => (self.pause * 2).min(LONGEST_PAUSE),
+                (false, false) => PAUSE,
+            };
             self.due = clock::now() + self.pause.max(clock::since(started));
         }
         self.lines() != before
+    }
+
+    /// Puts off the next run of the commands, because the service is still working. Their starts are much of an episode's cost.
+    pub(super) fn postpone(&mut self, may_be_done: bool) {
+        let soon = clock::now() + PAUSE;
+        (self.due, self.pause) = if may_be_done { (soon, PAUSE) } else { (self.due.max(soon), self.pause) };
+        self.is_sparing = true;
+    }
+
+    /// The same as [`Outputs::have_changed`], without a pause.
+    pub(super) async fn have_changed_by_now(&mut self) -> bool {
+        self.due = clock::now();
+        self.have_changed().await
     }
 
     fn lines(&self) -> usize {

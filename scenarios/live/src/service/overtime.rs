@@ -9,7 +9,7 @@ use tribunal_model::delivery::Compared;
 
 use super::outputs::Outputs;
 use super::verify::Settled;
-use super::{LIMIT, QUIET_UNSURE, Service, topics_of};
+use super::{LIMIT, QUIET_UNSURE, Service, has_committed_all, topics_of};
 use crate::clock;
 
 /// The further time without progress. It outlasts the longest default timers of clients, which are 5 min: `metadata.max.age.ms`,
@@ -66,10 +66,15 @@ impl Service {
         let mut outputs = Outputs::new(&self.deliveries, &self.environment);
         let (began, mut missing) = (clock::now(), overdue.iter().sum::<usize>());
         // The time of the last arrival, and the longest silence that may have come before it.
-        let (mut progressed, mut before) = (began, self.within.unwrap_or_default());
-        while missing > 0 && clock::since(progressed) < OVERTIME && clock::since(began) < LONGEST {
+        let recovery = self.cluster.with(|context, _| context.recovery()).await;
+        let (mut progressed, mut before) = (began, self.within.unwrap_or_default() + recovery);
+        // An episode has waited already, and no group is left that would read the records again.
+        let is_committed =
+            !settled.groups.is_empty() && settled.groups.iter().all(|group| has_committed_all(group, &settled.reader));
+        let limit = if is_committed && !recovery.is_zero() { FIRST_PAUSE } else { OVERTIME };
+        while missing > 0 && clock::since(progressed) < limit && clock::since(began) < LONGEST {
             let silence = clock::since(progressed);
-            let pause = (silence / 2).min(OVERTIME - silence).max(FIRST_PAUSE);
+            let pause = (silence / 2).min(limit - silence).max(FIRST_PAUSE);
             clock::sleep(pause).await;
             if settled.reader.records > LIMIT.0 || settled.reader.bytes > LIMIT.1 {
                 break;

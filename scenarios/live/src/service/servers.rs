@@ -81,7 +81,7 @@ pub(crate) fn variables(servers: &[InstalledServer]) -> Environment {
     for folder in servers
         .iter()
         .filter(|server| server.app().server == Some(Server::Postgres))
-        .filter_map(|server| server.program().parent())
+        .filter_map(|server| Some(fs::canonicalize(server.program()).ok()?.parent()?.to_owned()))
     {
         if std::env::split_paths(&path).all(|known| known != folder) {
             path = format!("{}:{path}", folder.display());

@@ -18,6 +18,7 @@ use tribunal_server::GroupView;
 use super::commands::{FIXED, Prints, command, run};
 use super::delivery::records;
 use super::diagnosis::{Absence, Evidence};
+use super::further_input::is_odd;
 use super::inputs::CommandInputs;
 use super::outputs::Outputs;
 use super::overtime::OVERTIME;
@@ -106,6 +107,7 @@ impl Service {
                     inputs.iter().for_each(|topic| evidence.explain_input(topic, &mut diagnosis));
                 }
             });
+            diagnosis.delivery = compared.iter().position(|one| one.violated().next().is_some());
             let remedies = diagnosis.remedies.iter().map(|remedy| format!("remedy: {remedy}"));
             let (explanation, results) =
                 (Vec::from_iter(diagnosis.facts.iter().cloned().chain(remedies)), run.results());
@@ -140,13 +142,34 @@ impl Service {
                 "{key} has no input records; add a producer [[workload]] for the topic that the app reads"
             ));
         }
-        let file =
-            write_input(inputs, settled).map_err(|error| format!("cannot write the input for {key}: {error}"))?;
-        let mut environment = self.environment.clone();
-        let path = Programs::current().map_or(file.path().display().to_string(), |_| format!("{TEMPORARY}/{INPUT}"));
-        environment.push(("TRIBUNAL_INPUT", path));
-        let ask = || run(&key, command(words, &app.env, &environment), Prints::Messages, (ENDS_WITHIN, FIXED));
-        let finished = ask().await?;
+        let ask = async |settled: &Settled| {
+            let has_odd =
+                inputs.iter().any(|topic| records(settled.reader.topic(topic)).any(|(_, record)| is_odd(record)));
+            let with_input = async |keeps_odd| {
+                let file = write_input(inputs, settled, keeps_odd)
+                    .map_err(|error| format!("cannot write the input for {key}: {error}"))?;
+                let path =
+                    Programs::current().map_or(file.path().display().to_string(), |_| format!("{TEMPORARY}/{INPUT}"));
+                let environment = [self.environment.clone(), vec![("TRIBUNAL_INPUT", path)]].concat();
+                run(&key, command(words, &app.env, &environment), Prints::Messages, (ENDS_WITHIN, FIXED)).await
+            };
+            // A service may drop odd records, or treat them like any other.
+            match with_input(false).await? {
+                rejected if has_odd && !rejected.status.success() => Ok::<_, String>(
+                    with_input(true).await.ok().filter(|again| again.status.success()).unwrap_or(rejected),
+                ),
+                finished => Ok(finished),
+            }
+        };
+        let mut finished = ask(settled).await?;
+        let recovery = self.cluster.with(|context, _| context.recovery()).await;
+        if !finished.status.success() && may_be_early && !recovery.is_zero() {
+            self.supervised(clock::sleep(recovery)).await;
+            if let Some(again) = ask(settled).await.ok().filter(|again| again.status.success()) {
+                self.cluster.send(move |context, run| context.note_slow_recovery(run, recovery));
+                finished = again;
+            }
+        }
         // As for `git bisect run`, 125 says that it cannot tell. Higher codes come from a shell or a signal.
         if !matches!(finished.status.code(), Some(1..125)) {
             finished.successful(&key)?;
@@ -158,13 +181,13 @@ impl Service {
         let why = headline(&finished.excerpt).map_or_else(|| finished.status.to_string(), str::to_owned);
         self.cluster.send(move |context, _| _ = context.diagnosis.borrow_mut().output.get_or_insert(finished.excerpt));
         let mut is_late = false;
-        if may_be_early && self.can_wait().await {
+        if may_be_early && recovery.is_zero() && self.can_wait().await {
             self.supervised(clock::sleep(OVERTIME)).await;
             // The groups that the verifier has left behind say nothing about the service.
             let own = SortedSet::from_iter(settled.groups.iter().map(|group| group.group.clone()));
             self.read_again(settled).await;
             settled.groups.retain(|group| own.contains(&group.group));
-            is_late = ask().await.is_ok_and(|again| again.status.success());
+            is_late = ask(settled).await.is_ok_and(|again| again.status.success());
         }
         let (absence, stall) = match settled.groups.iter().find(|group| !has_committed_all(group, &settled.reader)) {
             _ if is_late => (
@@ -188,7 +211,11 @@ impl Service {
 }
 
 /// One JSON object per record and line.
-fn write_input(topics: &SortedSet<String>, Settled { reader, given, .. }: &Settled) -> io::Result<NamedTempFile> {
+fn write_input(
+    topics: &SortedSet<String>,
+    Settled { reader, given, .. }: &Settled,
+    keeps_odd: bool,
+) -> io::Result<NamedTempFile> {
     let text =
         |bytes: &[u8]| str::from_utf8(bytes).map_or_else(|_| json!({ "base64": STANDARD.encode(bytes) }), Value::from);
     let mut file = BufWriter::new(match Programs::current() {
@@ -196,7 +223,7 @@ fn write_input(topics: &SortedSet<String>, Settled { reader, given, .. }: &Settl
         None => NamedTempFile::with_suffix(".jsonl")?,
     });
     for topic in topics {
-        for (partition, record) in records(reader.undecoded(topic)) {
+        for (partition, record) in records(reader.undecoded(topic)).filter(|(_, record)| keeps_odd || !is_odd(record)) {
             let headers = record.headers.iter().map(|header| (text(&header.key), header.value.as_deref().map(text)));
             let line = json!({
                 "topic": topic,

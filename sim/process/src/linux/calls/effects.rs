@@ -26,6 +26,12 @@ impl Processes {
         self.watchers.of_trees.insert(tree, watcher);
     }
 
+    /// A file that a program has opened for writing, and that other runs would write too.
+    #[doc(hidden)]
+    pub fn shared_file(&self) -> Option<std::path::PathBuf> {
+        self.files.first_shared.clone()
+    }
+
     /// Whether the current thread's turn ends at the call that it has just entered.
     pub(in crate::linux) fn pauses_at_effect(&mut self) -> Result<bool, Halt> {
         let tree = self.process().tree;

@@ -39,6 +39,8 @@ pub(in crate::linux) struct Files {
     /// Whether the run has made a FIFO. Until then, no file needs a look before it is opened.
     has_fifos: bool,
     pub(in crate::linux) read: SortedSet<Vec<u8>>,
+    /// The first file outside the temporary folder that was opened for writing.
+    pub(super) first_shared: Option<PathBuf>,
 }
 
 impl Files {
@@ -63,6 +65,7 @@ impl Files {
             ),
             has_fifos: false,
             read: SortedSet::new(),
+            first_shared: None,
         })
     }
 
@@ -125,10 +128,12 @@ impl Files {
         Ok(folder)
     }
 
+    fn is_special(&self, real: &[u8]) -> bool {
+        [&self.temporary[..], b"/dev", b"/proc", b"/sys"].iter().any(|folder| below(real, folder).is_some())
+    }
+
     pub(in crate::linux) fn note_read(&mut self, real: &[u8]) {
-        let is_special =
-            [&self.temporary[..], b"/dev", b"/proc", b"/sys"].iter().any(|folder| below(real, folder).is_some());
-        if !is_special {
+        if !self.is_special(real) {
             self.read.insert(real.to_vec());
         }
     }
@@ -280,6 +285,14 @@ impl Processes {
                 self.files.note_read(absolute.as_os_str().as_bytes());
             }
             return None;
+        }
+        if self.files.first_shared.is_none()
+            && !self.files.is_special(real)
+            && flags & O_TMPFILE != O_TMPFILE
+            && !self.is_sealed()
+        {
+            let whole = fs::read_link(self.seen_from_here(fd, &[])).ok();
+            self.files.first_shared = whole.filter(|whole| !self.files.is_special(whole.as_os_str().as_bytes()));
         }
         let (file, now) = (FileId::of(&fs::metadata(self.seen_from_here(fd, &[])).ok()?), self.wall_clock());
         if is_new {

@@ -3,8 +3,8 @@
 //! A call that cannot complete returns [`Halt::Waits`], and is made again from its start whenever its thread is woken.
 
 mod descriptors;
-mod exits;
 mod effects;
+mod exits;
 mod fifos;
 mod files;
 mod futex;

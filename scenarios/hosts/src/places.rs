@@ -1,0 +1,91 @@
+//! The places of a program: its requests to other hosts and its changes of files, under names that another run meets again.
+
+use serde::{Deserialize, Serialize};
+use tribunal_contract::SortedMap;
+use tribunal_language::internal::PlaceCall;
+use tribunal_process::{Effect, PauseAt, Socket};
+
+use crate::programs::{SimulatedProcess, programs};
+use crate::request_names::RequestNames;
+
+/// Files in these folders do not outlast a process, or belong to its runtime.
+const NO_DATA: [&str; 4] = ["/dev/", "/proc/", "/sys/", "/tmp/hsperfdata_"];
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Place {
+    #[serde(with = "Call")]
+    pub call: PlaceCall,
+    /// The app that gets a send, the address of a server outside the run, or the name of a file.
+    pub to: String,
+    /// The name of a request. It is empty for a file, and for an unknown protocol.
+    pub text: String,
+    /// False for a read, and for a statement within a transaction.
+    pub is_lasting: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "PlaceCall")]
+enum Call {
+    Remove,
+    Rename,
+    Send,
+    Sync,
+    Write,
+}
+
+impl std::fmt::Display for Place {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (call, preposition) = self.call.words();
+        write!(f, "{call} {preposition} {}", self.to)?;
+        if self.text.is_empty() { Ok(()) } else { write!(f, " ({})", self.text) }
+    }
+}
+
+/// What a program is about to do.
+pub enum Visit {
+    /// A send to a host of the run has its socket.
+    At(Place, Option<Socket>),
+    Kafka,
+}
+
+impl SimulatedProcess {
+    /// Shows `see` each place before its call has an effect. A process that it pauses goes on at SIGCONT.
+    pub fn watch_places(&self, mut see: impl FnMut(Visit) -> Option<PauseAt> + 'static) {
+        let mut connections = SortedMap::<Socket, RequestNames>::new();
+        let watcher = move |_, effect| {
+            let mut request = |socket, to, bytes: &[u8]| {
+                let (text, is_lasting) = connections.entry(socket).or_default().name(bytes)?;
+                Some(Place { call: PlaceCall::Send, to, text, is_lasting })
+            };
+            see(match effect {
+                Effect::Remove(path) => of_file(PlaceCall::Remove, &path)?,
+                Effect::Rename(path) => of_file(PlaceCall::Rename, &path)?,
+                Effect::Send(socket, bytes) => match programs().hosts.borrow().called(socket)? {
+                    node if node.is_broker => Visit::Kafka,
+                    node => Visit::At(request(socket, node.names.first()?.clone(), &bytes)?, Some(socket)),
+                },
+                Effect::SendOutside(socket, to, bytes) => Visit::At(request(socket, to.to_string(), &bytes)?, None),
+                Effect::Sync(path) => of_file(PlaceCall::Sync, &path)?,
+                Effect::Write(path) => of_file(PlaceCall::Write, &path)?,
+                _ => return None,
+            })
+        };
+        programs().processes.borrow_mut().watch_effects(self.tree, Box::new(watcher));
+    }
+}
+
+/// Numbers and the random names of temporary files become `*`.
+fn of_file(call: PlaceCall, path: &[u8]) -> Option<Visit> {
+    let path = String::from_utf8_lossy(path);
+    // SQLite rebuilds its `-shm` file after a crash.
+    let name = path.rsplit('/').find(|name| !name.is_empty()).filter(|name| !name.ends_with("-shm"))?;
+    let parts = name.split_inclusive(['.', '-']).map(|part| {
+        let word = part.trim_end_matches(['.', '-']);
+        let is_generated = word.contains(|one: char| one.is_ascii_digit()) && word != "sqlite3"
+            || word.len() > 8 && word.starts_with("tmp");
+        if is_generated { part.replacen(word, "*", 1) } else { part.to_owned() }
+    });
+    let place = Place { call, to: parts.collect(), text: String::new(), is_lasting: true };
+    NO_DATA.iter().all(|folder| !path.starts_with(folder)).then_some(Visit::At(place, None))
+}

@@ -1,0 +1,196 @@
+//! Begins the episodes of a scenario one after the other, and performs the faults that only a service has.
+//!
+//! The deliveries are checked between two episodes, so that a later fault cannot hide a loss. A violation ends the run.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tribunal_language::internal::{Action, Diagnostic, Fault, PlaceCall, Places, Plan, ServiceAction, Trigger};
+use tribunal_model::program_excuses::Recovery;
+use tribunal_world::real::{Control, Signal};
+
+use super::further_input::{self, Fed};
+use super::places;
+use crate::serve::context::Context;
+use crate::serve::waiting::length;
+use crate::{clock, duration};
+
+/// The time for which a fault waits for its request or its place after all input is processed. Auto-commit takes 5 s.
+const PATIENCE: Duration = Duration::from_secs(6);
+/// The time for which the next episode waits until all replicas are in sync.
+const IN_SYNC_WITHIN: Duration = Duration::from_secs(60);
+
+#[derive(Default)]
+pub(crate) struct Episodes {
+    begun: Vec<Begun>,
+    pub(super) fed: Fed,
+}
+
+/// An episode that has begun. Times are seconds since the run's zero.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Begun {
+    pub(crate) number: u32,
+    pub(crate) began: f64,
+    /// `None` unless the service has caught up afterwards.
+    pub(crate) ended: Option<f64>,
+    /// Whether each of its faults has had its effect.
+    pub(crate) is_injected: bool,
+    /// The sentence of the excuse `recovery`, if the service has needed it.
+    pub(crate) excuse: Option<String>,
+}
+
+pub(crate) fn has_episodes(plan: &Plan) -> bool {
+    plan.faults.iter().any(|fault| matches!(fault.trigger, Trigger::Episode(_)))
+}
+
+/// What the service lacks for the fault at this path.
+pub(crate) fn mistake(plan: &Plan, places: &Places, path: &str, fault: &Fault) -> Option<Diagnostic> {
+    if matches!(fault.trigger, Trigger::Episode(_)) && !plan.live.has_checks() {
+        return Some(places.mistake(
+            &format!("{path}.episode"),
+            "nothing shows when an episode ends",
+            "add a [[delivery]], or `verify`",
+        ));
+    }
+    let Action::Service { what, .. } = &fault.action else { return None };
+    let is_server = |name: &str| plan.live.servers().iter().any(|app| name.split('/').next() == Some(&app.name));
+    let is_peer = |name: &String| {
+        is_server(name)
+            || name.parse::<std::net::SocketAddr>().is_ok()
+            || plan.live.apps.iter().any(|app| app.name == *name)
+    };
+    let (message, help) = match what {
+        ServiceAction::Input(_) if !plan.live.has_service() => ("there is no service", "add an [[app]]"),
+        ServiceAction::Input(input) => {
+            ("this scenario cannot have such input", further_input::obstacle(plan, input.kind)?)
+        }
+        _ if fault.action.targets()[0].app().is_some_and(is_server) => {
+            ("this fault is not for a `server`", "name an app with a `command`")
+        }
+        ServiceAction::Place(own) if own.call == PlaceCall::Send && !own.to.iter().all(is_peer) => {
+            ("`to` names no app", "write its name without `app:`; for a file also give `call`")
+        }
+        _ => return None,
+    };
+    Some(places.mistake(&format!("{path}.{}", what.name()), message, help))
+}
+
+fn faults_of(plan: &Plan, number: u32) -> impl Iterator<Item = (usize, &Fault)> {
+    plan.faults.iter().enumerate().filter(move |(_, fault)| fault.trigger == Trigger::Episode(number))
+}
+
+impl Context {
+    fn episode(&self) -> u32 {
+        self.episodes.borrow().begun.last().map_or(0, |last| last.number)
+    }
+
+    pub(super) fn begin_episode(&self, run: &mut Control<'_, '_>, number: u32) {
+        self.episodes.borrow_mut().begun.push(Begun { number, began: run.elapsed().as_secs_f64(), ..Begun::default() });
+        self.apps.borrow().places.borrow_mut().episode = Some(number);
+        if has_episodes(&self.scenario.plan) {
+            self.apps.borrow_mut().reset_backoff();
+            self.app_failures.set(0);
+        }
+        faults_of(&self.scenario.plan, number).for_each(|(index, _)| run.trigger(index));
+    }
+
+    /// Called when the service has caught up, and nothing has disturbed it for the time `calm`. Returns whether the run goes on.
+    pub(super) fn continue_episodes(&self, run: &mut Control<'_, '_>, calm: Duration) -> bool {
+        let (plan, number) = (&self.scenario.plan, self.episode());
+        let numbers = plan
+            .faults
+            .iter()
+            .filter_map(|fault| if let Trigger::Episode(own) = fault.trigger { Some(own) } else { None });
+        let next = numbers.filter(|other| *other > number).min();
+        if calm < PATIENCE && !self.is_injected(run, number)
+            || next.is_some() && calm < IN_SYNC_WITHIN && !run.is_well()
+        {
+            return true;
+        }
+        for (index, fault) in faults_of(plan, number) {
+            self.apps.borrow().places.borrow_mut().disarm(index);
+            if matches!(fault.action, Action::Request(_)) {
+                run.heal(Some(index));
+            }
+        }
+        if let Some(last) = self.episodes.borrow_mut().begun.last_mut() {
+            last.ended = Some(run.elapsed().as_secs_f64());
+        }
+        next.inspect(|next| self.begin_episode(run, *next)).is_some()
+    }
+
+    fn is_injected(&self, run: &Control<'_, '_>, number: u32) -> bool {
+        faults_of(&self.scenario.plan, number).all(|(index, fault)| match fault.action {
+            Action::Request(_) => self.has_taken_effect(index),
+            _ => run.has_injected(index),
+        })
+    }
+
+    pub(crate) fn begun_episodes(&self, run: &Control<'_, '_>) -> Vec<Begun> {
+        let all = self.episodes.borrow().begun.clone().into_iter();
+        all.map(|one| Begun { is_injected: self.is_injected(run, one.number), ..one }).collect()
+    }
+
+    /// The time beyond `within` that the present episode allows. Without a delivery, nothing has shown that the service has
+    /// recovered from the earlier ones.
+    pub(super) fn recovery(&self) -> Duration {
+        let (plan, episodes) = (&self.scenario.plan, self.episodes.borrow());
+        let of_episode = |begun: &Begun| {
+            let mut recovery = Recovery::default();
+            for (_, fault) in faults_of(plan, begun.number) {
+                match &fault.action {
+                    Action::AlterTopic(alter) => recovery.adds_partitions |= alter.partitions.is_some(),
+                    Action::Service { what: ServiceAction::Input(input), .. } => recovery.records += input.records,
+                    action => {
+                        recovery.longest_fault =
+                            Some(length(action, plan).as_secs_f64().max(recovery.longest_fault.unwrap_or(0.0)))
+                    }
+                }
+            }
+            Duration::from_secs(recovery.seconds().ceil() as u64)
+        };
+        // A client may still back off from the episode before, if it had nothing to do at the end of that.
+        let counted = if plan.live.deliveries.is_empty() { usize::MAX } else { 2 };
+        episodes.begun.iter().rev().take(counted).map(of_episode).max().unwrap_or_default()
+    }
+
+    /// The service has made progress after this time without any, which is longer than `within`.
+    pub(super) fn note_slow_recovery(&self, run: &Control<'_, '_>, silence: Duration) {
+        let excuse = format!(
+            "excused by `recovery`: the service made no progress for up to {} s, and the episode allows {:?} more than `within`",
+            silence.as_secs(),
+            self.recovery()
+        );
+        if let Some(last) = self.episodes.borrow_mut().begun.last_mut() {
+            last.excuse = Some(excuse.clone());
+        }
+        self.warn(run, [excuse]);
+    }
+
+    pub(crate) fn begin_service_fault(&self, run: &mut Control<'_, '_>, index: usize) {
+        let (Action::Service { what, lasts }, handle) = (run.plan().faults[index].action.clone(), self.handle.clone())
+        else {
+            return;
+        };
+        match what {
+            ServiceAction::ExtraInstance(extra) => {
+                let Some(instance) = extra.of.app().and_then(|app| self.apps.borrow_mut().start_extra(app)) else {
+                    return;
+                };
+                run.note_effect(index, format!("app {instance}"), lasts);
+                clock::spawn(async move {
+                    clock::sleep(duration(lasts)).await;
+                    handle.send(move |context, _| {
+                        let apps = &mut *context.apps.borrow_mut();
+                        apps.signal(&apps.meant(&instance), Signal::Terminate, None);
+                    });
+                });
+            }
+            ServiceAction::Input(input) => clock::spawn(further_input::perform(handle, index, input)),
+            ServiceAction::Place(fault) => {
+                let hits = self.apps.borrow().places.borrow_mut().arm(index, fault.clone(), lasts);
+                clock::spawn(places::perform(handle, index, fault, lasts, hits));
+            }
+        }
+    }
+}
